@@ -1,6 +1,10 @@
-/** `aethel-chaos/docker`: the parts from which a plug-in builds a cluster of containers. */
+/**
+ * The entry point `aethel-chaos/docker` of the chaos lab, which is a package for fault-injection tests. It exports the
+ * parts from which a plug-in builds a cluster of Docker containers. A plug-in is a module that adapts the lab to one
+ * system under test, and plugin.ts exports the rest of what a plug-in needs.
+ */
 
-// The cluster and its nodes. A plug-in extends both classes.
+// The base classes for a cluster and for its nodes. A plug-in extends both classes.
 export { ComposeCluster, type Replica } from './backends/docker/cluster.ts';
 export type { NetworkHooks } from './backends/docker/network/network.ts';
 export {
@@ -9,7 +13,7 @@ export {
   type ContainerNodeOptions,
 } from './backends/docker/node.ts';
 
-// The engine, its images and further containers.
+// Helpers for the Docker engine, for images, and for additional containers.
 export { cloneContainer, type ContainerChanges } from './backends/docker/clone.ts';
 export { connectEngine, executeIn, isPodman, getRunLabels, runToEnd } from './backends/docker/engine.ts';
 export type { ContainerInspection } from './backends/docker/engine.ts';
@@ -17,7 +21,7 @@ export { describeEnvironment } from './backends/docker/environment.ts';
 export { ensureFaultsImage, ensureImage, FAULTS_IMAGE, inspectImage } from './backends/docker/image.ts';
 export { openShell } from './backends/docker/shell.ts';
 
-// A wall clock for each node, which the fault `clock` can shift.
+// Helpers that give each node its own wall clock, which the `clock` fault can shift.
 export {
   getClockEnvironment,
   CLOCKS_DIRECTORY,

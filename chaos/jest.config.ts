@@ -1,7 +1,10 @@
-/** The tests of this package alone, which need no Docker. The repository's configuration runs them too. */
+/**
+ * Configures jest to run only the tests of the package in this folder, which do not need Docker. The configuration in
+ * the repository's root also runs these tests, and imports `TYPESCRIPT_MODULES` from this file.
+ */
 import type { Config } from 'jest';
 
-/** Runs TypeScript as ES modules, through swc. */
+/** The jest options that compile TypeScript with swc and run it as ES modules. */
 export const TYPESCRIPT_MODULES = {
   extensionsToTreatAsEsm: ['.ts'],
   transform: {

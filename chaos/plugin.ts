@@ -1,9 +1,13 @@
 /**
- * `aethel-chaos/plugin`: what a plug-in needs to bring its own cluster, workloads, checkers and faults. A plug-in is a
- * module whose default export is a `Target`. The parts for clusters of containers are in `aethel-chaos/docker`.
+ * The entry point `aethel-chaos/plugin` of the chaos lab, which is a package for fault-injection tests. It exports what
+ * a plug-in needs to provide its own cluster, workloads, checkers and faults. A plug-in is a module whose default
+ * export is a `Target`, which describes one system under test.
+ *
+ * The parts for building a cluster of containers are exported by docker.ts, as `aethel-chaos/docker`.
  */
 
-// Targets: a system under test, and the programs that run it. `main` is the whole command line.
+// Targets. A target describes a system under test. This group also contains the functions that run a target, among them
+// `main`, which implements the lab's whole command line.
 export { main } from './cli/main.ts';
 export { LimitExceededError, NotSteadyError, ScenarioUnsupportedError, type RunContext } from './core/lab.ts';
 export type { Run } from './core/run/results.ts';
@@ -25,7 +29,7 @@ export type { Translations } from './report/translation.ts';
 export { runAndReport } from './report/write.ts';
 export type { PluginModule } from './session/subject.ts';
 
-// Workloads: clients, and the operations that they record in the history.
+// Workloads. A workload consists of clients that use the system and record their operations in the run's history.
 export { CallTracker, defineCall } from './core/history/call.ts';
 export type { Call, InferCall, CallType } from './core/history/call.ts';
 export { FAULT_EVENT, LAB_EVENTS } from './core/history/events.ts';
@@ -37,12 +41,12 @@ export { findBudgetMs, type RunClaims } from './core/history/properties.ts';
 export { createOutcomeLane } from './core/lane.ts';
 export type { WorkloadClients, FaultWatch, FaultHold, Injection, TargetWorkload } from './core/workload.ts';
 
-// Checkers: they read a history, and say whether a claim holds.
+// Checkers. A checker reads the history and decides whether a claim, such as "no write is lost", is true.
 export { CheckerSet, createFinding, requireCoverage, createUnknownFinding } from './core/checker.ts';
 export type { Checker, CheckerState, CoverageCondition, Finding, Violation } from './core/checker.ts';
 export { listCheckers } from './core/run/judgement.ts';
 
-// Scenarios: which fault hits which nodes, and when. The nemesis plays them.
+// Scenarios. A scenario describes which fault affects which nodes, and when. The nemesis injects and heals the faults.
 export { Nemesis } from './core/nemesis/nemesis.ts';
 export {
   type ScheduledAction,
@@ -63,7 +67,8 @@ export type { ExploreVariant, SweepVariant } from './core/search/variants.ts';
 export type { TargetSchema } from './core/scenario/target-schema.ts';
 export { drawRandomSteps } from './core/search/random-steps.ts';
 
-// Faults: each is written once against capabilities, and proves that it took effect.
+// Faults. A fault is implemented once for all clusters that offer the capabilities that it needs, such as killing a
+// node. Each fault collects evidence that it took effect.
 export { createInjector, findFaultsNeeding } from './core/fault-kind.ts';
 export type { FaultFacts, FaultKind, Injector } from './core/fault-kind.ts';
 export {
@@ -83,7 +88,7 @@ export { extendFault } from './faults/parts/on-top.ts';
 export { StepFault } from './faults/parts/steps.ts';
 export { createFaultPerNode } from './faults/parts/together.ts';
 
-// Clusters: nodes with their capabilities.
+// Clusters. A cluster is a set of nodes, together with the capabilities that faults can use.
 export { BackendUnavailableError, HOG_SECONDS_MAX, NodeStartError } from './core/cluster.ts';
 export type { PortReaction, Backend, Capability, CloseReport, Cluster, ClusterNode } from './core/cluster.ts';
 export type {
@@ -98,7 +103,8 @@ export type {
 export type { LabBackend, Network, NodeClock, NodeDisk, NodeState, Preparation } from './core/cluster.ts';
 export type { ProcessStatus, StateChange, StateChecksums, StopReport } from './core/cluster.ts';
 
-// Parts for any cluster of real nodes: proofs of cuts, stored state, and clean-up after a killed lab.
+// Helpers for any cluster of real nodes. They verify and inject network faults, change a node's stored state, and clean
+// up after the lab's process has been killed.
 export { checkProbeMatrix, type ProbeReach } from './backends/matrix.ts';
 export {
   LAB_DIRECTORY_PREFIX,

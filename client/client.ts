@@ -1,4 +1,8 @@
-/** The calls of the HTTP API, as methods. */
+/**
+ * The public client of Aethel Lattice, a replicated key-value store. Each method builds a request for the nodes' HTTP
+ * API. ./endpoint-pool.ts sends the request and retries it, and ./session.ts makes sure that the client sees its own
+ * writes on whichever node responds.
+ */
 import { LatticeError, UnknownOutcomeError } from './errors.ts';
 import { PROBLEM } from './failures.ts';
 import { parseResponse, stringify } from './json.ts';
@@ -9,201 +13,294 @@ import { Session } from './session.ts';
 import type { BatchEntry, Change, Entry, Json, Sibling, Written, WrittenBatch } from './types.ts';
 import { watch } from './watch.ts';
 
-const STATE = '/api/lattice/state';
-/** Keys travel in queries and bodies, because proxies decode and normalise paths. */
-const ENTRY = '/api/lattice/entry';
-const DELETE_PREFIX = '/api/lattice/delete-prefix';
+const STATE_PATH = '/api/lattice/state';
+/** A key is sent in the query or the body instead of the path, because proxies decode and normalise paths. */
+const ENTRY_PATH = '/api/lattice/entry';
+const DELETE_PREFIX_PATH = '/api/lattice/delete-prefix';
+const IDEMPOTENCY_KEY_BYTES = 16;
 
 type BatchOptions = Pick<WriteOptions, 'signatures' | 'timeoutMs' | 'w'>;
-type WithSiblings<T> = Entry<T> & { readonly siblings: readonly Sibling<T>[] };
+/** An entry together with the concurrent writes of its key that lost against it. */
+type EntryWithSiblings<T> = Entry<T> & { readonly siblings: readonly Sibling<T>[] };
 
-interface Page {
+/** One page of a listing. Whether it has `entries`, `keys` or neither depends on the query. */
+interface ListingPage {
   readonly entries?: readonly Entry[];
   readonly keys?: readonly string[];
   readonly count: number;
+  /** Set if the node cannot reach any other member of its cluster, so the page may be outdated. */
   readonly stale?: true;
+  /** Null on the last page. */
   readonly next_cursor: string | null;
 }
 
+/** The response to one request of `deletePrefix`. `next_after` is the key after which to continue, if any. */
+type DeletePrefixPage = WrittenBatch & { readonly next_after: string | null };
+
 export class LatticeClient {
   readonly #options: ClientOptions;
-  readonly #nodes: Nodes;
+  readonly #endpointPool: Nodes;
   readonly #session: Session;
 
   constructor(options: ClientOptions) {
     this.#options = options;
-    this.#nodes = new Nodes(options);
+    this.#endpointPool = new Nodes(options);
     this.#session = new Session(options.sessionMs);
   }
 
-  /** @returns null when the key has no value */
+  /**
+   * Returns the entry of a key, or null if the key has no value.
+   *
+   * @example
+   * const entry = await client.get<{ name: string }>('user/ada');
+   * console.log(entry?.value.name);
+   */
   async get<T = Json>(
     key: string,
     options: { readonly signal?: AbortSignal } = {},
-  ): Promise<WithSiblings<T> | null> {
+  ): Promise<EntryWithSiblings<T> | null> {
     try {
-      return await this.#read(ENTRY + queryOf({ key }), this.#session.ofKeys([key]), options.signal);
+      return await this.#read(ENTRY_PATH + queryOf({ key }), this.#session.ofKeys([key]), options.signal);
     } catch (error) {
-      if (isAbsent(error)) return null;
-      throw error;
-    }
-  }
-
-  /** Resolves when the write is durable. Rejects with a TypeError if JSON cannot hold the value as it is. */
-  async put(key: string, value: Json, options: PutOptions = {}): Promise<Written> {
-    const body = entryText({ key, value, ttl_ms: options.ttlMs }, 'entry');
-    return this.#writeKeys([key], { kind: 'put', path: ENTRY, body }, options);
-  }
-
-  /** @returns null when the key was gone already, perhaps through a lost try of this call */
-  async delete(key: string, options: WriteOptions = {}): Promise<Written | null> {
-    const body = entryText({ key, delete: true }, 'entry');
-    try {
-      return await this.#writeKeys([key], { kind: 'delete', path: ENTRY, body }, options);
-    } catch (error) {
-      // After a lost try, nobody knows whether its condition held, or how many members have it.
-      const isPlain = !isConditional(options) && (options.w ?? 1) === 1;
-      if (isAbsent(error instanceof UnknownOutcomeError && isPlain ? error.cause : error)) return null;
+      if (isKeyNotFoundError(error)) return null;
       throw error;
     }
   }
 
   /**
-   * One node writes all entries or none; other nodes may show a part of them for a while. Deleting a key without a
-   * value fails with 404.
+   * Sets the value of a key, and resolves when the write is durable.
+   *
+   * @throws TypeError if JSON cannot represent the value exactly.
+   * @example
+   * await client.put('user/ada', { name: 'Ada' }, { w: 'majority' });
+   * await client.put('session/ada', 'open', { ttlMs: 900_000 });
+   */
+  async put(key: string, value: Json, options: PutOptions = {}): Promise<Written> {
+    const body = serializeEntry({ key, value, ttl_ms: options.ttlMs }, 'entry');
+    return this.#writeKeys([key], { kind: 'put', path: ENTRY_PATH, body }, options);
+  }
+
+  /**
+   * Deletes a key.
+   *
+   * @returns Null if the key already had no value. That includes the case in which an earlier attempt of this same call
+   *   deleted the key, but its response was lost.
+   * @example
+   * await client.delete('user/ada', { w: 'majority' });
+   */
+  async delete(key: string, options: WriteOptions = {}): Promise<Written | null> {
+    const body = serializeEntry({ key, delete: true }, 'entry');
+    try {
+      return await this.#writeKeys([key], { kind: 'delete', path: ENTRY_PATH, body }, options);
+    } catch (error) {
+      if (isKeyNotFoundError(error)) return null;
+
+      // If a response was lost and the retry finds the key missing, a plain delete has reached its goal. With a
+      // condition or with `w`, it remains unknown whether the condition was met, or how many members have the delete.
+      const isPlainDelete = !isConditional(options) && (options.w ?? 1) === 1;
+      const hasRetryFoundNoKey = error instanceof UnknownOutcomeError && isKeyNotFoundError(error.cause);
+      if (isPlainDelete && hasRetryFoundNoKey) return null;
+      throw error;
+    }
+  }
+
+  /**
+   * Writes and deletes several keys. The node that receives the batch applies all of its entries or none, but other
+   * nodes may briefly show only some of them. The batch fails with status 404 if it deletes a key that has no value.
+   *
+   * @example
+   * await client.batch([
+   *   { key: 'order/17', value: { item: 'book' } },
+   *   { key: 'cart/ada', delete: true },
+   * ]);
    */
   async batch(entries: readonly BatchEntry[], options: BatchOptions = {}): Promise<WrittenBatch> {
-    const body = `{"entries":[${entries.map((entry, at) => entryText(entry, `entries[${at}]`)).join()}]}`;
+    const serializedEntries = entries.map((entry, index) => serializeEntry(entry, `entries[${index}]`));
+    const body = `{"entries":[${serializedEntries.join()}]}`;
     const kind = entries.some((entry) => 'delete' in entry) ? 'delete' : 'put';
-    const keys = entries.map(({ key }) => key);
-    return this.#writeKeys(keys, { kind, path: STATE, body }, options);
+    const keys = entries.map((entry) => entry.key);
+    return this.#writeKeys(keys, { kind, path: STATE_PATH, body }, options);
   }
 
   /**
-   * Deletes the keys with a prefix, 1,000 at a time. After an error some may be deleted; call it again.
+   * Deletes all keys that have this prefix, 1,000 at a time. If the call fails, some of the keys may already be
+   * deleted, and calling it again deletes the rest.
    *
-   * @returns how many it deleted, not counting those of tries whose answer was lost
+   * @returns The number of deleted keys. It excludes the keys that were deleted by an attempt whose response was lost.
+   * @example
+   * const deletedCount = await client.deletePrefix('cart/');
    */
   async deletePrefix(prefix: string, options: Omit<BatchOptions, 'signatures'> = {}): Promise<number> {
     const sentAt = performance.now();
     const session = this.#session.ofRange({ prefix });
-    let deleted = 0;
-    let after: string | null = null;
+    let deletedCount = 0;
+    let continueAfterKey: string | null = null;
+
     do {
-      const tokens: string[] = [];
-      const body = JSON.stringify({ prefix, after });
-      const page: WrittenBatch & { readonly next_after: string | null } = await this.#write(
-        { kind: 'delete', path: DELETE_PREFIX, body, session, onSession: (token) => tokens.push(token) },
+      // A session token arrives with the headers, but only the body shows the keys to which the token belongs.
+      const sessionTokens: string[] = [];
+      const onSessionToken = (token: string): void => {
+        sessionTokens.push(token);
+      };
+      const body = JSON.stringify({ prefix, after: continueAfterKey });
+      const page: DeletePrefixPage = await this.#write(
+        { kind: 'delete', path: DELETE_PREFIX_PATH, body, session, onSession: onSessionToken },
         options,
       );
-      const keys = page.entries.map(({ key }) => key);
-      for (const token of tokens) this.#session.note(keys, token, sentAt);
-      deleted += keys.length;
-      after = page.next_after;
-    } while (after !== null);
-    return deleted;
-  }
 
-  /** Reads page by page. A key that exists throughout the listing appears exactly once. */
-  async *list<T = Json>(range: Range = {}): AsyncGenerator<WithSiblings<T>, void, undefined> {
-    for await (const { entries = [], stale } of this.#pages(range, {}))
-      for (const entry of entries) yield { ...(entry as WithSiblings<T>), ...(stale && { stale }) };
-  }
+      const deletedKeys = page.entries.map((entry) => entry.key);
+      for (const token of sessionTokens) this.#session.note(deletedKeys, token, sentAt);
+      deletedCount += deletedKeys.length;
+      continueAfterKey = page.next_after;
+    } while (continueAfterKey !== null);
 
-  /** As `list`, without reading values. */
-  async *keys(range: Range = {}): AsyncGenerator<string, void, undefined> {
-    for await (const { keys = [] } of this.#pages(range, { keys: '1', limit: '1000' })) yield* keys;
-  }
-
-  async count(range: Range = {}): Promise<number> {
-    let sum = 0;
-    for await (const { count } of this.#pages(range, { count: '1' })) sum += count;
-    return sum;
+    return deletedCount;
   }
 
   /**
-   * Follows all changes under a prefix, until the signal or a `break` ends it. After a lost connection it resumes where
-   * it stopped, or starts with a `snapshot` at another node. So the caller never misses a change silently.
+   * Lists the entries in a range, page by page. A key that exists throughout the listing appears exactly once.
    *
-   * @param options.from a `cursor` of an earlier watch, or `now`; default: a snapshot first
+   * @example
+   * for await (const { key, value } of client.list({ prefix: 'user/' })) console.log(key, value);
+   */
+  async *list<T = Json>(range: Range = {}): AsyncGenerator<EntryWithSiblings<T>, void, undefined> {
+    for await (const { entries = [], stale } of this.#fetchPages(range, {})) {
+      const staleField = stale ? { stale } : {};
+      for (const entry of entries) yield { ...(entry as EntryWithSiblings<T>), ...staleField };
+    }
+  }
+
+  /**
+   * Lists the keys in a range like `list`, but without their values.
+   *
+   * @example
+   * for await (const key of client.keys({ start: 'order/100', end: 'order/200' })) console.log(key);
+   */
+  async *keys(range: Range = {}): AsyncGenerator<string, void, undefined> {
+    for await (const { keys = [] } of this.#fetchPages(range, { keys: '1', limit: '1000' })) yield* keys;
+  }
+
+  /**
+   * Counts the keys in a range.
+   *
+   * @example
+   * const userCount = await client.count({ prefix: 'user/' });
+   */
+  async count(range: Range = {}): Promise<number> {
+    let totalCount = 0;
+    for await (const page of this.#fetchPages(range, { count: '1' })) totalCount += page.count;
+    return totalCount;
+  }
+
+  /**
+   * Yields all changes of the keys that have a prefix, until the signal aborts or the caller stops iterating. After a
+   * lost connection, the watch either resumes where it stopped, or starts over with a `snapshot` from another node. The
+   * caller therefore never misses a change without being notified.
+   *
+   * @param options.from The `cursor` of a change from an earlier watch, or `now` to get only future changes. By
+   *   default, the watch begins with a snapshot of the current entries.
+   * @example
+   * for await (const change of client.watch({ prefix: 'user/' })) {
+   *   if (change.type === 'put') console.log(change.key, change.value);
+   * }
    */
   watch<T = Json>(
     options: { readonly prefix?: string; readonly from?: string; readonly signal?: AbortSignal } = {},
   ): AsyncGenerator<Change<T>, void, undefined> {
-    return watch<T>(this.#nodes, options, this.#options);
+    return watch<T>(this.#endpointPool, options, this.#options);
   }
 
+  /** Sends a read, and marks its result as `stale` if the node cannot reach any other member of its cluster. */
   async #read<T>(path: string, session: string, signal?: AbortSignal): Promise<T> {
-    const { text, isCutOff } = await this.#nodes.call({ kind: 'read', path, session, signal });
-    return { ...(parseResponse(text) as T), ...(isCutOff && { stale: true }) };
+    const { text, isCutOff } = await this.#endpointPool.call({ kind: 'read', path, session, signal });
+    const result = parseResponse(text) as T;
+    const staleField = isCutOff ? { stale: true } : {};
+    return { ...result, ...staleField };
   }
 
+  /** Sends a write of known keys, and stores the response's session token for these keys. */
   #writeKeys<T>(
     keys: readonly string[],
     request: Omit<Request, 'session'>,
     options: WriteOptions,
   ): Promise<T> {
     const sentAt = performance.now();
-    const onSession = (token: string): void => this.#session.note(keys, token, sentAt);
-    return this.#write({ ...request, session: this.#session.ofKeys(keys), onSession }, options);
+    const onSessionToken = (token: string): void => this.#session.note(keys, token, sentAt);
+    return this.#write(
+      { ...request, session: this.#session.ofKeys(keys), onSession: onSessionToken },
+      options,
+    );
   }
 
-  /** Retries of a write carry the same Idempotency-Key, so a node does not apply it twice. */
   async #write<T>(request: Request, options: WriteOptions): Promise<T> {
-    const { w, timeoutMs, signatures, ifMatch, ifNoneMatch } = options;
+    const { timeoutMs, signatures, ifMatch, ifNoneMatch } = options;
     const query = queryOf({
-      w: w?.toString(),
+      w: options.w?.toString(),
       timeout_ms: timeoutMs?.toString(),
       signatures: signatures === true ? '1' : undefined,
     });
-    const { text } = await this.#nodes.call({
+
+    // All attempts of this write carry the same idempotency key, so a node does not apply the write twice.
+    const headers: Record<string, string> = { 'Idempotency-Key': generateIdempotencyKey() };
+    if (ifMatch !== undefined) headers['If-Match'] = toEntityTag(ifMatch);
+    if (ifNoneMatch !== undefined) headers['If-None-Match'] = toEntityTag(ifNoneMatch);
+
+    const { text } = await this.#endpointPool.call({
       ...request,
       kind: isConditional(options) ? 'conditional' : request.kind,
       path: request.path + query,
-      headers: {
-        'Idempotency-Key': newName(),
-        ...(ifMatch !== undefined && { 'If-Match': tagOf(ifMatch) }),
-        ...(ifNoneMatch !== undefined && { 'If-None-Match': tagOf(ifNoneMatch) }),
-      },
+      headers,
       waitMs: timeoutMs ?? 0,
     });
     return JSON.parse(text) as T;
   }
 
-  async *#pages(range: Range, more: Readonly<Record<string, string>>): AsyncGenerator<Page, void, undefined> {
-    const { prefix, start, end, reverse } = range;
+  /** @param extraParameters Query parameters that select what each page contains. */
+  async *#fetchPages(
+    range: Range,
+    extraParameters: Readonly<Record<string, string>>,
+  ): AsyncGenerator<ListingPage, void, undefined> {
+    const { prefix, start, end } = range;
+    const reverse = range.reverse === true ? '1' : undefined;
     const session = this.#session.ofRange(range);
+
     let cursor: string | undefined;
     do {
-      const asked = { entries: '1', prefix, start, end, reverse: reverse === true ? '1' : undefined, cursor };
-      const page: Page = await this.#read(STATE + queryOf({ ...asked, ...more }), session);
+      const query = queryOf({ entries: '1', prefix, start, end, reverse, cursor, ...extraParameters });
+      const page: ListingPage = await this.#read(STATE_PATH + query, session);
       yield page;
       cursor = page.next_cursor ?? undefined;
     } while (cursor !== undefined);
   }
 }
 
-/** Beside the value, a field that is undefined is left out. */
-function entryText(entry: object, place: string): string {
-  const fields = Object.entries(entry).filter(([name, field]) => field !== undefined || name === 'value');
-  return stringify(Object.fromEntries(fields), place);
+/**
+ * Serialises an entry of a write. Undefined fields are omitted, except for `value`, so that an undefined value is
+ * reported as an error.
+ *
+ * @param location The name by which an error message refers to the entry.
+ */
+function serializeEntry(entry: object, location: string): string {
+  const fields = Object.entries(entry).filter(([name, value]) => value !== undefined || name === 'value');
+  return stringify(Object.fromEntries(fields), location);
 }
 
 function isConditional({ ifMatch, ifNoneMatch }: WriteOptions): boolean {
   return ifMatch !== undefined || ifNoneMatch !== undefined;
 }
 
-function tagOf(version: string): string {
+/** Formats a version for the headers If-Match and If-None-Match, in which everything but `*` must be quoted. */
+function toEntityTag(version: string): string {
   return version === '*' ? '*' : `"${version}"`;
 }
 
-/** `crypto.randomUUID` is missing on pages without TLS. */
-function newName(): string {
-  const bytes = crypto.getRandomValues(new Uint8Array(16));
+/** This avoids `crypto.randomUUID`, which browsers do not offer on pages without TLS. */
+function generateIdempotencyKey(): string {
+  const bytes = crypto.getRandomValues(new Uint8Array(IDEMPOTENCY_KEY_BYTES));
   return Array.from(bytes, (byte) => byte.toString(16).padStart(2, '0')).join('');
 }
 
-/** Any other 404 comes from a wrong endpoint or a proxy. */
-function isAbsent(error: unknown): boolean {
+/** Checks the problem type instead of the status, because a wrong endpoint or a proxy may also respond with 404. */
+function isKeyNotFoundError(error: unknown): boolean {
   return error instanceof LatticeError && error.type === `${PROBLEM}not-found`;
 }

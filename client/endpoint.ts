@@ -1,116 +1,172 @@
-/** One try of a request at one URL, which is a node or a load balancer. */
+/**
+ * Sends one attempt of a request to one endpoint, which is the URL of a node or of a load balancer. ./endpoint-pool.ts
+ * chooses the endpoints and retries failed attempts.
+ */
 import { LatticeError } from './errors.ts';
 import { failureOfAnswer, failureOfError, objectIn, PROBLEM, type Failed } from './failures.ts';
 import type { ClientOptions } from './options.ts';
 
 export interface Try {
-  /** with its query */
+  /** The path of the URL, including its query. */
   readonly path: string;
   readonly headers?: Readonly<Record<string, string>>;
-  /** JSON text of a write. Every write is a POST, because proxies repeat PUT and DELETE at other nodes */
+  /** The JSON body of a write. Every write is a POST, because proxies may repeat a PUT or a DELETE at another node. */
   readonly body?: string;
-  /** the answer is a stream of events, and is left unread */
+  /** Whether the response is a stream of events, which the caller reads itself. */
   readonly isStream?: boolean;
-  /** gets the session token of an answer, also of a failure */
+  /** Called with the session token of a response (see ./session.ts), even if the response is an error. */
   readonly onSession?: (token: string) => void;
   readonly signal?: AbortSignal | undefined;
 }
 
+/** A node's successful response. */
 export interface Answer {
-  /** JSON; '' for a stream */
+  /** The JSON body, or an empty string if the response is a stream. */
   readonly text: string;
+  /** Null unless the response is a stream. */
   readonly stream: ReadableStream<Uint8Array> | null;
-  /** the node reaches no other member */
+  /** Whether the node cannot reach any other member of its cluster. */
   readonly isCutOff: boolean;
 }
 
+/** Matches a character that is not printable ASCII. */
+const INVALID_HEADER_CHARACTER = /[^ -~]/;
+
 export class Endpoint {
-  readonly #url: string;
+  readonly #baseUrl: string;
   readonly #options: ClientOptions;
-  /** how far the node's clock is ahead of ours, if it has told us */
-  #aheadMs = 0;
+  /** How far the node's clock is ahead of the client's. It is 0 until the node refuses a write for being too late. */
+  #clockOffsetMs = 0;
 
   constructor(url: string, options: ClientOptions) {
     const { origin, pathname, username, password } = new URL(url);
-    if (!origin.startsWith('http') || username + password !== '')
+    const hasCredentials = username !== '' || password !== '';
+    if (!origin.startsWith('http') || hasCredentials)
       throw new TypeError('An endpoint must be an http or https URL without a user name or password.');
-    this.#url = origin + pathname.replace(/\/+$/, '');
+
+    const pathWithoutTrailingSlashes = pathname.replace(/\/+$/, '');
+    this.#baseUrl = origin + pathWithoutTrailingSlashes;
     this.#options = options;
   }
 
   /**
-   * @param ms how long to wait for the answer
-   * @param beginMs how long the node has to begin a write
-   * @throws the error of the token function, or the signal's reason
+   * Sends the request once. A failure of the node or the network is returned instead of thrown.
+   *
+   * @param timeoutMs How long to wait for the response.
+   * @param writeDeadlineMs How long the node has to begin a write. It must refuse a write that arrives later.
+   * @throws The error of the option `token` if that is a function, or the reason of the request's signal.
    */
-  async ask(request: Try, ms: number, beginMs: number): Promise<Answer | Failed> {
-    const late = new AbortController();
+  async ask(request: Try, timeoutMs: number, writeDeadlineMs: number): Promise<Answer | Failed> {
+    const timeoutController = new AbortController();
     const hint = request.isStream === true ? '; a proxy may be buffering the stream' : '';
-    const timer = setTimeout(() => late.abort(new Error(`timeout after ${Math.round(ms)} ms${hint}`)), ms);
+    const timer = setTimeout(() => {
+      timeoutController.abort(new Error(`timeout after ${Math.round(timeoutMs)} ms${hint}`));
+    }, timeoutMs);
+    const timeoutSignal = timeoutController.signal;
     const signal =
-      request.signal === undefined ? late.signal : AbortSignal.any([late.signal, request.signal]);
-    const deadline = Math.floor(Date.now() + this.#aheadMs + beginMs);
-    const outcome = await this.#send(request, deadline, signal).finally(() => clearTimeout(timer));
-    if (!('failure' in outcome)) return outcome;
+      request.signal === undefined ? timeoutSignal : AbortSignal.any([timeoutSignal, request.signal]);
+
+    const deadlineOnNodeClock = Math.floor(Date.now() + this.#clockOffsetMs + writeDeadlineMs);
+    const result = await this.#fetchResponse(request, deadlineOnNodeClock, signal).finally(() =>
+      clearTimeout(timer),
+    );
+    if (!('failure' in result)) return result;
     request.signal?.throwIfAborted();
-    const { type, problem } = outcome.error;
-    if (type === `${PROBLEM}too-late`) this.#aheadMs = Number(problem['now']) - Date.now();
-    return { ...outcome, isSilent: late.signal.aborted };
+
+    // A node that refuses a write as too late includes its current time, which corrects the next deadlines.
+    const { type, problem } = result.error;
+    if (type === `${PROBLEM}too-late`) this.#clockOffsetMs = Number(problem['now']) - Date.now();
+
+    return { ...result, isSilent: timeoutSignal.aborted };
   }
 
-  /** @returns null if anything answers within `ms` */
-  async probe(ms: number, signal?: AbortSignal): Promise<Failed | null> {
-    const outcome = await this.ask({ path: '/health', signal }, ms, ms);
-    return 'failure' in outcome && outcome.isSilent === true ? { ...outcome, failure: 'not done' } : null;
+  /**
+   * Tests whether the endpoint is responsive, without risking a write whose outcome would be unknown.
+   *
+   * @returns A failure if the test times out. Returns null for any other result, including an error.
+   */
+  async probe(timeoutMs: number, signal?: AbortSignal): Promise<Failed | null> {
+    const result = await this.ask({ path: '/health', signal }, timeoutMs, timeoutMs);
+    const hasTimedOut = 'failure' in result && result.isSilent === true;
+    return hasTimedOut ? { ...result, failure: 'not done' } : null;
   }
 
-  async #send(request: Try, deadline: number, signal: AbortSignal): Promise<Answer | Failed> {
+  async #fetchResponse(request: Try, deadline: number, signal: AbortSignal): Promise<Answer | Failed> {
     const { token, fetch = globalThis.fetch } = this.#options;
-    const { body } = request;
-    const bearer = typeof token === 'function' ? await unlessAborted(token(), signal) : token;
+
+    const bearerToken = typeof token === 'function' ? await waitUnlessAborted(token(), signal) : token;
     if (signal.aborted)
       return { failure: 'not done', error: new LatticeError('The token did not come in time.', 0) };
-    const headers = {
-      ...request.headers,
-      ...(body !== undefined && { 'Content-Type': 'application/json', 'Aethel-Deadline': String(deadline) }),
-      ...(bearer !== undefined && { Authorization: `Bearer ${bearer.trim()}` }),
-    };
-    // The error of `fetch` would look like a lost connection, and show the token.
-    for (const [name, value] of Object.entries(headers))
-      if (/[^ -~]/.test(value)) throw new TypeError(`${name} has a character that is not printable ASCII.`);
-    const init = { headers, signal, ...(body === undefined ? { method: 'GET' } : { method: 'POST', body }) };
+
+    const { body } = request;
+    const headers = createHeaders(request, deadline, bearerToken);
+    const methodAndBody = body === undefined ? { method: 'GET' } : { method: 'POST', body };
     try {
-      // A redirect can turn a POST into a GET, whose success would pass for that of the write.
-      return await this.#read(
-        request,
-        await fetch(this.#url + request.path, { ...init, redirect: 'manual' }),
-      );
+      // Redirects are not followed. A redirect can turn a POST into a GET, whose success would look like a write.
+      const response = await fetch(this.#baseUrl + request.path, {
+        headers,
+        signal,
+        ...methodAndBody,
+        redirect: 'manual',
+      });
+      return await this.#readResponse(request, response);
     } catch (error) {
-      return failureOfError(this.#url, error);
+      return failureOfError(this.#baseUrl, error);
     }
   }
 
-  async #read({ isStream = false, onSession }: Try, response: Response): Promise<Answer | Failed> {
-    const { ok, headers } = response;
+  async #readResponse(request: Try, response: Response): Promise<Answer | Failed> {
+    const { isStream = false, onSession: onSessionToken } = request;
+    const { headers } = response;
     const isCutOff = headers.has('Aethel-Cut-Off');
-    if (ok && isStream && headers.get('Content-Type')?.startsWith('text/event-stream') === true)
-      return { text: '', stream: response.body, isCutOff };
-    const session = headers.get('Aethel-Session');
-    if (session !== null) onSession?.(session);
+
+    if (response.ok && isStream) {
+      const isEventStream = headers.get('Content-Type')?.startsWith('text/event-stream') === true;
+      if (isEventStream) return { text: '', stream: response.body, isCutOff };
+    }
+
+    const sessionToken = headers.get('Aethel-Session');
+    if (sessionToken !== null) onSessionToken?.(sessionToken);
+
+    // A successful status is not enough, because the response might come from something other than a node.
     const text = await response.text();
-    if (ok && !isStream && objectIn(text)['success'] === true) return { text, stream: null, isCutOff };
-    return { ...failureOfAnswer(this.#url, response, text), isCutOff };
+    const isSuccess = response.ok && !isStream && objectIn(text)['success'] === true;
+    if (isSuccess) return { text, stream: null, isCutOff };
+
+    return { ...failureOfAnswer(this.#baseUrl, response, text), isCutOff };
   }
 }
 
-/** @returns undefined if the signal aborts first */
-function unlessAborted<T>(value: T | Promise<T>, signal: AbortSignal): Promise<T | undefined> {
+/** @throws TypeError if the value of a header is invalid. */
+function createHeaders(
+  request: Try,
+  deadline: number,
+  bearerToken: string | undefined,
+): Record<string, string> {
+  const headers: Record<string, string> = { ...request.headers };
+  if (request.body !== undefined) {
+    headers['Content-Type'] = 'application/json';
+    headers['Aethel-Deadline'] = String(deadline);
+  }
+  if (bearerToken !== undefined) headers['Authorization'] = `Bearer ${bearerToken.trim()}`;
+
+  // `fetch` would refuse such a header too, but its error would look like a lost connection, and reveal the token.
+  for (const [name, value] of Object.entries(headers)) {
+    if (INVALID_HEADER_CHARACTER.test(value))
+      throw new TypeError(`${name} has a character that is not printable ASCII.`);
+  }
+  return headers;
+}
+
+/** Waits for a value, but resolves with undefined if the signal aborts first. */
+function waitUnlessAborted<T>(value: T | Promise<T>, signal: AbortSignal): Promise<T | undefined> {
   return new Promise((resolve, reject) => {
-    const end = (): void => resolve(undefined);
-    if (signal.aborted) end();
-    signal.addEventListener('abort', end);
+    const handleAbort = (): void => resolve(undefined);
+    if (signal.aborted) handleAbort();
+    signal.addEventListener('abort', handleAbort);
+
     void Promise.resolve(value)
       .then(resolve, reject)
-      .finally(() => signal.removeEventListener('abort', end));
+      .finally(() => signal.removeEventListener('abort', handleAbort));
   });
 }

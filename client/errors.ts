@@ -1,13 +1,19 @@
-/** How calls fail. */
+/** The errors with which the methods of `LatticeClient` reject. */
 
-/** A node refused the call, no node could be reached (`status` 0), or the response is unreadable (`status` 200). */
+/**
+ * A call has failed. Either a node refused the call, or no node could be reached (`status` is 0), or the response could
+ * not be read (`status` is 200).
+ */
 export class LatticeError extends Error {
   override readonly name: string = 'LatticeError';
-  /** HTTP status; 0: there was no answer */
+  /** The HTTP status of the response, or 0 if there was no response. */
   readonly status: number;
-  /** the kind of problem, such as `urn:aethel:problem:precondition-failed`; '' without an answer */
+  /**
+   * The kind of problem that the node has reported, such as `urn:aethel:problem:precondition-failed`. It is an empty
+   * string if no node has responded.
+   */
   readonly type: string;
-  /** the whole answer, such as the current version of the key after 412 */
+  /** The whole body of the node's error response. After status 412, for example, it has the key's current version. */
   readonly problem: Readonly<Record<string, unknown>>;
 
   constructor(
@@ -24,9 +30,11 @@ export class LatticeError extends Error {
 }
 
 /**
- * The outcome of the write is unknown: the node became unreachable before it answered. A conditional write is not
- * retried at another node, which may not have seen the first attempt. Read the key and decide.
- * `status` is 0; `cause` is the failure of the last tries.
+ * A write may or may not have been applied, because the node became unreachable before it responded. Read the key to
+ * find out what happened. The client does not retry a conditional write at another node, because that node might not
+ * have seen the first attempt.
+ *
+ * The error's `status` is 0, and its `cause` is the failure of the last attempts.
  */
 export class UnknownOutcomeError extends LatticeError {
   override readonly name = 'UnknownOutcomeError';

@@ -1,94 +1,143 @@
 /**
- * What a failed try says about its request:
- *
- *   refused    a node says that the request is wrong, or that too few members have acknowledged it
- *   not done   a node says that it did nothing, or could not be reached
- *   unusable   not done, and a retry will not help here: TLS failed, or a proxy turned the request down
- *   unknown    the node went away, its disk failed, or a proxy gave up on it
+ * Classifies a failed attempt of a request by what it reveals: whether the request may have taken effect, and whether
+ * a retry can help. ./retry-state.ts uses the classification to decide on the next attempt.
  */
 import { LatticeError } from './errors.ts';
 
 export interface Failed {
+  /**
+   * The class of the failure.
+   *
+   * - `refused`: A node has reported that the request is invalid, or that too few members have acknowledged it.
+   * - `not done`: A node has reported that it did nothing, or the node could not be reached.
+   * - `unusable`: Nothing was done, and a retry at this endpoint will not help, because TLS failed or a proxy rejected
+   *   the request.
+   * - `unknown`: The request may have taken effect. The node went offline, its disk failed, or a proxy timed out.
+   */
   readonly failure: 'refused' | 'not done' | 'unusable' | 'unknown';
   readonly error: LatticeError;
-  /** the try ran out of time */
+  /** Whether the client's timeout expired before the response arrived. */
   readonly isSilent?: boolean;
-  /** the node reaches no other member */
+  /** Whether the node cannot reach any other member of its cluster. */
   readonly isCutOff?: boolean;
 }
 
+/** The field `type` of every error response from a node begins with this prefix. */
 export const PROBLEM = 'urn:aethel:problem:';
-/** Problems which mean that the node did not act, although they lack `"accepted": false`. */
-const NOT_DONE: ReadonlySet<string> = new Set(
+/** The problem types which mean that the node did nothing, although their responses lack `"accepted": false`. */
+const NOT_DONE_PROBLEM_TYPES: ReadonlySet<string> = new Set(
   ['starting', 'catching-up', 'unavailable', 'healing', 'unknown-host', 'request-timeout'].map(
-    (slug) => PROBLEM + slug,
+    (name) => PROBLEM + name,
   ),
 );
-/** Error codes which mean that no connection was made, unless a read or a write has failed. */
-const UNREACHED = /^(ECONNREFUSED|ENOTFOUND|EAI_AGAIN|E(HOST|NET)UNREACH|UND_ERR_CONNECT_TIMEOUT)$/;
-/** Error codes of a TLS handshake. Other TLS errors can come after the request was sent. */
-const BAD_CERTIFICATE = /CERT|CRL|^UNABLE_TO_|^INVALID_(CA|PURPOSE)$|^PATH_LENGTH_EXCEEDED$|UNKNOWN_CA$/;
-const BAD_PROTOCOL = /^ERR_SSL_.*(HANDSHAKE|PROTOCOL|WRONG_VERSION_NUMBER|PACKET_LENGTH_TOO_LONG)/;
+/** The error codes which mean that no connection was made, unless they come from reading or writing a socket. */
+const CONNECT_ERROR_CODES = /^(ECONNREFUSED|ENOTFOUND|EAI_AGAIN|E(HOST|NET)UNREACH|UND_ERR_CONNECT_TIMEOUT)$/;
 
-/** For any answer but a node's success. @param text its body */
-export function failureOfAnswer(endpoint: string, { status }: Response, text: string): Failed {
-  const body = objectIn(text);
+// These two patterns match only errors of the TLS handshake. Other TLS errors can occur after the request was sent.
+const TLS_CERTIFICATE_ERROR_CODES =
+  /CERT|CRL|^UNABLE_TO_|^INVALID_(CA|PURPOSE)$|^PATH_LENGTH_EXCEEDED$|UNKNOWN_CA$/;
+const TLS_PROTOCOL_ERROR_CODES =
+  /^ERR_SSL_.*(HANDSHAKE|PROTOCOL|WRONG_VERSION_NUMBER|PACKET_LENGTH_TOO_LONG)/;
+
+/** An error message quotes a proxy's response. It examines the start of the body, and shows a shorter excerpt. */
+const MAX_EXAMINED_BODY_LENGTH = 1000;
+const MAX_EXCERPT_LENGTH = 100;
+const HTML_TAGS_AND_SPACES = /(<[^<>]*>|\s)+/g;
+
+/** Classifies any response other than a node's success. The response may come from a node or from a proxy. */
+export function failureOfAnswer(endpointUrl: string, { status }: Response, bodyText: string): Failed {
+  const body = objectIn(bodyText);
   const error = new LatticeError(String(body['detail']), status, body);
-  if (!error.type.startsWith(PROBLEM)) {
-    const words = text
-      .slice(0, 1000)
-      .replace(/(<[^<>]*>|\s)+/g, ' ')
-      .slice(0, 100)
-      .trim();
-    const message = `The answer of ${endpoint} is not from a node: HTTP ${status} ${words}`;
-    return { failure: failureOfProxy(status), error: new LatticeError(message.trim(), status) };
+
+  const isFromNode = error.type.startsWith(PROBLEM);
+  if (!isFromNode) {
+    const message = `The answer of ${endpointUrl} is not from a node: HTTP ${status} ${createExcerpt(bodyText)}`;
+    return { failure: classifyProxyStatus(status), error: new LatticeError(message.trim(), status) };
   }
-  if (NOT_DONE.has(error.type) || body['accepted'] === false) return { failure: 'not done', error };
-  return { failure: status < 500 || body['accepted'] === true ? 'refused' : 'unknown', error };
+
+  // A node sets `accepted` to false if it has not applied a write. It sets the field to true if it has applied the
+  // write, but too few members have acknowledged it. A server error without that field leaves the outcome unknown.
+  if (NOT_DONE_PROBLEM_TYPES.has(error.type) || body['accepted'] === false)
+    return { failure: 'not done', error };
+  const isOutcomeKnown = status < 500 || body['accepted'] === true;
+  return { failure: isOutcomeKnown ? 'refused' : 'unknown', error };
 }
 
-/** @returns {} when the text is not a JSON object */
+/** Parses a response's body so that its fields can be read. Invalid JSON results in an empty object. */
 export function objectIn(text: string): Readonly<Record<string, unknown>> {
   try {
+    // `Object()` converts null and primitive values into objects.
     return Object(JSON.parse(text)) as Record<string, unknown>;
   } catch {
     return {};
   }
 }
 
-function failureOfProxy(status: number): Failed['failure'] {
-  if (status === 429) return 'not done';
-  // Some proxies report their own time-out as 408 or 499.
-  return status >= 300 && status < 499 && status !== 408 ? 'unusable' : 'unknown';
-}
+/** Classifies an error that `fetch` has thrown. Browsers do not reveal the cause, so the result there is `unknown`. */
+export function failureOfError(endpointUrl: string, fetchError: unknown): Failed {
+  const cause = getProperty(fetchError, 'cause') ?? fetchError;
+  const code = getStringProperty(cause, 'code');
+  const message = getStringProperty(cause, 'message');
+  const syscall = getStringProperty(cause, 'syscall');
 
-/** For an error of `fetch`. Browsers give no cause, so there every such failure is unknown. */
-export function failureOfError(endpoint: string, thrown: unknown): Failed {
-  const cause = fieldOf(thrown, 'cause') ?? thrown;
-  const [code = '', message = '', syscall] = ['code', 'message', 'syscall'].map((name) =>
-    textOf(cause, name),
-  );
   const reason = message.includes(code) ? message : `${message} (${code})`;
-  const error = new LatticeError(`No answer from ${endpoint}: ${reason.trim()}`, 0, {}, { cause: thrown });
-  if (BAD_CERTIFICATE.test(code) || BAD_PROTOCOL.test(code)) return { failure: 'unusable', error };
-  const isUnreached =
+  const error = new LatticeError(
+    `No answer from ${endpointUrl}: ${reason.trim()}`,
+    0,
+    {},
+    { cause: fetchError },
+  );
+
+  const hasHandshakeFailed = TLS_CERTIFICATE_ERROR_CODES.test(code) || TLS_PROTOCOL_ERROR_CODES.test(code);
+  if (hasHandshakeFailed) return { failure: 'unusable', error };
+
+  const wasSocketInUse = syscall === 'read' || syscall === 'write';
+  const hasConnectFailed =
     syscall === 'connect' ||
     message.includes('before secure TLS connection was established') ||
-    (UNREACHED.test(code) && syscall !== 'read' && syscall !== 'write');
-  return { failure: isUnreached ? 'not done' : 'unknown', error };
+    (CONNECT_ERROR_CODES.test(code) && !wasSocketInUse);
+  return { failure: hasConnectFailed ? 'not done' : 'unknown', error };
 }
 
-/** Whether an error of `fetch` shows that no connection was made, so nothing was sent. Always false in browsers. */
+/**
+ * Returns whether an error of `fetch` shows that no connection was made, which means that nothing was sent. In
+ * browsers, the result is always false.
+ *
+ * @example
+ * try {
+ *   await fetch('http://127.0.0.1:8001/health');
+ * } catch (error) {
+ *   if (isConnectError(error)) console.log('The request was not sent, so it is safe to repeat it.');
+ * }
+ */
 export function isConnectError(error: unknown): boolean {
+  // The endpoint's URL is needed only for the message, which is not used here.
   return failureOfError('', error).failure === 'not done';
 }
 
-function textOf(error: unknown, name: string): string {
-  const field = fieldOf(error, name);
-  return typeof field === 'string' ? field : '';
+function classifyProxyStatus(status: number): Failed['failure'] {
+  const isRateLimited = status === 429;
+  if (isRateLimited) return 'not done';
+
+  // Some proxies report their own timeout as 408 or 499, and by then the node may have received the request.
+  const isProxyTimeout = status === 408 || status === 499;
+  const isRedirectOrClientError = status >= 300 && status < 500;
+  return isRedirectOrClientError && !isProxyTimeout ? 'unusable' : 'unknown';
 }
 
-/** Errors of `fetch` may come from another realm, where `instanceof` fails. */
-function fieldOf(error: unknown, name: string): unknown {
+/** Returns the first words of a body, which is often an HTML page. */
+function createExcerpt(bodyText: string): string {
+  const plainText = bodyText.slice(0, MAX_EXAMINED_BODY_LENGTH).replace(HTML_TAGS_AND_SPACES, ' ');
+  return plainText.slice(0, MAX_EXCERPT_LENGTH).trim();
+}
+
+/** Returns a property of an error, or an empty string if the property is not a string. */
+function getStringProperty(error: unknown, name: string): string {
+  const value = getProperty(error, name);
+  return typeof value === 'string' ? value : '';
+}
+
+/** This avoids `instanceof Error`, which fails if `fetch` belongs to another JavaScript realm, such as a VM context. */
+function getProperty(error: unknown, name: string): unknown {
   return typeof error === 'object' && error !== null ? Reflect.get(error, name) : undefined;
 }

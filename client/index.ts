@@ -1,4 +1,10 @@
-/** A client for Aethel Lattice. README.md shows how to use it. */
+/**
+ * The public exports of the client package for Aethel Lattice, a replicated key-value store. The package works in Node
+ * and in browsers, and README.md shows how to use it.
+ *
+ * To understand the implementation, read ./client.ts for the methods, and then ./endpoint-pool.ts and ./retry-state.ts
+ * for how a call is retried across nodes.
+ */
 export { LatticeClient } from './client.ts';
 export type { ClientOptions, PutOptions, Range, WriteOptions } from './options.ts';
 export { LatticeError, UnknownOutcomeError } from './errors.ts';

@@ -1,55 +1,84 @@
 /**
- * JSON that keeps a value as it is, or refuses it. JSON.stringify turns NaN into null, -0 into 0, a Map into {} and a
- * Date into a string, and drops undefined. JSON.parse rounds long numbers.
+ * Converts values to and from JSON without changing them. If a value would not survive the round trip, these functions
+ * throw instead.
+ *
+ * The built-in functions change values silently. JSON.stringify turns NaN into null, -0 into 0, a Map into {} and a
+ * Date into a string, and it drops undefined. JSON.parse rounds long numbers.
  */
 import { LatticeError } from './errors.ts';
 
-/** Nodes accept no deeper body. The limit also ends a cycle. */
-const DEPTH_MAX = 128;
-/** A string, with its colon if it is a name; or a number. */
-const TOKEN = /("[^"\\]*(?:\\.[^"\\]*)*")(\s*:)?|-?\d[\d.eE+-]*/g;
+/** Nodes do not accept a more deeply nested body. The limit also stops the recursion on a circular value. */
+const MAX_DEPTH = 128;
+const MAX_LOCATION_LENGTH_IN_ERROR = 200;
+const MAX_NUMBER_LENGTH_IN_ERROR = 40;
+/**
+ * Matches a string or a number in a JSON text. The first group captures a string with its quotes. The second group
+ * captures the colon that follows the string if the string is a property name.
+ */
+const STRING_OR_NUMBER = /("[^"\\]*(?:\\.[^"\\]*)*")(\s*:)?|-?\d[\d.eE+-]*/g;
+/** Matches a number that a double might not hold, because it has 16 or more characters or a three-digit exponent. */
+const LONG_NUMBER = /.{16}|e[+-]?\d{3}/i;
 
 /**
- * @param place names the value in an error
- * @throws TypeError if a read would not return an equal value
+ * Serialises a value as JSON.
+ *
+ * @param location The name by which an error message refers to the value, such as `entry.value`.
+ * @throws TypeError if parsing the result would not return an equal value.
  */
-export function stringify(value: unknown, place: string, depth = 0): string {
+export function stringify(value: unknown, location: string, depth = 0): string {
   if (Object.is(value, -0)) return '-0';
-  if (value === null || typeof value === 'string' || typeof value === 'boolean' || Number.isFinite(value))
-    return JSON.stringify(value);
-  if (typeof value !== 'object')
-    throw notJson(place, typeof value === 'number' ? String(value) : typeof value);
-  if (depth > DEPTH_MAX) throw notJson(place, 'circular, or nested too deeply');
-  if (
-    Object.getOwnPropertySymbols(value).some((name) =>
-      Object.prototype.propertyIsEnumerable.call(value, name),
-    )
-  )
-    throw notJson(place, 'an object with a symbol as a name');
+
+  const isJsonPrimitive =
+    value === null || typeof value === 'string' || typeof value === 'boolean' || Number.isFinite(value);
+  if (isJsonPrimitive) return JSON.stringify(value);
+
+  if (typeof value !== 'object') {
+    // The only numbers that get here are NaN and the infinities, which the message shows by name.
+    const description = typeof value === 'number' ? String(value) : typeof value;
+    throw createNotJsonError(location, description);
+  }
+  if (depth > MAX_DEPTH) throw createNotJsonError(location, 'circular, or nested too deeply');
+  if (hasEnumerableSymbol(value)) throw createNotJsonError(location, 'an object with a symbol as a name');
+
   if (Array.isArray(value)) {
-    const items = Array.from(value, (item, at) => stringify(item, `${place}[${at}]`, depth + 1));
-    if (Object.keys(value).length > items.length) throw notJson(place, 'an array with named members');
+    const items = Array.from(value, (item, index) => stringify(item, `${location}[${index}]`, depth + 1));
+    const hasNamedProperties = Object.keys(value).length > items.length;
+    if (hasNamedProperties) throw createNotJsonError(location, 'an array with named members');
     return `[${items.join()}]`;
   }
-  // A plain object may come from another realm, which has its own Object.prototype.
-  const prototype: unknown = Object.getPrototypeOf(value);
-  if (prototype !== null && Object.getPrototypeOf(prototype) !== null)
-    throw notJson(place, 'not a plain object');
-  const members = Object.entries(value).map(
-    ([name, part]) => `${JSON.stringify(name)}:${stringify(part, `${place}.${name}`, depth + 1)}`,
-  );
-  return `{${members.join()}}`;
+
+  if (!isPlainObject(value)) throw createNotJsonError(location, 'not a plain object');
+  const properties = Object.entries(value).map(([name, propertyValue]) => {
+    const serializedValue = stringify(propertyValue, `${location}.${name}`, depth + 1);
+    return `${JSON.stringify(name)}:${serializedValue}`;
+  });
+  return `{${properties.join()}}`;
 }
 
-function notJson(place: string, what: string): TypeError {
-  return new TypeError(`Nothing was written: ${place.slice(0, 200)} is ${what}, which JSON cannot hold.`);
+function hasEnumerableSymbol(value: object): boolean {
+  const symbols = Object.getOwnPropertySymbols(value);
+  return symbols.some((symbol) => Object.prototype.propertyIsEnumerable.call(value, symbol));
+}
+
+/**
+ * This checks the length of the prototype chain instead of comparing with `Object.prototype`, because an object from
+ * another JavaScript realm, such as an iframe, has another `Object.prototype`.
+ */
+function isPlainObject(value: object): boolean {
+  const prototype: unknown = Object.getPrototypeOf(value);
+  return prototype === null || Object.getPrototypeOf(prototype) === null;
+}
+
+function createNotJsonError(location: string, description: string): TypeError {
+  const shortLocation = location.slice(0, MAX_LOCATION_LENGTH_IN_ERROR);
+  return new TypeError(`Nothing was written: ${shortLocation} is ${description}, which JSON cannot hold.`);
 }
 
 /**
  * Parses the body of a successful response.
  *
- * @throws LatticeError if it is not JSON, or has a value that cannot be read exactly. Only a faulty member can store
- *   such a value, and that must not look like a bug in the caller.
+ * @throws LatticeError if the body is not JSON, or has a value that cannot be read exactly. Only a faulty node can
+ *   store such a value, so the error must not look like a bug in the caller.
  */
 export function parseResponse(text: string): unknown {
   try {
@@ -59,28 +88,64 @@ export function parseResponse(text: string): unknown {
   }
 }
 
-/** @throws SyntaxError; RangeError for a number that may be rounded, which only a faulty member can store */
+/**
+ * Parses a JSON text.
+ *
+ * @throws SyntaxError if the text is not JSON.
+ * @throws RangeError if a number might be rounded. Only a faulty node can store such a number.
+ */
 export function parse(text: string): unknown {
   const value: unknown = JSON.parse(text);
+
   let hasEscapedName = false;
-  for (const [token, string, colon] of text.matchAll(TOKEN)) {
-    hasEscapedName ||= colon !== undefined && token.includes('\\');
-    // Nodes write numbers as JavaScript does. In any other form, 15 digits are safe.
-    if (string === undefined && /.{16}|e[+-]?\d{3}/i.test(token) && String(Number(token)) !== token)
-      throw new RangeError(`The stored number ${token.slice(0, 40)} does not fit a double.`);
+  for (const [token, quotedString, colon] of text.matchAll(STRING_OR_NUMBER)) {
+    const isPropertyName = colon !== undefined;
+    if (isPropertyName && token.includes('\\')) hasEscapedName = true;
+
+    const isNumber = quotedString === undefined;
+    if (isNumber && mayBeRounded(token)) {
+      const shortNumber = token.slice(0, MAX_NUMBER_LENGTH_IN_ERROR);
+      throw new RangeError(`The stored number ${shortNumber} does not fit a double.`);
+    }
   }
-  return hasEscapedName ? parseNamesApart(text) : value;
+  return hasEscapedName ? parseWithEscapedNames(text) : value;
 }
 
-/** V8 can mistake a name with an escape for one that it has seen earlier (nodejs/node#63785). */
-function parseNamesApart(text: string): unknown {
+/**
+ * A number with up to 15 digits is always exact. A longer number is exact if it is written as JavaScript would write
+ * it, which is how nodes write numbers.
+ */
+function mayBeRounded(numberText: string): boolean {
+  return LONG_NUMBER.test(numberText) && String(Number(numberText)) !== numberText;
+}
+
+/**
+ * Works around a bug in V8, whose JSON.parse can confuse a property name that contains an escape sequence with a name
+ * that it has seen earlier (nodejs/node#63785). Each name is replaced with a number before the text is parsed, and is
+ * restored afterwards.
+ */
+function parseWithEscapedNames(text: string): unknown {
   const names: string[] = [];
-  const numbered = text.replace(TOKEN, (token, string: string, colon?: string) =>
-    colon === undefined ? token : `"${names.push(JSON.parse(string) as string) - 1}":`,
+  const textWithNumberedNames = text.replace(
+    STRING_OR_NUMBER,
+    (token, quotedString: string, colon?: string) => {
+      const isPropertyName = colon !== undefined;
+      if (!isPropertyName) return token;
+
+      const nameIndex = names.length;
+      names.push(JSON.parse(quotedString) as string);
+      return `"${nameIndex}":`;
+    },
   );
-  return JSON.parse(numbered, (_name, part: unknown) =>
-    typeof part !== 'object' || part === null || Array.isArray(part)
-      ? part
-      : Object.fromEntries(Object.entries(part).map(([at, member]) => [names[Number(at)], member])),
-  );
+
+  const restoreNames = (_name: string, value: unknown): unknown => {
+    if (typeof value !== 'object' || value === null || Array.isArray(value)) return value;
+
+    const properties = Object.entries(value).map(([nameIndex, propertyValue]) => [
+      names[Number(nameIndex)],
+      propertyValue,
+    ]);
+    return Object.fromEntries(properties);
+  };
+  return JSON.parse(textWithNumberedNames, restoreNames);
 }

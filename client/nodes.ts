@@ -1,124 +1,184 @@
 /**
- * One call to a cluster, in as many tries as it takes (retries.ts).
+ * Performs a call of the client on a cluster, with as many attempts at as many endpoints as it takes. ./endpoint.ts
+ * sends each attempt, and ./retry-state.ts decides where the next attempt goes.
  *
- * Each try of a write has a deadline, and the call does not end before the deadlines of its lost tries. Otherwise a
- * frozen node could apply such a try later, and so replace what the same client has written since.
+ * A node is "cut off" if it cannot reach any other member of its cluster, so that its data may be outdated. When a call
+ * meets such a node, it searches the other endpoints for a connected node before it settles for a cut-off node.
+ *
+ * Each attempt of a write has a deadline, after which a node refuses to apply it. If an attempt gets no response, the
+ * call does not end before that deadline. Otherwise a frozen node could apply the attempt later, and overwrite a value
+ * that the same client has written in the meantime.
  */
 import { Endpoint, type Answer, type Try } from './endpoint.ts';
 import type { ClientOptions } from './options.ts';
 import { Retries, type RetriesOptions } from './retries.ts';
 
 export interface Request extends Try, Pick<RetriesOptions, 'kind' | 'session'> {
-  /** how long the node may wait before it answers, ms; default 0 */
+  /** How long the node may deliberately wait before it responds, which extends the timeouts. The default is 0. */
   readonly waitMs?: number;
 }
 
 export const CALL_MS = 30_000;
-/** The deadline of a try, and so the cost of a lost answer. If a node needs longer, later tries get all their time. */
-const BEGIN_MS = 2_000;
-/** The client may be cut off together with its node. A write to a silent endpoint would have an unknown outcome. */
-const PROBE_MS = 1_000;
-/** After a search in vain, cut-off nodes are used this long, plus a multiple of what the search took. Guesses. */
-const SEARCH_PAUSE_MS = 3_000;
-const SEARCH_PAUSE_FACTOR = 4;
-const PAUSE_MS = 50;
-const PAUSE_MS_MAX = 2_000;
+const DEFAULT_ATTEMPT_TIMEOUT_MS = 10_000;
+/**
+ * How long a node has to begin a write. This is also how long a lost response delays the call. If a node misses this
+ * deadline, the call's later attempts use their whole timeout as the deadline.
+ */
+const WRITE_DEADLINE_MS = 2_000;
+/**
+ * During a search, each new endpoint is first probed with this timeout. The client may be cut off together with its
+ * node, and a write to an endpoint that does not respond would have an unknown outcome.
+ */
+const PROBE_TIMEOUT_MS = 1_000;
+/** With less time than this left, a call ends its search at the next endpoint that times out. */
+const MIN_SEARCH_TIME_MS = 2 * PROBE_TIMEOUT_MS;
+/**
+ * After a search has found only cut-off nodes, calls accept such nodes for this long, plus the search's duration
+ * multiplied by the factor below. Both values are guesses.
+ */
+const SEARCH_COOLDOWN_MS = 3_000;
+const SEARCH_COOLDOWN_FACTOR = 4;
+const INITIAL_RETRY_DELAY_MS = 50;
+const MAX_RETRY_DELAY_MS = 2_000;
 
 export class Nodes {
   readonly #endpoints: readonly Endpoint[];
   readonly #options: ClientOptions;
-  /** which endpoint new calls ask first */
-  #preferred = 0;
-  #nextSearchAt = 0;
+  /** The index of the endpoint that a new call tries first. */
+  #preferredIndex = 0;
+  /** Until this time, on the clock of `performance.now()`, calls do not search for a connected node. */
+  #searchCooldownEndsAt = 0;
 
   constructor(options: ClientOptions) {
-    this.#endpoints = [options.endpoints].flat().map((url) => new Endpoint(url, options));
+    // The option is either one URL or an array of URLs.
+    const urls = [options.endpoints].flat();
+    this.#endpoints = urls.map((url) => new Endpoint(url, options));
     if (this.#endpoints.length === 0) throw new TypeError('endpoints is empty');
     this.#options = options;
   }
 
-  /** Whether a recent search found only nodes that are cut off. */
+  /** Whether calls currently accept a cut-off node, because a recent search has found no other nodes. */
   get acceptsCutOff(): boolean {
-    return performance.now() < this.#nextSearchAt;
+    return performance.now() < this.#searchCooldownEndsAt;
   }
 
-  /** @throws LatticeError, the error of the token function, or the signal's reason */
+  /**
+   * Sends a request, and retries it until it succeeds, it is refused, or the call's time is up.
+   *
+   * @throws LatticeError if the call fails.
+   * @throws The error of the option `token` if that is a function, or the reason of the request's signal.
+   */
   async call(request: Request): Promise<Answer> {
-    const { callMs = CALL_MS, tryMs = 10_000 } = this.#options;
-    const { waitMs = 0 } = request;
+    const { callMs: callTimeoutMs = CALL_MS, tryMs: attemptTimeoutMs = DEFAULT_ATTEMPT_TIMEOUT_MS } =
+      this.#options;
+    const { waitMs = 0, signal } = request;
     const endpointCount = this.#endpoints.length;
-    const retries = new Retries({ ...request, endpointCount, contact: this.#contact() });
-    const beganAt = performance.now();
-    const leftMs = (): number => beganAt + callMs + waitMs - performance.now();
-    let mayApplyUntil = 0;
-    try {
-      for (let at = this.#preferred, tries = 1, pauses = 0; ; tries += 1) {
-        const endpoint = this.#endpoints[at] as Endpoint;
-        const isDoubtful = retries.isSearching && !retries.hasAsked(at);
-        const silence = isDoubtful ? await endpoint.probe(Math.min(PROBE_MS, tryMs), request.signal) : null;
-        const ms = Math.min(tryMs + waitMs, Math.max(leftMs(), 1));
-        const beginMs = retries.hasMet('too-late') ? ms : Math.min(ms, BEGIN_MS);
-        const deadline = performance.now() + beginMs;
-        const headers = { ...request.headers, ...retries.headers };
-        const outcome = silence ?? (await endpoint.ask({ ...request, headers }, ms, beginMs));
-        if (!('failure' in outcome) || outcome.failure === 'refused')
-          this.#noteContact(outcome.isCutOff === true, retries, beganAt);
-        if (!('failure' in outcome)) return outcome;
-        if (outcome.failure === 'unknown' && request.body !== undefined) mayApplyUntil = deadline;
+    const retryState = new Retries({ ...request, endpointCount, contact: this.#getContactRequirement() });
 
-        const wasSearching = retries.isSearching;
-        const next = retries.next(at, outcome, leftMs() < 2 * PROBE_MS);
-        const isUrgent = wasSearching || retries.isSearching || (next !== at && tries < endpointCount);
-        const pauseMs = isUrgent ? 0 : pauseAfter(pauses++);
-        if (next === 'nowhere' || pauseMs >= leftMs()) {
-          if (outcome.failure !== 'refused' && this.#preferred === at) this.skip();
-          throw retries.error(outcome);
+    const startedAt = performance.now();
+    const getRemainingMs = (): number => startedAt + callTimeoutMs + waitMs - performance.now();
+    // Until this time, a node may still apply an attempt of this write whose outcome is unknown.
+    let lostWriteDeadline = 0;
+    let endpointIndex = this.#preferredIndex;
+    let delayCount = 0;
+
+    try {
+      for (let attemptCount = 1; ; attemptCount += 1) {
+        const endpoint = this.#endpoints[endpointIndex] as Endpoint;
+        const needsProbe = retryState.isSearching && !retryState.hasAsked(endpointIndex);
+        const probeTimeoutMs = Math.min(PROBE_TIMEOUT_MS, attemptTimeoutMs);
+        const probeFailure = needsProbe ? await endpoint.probe(probeTimeoutMs, signal) : null;
+
+        // Send the attempt, unless the probe has failed.
+        const timeoutMs = Math.min(attemptTimeoutMs + waitMs, Math.max(getRemainingMs(), 1));
+        const hasMissedDeadline = retryState.hasMet('too-late');
+        const writeDeadlineMs = hasMissedDeadline ? timeoutMs : Math.min(timeoutMs, WRITE_DEADLINE_MS);
+        const writeDeadline = performance.now() + writeDeadlineMs;
+        const attempt = { ...request, headers: { ...request.headers, ...retryState.headers } };
+        const result = probeFailure ?? (await endpoint.ask(attempt, timeoutMs, writeDeadlineMs));
+
+        if (!('failure' in result)) {
+          this.#updateSearchCooldown(result.isCutOff, retryState, startedAt);
+          return result;
         }
-        if (this.#preferred === at) this.#preferred = next;
-        at = next;
-        await pause(pauseMs, request.signal);
+
+        const isRefused = result.failure === 'refused';
+        if (isRefused) this.#updateSearchCooldown(result.isCutOff === true, retryState, startedAt);
+        const isWrite = request.body !== undefined;
+        if (isWrite && result.failure === 'unknown') lostWriteDeadline = writeDeadline;
+
+        // Choose the next endpoint. There is no delay during a search, or during the first pass over the endpoints.
+        const wasSearching = retryState.isSearching;
+        const isShortOfTime = getRemainingMs() < MIN_SEARCH_TIME_MS;
+        const nextIndex = retryState.next(endpointIndex, result, isShortOfTime);
+        const isFirstPass = nextIndex !== endpointIndex && attemptCount < endpointCount;
+        const needsDelay = !wasSearching && !retryState.isSearching && !isFirstPass;
+        const delayMs = needsDelay ? pauseAfter(delayCount) : 0;
+        if (needsDelay) delayCount += 1;
+
+        // A concurrent call may already have changed the preferred endpoint, and its choice is then kept.
+        const isPreferredEndpoint = this.#preferredIndex === endpointIndex;
+        if (nextIndex === 'nowhere' || delayMs >= getRemainingMs()) {
+          if (isPreferredEndpoint && !isRefused) this.skip();
+          throw retryState.error(result);
+        }
+
+        if (isPreferredEndpoint) this.#preferredIndex = nextIndex;
+        endpointIndex = nextIndex;
+        await pause(delayMs, signal);
       }
     } finally {
-      while (performance.now() < mayApplyUntil) await pause(mayApplyUntil - performance.now() + 1);
+      // A timer may fire slightly early, so this waits an extra millisecond and then checks again.
+      while (performance.now() < lostWriteDeadline) await pause(lostWriteDeadline - performance.now() + 1);
     }
   }
 
-  /** Moves on to the next endpoint. */
+  /** Makes new calls begin at the endpoint that follows the currently preferred endpoint. */
   skip(): void {
-    this.#preferred = (this.#preferred + 1) % this.#endpoints.length;
+    this.#preferredIndex = (this.#preferredIndex + 1) % this.#endpoints.length;
   }
 
-  #contact(): RetriesOptions['contact'] {
+  #getContactRequirement(): RetriesOptions['contact'] {
     if (this.#options.requireContact === true) return 'required';
     return this.acceptsCutOff ? 'optional' : 'preferred';
   }
 
-  #noteContact(isCutOff: boolean, retries: Retries, beganAt: number): void {
+  /** Ends the cooldown if a connected node has responded, and starts it if the call's search has failed. */
+  #updateSearchCooldown(isNodeCutOff: boolean, retryState: Retries, callStartedAt: number): void {
+    if (!isNodeCutOff) {
+      this.#searchCooldownEndsAt = 0;
+      return;
+    }
+
+    // A node that refused this call only because it lacks one of the client's writes can still serve other keys.
+    const hasSearchFailed = retryState.hasMet('cut-off') && !retryState.hasMet('behind-session');
+    if (!hasSearchFailed) return;
+
     const now = performance.now();
-    if (!isCutOff) this.#nextSearchAt = 0;
-    // A node that lacks one write of the session still serves the other keys.
-    else if (retries.hasMet('cut-off') && !retries.hasMet('behind-session'))
-      this.#nextSearchAt = now + SEARCH_PAUSE_MS + SEARCH_PAUSE_FACTOR * (now - beganAt);
+    this.#searchCooldownEndsAt = now + SEARCH_COOLDOWN_MS + SEARCH_COOLDOWN_FACTOR * (now - callStartedAt);
   }
 }
 
-/** Doubles with each try; half of it is random, so that clients of a node that restarts do not come all at once. */
-export function pauseAfter(tries: number): number {
-  const ms = Math.min(PAUSE_MS * 2 ** tries, PAUSE_MS_MAX);
-  return ms / 2 + (Math.random() * ms) / 2;
+/**
+ * Returns the delay before a retry, which doubles with each earlier delay. Half of it is random, so that the clients of
+ * a restarting node do not all return at once.
+ */
+export function pauseAfter(earlierDelayCount: number): number {
+  const fullDelayMs = Math.min(INITIAL_RETRY_DELAY_MS * 2 ** earlierDelayCount, MAX_RETRY_DELAY_MS);
+  return fullDelayMs / 2 + (Math.random() * fullDelayMs) / 2;
 }
 
-/** @throws the signal's reason */
-export async function pause(ms: number, signal?: AbortSignal): Promise<void> {
+/** Waits for this long. If the signal aborts, it rejects immediately with the signal's reason. */
+export async function pause(durationMs: number, signal?: AbortSignal): Promise<void> {
   signal?.throwIfAborted();
   await new Promise<void>((resolve) => {
-    const end = (): void => {
+    const finish = (): void => {
       clearTimeout(timer);
-      signal?.removeEventListener('abort', end);
+      signal?.removeEventListener('abort', finish);
       resolve();
     };
-    const timer = setTimeout(end, ms);
-    signal?.addEventListener('abort', end);
+    const timer = setTimeout(finish, durationMs);
+    signal?.addEventListener('abort', finish);
   });
   signal?.throwIfAborted();
 }

@@ -1,48 +1,71 @@
-/** The options of the client, with their defaults. */
+/**
+ * The options of `LatticeClient` and of its methods. A member is a node that belongs to the cluster, and a zone is a
+ * group of members that may fail together, such as a site or a rack.
+ */
+
 export interface ClientOptions {
-  /** base URLs of one or more nodes, such as `http://127.0.0.1:8001`; the first one that answers is used */
+  /** The base URLs of one or more nodes, such as `http://127.0.0.1:8001`. The client uses the first that responds. */
   readonly endpoints: string | readonly string[];
-  /** bearer token of the API, or a function that returns the current token */
+  /** The bearer token for the API, or a function that returns the current token. */
   readonly token?: string | (() => string | Promise<string>);
-  /** time for one try, ms, in addition to a write's `timeoutMs`; default 10000 */
+  /** The timeout of one attempt, in ms. A write's `timeoutMs` is added to it. The default is 10,000. */
   readonly tryMs?: number;
-  /** time for a call with all its tries, ms; default 30000 */
+  /** The timeout of a whole call, including all of its retries, in ms. The default is 30,000. */
   readonly callMs?: number;
-  /** silence after which a watch connects again, ms; default 45000, which is three heartbeats of a node */
+  /**
+   * A watch reconnects if it receives nothing for this long, in ms. The default is 45,000, which is three times the
+   * interval of a node's heartbeats.
+   */
   readonly silenceMs?: number;
-  /** how long calls about a key wait for this client's last write of it, ms since that write; default 600000; 0: off */
+  /**
+   * For this long after the client has written a key, in ms, its calls for that key wait for a node that has the write.
+   * The default is 600,000, and 0 turns this guarantee off.
+   */
   readonly sessionMs?: number;
-  /** fail if every node that answers is cut off from its cluster; default false: use such a node then */
+  /**
+   * Whether a call fails if every node that responds is cut off from the rest of its cluster. The default is false,
+   * which means that the client then uses such a node.
+   */
   readonly requireContact?: boolean;
-  /** instead of the global `fetch`: for proxies or custom certificates */
+  /** A replacement for the global `fetch`, for example to use a proxy or custom certificates. */
   readonly fetch?: typeof globalThis.fetch;
 }
 
 export interface WriteOptions {
-  /** how many members must have the write on disk, this node included, or in how many zones; default 1 */
+  /**
+   * How many members must have the write on disk before the call succeeds, including the node that receives the write.
+   * A value such as `zones:2` counts zones instead of members. The default is 1.
+   */
   readonly w?: number | 'majority' | 'all' | `zones:${number}`;
-  /** longest wait for the members of `w`, ms */
+  /** How long the node waits for the acknowledgements that `w` requires, in ms. */
   readonly timeoutMs?: number;
-  /** adds the members' signed acknowledgements to the answer; default false */
+  /** Whether the result includes the members' signed acknowledgements. The default is false. */
   readonly signatures?: boolean;
-  /** write only if the key has this version at the node that gets the write, so it is no lock; `*`: any value */
+  /**
+   * Writes only if the key has this version. `*` means that the key must have any value. Only the node that receives
+   * the write checks the condition, so it cannot serve as a lock across the cluster.
+   */
   readonly ifMatch?: string;
-  /** write only if the key does not have this version; `*`: if it has no value */
+  /** Writes only if the key does not have this version. `*` means that the key must have no value. */
   readonly ifNoneMatch?: string;
 }
 
 export interface PutOptions extends WriteOptions {
-  /** the value expires after so many ms; default: never, even if the value that it replaces had a TTL */
+  /**
+   * The time after which the value expires, in ms. By default, the value never expires, even if it replaces a value
+   * that had a time to live.
+   */
   readonly ttlMs?: number;
 }
 
-/** A range of keys, ordered by their UTF-8 bytes. */
+/** A range of keys. Keys are ordered by their UTF-8 bytes. */
 export interface Range {
+  /** Includes only the keys that begin with this prefix. */
   readonly prefix?: string;
-  /** the first key */
+  /** The lower bound, which is inclusive. */
   readonly start?: string;
-  /** the range ends before this key */
+  /** The upper bound, which is exclusive. */
   readonly end?: string;
-  /** the last key first */
+  /** Whether the keys are listed in descending order. */
   readonly reverse?: boolean;
 }

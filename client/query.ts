@@ -1,9 +1,20 @@
-/** The query of a URL; parameters without a value are left out. */
+/** Builds the query strings of the client's requests. */
+
+/** Matches half of a UTF-16 surrogate pair that lacks its other half. A URL cannot encode such a character. */
+const LONE_SURROGATE = /\p{Surrogate}/u;
+
+/**
+ * Formats parameters as a query that begins with `?`. Undefined parameters are omitted. If no parameter remains, the
+ * result is an empty string.
+ *
+ * @throws TypeError if a value is not valid Unicode.
+ */
 export function queryOf(parameters: Readonly<Record<string, string | undefined>>): string {
-  for (const [name, value = ''] of Object.entries(parameters))
-    if (/\p{Surrogate}/u.test(value)) throw new TypeError(`The ${name} has a lone surrogate.`);
-  const given = Object.entries(parameters).flatMap(([name, value]) =>
-    value === undefined ? [] : `${name}=${encodeURIComponent(value)}`,
-  );
-  return given.length === 0 ? '' : `?${given.join('&')}`;
+  const encodedParameters: string[] = [];
+  for (const [name, value] of Object.entries(parameters)) {
+    if (value === undefined) continue;
+    if (LONE_SURROGATE.test(value)) throw new TypeError(`The ${name} has a lone surrogate.`);
+    encodedParameters.push(`${name}=${encodeURIComponent(value)}`);
+  }
+  return encodedParameters.length === 0 ? '' : `?${encodedParameters.join('&')}`;
 }

@@ -1,136 +1,211 @@
-/** The tries of one call: what the next one demands of its node, where it goes, and when the call gives up. */
+/**
+ * Tracks the failed attempts of one call, and decides where the next attempt goes and when the call gives up.
+ * ./endpoint-pool.ts sends the attempts.
+ *
+ * An attempt can state two requirements, which a node that does not meet them reports as a problem:
+ *
+ * - The node must have the client's recent writes (see ./session.ts). Otherwise it reports `behind-session`.
+ * - The node must be in contact with another member of its cluster. Otherwise it reports `cut-off`.
+ *
+ * The call tries the other endpoints in turn. If none meets the requirements, the call drops a requirement where that
+ * is allowed. A node may also report `too-late`, which means that a write has arrived after its deadline.
+ */
 import { LatticeError, UnknownOutcomeError } from './errors.ts';
 import { PROBLEM, type Failed } from './failures.ts';
 
 export interface RetriesOptions {
-  /** `put`: a write that does not depend on what its keys hold */
+  /**
+   * The kind of call. `put` is a write whose result does not depend on the current values of its keys, whereas `delete`
+   * and `conditional` do depend on them.
+   */
   readonly kind: 'read' | 'watch' | 'put' | 'delete' | 'conditional';
   readonly endpointCount: number;
-  /** the value of `Aethel-Session` */
+  /** The session token that names the writes which the node must have, or `new` if no writes are required. */
   readonly session: string;
-  /** whether the node must reach another member; `preferred`: only until the search for such a node has failed */
+  /**
+   * Whether the node must be in contact with another member. `preferred` means that contact is required only until the
+   * search for such a node has failed.
+   */
   readonly contact: 'required' | 'preferred' | 'optional';
 }
 
-/** Tries at a node that may have done a write. It can tell from the Idempotency-Key; another node cannot. */
-const TRIES_AT_ONE = 3;
-/** A search has at least so many tries, because one endpoint may be a load balancer. A guess. */
-const SEARCH_TRIES_MIN = 5;
+/**
+ * How many attempts in a row go to a node that may have applied a write. That node recognises a repeated write by its
+ * idempotency key, whereas another node would apply it again.
+ */
+const MAX_ATTEMPTS_AT_SAME_ENDPOINT = 3;
+/**
+ * A search for a suitable node has at least this many attempts, because one endpoint may be a load balancer with
+ * several nodes behind it. The value is a guess.
+ */
+const MIN_SEARCH_ATTEMPTS = 5;
 
 export class Retries {
   readonly #options: RetriesOptions;
-  /** the last failure at each endpoint */
-  readonly #failures = new Map<number, Failed>();
-  /** the types of all problems so far */
-  readonly #problems = new Map<string, LatticeError>();
-  #session: string;
-  #contact: RetriesOptions['contact'];
-  /** why the write may have been done */
-  #doubt: LatticeError | null = null;
-  #triesHere = 0;
-  /** endpoints left since the demands last changed */
-  #moves = 0;
+  readonly #lastFailureByEndpoint = new Map<number, Failed>();
+  readonly #lastErrorByProblemType = new Map<string, LatticeError>();
+  #sessionToken: string;
+  #contactRequirement: RetriesOptions['contact'];
+  /** The error of the latest attempt that may have applied the write. Null if no attempt can have applied it. */
+  #unknownOutcomeError: LatticeError | null = null;
+  #attemptsAtCurrentEndpoint = 0;
+  /** How many steps the search has taken since the requirements last changed. A step usually leaves an endpoint. */
+  #searchStepCount = 0;
 
   constructor(options: RetriesOptions) {
     this.#options = options;
-    this.#session = options.session;
-    this.#contact = options.contact;
+    this.#sessionToken = options.session;
+    this.#contactRequirement = options.contact;
   }
 
+  /** The headers that state the requirements of the next attempt. */
   get headers(): Readonly<Record<string, string>> {
-    return {
-      'Aethel-Session': this.#session,
-      ...(this.#contact !== 'optional' && { 'Aethel-Require': 'contact' }),
-    };
+    const headers: Record<string, string> = { 'Aethel-Session': this.#sessionToken };
+    if (this.#contactRequirement !== 'optional') headers['Aethel-Require'] = 'contact';
+    return headers;
   }
 
-  /** Whether the call looks for a better node than one that has answered. That needs no pauses. */
+  /** Whether the call has met a cut-off node, and is looking for a connected node. Such retries need no delay. */
   get isSearching(): boolean {
-    return this.hasMet('cut-off') && this.#contact === 'preferred';
+    return this.hasMet('cut-off') && this.#contactRequirement === 'preferred';
   }
 
-  hasAsked(at: number): boolean {
-    return this.#failures.has(at);
+  hasAsked(endpointIndex: number): boolean {
+    return this.#lastFailureByEndpoint.has(endpointIndex);
   }
 
+  /** Returns whether any node has reported this problem during the call. */
   hasMet(problem: 'cut-off' | 'behind-session' | 'too-late'): boolean {
-    return this.#problems.has(PROBLEM + problem);
+    return this.#lastErrorByProblemType.has(PROBLEM + problem);
   }
 
   /**
-   * @param at the number of the endpoint
-   * @param isHurried the time left is too short to go on with a search
-   * @returns where the next try goes; `nowhere`: the call ends with `error`
+   * Records a failed attempt, and chooses the endpoint for the next attempt.
+   *
+   * @param endpointIndex The endpoint at which the attempt has failed.
+   * @param isShortOfTime Whether the call has too little time left to continue a search.
+   * @returns The index of the next endpoint, or `nowhere` if the call must fail with the result of `createError`.
    */
-  next(at: number, failed: Failed, isHurried: boolean): number | 'nowhere' {
+  next(endpointIndex: number, attempt: Failed, isShortOfTime: boolean): number | 'nowhere' {
     const { kind, endpointCount } = this.#options;
-    const { failure, error, isSilent = false } = failed;
-    const needsMoreTime = error.type === `${PROBLEM}too-late` && !this.hasMet('too-late');
-    this.#failures.set(at, failed);
-    this.#problems.set(error.type, error);
-    if (failure === 'unknown' && kind !== 'read' && kind !== 'watch') this.#doubt = error;
-    const unusable = [...this.#failures.values()].filter((one) => one.failure === 'unusable');
-    if (failure === 'refused' || unusable.length === endpointCount) return 'nowhere';
-    if (needsMoreTime) return at;
+    const isFirstMissedDeadline = attempt.error.type === `${PROBLEM}too-late` && !this.hasMet('too-late');
+    this.#recordFailure(endpointIndex, attempt);
 
-    if (this.#doubt !== null && kind === 'conditional') {
-      if ((this.#moves += 1) >= SEARCH_TRIES_MIN && this.isSearching) this.#contact = 'optional';
-      return at;
+    const lastFailures = [...this.#lastFailureByEndpoint.values()];
+    const unusableCount = lastFailures.filter(({ failure }) => failure === 'unusable').length;
+    if (attempt.failure === 'refused' || unusableCount === endpointCount) return 'nowhere';
+
+    // The same node gets another chance, because the next attempt has a later deadline.
+    if (isFirstMissedDeadline) return endpointIndex;
+
+    // A conditional write that may have been applied must stay at its endpoint, because another node might not have
+    // seen the first attempt.
+    const mayBeApplied = this.#unknownOutcomeError !== null;
+    if (mayBeApplied && kind === 'conditional') {
+      this.#searchStepCount += 1;
+      if (this.#searchStepCount >= MIN_SEARCH_ATTEMPTS && this.isSearching)
+        this.#contactRequirement = 'optional';
+      return endpointIndex;
     }
-    this.#triesHere += 1;
-    if (failure === 'unknown' && this.#doubt !== null && !isSilent && this.#triesHere < TRIES_AT_ONE)
-      return at;
-    this.#triesHere = 0;
-    this.#moves += 1;
-    const following = (at + 1) % endpointCount;
-    // Another round would wait for the silent endpoints again.
-    const hasSilent = [...this.#failures.values()].some((one) => one.isSilent === true);
-    const isSearched = this.#moves >= Math.max(endpointCount, hasSilent ? 0 : SEARCH_TRIES_MIN);
-    return isSearched || (isHurried && isSilent && this.isSearching)
-      ? this.#lowerDemands(following)
-      : following;
+
+    // Any other write with an unknown outcome is first repeated at the same endpoint, unless the attempt timed out.
+    this.#attemptsAtCurrentEndpoint += 1;
+    const hasTimedOut = attempt.isSilent === true;
+    const prefersSameEndpoint = mayBeApplied && attempt.failure === 'unknown' && !hasTimedOut;
+    if (prefersSameEndpoint && this.#attemptsAtCurrentEndpoint < MAX_ATTEMPTS_AT_SAME_ENDPOINT)
+      return endpointIndex;
+
+    this.#attemptsAtCurrentEndpoint = 0;
+    this.#searchStepCount += 1;
+    const followingIndex = (endpointIndex + 1) % endpointCount;
+
+    // If any endpoint has timed out, the search ends after one pass, because a second pass would wait for it again.
+    const hasAnyTimeout = lastFailures.some((failure) => failure.isSilent === true);
+    const maxSearchSteps = hasAnyTimeout ? endpointCount : Math.max(endpointCount, MIN_SEARCH_ATTEMPTS);
+    const isSearchComplete = this.#searchStepCount >= maxSearchSteps;
+    const mustAbandonSearch = isShortOfTime && hasTimedOut && this.isSearching;
+    return isSearchComplete || mustAbandonSearch ? this.#relaxRequirements(followingIndex) : followingIndex;
   }
 
-  /** No node meets the demands. */
-  #lowerDemands(following: number): number | 'nowhere' {
-    const { kind } = this.#options;
-    const isBehind = this.hasMet('behind-session') && this.#session !== 'new';
-    if (isBehind && kind === 'put') {
-      // If the earlier write turns up, the two are shown as a conflict.
-      this.#session = 'new';
-      return this.#searchAgainAt('behind-session') ?? following;
-    }
-    if (this.isSearching) {
-      this.#contact = 'optional';
-      return this.#searchAgainAt('cut-off') ?? following;
-    }
-    return isBehind || kind === 'watch' ? 'nowhere' : following;
-  }
+  /**
+   * Creates the error with which the call fails. Its status and problem come from a node's response if there was any,
+   * and its message lists the last failure at each endpoint.
+   */
+  error(lastAttempt: Failed): LatticeError {
+    // A refusal is final, unless an earlier attempt may have been applied and the refusal does not confirm that.
+    const isRefused = lastAttempt.failure === 'refused';
+    const isOutcomeKnown =
+      this.#unknownOutcomeError === null || lastAttempt.error.problem['accepted'] === true;
+    if (isRefused && isOutcomeKnown) return lastAttempt.error;
 
-  #searchAgainAt(problem: string): number | undefined {
-    this.#moves = 0;
-    return [...this.#failures].find(([, { error }]) => error.type === PROBLEM + problem)?.[0];
-  }
+    const attempts = [lastAttempt, ...this.#lastFailureByEndpoint.values()];
+    const errors = attempts.map((attempt) => attempt.error);
 
-  /** The error of the call. It is a node's answer if there is one, and its message has the cause at each endpoint. */
-  error(last: Failed): LatticeError {
-    const isRefused = last.failure === 'refused';
-    if (isRefused && (this.#doubt === null || last.error.problem['accepted'] === true)) return last.error;
-    const errors = [last, ...this.#failures.values()].map(({ error }) => error);
-    const behind =
-      isRefused || this.#session === 'new' ? undefined : this.#problems.get(`${PROBLEM}behind-session`);
-    const main = behind ?? errors.find(({ type }) => type !== '') ?? last.error;
-    const causes = [...new Set([this.#doubt ?? main, main, ...errors].map(({ message }) => message))].join(
-      '; ',
-    );
-    if (this.#doubt === null)
-      return new LatticeError(causes, main.status, main.problem, { cause: main.cause });
-    // The lost try may be the reason for a 412, so that status must not reach a caller's retry loop.
+    // If the call still requires its earlier writes, a node that lacks them is the most informative reason.
+    const mayBeBlockedBySession = !isRefused && this.#sessionToken !== 'new';
+    const sessionError = mayBeBlockedBySession
+      ? this.#lastErrorByProblemType.get(`${PROBLEM}behind-session`)
+      : undefined;
+    const firstNodeError = errors.find((error) => error.type !== '');
+    const mainError = sessionError ?? firstNodeError ?? lastAttempt.error;
+
+    const errorsByImportance = [this.#unknownOutcomeError ?? mainError, mainError, ...errors];
+    const distinctMessages = new Set(errorsByImportance.map((error) => error.message));
+    const message = [...distinctMessages].join('; ');
+    if (this.#unknownOutcomeError === null)
+      return new LatticeError(message, mainError.status, mainError.problem, { cause: mainError.cause });
+
+    // The status is 0 even if a retry got a 412 (precondition failed). The lost attempt itself may have caused that
+    // 412, so it must not make the caller's retry loop apply the write again.
     return new UnknownOutcomeError(
-      `Nobody knows whether the write was done: ${causes}`,
+      `Nobody knows whether the write was done: ${message}`,
       0,
       {},
-      { cause: main },
+      { cause: mainError },
     );
+  }
+
+  #recordFailure(endpointIndex: number, attempt: Failed): void {
+    const { kind } = this.#options;
+    this.#lastFailureByEndpoint.set(endpointIndex, attempt);
+    this.#lastErrorByProblemType.set(attempt.error.type, attempt.error);
+
+    const isWrite = kind !== 'read' && kind !== 'watch';
+    if (isWrite && attempt.failure === 'unknown') this.#unknownOutcomeError = attempt.error;
+  }
+
+  /**
+   * Called when no endpoint has met the requirements. Drops one requirement if that is allowed.
+   *
+   * @param followingIndex The endpoint to try next if no other endpoint is more promising.
+   * @returns The index of the next endpoint, or `nowhere` if the call must fail.
+   */
+  #relaxRequirements(followingIndex: number): number | 'nowhere' {
+    const { kind } = this.#options;
+    const isBlockedBySession = this.hasMet('behind-session') && this.#sessionToken !== 'new';
+
+    // A put can go ahead without the client's earlier write. If that write arrives later, the two form a conflict.
+    if (isBlockedBySession && kind === 'put') {
+      this.#sessionToken = 'new';
+      this.#searchStepCount = 0;
+      return this.#findEndpointWithProblem('behind-session') ?? followingIndex;
+    }
+
+    if (this.isSearching) {
+      this.#contactRequirement = 'optional';
+      this.#searchStepCount = 0;
+      return this.#findEndpointWithProblem('cut-off') ?? followingIndex;
+    }
+
+    // A watch has its own loop for reconnecting, so its call gives up here.
+    return isBlockedBySession || kind === 'watch' ? 'nowhere' : followingIndex;
+  }
+
+  /** Returns the index of an endpoint whose last failure was this problem, or null if there is none. */
+  #findEndpointWithProblem(problem: string): number | null {
+    for (const [endpointIndex, { error }] of this.#lastFailureByEndpoint) {
+      if (error.type === PROBLEM + problem) return endpointIndex;
+    }
+    return null;
   }
 }

@@ -1,52 +1,75 @@
 /**
- * Reads server-sent events from the body of an answer. The browser's EventSource cannot send a token, and does not
- * report the id of an event without data.
+ * Reads server-sent events from the body of a response. The browser's EventSource is not used, because it cannot send
+ * a bearer token, and does not report the id of an event that has no data.
  *
  * @see https://html.spec.whatwg.org/multipage/server-sent-events.html
  */
+
 export interface ServerSentEvent {
-  /** of this event, or of the last one that had an id */
+  /** The id of this event. If the event has no id of its own, this is the id of the last event that had one. */
   readonly id: string;
+  /** The type of the event. */
   readonly event: string;
-  /** '' for events that only advance the id */
+  /** The payload, which is empty for an event that only advances the id. */
   readonly data: string;
 }
 
-/** @param patience wraps each read with the caller's timeout; heartbeats count as data */
+/** Matches a line such as `id: 7`, and captures the field's name and value. */
+const FIELD_LINE = /^(\w+): ?(.*)$/s;
+
+/**
+ * Yields the events of a stream until it ends. Heartbeats, which have neither data nor a new id, are not yielded.
+ *
+ * @param applyTimeout Wraps each read from the stream, so that the caller can detect an idle connection. A heartbeat
+ *   also completes a read.
+ */
 export async function* eventsOf(
   body: ReadableStream<Uint8Array> | null,
-  patience: <T>(arrival: Promise<T>) => Promise<T>,
+  applyTimeout: <T>(read: Promise<T>) => Promise<T>,
 ): AsyncGenerator<ServerSentEvent, void, undefined> {
   if (body === null) return;
+
   const reader = body.getReader();
   const decoder = new TextDecoder();
-  let text = '';
-  let id = '';
+  let incompleteBlock = '';
+  let lastId = '';
   try {
     for (;;) {
-      const { done, value } = await patience(reader.read());
-      if (done) return;
-      const parts = (text + decoder.decode(value, { stream: true })).split('\n\n');
-      text = parts.pop() ?? '';
-      for (const part of parts) {
-        const one = eventOf(part, id);
-        if (one.id !== id || one.data !== '') yield one;
-        ({ id } = one);
+      const chunk = await applyTimeout(reader.read());
+      if (chunk.done) return;
+
+      // An empty line ends an event. The text after the last empty line is kept until the rest arrives.
+      const text = incompleteBlock + decoder.decode(chunk.value, { stream: true });
+      const blocks = text.split('\n\n');
+      incompleteBlock = blocks.pop() ?? '';
+
+      for (const block of blocks) {
+        const event = parseEvent(block, lastId);
+        const isHeartbeat = event.id === lastId && event.data === '';
+        if (!isHeartbeat) yield event;
+        lastId = event.id;
       }
     }
   } finally {
-    // Closes the connection when the consumer stops iterating.
+    // Cancelling the reader closes the connection when the consumer stops iterating.
     await reader.cancel().catch(() => undefined);
   }
 }
 
-function eventOf(part: string, lastId: string): ServerSentEvent {
-  let [id, event, data] = [lastId, 'message', ''];
-  for (const line of part.split('\n')) {
-    const [, name = '', value = ''] = /^(\w+): ?(.*)$/s.exec(line) ?? [];
+/** Parses the lines of one event. Comments and unknown fields are ignored. */
+function parseEvent(block: string, lastId: string): ServerSentEvent {
+  let id = lastId;
+  let eventType = 'message';
+  let data = '';
+
+  for (const line of block.split('\n')) {
+    const match = FIELD_LINE.exec(line);
+    if (match === null) continue;
+
+    const [, name, value = ''] = match;
     if (name === 'id') id = value;
-    else if (name === 'event') event = value;
+    else if (name === 'event') eventType = value;
     else if (name === 'data') data = data === '' ? value : `${data}\n${value}`;
   }
-  return { id, event, data };
+  return { id, event: eventType, data };
 }

@@ -1,72 +1,120 @@
 /**
- * The session tokens of this client's recent writes (ADR 88). They are kept by key, so a write that is stuck on a dead
- * node holds up only calls about its own key.
+ * Lets a client read its own writes, even if its requests go to different nodes (see ADR 88 in docs/adr).
+ *
+ * A node responds to a write with a session token that identifies the write. The client sends that token with later
+ * requests, and a node serves such a request only if it has the write. The tokens are stored per key, so a write that
+ * is stuck on a dead node blocks only the calls for its own key.
  */
 import type { Range } from './options.ts';
 
-/** About 20 MB. A guess: half a minute of single writes at full rate. */
-const KEYS_MAX = 100_000;
-/** The most that a node accepts. There is one for each node that took a write, and for each of its restarts. */
-const SPANS_MAX = 64;
+const DEFAULT_RETENTION_MS = 600_000;
+/** This many keys take about 20 MB. The value is a guess that covers half a minute of single writes at full speed. */
+const MAX_KEYS = 100_000;
+/**
+ * The largest number of spans in a token that a node accepts. A token needs one span for each node that has accepted a
+ * write, and another for each restart of such a node.
+ */
+const MAX_SPANS = 64;
+
+interface RecentWrite {
+  readonly token: string;
+  /** When the response arrived, on the clock of `performance.now()`. */
+  readonly completedAt: number;
+}
 
 export class Session {
-  readonly #keepMs: number;
-  /** oldest first */
-  readonly #writes = new Map<string, { readonly token: string; readonly at: number }>();
+  readonly #retentionMs: number;
+  /** The last write of each key. The map's insertion order puts the oldest write first. */
+  readonly #writesByKey = new Map<string, RecentWrite>();
 
-  constructor(keepMs = 600_000) {
-    this.#keepMs = keepMs;
+  /** @param retentionMs How long the token of a write is kept. */
+  constructor(retentionMs = DEFAULT_RETENTION_MS) {
+    this.#retentionMs = retentionMs;
   }
 
-  /** @param sentAt `performance.now()` when the write began. It may not replace writes that were answered later */
+  /**
+   * Stores the token that a node has returned for a write of these keys.
+   *
+   * @param sentAt When the write began, on the clock of `performance.now()`.
+   */
   note(keys: readonly string[], token: string, sentAt: number): void {
-    const at = performance.now();
+    const completedAt = performance.now();
     for (const key of keys) {
-      const before = this.#writes.get(key);
-      const isConcurrent = before !== undefined && before.at > sentAt;
-      this.#writes.delete(key);
-      this.#writes.set(key, { token: isConcurrent ? join([before.token, token]) : token, at });
+      // This write may not have replaced a write that completed after this write began, so both tokens are kept.
+      const previousWrite = this.#writesByKey.get(key);
+      const isConcurrent = previousWrite !== undefined && previousWrite.completedAt > sentAt;
+      const keyToken = isConcurrent ? mergeTokens([previousWrite.token, token]) : token;
+
+      // Deleting the key first moves it to the end of the map.
+      this.#writesByKey.delete(key);
+      this.#writesByKey.set(key, { token: keyToken, completedAt });
     }
-    this.#trim();
+    this.#evictOldWrites();
   }
 
-  /** The value of `Aethel-Session` for a call about these keys. */
+  /** Returns the header `Aethel-Session` for a call about these keys. It is `new` if they have no recent write. */
   ofKeys(keys: readonly string[]): string {
-    this.#trim();
-    return join(keys.flatMap((key) => this.#writes.get(key)?.token ?? [])) || 'new';
+    this.#evictOldWrites();
+
+    const tokens = keys.flatMap((key) => this.#writesByKey.get(key)?.token ?? []);
+    const mergedToken = mergeTokens(tokens);
+    return mergedToken === '' ? 'new' : mergedToken;
   }
 
+  /** Returns the header `Aethel-Session` for a call about all keys in a range. */
   ofRange({ prefix = '', start = '', end }: Range): string {
-    const isWithin = (key: string): boolean =>
-      key.startsWith(prefix) && !isBefore(key, start) && (end === undefined || isBefore(key, end));
-    return this.ofKeys([...this.#writes.keys()].filter(isWithin));
+    const isInRange = (key: string): boolean =>
+      key.startsWith(prefix) && !isKeyBefore(key, start) && (end === undefined || isKeyBefore(key, end));
+    const writtenKeys = [...this.#writesByKey.keys()];
+    return this.ofKeys(writtenKeys.filter(isInRange));
   }
 
-  #trim(): void {
-    for (const [key, { at }] of this.#writes) {
-      if (this.#writes.size <= KEYS_MAX && performance.now() - at < this.#keepMs) return;
-      this.#writes.delete(key);
+  /** Removes the oldest writes for as long as they have expired, or as there are too many. */
+  #evictOldWrites(): void {
+    for (const [key, { completedAt }] of this.#writesByKey) {
+      const hasRoom = this.#writesByKey.size <= MAX_KEYS;
+      if (hasRoom && performance.now() - completedAt < this.#retentionMs) return;
+      this.#writesByKey.delete(key);
     }
   }
 }
 
-/** A token is a list of `author.run.from.to`. Spans of the same author and run become one that contains them. */
-function join(tokens: readonly string[]): string {
-  const spans = new Map<string, readonly [number, number]>();
-  for (const span of [...new Set(tokens)].flatMap((token) => token.split(','))) {
+/**
+ * Merges tokens into one token that requires all of their writes.
+ *
+ * A token is a comma-separated list of spans of the form `author.run.from.to`. A span names a range of sequence numbers
+ * that one node (the author) has assigned during one run of its process. Spans with the same author and run are merged
+ * into one span that contains them all.
+ */
+function mergeTokens(tokens: readonly string[]): string {
+  const spans = [...new Set(tokens)].flatMap((token) => token.split(','));
+
+  const rangesByAuthorAndRun = new Map<string, { readonly from: number; readonly to: number }>();
+  for (const span of spans) {
     const [author, run, from, to] = span.split('.');
-    const name = `${author}.${run}`;
-    const [least, most] = spans.get(name) ?? [Infinity, 0];
-    spans.set(name, [Math.min(least, Number(from)), Math.max(most, Number(to))]);
+    const authorAndRun = `${author}.${run}`;
+    const range = rangesByAuthorAndRun.get(authorAndRun) ?? { from: Infinity, to: 0 };
+    rangesByAuthorAndRun.set(authorAndRun, {
+      from: Math.min(range.from, Number(from)),
+      to: Math.max(range.to, Number(to)),
+    });
   }
-  return Array.from(spans, ([name, [from, to]]) => `${name}.${from}.${to}`)
-    .slice(-SPANS_MAX)
-    .join();
+
+  const mergedSpans = Array.from(
+    rangesByAuthorAndRun,
+    ([authorAndRun, { from, to }]) => `${authorAndRun}.${from}.${to}`,
+  );
+  return mergedSpans.slice(-MAX_SPANS).join();
 }
 
-/** In the order of UTF-8 bytes, which is that of code points. `<` compares UTF-16 units. */
-function isBefore(a: string, b: string): boolean {
-  let at = 0;
-  while (at < b.length && a[at] === b[at]) at += 1;
-  return (a.codePointAt(at) ?? -1) < (b.codePointAt(at) ?? -1);
+/**
+ * Compares keys by their UTF-8 bytes, as nodes do, which is the same as comparing their code points. The operator `<`
+ * would compare UTF-16 code units, which gives a different order for some characters.
+ */
+function isKeyBefore(key: string, otherKey: string): boolean {
+  let index = 0;
+  while (index < otherKey.length && key[index] === otherKey[index]) index += 1;
+
+  // The end of a string counts as -1, so a prefix sorts before the longer key.
+  return (key.codePointAt(index) ?? -1) < (otherKey.codePointAt(index) ?? -1);
 }

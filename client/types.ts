@@ -1,29 +1,40 @@
-/** The answers of nodes, with the field names of the HTTP API. Newer nodes may add fields. */
+/**
+ * The types of the data that `LatticeClient` exchanges with the nodes of a cluster, which are also called its members.
+ * The fields have the same names as in the HTTP API, and newer nodes may send additional fields.
+ */
 import type { LatticeError } from './errors.ts';
 
 export type Json = string | number | boolean | null | readonly Json[] | { readonly [name: string]: Json };
 
+/** A key and its current value. */
 export interface Entry<T = Json> {
   readonly key: string;
   readonly value: T;
-  /** names one write of this key; for `ifMatch` */
+  /** Identifies the write that set this value. Pass it as `ifMatch` to make a later write conditional. */
   readonly version: string;
-  /** the node that accepted the write */
+  /** The id of the node that accepted the write. */
   readonly author: string;
-  /** ms since the epoch */
+  /** The time of the write, in ms since the Unix epoch. */
   readonly timestamp: number;
-  /** when the value expires, ms since the epoch; absent: never */
+  /** When the value expires, in ms since the Unix epoch. The field is absent if the value never expires. */
   readonly expires_at?: number;
-  /** whether concurrent writes lost against this value */
+  /** Whether there were concurrent writes of this key that lost against this value. */
   readonly conflict: boolean;
-  /** from `get` and `list`: the node reaches no other member, so there may be a newer value */
+  /** Set by `get` and `list` if the node cannot reach any other member, so that a newer value may exist elsewhere. */
   readonly stale?: true;
-  /** from `get`: changes whenever the responding node loses records; absent: it never has */
+  /**
+   * An identifier that changes whenever the responding node loses stored data. Only `get` returns it, and only if the
+   * node has ever lost data.
+   */
   readonly incarnation?: string;
 }
 
-/** A concurrent write that lost. The next write at a node that has seen it replaces it. */
+/**
+ * A write that lost against a concurrent write of the same key. A sibling disappears when the key is next written at a
+ * node that has seen the sibling.
+ */
 export interface Sibling<T = Json> {
+  /** Null if the write was a delete. */
   readonly value: T | null;
   readonly deleted: boolean;
   readonly version: string;
@@ -31,46 +42,54 @@ export interface Sibling<T = Json> {
   readonly timestamp: number;
 }
 
-/** Members' signed statements that these versions are on their disks. Versions of other writes may be among them. */
+/** A statement, signed by one or more members, that they have stored certain writes on their disks. */
 export interface Acknowledgement {
+  /** The versions of the stored writes. They may include writes of other calls. */
   readonly versions: readonly string[];
-  /** `signature`: Ed25519, in base64 */
+  /** The id of each member that has signed the statement, and its Ed25519 signature in base64. */
   readonly signatures: readonly { readonly peer_id: string; readonly signature: string }[];
 }
 
+/** The result of `put` and `delete`. */
 export interface Written {
   readonly key: string;
   readonly version: string;
+  /** The hash of the node's whole state after the write. */
   readonly merkle_root: string;
-  /** nodes that have the write on disk */
+  /** The number of nodes that have the write on disk. */
   readonly acks: number;
-  /** only with the option `signatures` */
+  /** Present only if the write had the option `signatures`. */
   readonly acknowledgements?: readonly Acknowledgement[];
 }
 
+/** One put or delete within a batch. */
 export type BatchEntry =
   | { readonly key: string; readonly value: Json; readonly ttl_ms?: number }
   | { readonly key: string; readonly delete: true };
 
+/** The result of `batch`. */
 export interface WrittenBatch {
+  /** The written keys. `created` is true if a key had no value before. */
   readonly entries: readonly { readonly key: string; readonly version: string; readonly created: boolean }[];
+  /** The hash of the node's whole state after the write. */
   readonly merkle_root: string;
+  /** The number of nodes that have the batch on disk. */
   readonly acks: number;
-  /** only with the option `signatures` */
+  /** Present only if the batch had the option `signatures`. */
   readonly acknowledgements?: readonly Acknowledgement[];
 }
 
-/** `cursor`: where another `watch` of the same prefix would resume. */
+/** An event of `watch`. To resume after this event, pass its `cursor` as `from` to a new watch of the same prefix. */
 export type Change<T = Json> = { readonly cursor: string } & (
   | ({ readonly type: 'put' } & Entry<T>)
-  /** `expired`: the value reached its expiry time; no client deleted it */
+  /** A key was removed. `expired` is set if the value reached its expiry time, instead of a client deleting it. */
   | { readonly type: 'delete'; readonly key: string; readonly expired?: true }
-  /** forget what you have: every key with a value follows as a `put` */
+  /** A snapshot begins. Discard all entries received so far, because every key with a value follows as a `put`. */
   | { readonly type: 'snapshot' }
-  /** the snapshot is complete */
+  /** The snapshot is complete, and new changes follow. */
   | { readonly type: 'live' }
-  /** changes may not arrive for now; the watch keeps trying */
+  /** Changes may not arrive for the time being. The watch keeps trying to receive them. */
   | { readonly type: 'stale'; readonly error: LatticeError }
-  /** ends `stale`; what was missed follows */
+  /** The watch is no longer `stale`, and the changes that it has missed follow. */
   | { readonly type: 'resumed' }
 );

@@ -1,4 +1,8 @@
-/** A watch that reconnects when its connection is lost or its node is cut off, and says when that does not help. */
+/**
+ * Implements `LatticeClient.watch`, which streams the changes of keys from a node. The watch reconnects when its
+ * connection is lost, or when its node is cut off (cannot reach any other member of its cluster). If reconnecting does
+ * not help, the watch yields a `stale` event, and later a `resumed` event when changes arrive again.
+ */
 import { LatticeError } from './errors.ts';
 import { PROBLEM } from './failures.ts';
 import { parseResponse } from './json.ts';
@@ -14,88 +18,143 @@ export interface WatchOptions {
   readonly signal?: AbortSignal;
 }
 
-const CUT_OFF = `${PROBLEM}cut-off`;
+const CUT_OFF_PROBLEM_TYPE = `${PROBLEM}cut-off`;
+/** Three times the interval of a node's heartbeats. */
+const DEFAULT_IDLE_TIMEOUT_MS = 45_000;
 
-/** An event about keys, or the state of the connection: why changes may be missing, or null. */
-type News = ServerSentEvent | { readonly trouble: LatticeError | null };
+/** Reports whether a connection currently delivers all changes. */
+class ConnectionStatus {
+  /** Why changes may be missing, or null if the connection is healthy. */
+  readonly error: LatticeError | null;
 
-export async function* watch<T = Json>(
-  nodes: Nodes,
-  { prefix, from, signal }: WatchOptions,
-  { silenceMs = 45_000, callMs = CALL_MS }: ClientOptions,
-): AsyncGenerator<Change<T>, void, undefined> {
-  let cursor = from ?? '';
-  let isStale = false;
-  let givesUpAt = performance.now() + callMs;
-  const isOver = (): boolean => signal?.aborted === true;
-  for (let failures = 0; !isOver(); failures += 1) {
-    const path = `/api/lattice/watch${queryOf({ prefix, from: cursor || undefined })}`;
-    for await (const news of connect(nodes, path, silenceMs, signal)) {
-      if ('trouble' in news) {
-        const { trouble: error } = news;
-        if (error === null || error.type === CUT_OFF) givesUpAt = Infinity;
-        else if (performance.now() >= givesUpAt) throw error;
-        if (isStale === (error !== null)) continue;
-        isStale = !isStale;
-        yield error === null ? { type: 'resumed', cursor } : { type: 'stale', cursor, error };
-      } else {
-        failures = 0;
-        cursor = news.id;
-        if (news.data !== '')
-          yield { type: news.event, cursor, ...(parseResponse(news.data) as object) } as Change<T>;
-      }
-    }
-    await pause(pauseAfter(failures), signal).catch(() => undefined);
+  constructor(error: LatticeError | null) {
+    this.error = error;
   }
 }
 
-/** One connection. @throws when a node refuses the watch, or the token function throws */
-async function* connect(
-  nodes: Nodes,
+/**
+ * Yields changes until the signal aborts. If no node can be reached within the client's call timeout, it throws. Once a
+ * node has been reached, however, the watch keeps reconnecting without a time limit.
+ */
+export async function* watch<T = Json>(
+  endpointPool: Nodes,
+  { prefix, from, signal }: WatchOptions,
+  clientOptions: ClientOptions,
+): AsyncGenerator<Change<T>, void, undefined> {
+  const { silenceMs: idleTimeoutMs = DEFAULT_IDLE_TIMEOUT_MS, callMs: callTimeoutMs = CALL_MS } =
+    clientOptions;
+  const isAborted = (): boolean => signal?.aborted === true;
+
+  // An empty cursor means that the watch begins with a snapshot.
+  let cursor = from ?? '';
+  let isStale = false;
+  let giveUpAt = performance.now() + callTimeoutMs;
+  let reconnectsSinceLastEvent = 0;
+
+  while (!isAborted()) {
+    const query = queryOf({ prefix, from: cursor === '' ? undefined : cursor });
+    const path = `/api/lattice/watch${query}`;
+
+    for await (const update of readConnection(endpointPool, path, idleTimeoutMs, signal)) {
+      if (update instanceof ConnectionStatus) {
+        const { error } = update;
+        const hasReachedNode = error === null || error.type === CUT_OFF_PROBLEM_TYPE;
+        if (hasReachedNode) giveUpAt = Infinity;
+        else if (performance.now() >= giveUpAt) throw error;
+
+        // The caller is notified only when the status changes.
+        const hasError = error !== null;
+        if (hasError === isStale) continue;
+        isStale = hasError;
+        yield error === null ? { type: 'resumed', cursor } : { type: 'stale', cursor, error };
+        continue;
+      }
+
+      reconnectsSinceLastEvent = 0;
+      cursor = update.id;
+      // An event without data only advances the cursor.
+      if (update.data !== '') {
+        const changeFields = parseResponse(update.data) as object;
+        yield { type: update.event, cursor, ...changeFields } as Change<T>;
+      }
+    }
+
+    // The delay rejects if the signal aborts, which the loop's condition then handles.
+    await pause(pauseAfter(reconnectsSinceLastEvent), signal).catch(() => undefined);
+    reconnectsSinceLastEvent += 1;
+  }
+}
+
+/**
+ * Opens one connection, and yields its events and the changes of its status. It returns when the watch should reconnect
+ * or end.
+ *
+ * @throws If a node refuses the watch, or if the option `token` is a function that throws.
+ */
+async function* readConnection(
+  endpointPool: Nodes,
   path: string,
-  silenceMs: number,
+  idleTimeoutMs: number,
   signal?: AbortSignal,
-): AsyncGenerator<News, void, undefined> {
-  const connection = new AbortController();
-  const end = (): void => connection.abort();
-  signal?.addEventListener('abort', end);
-  const patience = async <A>(arrival: Promise<A>): Promise<A> => {
-    const silence = setTimeout(end, silenceMs);
-    return arrival.finally(() => clearTimeout(silence));
+): AsyncGenerator<ServerSentEvent | ConnectionStatus, void, undefined> {
+  const connectionController = new AbortController();
+  const disconnect = (): void => connectionController.abort();
+  signal?.addEventListener('abort', disconnect);
+
+  const disconnectIfIdle = async <Chunk>(read: Promise<Chunk>): Promise<Chunk> => {
+    const idleTimer = setTimeout(disconnect, idleTimeoutMs);
+    return read.finally(() => clearTimeout(idleTimer));
   };
-  let isOpen = false;
+
+  let hasConnected = false;
   try {
-    const { stream, isCutOff } = await nodes.call({
+    const { stream, isCutOff } = await endpointPool.call({
       kind: 'watch',
       session: 'new',
       path,
       isStream: true,
-      signal: connection.signal,
+      signal: connectionController.signal,
     });
-    isOpen = true;
-    yield { trouble: isCutOff ? cutOff() : null };
-    for await (const event of eventsOf(stream, patience)) {
-      if (event.event === 'contact') yield { trouble: null };
-      else if (event.event !== 'cut-off') yield event;
-      else if (nodes.acceptsCutOff) yield { trouble: cutOff() };
-      else return;
+    hasConnected = true;
+    yield new ConnectionStatus(isCutOff ? createCutOffError() : null);
+
+    // The node sends `cut-off` when it loses contact with the other members, and `contact` when it regains contact.
+    for await (const event of eventsOf(stream, disconnectIfIdle)) {
+      if (event.event === 'contact') {
+        yield new ConnectionStatus(null);
+      } else if (event.event === 'cut-off') {
+        // Reconnecting searches for a connected node, which is pointless if a recent search has found none.
+        if (!endpointPool.acceptsCutOff) return;
+        yield new ConnectionStatus(createCutOffError());
+      } else {
+        yield event;
+      }
     }
   } catch (error) {
     if (signal?.aborted === true) return;
-    if (connection.signal.aborted) {
-      nodes.skip();
-      const message = `The watch got nothing for ${silenceMs} ms. The node is frozen, or a proxy is buffering.`;
-      yield { trouble: new LatticeError(message, 0) };
-    } else if (!isOpen) {
-      if (!(error instanceof LatticeError) || (error.type !== '' && error.status < 500)) throw error;
-      yield { trouble: error };
+
+    // The caller has not aborted the connection, so an abort can come only from the idle timer.
+    const hasIdleTimeoutExpired = connectionController.signal.aborted;
+    if (hasIdleTimeoutExpired) {
+      endpointPool.skip();
+      const message = `The watch got nothing for ${idleTimeoutMs} ms. The node is frozen, or a proxy is buffering.`;
+      yield new ConnectionStatus(new LatticeError(message, 0));
+      return;
     }
+
+    // If an established connection breaks, the watch reconnects without reporting an error.
+    if (hasConnected) return;
+
+    if (!(error instanceof LatticeError)) throw error;
+    const isRefusedByNode = error.type !== '' && error.status < 500;
+    if (isRefusedByNode) throw error;
+    yield new ConnectionStatus(error);
   } finally {
-    signal?.removeEventListener('abort', end);
-    end();
+    signal?.removeEventListener('abort', disconnect);
+    disconnect();
   }
 }
 
-function cutOff(): LatticeError {
-  return new LatticeError('The node reaches no other member.', 503, { type: CUT_OFF });
+function createCutOffError(): LatticeError {
+  return new LatticeError('The node reaches no other member.', 503, { type: CUT_OFF_PROBLEM_TYPE });
 }

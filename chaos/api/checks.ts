@@ -1,6 +1,9 @@
 /**
- * The checks, for any test runner. Each rejects with an AssertionError that has the counterexample, the seed and the
- * path of the report. A run that proves nothing gives an InconclusiveError instead.
+ * Assertions about a lab (a running system into which a test injects faults). They work with any test runner, and
+ * jest.ts wraps them as jest matchers.
+ *
+ * A failed assertion rejects with an AssertionError whose message contains the counterexample, the random seed and the
+ * path of the report. If the run proves nothing either way, the assertion rejects with an InconclusiveError instead.
  */
 import { AssertionError } from 'node:assert';
 import { InconclusiveError } from './inconclusive.ts';
@@ -8,59 +11,115 @@ import type { Lab, LabNode } from './lab.ts';
 import { describe } from './protocol.ts';
 import type { Fields } from './types.ts';
 
-/** Finishes the lab. All claims hold, all faults are proven, and no node has ended by itself. */
+/**
+ * Finishes the lab, and asserts that the run has passed. A run passes if all its claims are true, every fault has
+ * verifiably taken effect, and no node has exited unexpectedly. A claim is a property that the system must have, such
+ * as "no acknowledged write is lost".
+ *
+ * @example
+ * await lab.run([{ kill: 'db', for: '2s' }]);
+ * await assertPasses(lab);
+ */
 export async function assertPasses(lab: Lab): Promise<void> {
-  const outcome = await lab.finish();
-  const { reasons, doubts } = outcome;
-  const verdict = outcome.verdict === 'pass' && doubts.length > 0 ? 'inconclusive' : outcome.verdict;
-  const message = describe(
-    [`verdict: ${verdict}`, ...indented(reasons.length > 0 ? reasons : doubts)],
-    outcome,
-  );
+  const result = await lab.finish();
+  const { reasons, doubts } = result;
+
+  // `doubts` lists the reasons why passed checks prove nothing, such as a fault whose effect was not verified.
+  const isUnprovenPass = result.verdict === 'pass' && doubts.length > 0;
+  const verdict = isUnprovenPass ? 'inconclusive' : result.verdict;
+  const explanations = reasons.length > 0 ? reasons : doubts;
+  const message = describe([`verdict: ${verdict}`, ...indentLines(explanations)], result);
+
   if (verdict === 'fail') throw new AssertionError({ message });
   if (verdict !== 'pass') throw new InconclusiveError(message);
 }
 
-/** Finishes the lab. @param claim one that the target or `claims` makes, such as `linearizable` */
+/**
+ * Finishes the lab, and asserts that one claim is true.
+ *
+ * @param claim The name of a claim, such as `linearizable`. The target must make this claim, or the test must add it
+ *   with the builder's method `claims`.
+ * @example
+ * await assertHolds(lab, 'no-duplicates');
+ */
 export async function assertHolds(lab: Lab, claim: string): Promise<void> {
-  const outcome = await lab.finish();
-  const { checks, doubts } = outcome;
-  const check = checks.find(({ name }) => name === claim);
-  if (check?.verdict === 'fail') {
-    const lines = [`${claim} is broken: ${check.detail}`, ...indented(check.counterexamples)];
-    throw new AssertionError({ message: describe(lines, outcome) });
+  const result = await lab.finish();
+  const { checks, doubts } = result;
+  const claimCheck = checks.find((check) => check.name === claim);
+
+  if (claimCheck?.verdict === 'fail') {
+    const lines = [`${claim} is broken: ${claimCheck.detail}`, ...indentLines(claimCheck.counterexamples)];
+    throw new AssertionError({ message: describe(lines, result) });
   }
-  if (check?.verdict === 'pass' && doubts.length === 0) return;
-  const names = checks.map(({ name }) => name).join(', ');
-  const missing = check?.detail ?? `add it with .claims(); this lab has checked ${names}`;
-  const why = doubts.length > 0 ? doubts : [missing];
-  throw new InconclusiveError(describe([`${claim} is not proven`, ...indented(why)], outcome));
+  if (claimCheck?.verdict === 'pass' && doubts.length === 0) return;
+
+  // The claim is not proven: the run cannot be trusted, the check has no verdict, or the claim was never checked.
+  const checkedClaims = checks.map((check) => check.name).join(', ');
+  const checkProblem = claimCheck?.detail ?? `add it with .claims(); this lab has checked ${checkedClaims}`;
+  const explanations = doubts.length > 0 ? doubts : [checkProblem];
+  throw new InconclusiveError(describe([`${claim} is not proven`, ...indentLines(explanations)], result));
 }
 
-/** Finishes the lab. Every acknowledged write is there in the end. */
+/**
+ * Finishes the lab, and asserts that every acknowledged write is still stored at the end of the run.
+ *
+ * @example
+ * await lab.kill('leader');
+ * await assertLosesNoWrites(lab);
+ */
 export function assertLosesNoWrites(lab: Lab): Promise<void> {
   return assertHolds(lab, 'no-lost-writes');
 }
 
-/** Finishes the lab. All nodes show the same data in the end. */
+/**
+ * Finishes the lab, and asserts that all nodes return the same data at the end of the run.
+ *
+ * @example
+ * await lab.partition('minority');
+ * await assertConverges(lab);
+ */
 export function assertConverges(lab: Lab): Promise<void> {
   return assertHolds(lab, 'convergence');
 }
 
 /**
- * Waits until the status of this node has these fields; see `LabNode.status`. A failure finishes the lab, so that there
- * is a report.
+ * Waits until the node's status has the expected field values (see `LabNode.status`). If that does not happen within
+ * the timeout, the assertion finishes the lab, so that the failure has a report.
+ *
+ * @example
+ * await assertReachesStatus(lab.node('node-1'), { sync_mode: 'HTTP' }, 5_000);
  */
-export async function assertReachesStatus(node: LabNode, wanted: Fields, limitMs = 30_000): Promise<void> {
-  const last = await node.status({ waitFor: wanted, limitMs });
-  const shown = last && Object.fromEntries(Object.keys(wanted).map((field) => [field, last[field]]));
-  if (shown !== null && Object.keys(wanted).every((field) => shown[field] === wanted[field])) return;
-  const reported = shown === null ? 'nothing' : JSON.stringify(shown);
-  const line = `${node.name} did not reach ${JSON.stringify(wanted)} within ${limitMs} ms; it reports ${reported}`;
-  const message = describe([line], await node.lab.finish());
-  throw last === null ? new InconclusiveError(message) : new AssertionError({ message });
+export async function assertReachesStatus(
+  node: LabNode,
+  expectedFields: Fields,
+  timeoutMs = 30_000,
+): Promise<void> {
+  const lastStatus = await node.status({ waitFor: expectedFields, limitMs: timeoutMs });
+  const fieldNames = Object.keys(expectedFields);
+  // The status is null if the node does not respond.
+  const actualFields = lastStatus === null ? null : pickFields(lastStatus, fieldNames);
+
+  const hasReachedStatus =
+    actualFields !== null && fieldNames.every((name) => actualFields[name] === expectedFields[name]);
+  if (hasReachedStatus) return;
+
+  const expectedText = JSON.stringify(expectedFields);
+  const actualText = actualFields === null ? 'nothing' : JSON.stringify(actualFields);
+  const summary = `${node.name} did not reach ${expectedText} within ${timeoutMs} ms; it reports ${actualText}`;
+  const result = await node.lab.finish();
+  const message = describe([summary], result);
+
+  if (lastStatus === null) throw new InconclusiveError(message);
+  throw new AssertionError({ message });
 }
 
-function indented(lines: readonly string[]): readonly string[] {
+function pickFields(
+  status: Readonly<Record<string, unknown>>,
+  fieldNames: readonly string[],
+): Record<string, unknown> {
+  return Object.fromEntries(fieldNames.map((name) => [name, status[name]]));
+}
+
+function indentLines(lines: readonly string[]): readonly string[] {
   return lines.map((line) => `  ${line}`);
 }

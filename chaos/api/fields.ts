@@ -1,16 +1,36 @@
-/** How the fields of several calls of `use` add up. */
-import type { TargetFields } from './types.ts';
+/** Merges the descriptions of a target (the system under test) when a test calls `LabBuilder.use` more than once. */
+import type { Service, TargetFields } from './types.ts';
 
-export function merged(before: TargetFields, added: TargetFields): TargetFields {
-  const byName = (['services', 'clients', 'env', 'variables', 'claims'] as const)
-    .filter((field) => before[field] !== undefined)
-    .map((field) => [field, { ...before[field], ...added[field] }] as const);
-  const all: TargetFields = { ...before, ...added, ...Object.fromEntries(byName) };
-  const services = Object.entries(all.services ?? {}).map(
-    ([name, one]) => [name, { ...before.services?.[name], ...one }] as const,
-  );
-  // These are two ways to say what the lab's clients do.
-  const ways = ['steady', 'adapter'] as const;
-  const way = ways.some((one) => one in added) && Object.fromEntries(ways.map((one) => [one, added[one]]));
-  return { ...all, ...way, ...(all.services && { services: Object.fromEntries(services) }) };
+type Services = Readonly<Record<string, Service>>;
+
+/** The fields whose entries are merged by name. Any other field is replaced as a whole. */
+const FIELDS_MERGED_BY_NAME = ['services', 'clients', 'env', 'variables', 'claims'] as const;
+/** These fields are alternative definitions of what the lab's clients do, so setting one of them clears the other. */
+const ALTERNATIVE_CLIENT_FIELDS = ['steady', 'adapter'] as const;
+
+/** Returns the fields of the earlier calls of `use`, updated with the fields of the latest call. */
+export function merged(earlier: TargetFields, added: TargetFields): TargetFields {
+  const result: Record<string, unknown> = { ...earlier, ...added };
+
+  for (const field of FIELDS_MERGED_BY_NAME) {
+    if (earlier[field] !== undefined) result[field] = { ...earlier[field], ...added[field] };
+  }
+
+  const redefinesClients = ALTERNATIVE_CLIENT_FIELDS.some((field) => field in added);
+  if (redefinesClients) {
+    for (const field of ALTERNATIVE_CLIENT_FIELDS) result[field] = added[field];
+  }
+
+  const mergedFields: TargetFields = result;
+  if (!mergedFields.services) return mergedFields;
+  return { ...mergedFields, services: keepEarlierSettings(mergedFields.services, earlier.services) };
+}
+
+/** Completes each service with the settings that the earlier calls gave it and that it does not override. */
+function keepEarlierSettings(services: Services, earlierServices: Services | undefined): Services {
+  const entries = Object.entries(services).map(([name, service]) => {
+    const earlierService = earlierServices?.[name];
+    return [name, { ...earlierService, ...service }] as const;
+  });
+  return Object.fromEntries(entries);
 }

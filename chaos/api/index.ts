@@ -1,6 +1,12 @@
 /**
- * The package aethel-chaos: the lab for tests that are written as code. ./jest.ts adds matchers, and ../plugin.ts and
- * ../docker.ts add the parts for plug-ins. No name is exported twice; ../api-reports has them all.
+ * The main entry point of the package `aethel-chaos`. This folder contains the API with which a test starts a system,
+ * injects faults into it and checks the result.
+ *
+ * Read lab.ts first, which defines `Lab` and its builder. checks.ts contains the assertions, and link.ts contains the
+ * faults for the traffic between two services. lab-process.ts starts the child process that does the actual work.
+ *
+ * The package has three more entry points: ./jest.ts adds jest matchers, and ../plugin.ts and ../docker.ts export the
+ * parts for plug-ins. No name is exported by more than one entry point. ../api-reports lists all exported names.
  */
 export {
   assertConverges,

@@ -1,6 +1,10 @@
 /**
- * `import 'aethel-chaos/jest'`: the checks as matchers, which must be awaited. It also closes each lab after the test
- * that started it and its `afterEach`, even if that timed out, and removes shared projects after the last test.
+ * The entry point `aethel-chaos/jest`, which connects the chaos lab (this fault-injection package) to jest. Importing
+ * it has two effects:
+ *
+ * - It adds the assertions of checks.ts to `expect` as asynchronous matchers.
+ * - It cleans up. Each lab that a test has started is closed after that test and its `afterEach` hooks, even if the
+ *   test has timed out. Compose projects that several tests share are removed after the last test.
  */
 import { AssertionError } from 'node:assert';
 import {
@@ -13,52 +17,97 @@ import {
 import { LabProcess, LabRun } from './lab-process.ts';
 import type { Fields } from './types.ts';
 
-/** `import 'aethel-chaos/jest'` adds these to `expect`. Await each. `toPass` is `assertPasses`, and so on. */
+/** The matchers that `import 'aethel-chaos/jest'` adds to `expect`. Every matcher must be awaited. */
 export interface LabMatchers {
+  /**
+   * Calls `assertPasses` for a lab.
+   *
+   * @example
+   * await expect(lab).toPass();
+   */
   toPass(): Promise<void>;
+  /**
+   * Calls `assertHolds` for a lab.
+   *
+   * @example
+   * await expect(lab).toHold('no-duplicates');
+   */
   toHold(claim: string): Promise<void>;
+  /**
+   * Calls `assertLosesNoWrites` for a lab.
+   *
+   * @example
+   * await expect(lab).toLoseNoWrites();
+   */
   toLoseNoWrites(): Promise<void>;
+  /**
+   * Calls `assertConverges` for a lab.
+   *
+   * @example
+   * await expect(lab).toConverge();
+   */
   toConverge(): Promise<void>;
-  toReachStatus(wanted: Fields, limitMs?: number): Promise<void>;
+  /**
+   * Calls `assertReachesStatus` for a node.
+   *
+   * @example
+   * await expect(lab.node('node-1')).toReachStatus({ sync_mode: 'HTTP' });
+   */
+  toReachStatus(expectedFields: Fields, timeoutMs?: number): Promise<void>;
 }
 
+/** Declares the matchers for the global `expect`. */
 declare global {
   namespace jest {
-    // oxlint-disable-next-line no-unused-vars -- the parameter must be that of jest's own declaration
+    // oxlint-disable-next-line no-unused-vars -- the type parameter must match jest's own declaration
     interface Matchers<R> extends LabMatchers {}
   }
 }
 
-/** The types of `expect` from @jest/globals. */
+/** Declares the matchers for the `expect` that is imported from `@jest/globals`. */
 declare module 'expect' {
-  // oxlint-disable-next-line no-unused-vars -- as above
+  // oxlint-disable-next-line no-unused-vars -- the type parameter must match jest's own declaration
   interface Matchers<R> extends LabMatchers {}
 }
 
-const CLOSE_LIMIT_MS = 120_000;
+const CLOSE_TIMEOUT_MS = 120_000;
 
 expect.extend({
-  toPass: matcherOf(assertPasses, 'the run passed'),
-  toHold: matcherOf(assertHolds, 'the claim holds'),
-  toLoseNoWrites: matcherOf(assertLosesNoWrites, 'no write was lost'),
-  toConverge: matcherOf(assertConverges, 'the nodes converged'),
-  toReachStatus: matcherOf(assertReachesStatus, 'the node reached the status'),
+  toPass: toMatcher(assertPasses, 'the run passed'),
+  toHold: toMatcher(assertHolds, 'the claim holds'),
+  toLoseNoWrites: toMatcher(assertLosesNoWrites, 'no write was lost'),
+  toConverge: toMatcher(assertConverges, 'the nodes converged'),
+  toReachStatus: toMatcher(assertReachesStatus, 'the node reached the status'),
 });
 
-// Jest runs this `afterEach` before those of the user, so it only notes which labs are due.
-let [older, due] = [new Set<LabRun>(), [] as readonly LabRun[]];
-beforeEach(async () => {
-  older = new Set(LabRun.open);
-  await closeAll(due);
-}, CLOSE_LIMIT_MS);
-afterEach(() => void (due = [...LabRun.open].filter((run) => !older.has(run))));
-afterAll(() => closeAll(LabProcess.running), CLOSE_LIMIT_MS);
+/** The runs that were open before the current test began, such as a run from `beforeAll`. They stay open. */
+let runsOpenBeforeTest = new Set<LabRun>();
+/** The runs that the previous test has started and not closed. */
+let runsToClose: readonly LabRun[] = [];
 
-function matcherOf<Args extends unknown[]>(check: (...args: Args) => Promise<void>, passed: string) {
+// Jest calls this hook before the user's `afterEach` hooks, which may still need their labs. This hook therefore only
+// records which runs to close, and the `beforeEach` hook of the next test closes them.
+afterEach(() => {
+  runsToClose = [...LabRun.open].filter((run) => !runsOpenBeforeTest.has(run));
+});
+
+beforeEach(async () => {
+  runsOpenBeforeTest = new Set(LabRun.open);
+  await closeAll(runsToClose);
+}, CLOSE_TIMEOUT_MS);
+
+afterAll(() => closeAll(LabProcess.running), CLOSE_TIMEOUT_MS);
+
+/**
+ * Converts an assertion into a jest matcher. Only an AssertionError counts as a failed match. Other errors are thrown.
+ *
+ * @param passMessage The message that jest shows if the assertion passes although the test has negated it with `.not`.
+ */
+function toMatcher<Args extends unknown[]>(assertion: (...args: Args) => Promise<void>, passMessage: string) {
   return async (...args: Args): Promise<{ pass: boolean; message: () => string }> => {
     try {
-      await check(...args);
-      return { pass: true, message: () => passed };
+      await assertion(...args);
+      return { pass: true, message: () => passMessage };
     } catch (error) {
       if (!(error instanceof AssertionError)) throw error;
       return { pass: false, message: () => error.message };
@@ -66,6 +115,6 @@ function matcherOf<Args extends unknown[]>(check: (...args: Args) => Promise<voi
   };
 }
 
-async function closeAll(all: Iterable<LabRun | LabProcess>): Promise<void> {
-  await Promise.all(Array.from(all, (one) => one.close()));
+async function closeAll(resources: Iterable<LabRun | LabProcess>): Promise<void> {
+  await Promise.all(Array.from(resources, (resource) => resource.close()));
 }

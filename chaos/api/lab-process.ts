@@ -1,7 +1,10 @@
 /**
- * Each lab runs in a process of its own. So a test's fake timers and module mocks do not touch the
- * history, and the lab touches no setting of the test's testcontainers. However the test's process ends, the channel
- * closes, and the lab cleans up.
+ * Starts and controls the child process in which a lab runs. A lab starts the system under test, injects faults into it
+ * and checks the result. The class `Lab` in lab.ts uses this file to send commands to that process.
+ *
+ * The separate process has three advantages. A test's fake timers and module mocks cannot affect what the lab records.
+ * The lab cannot change any setting of the test's own testcontainers library. And however the test's process ends, the
+ * IPC channel closes, which makes the lab clean up.
  */
 import { spawn } from 'node:child_process';
 import type { ChildProcess } from 'node:child_process';
@@ -15,41 +18,51 @@ import type { Extensions, NodeHandle } from '../workloads/custom/types.ts';
 import { RPC_OPTIONS } from './protocol.ts';
 import type { Commands, ProcessCommands, TestFunctions } from './protocol.ts';
 
-/** The session's program, as a source file or as it is bundled beside this file. */
-const PROGRAM = import.meta.url.endsWith('.ts') ? '../session/main.ts' : './session.mjs';
+/** The program of the child process. It is a source file in a checkout, and a bundle in the published package. */
+const CHILD_PROGRAM = import.meta.url.endsWith('.ts') ? '../session/main.ts' : './session.mjs';
 
-/** One run in a lab's process. A shared project has one after the other. */
+/**
+ * One run of the lab inside a `LabProcess`. A process normally has a single run. If several tests share one started
+ * compose project, their runs take place one after another in the same process.
+ */
 export class LabRun {
-  /** those that have not been closed */
+  /** All runs that have not been closed. */
   static readonly open = new Set<LabRun>();
-  /** the functions that faults of links ask about a request */
+  /** The test's functions that decide whether a link fault affects a request. The lab refers to them by index. */
   readonly predicates: ((context: { readonly text: string }) => boolean)[] = [];
+  /** Calls one of the test's functions on behalf of the child process. */
   readonly invoke: Invoke;
   readonly progress: (line: string) => void;
-  readonly #process: LabProcess;
-  readonly #isShared: boolean;
-  #closing: Promise<void> | undefined;
+  readonly #labProcess: LabProcess;
+  readonly #isProjectShared: boolean;
+  #closePromise: Promise<void> | undefined;
 
-  /** @param extensions the lab calls them in this process */
+  /**
+   * Creates a run, and makes it the latest run of the process.
+   *
+   * @param extensions The workloads, checks and faults that the test has defined. They run in the test's process.
+   */
   constructor(
-    process: LabProcess,
-    isShared: boolean,
-    progress: (line: string) => void,
+    labProcess: LabProcess,
+    isProjectShared: boolean,
+    reportProgress: (line: string) => void,
     extensions: Extensions,
   ) {
-    const functions = { ...extensions, predicates: this.predicates };
-    this.invoke = hostOf(functions, (name) => this.createNodeHandle(name));
-    this.progress = progress;
-    this.#process = process;
-    this.#isShared = isShared;
-    process.run = this;
+    const testFunctions = { ...extensions, predicates: this.predicates };
+    this.invoke = hostOf(testFunctions, (name) => this.createNodeHandle(name));
+    this.progress = reportProgress;
+    this.#labProcess = labProcess;
+    this.#isProjectShared = isProjectShared;
+
+    labProcess.run = this;
     LabRun.open.add(this);
   }
 
-  call: LabProcess['call'] = (command, ...args) =>
-    LabRun.open.has(this)
-      ? this.#process.call(command, ...args)
-      : Promise.reject(new Error('the lab is closed'));
+  /** Sends a command to the child process, and returns its result. Rejects if this run has been closed. */
+  call: LabProcess['call'] = (command, ...args) => {
+    if (!LabRun.open.has(this)) return Promise.reject(new Error('the lab is closed'));
+    return this.#labProcess.call(command, ...args);
+  };
 
   createNodeHandle(name: string): NodeHandle {
     return {
@@ -60,112 +73,153 @@ export class LabRun {
     };
   }
 
-  /** Idempotent. @throws if something is left behind */
+  /**
+   * Ends this run, and also the child process unless the project is shared. Further calls return the same promise.
+   *
+   * @throws If the lab could not remove everything that it has created.
+   */
   close(): Promise<void> {
-    const isKept = this.#isShared && LabProcess.running.has(this.#process);
-    const close = async (): Promise<void> => {
-      try {
-        await (isKept ? this.#process.call('end') : this.#process.close());
-      } finally {
-        LabRun.open.delete(this);
-      }
-    };
-    return (this.#closing ??= close());
+    this.#closePromise ??= this.#closeOnce();
+    return this.#closePromise;
+  }
+
+  async #closeOnce(): Promise<void> {
+    const shouldKeepProcess = this.#isProjectShared && LabProcess.running.has(this.#labProcess);
+    try {
+      if (shouldKeepProcess) await this.#labProcess.call('end');
+      else await this.#labProcess.close();
+    } finally {
+      LabRun.open.delete(this);
+    }
   }
 }
 
+/** A child process that runs the lab, and the RPC connection to that process. */
 export class LabProcess {
-  /** those that have not ended */
+  /** All processes that have not exited. */
   static readonly running = new Set<LabProcess>();
-  /** the latest one */
+  /** The latest run in this process, which may have been closed. It is undefined before the first run. */
   run: LabRun | undefined;
   readonly #child: ChildProcess;
   readonly #rpc: BirpcReturn<Commands & ProcessCommands, TestFunctions>;
-  readonly #ended: Promise<void>;
-  readonly #callbacks = new Map<number, AbortController>();
-  #closing: Promise<void> | undefined;
-  #openCalls = 0;
+  /** Resolves when the child process has exited. */
+  readonly #exitPromise: Promise<void>;
+  /** Has a controller for each unfinished call of a test's function, by the id of the call. */
+  readonly #abortControllersByCallId = new Map<number, AbortController>();
+  #closePromise: Promise<void> | undefined;
+  #pendingCommandCount = 0;
 
   constructor() {
-    const refusal = whyNodeIsTooOld();
-    if (refusal !== null) throw new Error(refusal);
+    const versionProblem = whyNodeIsTooOld();
+    if (versionProblem !== null) throw new Error(versionProblem);
+    // A lab sets LAB_ID when it runs a command such as `npm test` as its workload. Labs must not be nested.
     if (process.env['LAB_ID'] !== undefined)
       throw new Error('this test runs as the workload of a lab; skip it while LAB_ID is set');
-    // Detached, or a terminal's Ctrl-C would also end the commands with which it cleans up.
-    this.#child = spawn(process.execPath, [fileURLToPath(new URL(PROGRAM, import.meta.url))], {
+
+    // The child is detached, because a Ctrl-C in the terminal would otherwise also end its clean-up commands.
+    const programPath = fileURLToPath(new URL(CHILD_PROGRAM, import.meta.url));
+    this.#child = spawn(process.execPath, [programPath], {
       detached: true,
       env: process.env,
       stdio: ['ignore', 'ignore', 'inherit', 'ipc'],
     });
     LabProcess.running.add(this);
+
     const testFunctions: TestFunctions = {
       reportProgress: (line) => this.run?.progress(line),
-      invoke: (id, invocation) => this.#invoke(id, invocation),
-      cancel: (id) => this.#callbacks.get(id)?.abort(),
+      invoke: (callId, invocation) => this.#invokeTestFunction(callId, invocation),
+      cancel: (callId) => this.#abortControllersByCallId.get(callId)?.abort(),
     };
     this.#rpc = createBirpc<Commands & ProcessCommands, TestFunctions>(testFunctions, {
       ...RPC_OPTIONS,
-      // If the channel is closed, the end of the process rejects the call.
+      // Errors from `send` are ignored. If the channel is closed, the exit of the process rejects the command.
       post: (text: string) => this.#child.send(text, () => undefined),
       on: (listener) => this.#child.on('message', listener),
     });
-    this.#ended = new Promise((resolve) => {
-      const end = (): void => {
-        LabProcess.running.delete(this);
-        this.#rpc.$close(new Error("the lab's process has ended"));
-        for (const callback of this.#callbacks.values()) callback.abort();
-        resolve();
-      };
-      this.#child.on('close', end).on('error', () => this.#child.pid === undefined && end());
-    });
+
+    this.#exitPromise = this.#watchForExit();
   }
 
+  /** Sends a command to the child process, and returns its result. */
   async call<Name extends keyof Commands>(
     command: Name,
     ...args: Parameters<Commands[Name]>
   ): Promise<Awaited<ReturnType<Commands[Name]>>> {
     if (!LabProcess.running.has(this)) throw new Error('the lab is closed');
-    this.#openCalls += 1;
-    this.#keepAlive(true);
+
+    this.#pendingCommandCount += 1;
+    this.#updateKeepAlive();
     try {
-      const value: unknown = await this.#rpc.$call(command, ...(args as never));
-      return value as Awaited<ReturnType<Commands[Name]>>;
+      const result: unknown = await this.#rpc.$call(command, ...(args as never));
+      return result as Awaited<ReturnType<Commands[Name]>>;
     } catch (error) {
-      // A new error has the stack of the test's call, and not that of the channel.
+      // The error is created anew, so that its stack shows the test's call instead of the RPC library.
       // oxlint-disable-next-line preserve-caught-error
       throw new Error((error as Error).message);
     } finally {
-      this.#openCalls -= 1;
-      this.#keepAlive(this.#openCalls > 0);
+      this.#pendingCommandCount -= 1;
+      this.#updateKeepAlive();
     }
   }
 
-  /** Resolves when everything is removed. Idempotent. @throws if something is left behind */
+  /**
+   * Makes the lab remove everything that it has created, and waits until the child process has exited. Further calls
+   * return the same promise.
+   *
+   * @throws If the lab could not remove everything.
+   */
   close(): Promise<void> {
-    return (this.#closing ??= this.#closeOnce());
+    this.#closePromise ??= this.#closeOnce();
+    return this.#closePromise;
   }
 
   async #closeOnce(): Promise<void> {
     if (!LabProcess.running.has(this)) return;
+
     try {
       await this.call('close');
     } finally {
       if (LabProcess.running.has(this)) await this.#rpc.$callEvent('exit');
-      await this.#ended;
+      await this.#exitPromise;
     }
   }
 
-  async #invoke(id: number, invocation: Invocation): Promise<InvocationResult> {
-    const cancellation = new AbortController();
-    this.#callbacks.set(id, cancellation);
-    const returned = await this.run?.invoke(invocation, cancellation.signal);
-    this.#callbacks.delete(id);
-    return returned ?? UNENDED;
+  /** Returns a promise for the exit of the child process. The exit also ends all unfinished calls. */
+  #watchForExit(): Promise<void> {
+    return new Promise((resolve) => {
+      const handleExit = (): void => {
+        LabProcess.running.delete(this);
+        this.#rpc.$close(new Error("the lab's process has ended"));
+        for (const abortController of this.#abortControllersByCallId.values()) abortController.abort();
+        resolve();
+      };
+
+      this.#child.on('close', handleExit);
+      this.#child.on('error', () => {
+        const hasFailedToSpawn = this.#child.pid === undefined;
+        if (hasFailedToSpawn) handleExit();
+      });
+    });
   }
 
-  /** A forgotten lab must not keep the test's process from ending. */
-  #keepAlive(isNeeded: boolean): void {
-    const method = isNeeded || this.#closing !== undefined ? 'ref' : 'unref';
-    for (const handle of [this.#child, this.#child.channel]) handle?.[method]();
+  async #invokeTestFunction(callId: number, invocation: Invocation): Promise<InvocationResult> {
+    const abortController = new AbortController();
+    this.#abortControllersByCallId.set(callId, abortController);
+    const result = await this.run?.invoke(invocation, abortController.signal);
+    this.#abortControllersByCallId.delete(callId);
+
+    // Without a run there is no function to call, and the outcome is reported as unknown.
+    return result ?? UNENDED;
+  }
+
+  /**
+   * Lets the child keep the test's process alive only while a command is pending or the child is closing. A lab that a
+   * test has forgotten to close must not prevent the test's process from exiting.
+   */
+  #updateKeepAlive(): void {
+    const shouldKeepAlive = this.#pendingCommandCount > 0 || this.#closePromise !== undefined;
+    const methodName = shouldKeepAlive ? 'ref' : 'unref';
+    this.#child[methodName]();
+    this.#child.channel?.[methodName]();
   }
 }

@@ -1,21 +1,30 @@
-/** Type tests of a lab's steps. `npm run check -- types` compiles this file, and nothing runs it. */
+/**
+ * Tests the types of the steps (descriptions of faults) that the methods of `Lab` accept. `npm run check -- types`
+ * compiles this file, and nothing executes it.
+ */
 import { Lab } from './index.ts';
 import type { CustomFault, NodeSelector } from './index.ts';
 
-declare const maintenance: CustomFault;
+declare const maintenanceFault: CustomFault;
 
+// By default, a lab accepts only the built-in faults.
 const lab = await Lab.compose('compose.yml').start();
-// @ts-expect-error
+// @ts-expect-error The field names are misspelled.
 await lab.inject({ kil: 'db', precent: 'lots' });
-// @ts-expect-error A fault that a test injects lasts until the test heals it.
+// @ts-expect-error `inject` takes no duration, because the fault lasts until the test heals it.
 await lab.inject({ kill: 'db', for: '1s' });
-// @ts-expect-error
+// @ts-expect-error This lab has no fault named `maintenance`.
 await lab.run([{ maintenance: 'db' }]);
 
-const extended = await Lab.compose('compose.yml').fault('maintenance', maintenance).seed(1).start();
-await extended.run([{ maintenance: 'db', for: '1s' }, { kill: 'db' }]);
-// @ts-expect-error
-await extended.inject({ maintenence: 'db' });
+// The builder's method `fault` adds a custom fault to the accepted steps.
+const labWithAddedFault = await Lab.compose('compose.yml')
+  .fault('maintenance', maintenanceFault)
+  .seed(1)
+  .start();
+await labWithAddedFault.run([{ maintenance: 'db', for: '1s' }, { kill: 'db' }]);
+// @ts-expect-error The name of the custom fault is misspelled.
+await labWithAddedFault.inject({ maintenence: 'db' });
 
-const declared = await Lab.target<{ maintenance: NodeSelector }>('target.yml').start();
-await declared.inject({ maintenance: 'db' });
+// A type argument declares the custom faults that a target file defines.
+const labWithDeclaredFault = await Lab.target<{ maintenance: NodeSelector }>('target.yml').start();
+await labWithDeclaredFault.inject({ maintenance: 'db' });

@@ -1,114 +1,227 @@
-/** The faults of one link, as methods. Each is a step `link` of a scenario. */
+/**
+ * Defines `Link`, which `lab.link()` returns to a test. Its methods inject faults into the TCP traffic from one service
+ * or node to another. Each method creates the same fault as a `link` step in a scenario file.
+ */
 import type { UncheckedStep } from './protocol.ts';
 import type { Duration } from './step-values.ts';
 
-/** `request`: from the client to the server. `response`: back. */
+/** Matches the characters that have a special meaning in a regular expression. */
+const REGEXP_SPECIAL_CHARACTERS = /[$()*+.?[\\\]^{|}]/g;
+
 type LinkDirection = {
-  /** default: both */
+  /**
+   * Limits the fault to one direction. `request` is the direction from the client to the server, and `response` is the
+   * opposite direction. By default, the fault affects both.
+   */
   readonly on?: 'request' | 'response';
 };
 
-/** Which requests a fault hits. A request is what the client sends in one piece; its answer is what comes back next. */
+/**
+ * Selects the requests that a fault affects. A request is the data that the client sends in one piece, and its response
+ * is the data that the server sends next.
+ */
 export interface RequestMatcher {
-  /** Its first 8 KiB, as UTF-8, must contain this text in this case, match this pattern, or pass this function. */
+  /**
+   * A condition for the first 8 KiB of the request, decoded as UTF-8. The text must contain this string (which is
+   * case-sensitive), match this regular expression, or make this function return true.
+   */
   readonly match?: string | RegExp | ((request: string) => boolean);
-  /** a method and a path of plain HTTP, like `POST /orders/*` */
+  /** The method and the path of an unencrypted HTTP request, such as `POST /orders/*`. */
   readonly http?: string;
-  /** how many of them; default 1 */
+  /** How many of the matching requests the fault affects. The default is 1. */
   readonly first?: number | 'all';
 }
 
-/** `request` (default): before the server has acted. `response`: afterwards. */
+/**
+ * The options of a fault that affects selected requests. Here, `on` determines when the fault occurs: `request`, which
+ * is the default, means before the server processes the request, and `response` means afterwards.
+ */
 type RequestFaultOptions = LinkDirection & RequestMatcher;
 
-/** Each method resolves when its fault is in force. `heal` of that throws unless it has hit traffic. */
-export class Link<Handle> {
-  readonly #inject: (fields: UncheckedStep) => Promise<Handle>;
-  readonly #register: (predicate: (request: string) => boolean) => number;
+/**
+ * The TCP traffic from one service or node to another. Each method injects a fault, and resolves to a handle when the
+ * fault is in effect. The handle's method `heal` removes the fault, and throws if the fault has not affected any
+ * traffic.
+ */
+export class Link<FaultHandle> {
+  readonly #inject: (faultFields: UncheckedStep) => Promise<FaultHandle>;
+  readonly #registerPredicate: (predicate: (request: string) => boolean) => number;
 
-  /** Not public: `lab.link` makes one. */
+  /**
+   * This constructor is internal. Use `lab.link()` to create a link.
+   *
+   * @param inject Injects a fault with the given fields into this link.
+   * @param registerPredicate Makes a function callable from the lab's process, and returns the function's id.
+   */
   constructor(
-    inject: (fields: UncheckedStep) => Promise<Handle>,
-    register: (predicate: (request: string) => boolean) => number,
+    inject: (faultFields: UncheckedStep) => Promise<FaultHandle>,
+    registerPredicate: (predicate: (request: string) => boolean) => number,
   ) {
     this.#inject = inject;
-    this.#register = register;
+    this.#registerPredicate = registerPredicate;
   }
 
-  /** All data arrives later, in each direction, also on connections that are open. */
-  latency(by: Duration, options: LinkDirection & { readonly jitter?: Duration } = {}): Promise<Handle> {
-    return this.#inject({ ...options, latency: by });
+  /**
+   * Delays all data in each direction, also on connections that are already open. The option `jitter` is the maximum
+   * deviation from the delay.
+   *
+   * @example
+   * await lab.link('api', 'db').latency('500ms', { jitter: '100ms' });
+   */
+  latency(
+    delay: Duration,
+    options: LinkDirection & { readonly jitter?: Duration } = {},
+  ): Promise<FaultHandle> {
+    return this.#inject({ ...options, latency: delay });
   }
 
-  /** For each connection. */
-  rate(bytesPerSecond: number, options: LinkDirection = {}): Promise<Handle> {
+  /**
+   * Limits the bandwidth of each connection.
+   *
+   * @example
+   * await lab.link('api', 'db').rate(10_000, { on: 'response' });
+   */
+  rate(bytesPerSecond: number, options: LinkDirection = {}): Promise<FaultHandle> {
     return this.#inject({ ...options, rate: bytesPerSecond });
   }
 
-  /** Nothing arrives until the heal, and nobody is told. */
-  blackHole(options: LinkDirection = {}): Promise<Handle> {
+  /**
+   * Lets no data arrive until the fault is healed. Neither side receives an error.
+   *
+   * @example
+   * await using outage = await lab.link('api', 'db').blackHole();
+   */
+  blackHole(options: LinkDirection = {}): Promise<FaultHandle> {
     return this.#inject({ ...options, 'black-hole': true });
   }
 
-  /** Open and new connections are reset. */
-  reset(options: Readonly<Record<string, never>> = {}): Promise<Handle> {
+  /**
+   * Resets all open connections and every new connection.
+   *
+   * @example
+   * await using outage = await lab.link('api', 'db').reset();
+   */
+  reset(options: Readonly<Record<string, never>> = {}): Promise<FaultHandle> {
     return this.#inject({ ...options, reset: true });
   }
 
-  /** A connection is closed when so many more bytes have passed in one direction. */
-  closeAfter(bytes: number, options: LinkDirection = {}): Promise<Handle> {
+  /**
+   * Closes each connection after this number of further bytes has passed in one direction.
+   *
+   * @example
+   * await lab.link('api', 'db').closeAfter(100, { on: 'response' });
+   */
+  closeAfter(bytes: number, options: LinkDirection = {}): Promise<FaultHandle> {
     return this.#inject({ ...options, 'close-after': bytes });
   }
 
-  /** Data arrives in pieces of so many bytes, a millisecond apart. */
-  slice(bytes: number, options: LinkDirection = {}): Promise<Handle> {
+  /**
+   * Delivers the data in pieces of this number of bytes, one millisecond apart.
+   *
+   * @example
+   * await lab.link('api', 'db').slice(1);
+   */
+  slice(bytes: number, options: LinkDirection = {}): Promise<FaultHandle> {
     return this.#inject({ ...options, slice: bytes });
   }
 
-  /** The other side learns of a close so much later. */
-  slowClose(by: Duration, options: LinkDirection = {}): Promise<Handle> {
-    return this.#inject({ ...options, 'slow-close': by });
+  /**
+   * When one side closes a connection, the other side notices the close only after this delay.
+   *
+   * @example
+   * await lab.link('api', 'db').slowClose('2s');
+   */
+  slowClose(delay: Duration, options: LinkDirection = {}): Promise<FaultHandle> {
+    return this.#inject({ ...options, 'slow-close': delay });
   }
 
-  /** The server never gets the request, and the connection is closed. */
-  loseRequest(aim: RequestMatcher = {}): Promise<Handle> {
-    return this.#aimed({ lose: 'request' }, aim);
+  /**
+   * Drops a request before it reaches the server, and closes the connection.
+   *
+   * @example
+   * await lab.link('api', 'db').loseRequest({ match: /COMMIT/, first: 2 });
+   */
+  loseRequest(matcher: RequestMatcher = {}): Promise<FaultHandle> {
+    return this.#injectRequestFault({ lose: 'request' }, matcher);
   }
 
-  /** The server acts, and the connection is closed in place of its answer. */
-  loseResponse(aim: RequestMatcher = {}): Promise<Handle> {
-    return this.#aimed({ lose: 'response' }, aim);
+  /**
+   * Lets the server process a request, and then closes the connection instead of delivering the response.
+   *
+   * @example
+   * await lab.link('api', 'db').loseResponse({ match: 'insert into orders' });
+   */
+  loseResponse(matcher: RequestMatcher = {}): Promise<FaultHandle> {
+    return this.#injectRequestFault({ lose: 'response' }, matcher);
   }
 
-  /** @deprecated Use `loseResponse`. This is its name in version 2.0. */
-  loseAnswer(matcher: RequestMatcher = {}): Promise<Handle> {
+  /** @deprecated Use `loseResponse`, which had this name in version 2.0. */
+  loseAnswer(matcher: RequestMatcher = {}): Promise<FaultHandle> {
     return this.loseResponse(matcher);
   }
 
-  /** The connection is closed in the middle of the answer. */
-  truncateResponse(aim: RequestMatcher = {}): Promise<Handle> {
-    return this.#aimed({ lose: 'half-response' }, aim);
+  /**
+   * Closes the connection in the middle of the response.
+   *
+   * @example
+   * await lab.link('nginx', 'api').truncateResponse({ http: 'GET /orders' });
+   */
+  truncateResponse(matcher: RequestMatcher = {}): Promise<FaultHandle> {
+    return this.#injectRequestFault({ lose: 'half-response' }, matcher);
   }
 
-  /** Holds the request or its answer, at most until the heal. */
-  delay(by: Duration, options: RequestFaultOptions = {}): Promise<Handle> {
-    return this.#aimed({ delay: by }, options);
+  /**
+   * Holds back a request or its response for this duration, or until the fault is healed if that happens first.
+   *
+   * @example
+   * await lab.link('api', 'db').delay('5s', { match: 'select', on: 'response' });
+   */
+  delay(duration: Duration, options: RequestFaultOptions = {}): Promise<FaultHandle> {
+    return this.#injectRequestFault({ delay: duration }, options);
   }
 
-  /** The client of plain HTTP gets this status, without a body. */
-  status(status: number, options: RequestFaultOptions = {}): Promise<Handle> {
-    return this.#aimed({ status }, options);
+  /**
+   * Responds to an unencrypted HTTP request with this status code and an empty body.
+   *
+   * @example
+   * await lab.link('nginx', 'api').status(503, { http: 'POST /orders', first: 3 });
+   */
+  status(statusCode: number, options: RequestFaultOptions = {}): Promise<FaultHandle> {
+    return this.#injectRequestFault({ status: statusCode }, options);
   }
 
-  #aimed(effect: UncheckedStep, { match, ...options }: RequestFaultOptions): Promise<Handle> {
-    if (match === undefined) return this.#inject({ ...options, ...effect });
-    if (typeof match !== 'function' && typeof match !== 'string' && typeof match?.source !== 'string')
+  /** Injects a fault that has the given effect on the requests that the options select. */
+  #injectRequestFault(effect: UncheckedStep, options: RequestFaultOptions): Promise<FaultHandle> {
+    const { match, ...otherOptions } = options;
+    if (match === undefined) return this.#inject({ ...otherOptions, ...effect });
+
+    // A test in JavaScript can pass any value. A regular expression is recognised by its property `source`.
+    const isValidMatch =
+      typeof match === 'function' || typeof match === 'string' || typeof match?.source === 'string';
+    if (!isValidMatch)
       return Promise.reject(new TypeError('match must be a text, a regular expression or a function'));
-    const test = typeof match === 'function' ? match : (request: string) => request.search(match) >= 0;
-    // A pattern can be recorded and replayed. Only its flags need a function.
-    const pattern = typeof match === 'string' ? match.replaceAll(/[$()*+.?[\\\]^{|}]/g, '\\$&') : undefined;
-    const source = typeof match === 'object' && match.flags === '' ? match.source : pattern;
-    const aim = source === undefined ? { predicate: this.#register(test) } : { match: source };
-    return this.#inject({ ...options, ...aim, ...effect });
+
+    return this.#inject({ ...otherOptions, ...this.#toMatchFields(match), ...effect });
+  }
+
+  /**
+   * Converts the option `match` into the fields of a step. The source text of a regular expression is preferred,
+   * because the lab can store it and replay the run later. A function exists only in the test's process.
+   */
+  #toMatchFields(
+    match: string | RegExp | ((request: string) => boolean),
+  ): { match: string } | { predicate: number } {
+    if (typeof match === 'function') return { predicate: this.#registerPredicate(match) };
+
+    if (typeof match === 'string') {
+      const escapedText = match.replaceAll(REGEXP_SPECIAL_CHARACTERS, '\\$&');
+      return { match: escapedText };
+    }
+
+    if (match.flags === '') return { match: match.source };
+
+    // The source text does not include the flags, so a regular expression with flags needs a function.
+    const isMatchingRequest = (request: string): boolean => request.search(match) >= 0;
+    return { predicate: this.#registerPredicate(isMatchingRequest) };
   }
 }

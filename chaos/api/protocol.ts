@@ -1,22 +1,37 @@
-/** What a test and its lab's process (../session) say to each other, as JSON over Node's IPC channel. */
+/**
+ * Defines the messages between a test's process and the child process that runs its lab. The lab starts the system
+ * under test (the target), injects faults and checks the result. The messages are remote procedure calls, sent as JSON
+ * over Node's IPC channel.
+ *
+ * lab-process.ts implements the test's side, and ../session implements the lab's side.
+ */
 import { isNativeError } from 'node:util/types';
 import type { Invocation, Outline, InvocationResult } from '../workloads/custom/host.ts';
 import type { Claims, Fields, LabResult, Plugin, SweepOptions, SweepResult, TargetFields } from './types.ts';
 
+/** An error is sent as an object that has the error's message under this key. */
 const ERROR_KEY = '$aethelError';
 
-/** A step as the session receives it. JavaScript tests have no types, so the session validates every step. */
+/**
+ * A step (the description of a fault) as the lab's process receives it. A test in JavaScript has no type checks, so the
+ * lab's process validates every step.
+ */
 export type UncheckedStep = object;
 
-/** Paths are relative to the working directory, which both processes share. */
+/**
+ * The configuration of a lab. Most fields hold the argument of the `LabBuilder` method with the same name. Paths are
+ * relative to the working directory, which is the same in both processes.
+ */
 export interface Request {
+  /** The system under test: compose files, a target file, or the ids of running containers by service name. */
   readonly subject:
     | { readonly compose: readonly string[] }
     | { readonly target: string }
-    /** their ids, by service */
     | { readonly containers: Readonly<Record<string, readonly string[]>> };
   readonly use?: TargetFields | Plugin<unknown>;
-  /** of the test's own functions, which stay in its process */
+  /**
+   * Describes the test's own workloads, checks and faults without their functions, which stay in the test's process.
+   */
   readonly outline?: Outline;
   readonly scale?: Readonly<Record<string, number>>;
   readonly claims?: Claims;
@@ -25,58 +40,67 @@ export interface Request {
   readonly backend?: 'containers' | 'processes';
   readonly seed?: number;
   readonly resultsIn?: string;
-  /** the project outlives this run, if that passes */
+  /** Whether the compose project keeps running for later runs, provided that this run passes. */
   readonly isShared?: boolean;
 }
 
+/** The commands that a test can send to the lab's process. The methods of `Lab` in lab.ts describe their effects. */
 export interface Commands {
+  /** Starts a run, and returns the names of the nodes and the random seed. */
   start(request: Request): Promise<{ readonly nodes: readonly string[]; readonly seed: number }>;
-  /** In place of `start`. */
-  sweep(request: Request, choices: SweepOptions): Promise<SweepResult>;
+  /** Searches for faults that the system does not tolerate. A test sends this command instead of `start`. */
+  sweep(request: Request, options: SweepOptions): Promise<SweepResult>;
+  /** Injects a fault, and returns the fault's id and the names of the affected nodes. */
   inject(step: UncheckedStep): Promise<{ readonly id: number; readonly nodes: readonly string[] }>;
-  heal(id: number): Promise<void>;
+  heal(faultId: number): Promise<void>;
   run(steps: readonly UncheckedStep[]): Promise<void>;
+  /** Returns the name of the leader, or null if the target cannot identify a leader. */
   leader(): Promise<string | null>;
+  /** Returns a node's status, or null if the node does not respond. A null expectation means not to wait. */
   status(
-    node: string,
-    wanted: { readonly waitFor: Fields; readonly limitMs: number } | null,
+    nodeName: string,
+    expectation: { readonly waitFor: Fields; readonly limitMs: number } | null,
   ): Promise<Readonly<Record<string, unknown>> | null>;
-  endpoint(node: string, role: string | null): Promise<{ readonly host: string; readonly port: number }>;
+  /** Returns the address of a node's port. `role` is the port's name in the target, or null for the default port. */
+  endpoint(nodeName: string, role: string | null): Promise<{ readonly host: string; readonly port: number }>;
   exec(
-    node: string,
+    nodeName: string,
     command: readonly string[],
   ): Promise<{ readonly exitCode: number; readonly output: string }>;
-  logs(node: string): Promise<string>;
+  logs(nodeName: string): Promise<string>;
   finish(): Promise<LabResult>;
   /** Ends the run without a verdict. Another `start` may follow. */
   end(): Promise<void>;
-  /** Ends the run, and removes a shared project. */
+  /** Ends the run, and also removes the shared compose project if there is one. */
   close(): Promise<void>;
 }
 
 export interface ProcessCommands {
-  /** Ends the lab's process. The test sends it after `close`, so that the response to `close` is not lost. */
+  /** Ends the lab's process. This is a separate command after `close`, so that the response to `close` is not lost. */
   exit(): void;
 }
 
-/** What the lab's process may call in the test's process. */
+/** The functions that the lab's process can call in the test's process. */
 export interface TestFunctions {
   reportProgress(line: string): void;
-  /** Calls a function of the test. `id` names this call for `cancel`. */
-  invoke(id: number, invocation: Invocation): Promise<InvocationResult>;
-  /** The lab no longer waits for this call. */
-  cancel(id: number): void;
+  /** Calls a function that the test has defined. `callId` identifies this call for `cancel`. */
+  invoke(callId: number, invocation: Invocation): Promise<InvocationResult>;
+  /** Notifies the test that the lab no longer waits for the result of a call. */
+  cancel(callId: number): void;
 }
 
-/** The options of birpc that both processes use. */
+/** The options that both processes pass to birpc, the RPC library. */
 export const RPC_OPTIONS = {
-  // A sweep takes minutes, and each step of the lab has its own limit.
+  // Calls have no timeout, because a sweep takes minutes and each step of the lab has its own time limit.
   timeout: -1,
   serialize: (message: unknown): string => JSON.stringify(message, encodeError),
   deserialize: (text: string): unknown => JSON.parse(text, decodeError),
 };
 
-/** The text of a failure: what is wrong, and how to look at it again. */
+/**
+ * Formats the message for a failed or inconclusive run. It appends the lab's diagnosis to the given lines, followed by
+ * the seed and the path of the report, with which the user can repeat and examine the run.
+ */
 export function describe(
   lines: readonly string[],
   { diagnosis, seed, report }: Pick<LabResult, 'diagnosis' | 'seed' | 'report'>,
@@ -84,12 +108,14 @@ export function describe(
   return [...lines, ...diagnosis, `seed: ${seed}`, `report: ${report}`].join('\n');
 }
 
-/** JSON would turn an error into an empty object. */
+/** A replacer for `JSON.stringify` that keeps the message of an error. An error would otherwise become `{}`. */
 function encodeError(_key: string, value: unknown): unknown {
   return isNativeError(value) ? { [ERROR_KEY]: value.message } : value;
 }
 
+/** A reviver for `JSON.parse` that restores the errors that `encodeError` has encoded. */
 function decodeError(_key: string, value: unknown): unknown {
+  // `Object` makes the lookup safe if the value is null.
   const message: unknown = Object(value)[ERROR_KEY];
   return typeof message === 'string' ? new Error(message) : value;
 }

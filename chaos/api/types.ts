@@ -1,149 +1,217 @@
-/** The data of the API. Targets and steps have the same fields as in their files. */
+/**
+ * Defines the data that a test passes to the `Lab` API and receives from it: the description of a target (the system
+ * under test), the options of a sweep, and the results.
+ *
+ * A target has the same fields here as in a target file. docs/reference/targets.md describes them in detail.
+ */
 import type { Duration } from './step-values.ts';
 
-/** Names a plug-in for `use`. `plugin`: the URL of a module that exports `createSubject`; see `aethel-chaos/plugin`. */
-export interface Plugin<Own = never> {
+/** Refers to a plug-in, which is a module that adapts the lab to one system. Pass it to `LabBuilder.use`. */
+export interface Plugin<CustomStep = never> {
+  /** The URL of a module that exports the function `createSubject`. See `aethel-chaos/plugin`. */
   readonly plugin: string;
-  /** Never set. Its type declares the steps that the plug-in adds. */
-  readonly steps?: Own;
+  /** This field is never set. It exists only so that its type can declare the fault steps that the plug-in adds. */
+  readonly steps?: CustomStep;
 }
 
-/** Some fields of a node's status. */
+/** The expected values for some fields of a node's status. */
 export type Fields = Readonly<Record<string, string | number | boolean | null>>;
 
+/** The claims about reads and writes of keys. */
 type DataClaim = 'no-lost-writes' | 'convergence' | 'no-stale-reads' | 'monotonic-reads' | 'linearizable';
+/** The claims about transfers between accounts. */
 type BankClaim = 'conservation' | 'linearizable-bank';
-
+/** The claims about the items that a workload submits and about the calls that clients make. */
 type ItemClaim = 'no-lost-items' | 'no-duplicates' | 'graceful-stop' | 'needed';
+/** The claims that take a time limit. */
 type TimeClaim = 'availability' | 'recovery' | 'all-processed' | 'calls-end' | 'latency' | 'latency-p99';
 
-/** `false` withdraws a claim of the target. The name of a check of your own takes the time for which it is repeated. */
+/**
+ * The claims that the lab checks, by name. A claim is a property that the system must have despite the faults. The
+ * value `false` removes a claim that the target makes.
+ */
 export type Claims = Readonly<
   Partial<Record<DataClaim | BankClaim | ItemClaim, boolean> & Record<TimeClaim, Duration | false>> & {
+    /** The largest allowed percentage of calls that do not succeed. */
     'error-rate'?: `${number}%` | false;
+    /** Any other name refers to a check that you have defined. A duration sets for how long the check is retried. */
     [check: string]: boolean | Duration | `${number}%` | undefined;
   }
 >;
 
-/** One question to one node. Set one of `http`, `tcp`, `connect` and `command`. Patterns are regular expressions. */
+/**
+ * A request that the lab sends to one node, together with the rule for a successful response. Set exactly one of
+ * `http`, `tcp`, `connect` and `command`.
+ */
 export interface Probe {
-  /** a method and a path: `GET /health` */
+  /** The method and the path of an HTTP request, such as `GET /health`. */
   readonly http?: string;
-  /** the text to send */
+  /** Text to send over a TCP connection. */
   readonly tcp?: string;
-  /** only checks that the port is open */
+  /** Checks only that the port is open. */
   readonly connect?: true;
+  /** A command to run in the node's container. */
   readonly command?: readonly string[];
-  /** a role; default: the clients' port */
+  /** The role of the port, which is its name in `Service.ports`. The default is the port that the clients use. */
   readonly port?: string;
   readonly headers?: Readonly<Record<string, string>>;
   readonly body?: string;
-  /** the pattern that ends an answer over TCP */
+  /** A regular expression that marks the end of a response over TCP. */
   readonly until?: string;
-  /** the pattern of a good answer */
+  /** A regular expression that a successful response must match. */
   readonly ok?: string;
-  /** `true`: with TLS and a checked certificate. `insecure`: any certificate */
+  /** `true` uses TLS and verifies the certificate. `insecure` uses TLS and accepts any certificate. */
   readonly tls?: boolean | 'insecure';
 }
 
-type WriteProbe = Probe & { readonly refused?: string };
-type ValueProbe = Probe & { readonly value: string; readonly decode?: 'base64' };
+/** A probe that changes data. */
+type WriteProbe = Probe & {
+  /** A regular expression for the responses which guarantee that nothing was written. */
+  readonly refused?: string;
+};
 
+/** A probe that reads data. */
+type ValueProbe = Probe & {
+  /** A regular expression whose first group extracts the value from the response. */
+  readonly value: string;
+  /** Decodes the extracted value. */
+  readonly decode?: 'base64';
+};
+
+/** Describes one service of the compose project. Each replica of a service is one node. */
 export interface Service {
   readonly replicas?: number;
-  /** by role */
+  /** The service's ports by their roles. A role is a name that you choose, as in `{ http: 8080 }`. */
   readonly ports?: Readonly<Record<string, number | `${number}/udp`>>;
+  /** A probe that succeeds when a node of this service is ready. */
   readonly ready?: Probe;
-  /** the directory with its data */
+  /** The directory in which the service stores its data. */
   readonly disk?: string;
-  /** the services that it dials; default: as its `depends_on` */
+  /** The services to which this service connects. The default is its `depends_on` in the compose file. */
   readonly 'depends-on'?: readonly string[];
+  /** Whether the service may exit by itself without failing the run, because its restart policy starts it again. */
   readonly 'may-restart'?: boolean;
 }
 
-/** Paths are relative to the working directory. */
+/** Describes the system under test. Paths are relative to the working directory. */
 export interface TargetFields {
   readonly name?: string;
+  /** The services that faults may affect, by name. */
   readonly services?: Readonly<Record<string, Service>>;
+  /** The role of the port that the lab's clients use, the pause between their requests, and the request timeout. */
   readonly clients?: { readonly port: string; readonly every?: Duration; readonly timeout?: Duration };
+  /** A probe that the lab's clients repeat throughout the run. Set either `steady` or `adapter`. */
   readonly steady?: Probe;
+  /** The probes with which the lab's clients read and write keys. */
   readonly adapter?: {
+    /** Reads a key. `missing` is a regular expression for the response if the key has no value. */
     readonly read: ValueProbe & { readonly missing: string };
+    /** Overwrites a key. */
     readonly write: WriteProbe;
+    /** Performs a compare-and-set. `mismatch` is a regular expression for the response if the comparison fails. */
     readonly cas?: WriteProbe & { readonly mismatch?: string };
+    /** Lists all keys. Each match of `value` is one key. */
     readonly list?: ValueProbe;
+    /** Moves the amount 1 from one account to another. */
     readonly transfer?: WriteProbe;
+    /** Reads all accounts at once. Each match of `value` has two groups: the account and its balance. */
     readonly balances?: Probe & { readonly value: string };
   };
-  /** exports `workloads`, `checks`, `faults` or an `adapter`, which run in the lab's process */
+  /** The path of a module that exports `workloads`, `checks`, `faults` or `adapter`. It runs in the lab's process. */
   readonly module?: string;
-  /** a workload: one client runs this line of the shell again and again, beside the first compose file */
+  /** A shell command that one client runs repeatedly as a workload, in the directory of the first compose file. */
   readonly command?: string;
+  /** A probe that succeeds only on the leader. */
   readonly leader?: Probe;
+  /** Probes that prepare the project. Each probe is repeated until it succeeds on one node. */
   readonly setup?: readonly Probe[];
-  /** as compose's `--profile` */
+  /** The values for the option `--profile` of `docker compose`. */
   readonly profiles?: readonly string[];
-  /** as compose's `--env-file` */
+  /** The values for the option `--env-file` of `docker compose`. */
   readonly 'env-files'?: readonly string[];
-  /** how long the nodes may take to get ready; default: 2m and the `start_period` of their health checks */
+  /** How long the nodes may take to become ready. The default is 2m plus the `start_period` of their health checks. */
   readonly 'start-limit'?: Duration;
+  /** Environment variables for the compose files. */
   readonly env?: Readonly<Record<string, string>>;
+  /** The values for placeholders such as `{{name}}` in probes and in `env`. */
   readonly variables?: Readonly<Record<string, string | number | boolean>>;
-  /** default with an adapter: no-lost-writes and convergence */
+  /** The claims to check. With an adapter, the default claims are `no-lost-writes` and `convergence`. */
   readonly claims?: Claims;
 }
 
+/**
+ * The options of a sweep. A sweep records a run without faults, and then injects a fault at each of its messages,
+ * system calls and services. Each such attempt is a trial, and a fault that violates a claim is a finding.
+ */
 export interface SweepOptions {
-  /** no trial begins after this time; default: all are played */
+  /** No new trial starts after this time. By default, all trials run. */
   readonly duration?: Duration | undefined;
-  /** default: all three */
+  /** The kinds of places at which faults are injected. The default is all three kinds. */
   readonly only?: readonly ('message' | 'syscall' | 'service')[] | undefined;
-  /** how often a finding is played again; default 5 */
+  /** How often the fault of a finding is repeated, to see whether it reproduces. The default is 5. */
   readonly repeats?: number | undefined;
-  /** stop at the first finding */
+  /** Whether the sweep stops at the first finding. */
   readonly failFast?: boolean | undefined;
-  /** only the `index`th of `count` parts, from 1 */
+  /** Divides the trials into `count` parts, and runs only the part with this `index`. The first index is 1. */
   readonly shard?: { readonly index: number; readonly count: number } | undefined;
-  /** the directory of an earlier sweep, whose trials are not played again */
+  /** The directory of an earlier sweep. The trials of that sweep are not repeated. */
   readonly resume?: string | undefined;
 }
 
 export interface SweepResult {
-  /** `pass`: no finding, every trial was played, and at least half of them reached their point */
+  /**
+   * A sweep passes if it has no finding, every trial has run, and at least half of the trials have reached the place at
+   * which their fault was to be injected.
+   */
   readonly verdict: LabResult['verdict'];
   readonly findings: readonly {
+    /** The name of the violated claim. */
     readonly checker: string;
-    /** in words */
+    /** A description of the fault for a human reader. */
     readonly fault: string;
+    /**
+     * How well the finding reproduces: `failed` is the number of failed repetitions, and `of` is their total number.
+     */
     readonly repeated: { readonly failed: number; readonly of: number };
+    /** The time from the start of the sweep until the finding. */
     readonly foundAtMs: number;
   }[];
-  /** the map, the findings and the count, as the command prints them */
+  /** The text that the command `sweep` prints: tables of the trials' outcomes, the findings and the totals. */
   readonly lines: readonly string[];
+  /** The directory that contains the sweep's files. */
   readonly directory: string;
 }
 
-/** How a run ended. */
+/** The result of a finished run. */
 export interface LabResult {
   readonly verdict: 'pass' | 'fail' | 'inconclusive' | 'unsupported' | 'error' | 'interrupted';
-  /** why it is not a pass */
+  /** The reasons why the verdict is not `pass`. */
   readonly reasons: readonly string[];
-  /** why no passed check counts: an unproven fault, a run that ended early, something left behind */
+  /**
+   * The reasons why even a passed check proves nothing. Examples are a fault whose effect was not verified, a run that
+   * ended early, and a resource that the lab could not remove.
+   */
   readonly doubts: readonly string[];
   readonly checks: readonly CheckResult[];
-  /** why calls failed, and what each node has logged since the first fault and never before; as lines */
+  /**
+   * Lines of text that help to find the cause of a failure. They show why calls failed, and the log messages of each
+   * node that appeared only after the first fault.
+   */
   readonly diagnosis: readonly string[];
+  /** The random seed of the run. */
   readonly seed: number;
-  /** the path of report.html. The history and the evidence lie beside it */
+  /** The path of report.html. Its directory also contains the recorded operations and the evidence of each fault. */
   readonly report: string;
 }
 
+/** The result of checking one claim. */
 export interface CheckResult {
-  /** the name of the claim */
+  /** The name of the claim. */
   readonly name: string;
-  /** `unknown`: too little was seen */
+  /** The verdict `unknown` means that the lab has observed too little to decide. */
   readonly verdict: 'pass' | 'fail' | 'unknown';
+  /** An explanation of the verdict. */
   readonly detail: string;
-  /** the first few */
+  /** The first few violations of the claim. */
   readonly counterexamples: readonly string[];
 }

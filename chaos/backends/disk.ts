@@ -1,51 +1,70 @@
 /**
- * A disk of the lab: ext4 on a loop device, which can be full or lose its power. Its scripts need root on Linux. They
- * run in a helper container (./docker/disks.ts).
+ * A disk that the lab creates for a node's data, so that a fault can fill the disk or simulate a power loss. The disk
+ * is an ext4 file system on a loop device. The scripts in this file need root on Linux, so ./docker/disks.ts runs them
+ * in a privileged helper container.
  *
- * `mount -o loop` sets the device's autoclear flag, so the kernel frees the device with its last mount. No clean-up has
- * to know about it.
+ * No clean-up code has to free the loop device: `mount -o loop` sets the device's autoclear flag, so the kernel frees
+ * the device when its last mount ends.
  */
 import type { NodeDisk } from '../core/cluster.ts';
 import { Serial } from '../core/util/serial.ts';
 
-/** Runs a script with `bash -e`, and `args` as $1 and so on. @returns its output. Throws if it fails. */
+/**
+ * Runs a script with `bash -e`, passing `args` as $1, $2 and so on. Returns the output, or throws if the script fails.
+ */
 export type Bash = (script: string, ...args: readonly string[]) => Promise<string>;
 
-/** Room for the logs that etcd and PostgreSQL preallocate. The image is a sparse file. */
-const DISK_MEGABYTES = 1_024;
+/** This size has room for the logs that etcd and PostgreSQL preallocate. The disk image is a sparse file. */
+const DEFAULT_DISK_MEGABYTES = 1_024;
 
 /**
- * `create FILE COMMAND` writes the command's output to a new file. O_EXCL follows no link that a node has put there.
- * Perl is part of every Debian.
+ * Defines the shell function `create FILE COMMAND`, which writes the command's output to a new file. The file is opened
+ * with O_EXCL, so that a symbolic link that a node has put there is not followed. The function uses Perl, which is part
+ * of every Debian system.
  */
-const CREATE = `create() {
+const DEFINE_CREATE_FUNCTION = `create() {
   perl -MFcntl -e 'sysopen(F, shift, O_WRONLY | O_CREAT | O_EXCL | O_APPEND) && open(STDOUT, ">&F") or die $!;
     exec @ARGV' "$@"
 }`;
 
-/** Databases refuse to create their files in a directory that has a lost+found. */
-const FORMAT = `truncate -s "$2M" "$1.img"
+/**
+ * Creates a file system of $2 megabytes and mounts it at the directory $1. The script removes lost+found, because
+ * databases refuse to create their files in a directory that contains it.
+ */
+const FORMAT_AND_MOUNT_SCRIPT = `truncate -s "$2M" "$1.img"
 mkfs.ext4 -q -F -m 0 "$1.img"
 mount -t ext4 -o loop "$1.img" "$1"
 rmdir "$1/lost+found"
 sync --file-system "$1"`;
 
-/** Without its mount, the directory is on the machine's own disk. The working directory also keeps the mount. */
-const ENTER = 'cd "$1"; mountpoint -q . || { echo "no disk is mounted at $1" >&2; exit 1; }';
+/**
+ * Changes to the directory $1, and fails if no disk is mounted there. Without this check, a script could fill the
+ * machine's own disk. While the directory is the working directory, the disk also cannot be unmounted.
+ */
+const ENTER_DISK_SCRIPT = 'cd "$1"; mountpoint -q . || { echo "no disk is mounted at $1" >&2; exit 1; }';
 
-const FREE_BYTES = 'echo $(($(stat --file-system --format "%a * %S" .)))';
-
-/** fallocate takes most of the space without writing it. Each dd ends when the disk is full. */
-const FILL = `${CREATE}
-create lab-filler sh -c 'fallocate --length "$0" /dev/stdout; dd if=/dev/zero bs=4k; dd if=/dev/zero bs=1' \\
-  "$(${FREE_BYTES})" 2>/dev/null || true
-${FREE_BYTES}`;
+const PRINT_FREE_BYTES_SCRIPT = 'echo $(($(stat --file-system --format "%a * %S" .)))';
 
 /**
- * The ioctl is EXT4_IOC_SHUTDOWN (linux/fs/ext4/ext4.h) with EXT4_GOING_FLAGS_NOLOGFLUSH. Descriptor 9 keeps the loop
- * device between the mounts. O_EXCL succeeds once nobody has it mounted; only then does a mount replay the journal.
+ * Fills the disk and prints the bytes that are still free. fallocate reserves most of the space without writing to it.
+ * The two dd commands use up the rest, and each of them ends when the disk is full.
  */
-const LOSE_POWER = `device=$(findmnt --noheadings --output SOURCE --mountpoint "$1")
+const FILL_SCRIPT = `${DEFINE_CREATE_FUNCTION}
+create lab-filler sh -c 'fallocate --length "$0" /dev/stdout; dd if=/dev/zero bs=4k; dd if=/dev/zero bs=1' \\
+  "$(${PRINT_FREE_BYTES_SCRIPT})" 2>/dev/null || true
+${PRINT_FREE_BYTES_SCRIPT}`;
+
+/**
+ * Simulates a power loss of the disk that is mounted at $1, in these steps:
+ *
+ * 1. Hold the loop device open as file descriptor 9, so that the kernel does not free it while it is unmounted.
+ * 2. Shut the file system down without a flush. The ioctl is EXT4_IOC_SHUTDOWN with EXT4_GOING_FLAGS_NOLOGFLUSH (see
+ *    linux/fs/ext4/ext4.h).
+ * 3. Unmount the disk, and wait until the device can be opened with O_EXCL, which shows that no other mount is left.
+ *    Only then does a new mount replay the journal.
+ * 4. Mount the disk again, and print whether the content of the unflushed file lab-canary was kept or lost.
+ */
+const LOSE_POWER_SCRIPT = `device=$(findmnt --noheadings --output SOURCE --mountpoint "$1")
 exec 9<"$device"
 perl -e 'open(D, "<", shift) or die $!; my $how = pack("L", 2); ioctl(D, 0x8004587D, $how) or die $!' .
 cd /
@@ -57,44 +76,60 @@ if [ -s "$1/lab-canary" ]; then echo kept; else echo lost; fi
 rm -f "$1/lab-canary"`;
 
 export class Disk implements NodeDisk {
-  readonly #run: (script: string) => Promise<string>;
+  /** Runs a script in the disk's root directory. The scripts of one disk run one after the other. */
+  readonly #runScript: (script: string) => Promise<string>;
 
-  private constructor(bash: Bash, directory: string) {
-    const serial = new Serial();
-    this.#run = (script) => serial.run(() => bash(`${ENTER}\n${script}`, directory));
-  }
-
-  /** Mounts an empty disk at `directory`. Its image is a file beside the directory. Throws if that is not permitted. */
-  static async mount(bash: Bash, directory: string, megabytes = DISK_MEGABYTES): Promise<Disk> {
-    await bash(FORMAT, directory, String(megabytes));
-    return new Disk(bash, directory);
-  }
-
-  /** @returns the bytes that are free right afterwards; later, a system that is out of space may delete files */
-  async fill(): Promise<number> {
-    return Number(await this.#run(FILL));
-  }
-
-  /** Undoes `fill`. @returns the free bytes */
-  async empty(): Promise<number> {
-    return Number(await this.#run(`rm -f lab-filler; ${FREE_BYTES}`));
-  }
-
-  /** @returns whether the disk has any file */
-  async flush(): Promise<boolean> {
-    return (await this.#run('sync --file-system .; ls -A')) !== '';
-  }
-
-  /** Writes a file without a flush. Call it before the nodes are killed, so that any later flush shows. */
-  async writeUnflushed(): Promise<void> {
-    await this.#run(`${CREATE}; create lab-canary echo written, not flushed`);
+  private constructor(runBash: Bash, directory: string) {
+    const scriptQueue = new Serial();
+    this.#runScript = (script) =>
+      scriptQueue.run(() => runBash(`${ENTER_DISK_SCRIPT}\n${script}`, directory));
   }
 
   /**
-   * Shuts the file system down without a flush, and mounts it again. No node may use it.
-   * @returns whether the content of `writeUnflushed` is gone. The journal may have saved the file's name.
+   * Creates an empty disk and mounts it at `directory`. The disk image is a file next to that directory.
+   *
+   * @throws if mounting is not permitted
+   */
+  static async mount(runBash: Bash, directory: string, megabytes = DEFAULT_DISK_MEGABYTES): Promise<Disk> {
+    await runBash(FORMAT_AND_MOUNT_SCRIPT, directory, String(megabytes));
+    return new Disk(runBash, directory);
+  }
+
+  /**
+   * Fills the disk with one large file, and returns the number of bytes that are free right afterwards. More bytes may
+   * become free later, because a system that is out of space may delete files.
+   */
+  async fill(): Promise<number> {
+    return Number(await this.#runScript(FILL_SCRIPT));
+  }
+
+  /** Deletes the file that `fill` has created, and returns the number of free bytes. */
+  async empty(): Promise<number> {
+    return Number(await this.#runScript(`rm -f lab-filler; ${PRINT_FREE_BYTES_SCRIPT}`));
+  }
+
+  /** Flushes all writes to the disk, and returns whether the disk contains any file. */
+  async flush(): Promise<boolean> {
+    const fileListing = await this.#runScript('sync --file-system .; ls -A');
+    return fileListing !== '';
+  }
+
+  /**
+   * Writes a marker file without flushing it. Call this method before the nodes are killed: if anything flushes the
+   * disk after that, the marker survives the power loss, and `losePower` reports this.
+   */
+  async writeUnflushed(): Promise<void> {
+    await this.#runScript(`${DEFINE_CREATE_FUNCTION}; create lab-canary echo written, not flushed`);
+  }
+
+  /**
+   * Shuts the file system down without a flush, and mounts it again. No node may be using the disk.
+   *
+   * @returns whether the content of the marker file from `writeUnflushed` is gone. Only the content counts, because the
+   *   journal may have saved the file's name.
    */
   async losePower(): Promise<boolean> {
-    return (await this.#run(LOSE_POWER)) === 'lost';
+    const markerStatus = await this.#runScript(LOSE_POWER_SCRIPT);
+    return markerStatus === 'lost';
   }
 }

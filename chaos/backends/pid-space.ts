@@ -1,34 +1,41 @@
 /**
- * Where this process's id is valid: this machine and this PID namespace. Labs elsewhere may share our Docker engine or
- * our temporary directory, and their process ids say nothing here.
+ * Identifies the machine and the PID namespace in which this process runs. Together they are called its PID space.
+ *
+ * `chaos clean` uses a process id to find out whether the lab process that started a run is still alive. A lab on
+ * another machine or in another container may share our Docker engine or our temporary directory, but its process id
+ * has no meaning here. Each run therefore records its PID space next to the process id.
  */
 import { hash } from 'node:crypto';
 import { readFileSync, readlinkSync } from 'node:fs';
 import os from 'node:os';
 
-/**
- * It stays the same after a reboot, so that `chaos clean` removes what a crash of the machine left. It is a hash,
- * because a machine id is confidential.
- */
-export const PID_SPACE = hash(
-  'sha256',
-  JSON.stringify([
-    os.hostname(),
-    orEmpty(() => readFileSync('/etc/machine-id', 'utf8')),
-    orEmpty(() => readlinkSync('/proc/self/ns/pid')),
-  ]),
-).slice(0, 16);
+const PID_SPACE_HEX_DIGITS = 16;
 
-/** The lab that started a run. */
+/**
+ * The identifier of this process's PID space. The value stays the same after a reboot, so that `chaos clean` can remove
+ * what a crash of the machine has left behind. The value is a hash, because a machine id is confidential.
+ */
+export const PID_SPACE = computePidSpace();
+
+/** Identifies the lab process that started a run. */
 export interface Owner {
-  /** its process id */
+  /** The process id of the lab (the test harness). Run files store the id under this name. */
   readonly harness: number;
-  /** its `PID_SPACE`; null: an older lab, which did not record it */
+  /** The `PID_SPACE` of the lab process, or null if an older version of the lab did not record it. */
   readonly pidSpace: string | null;
 }
 
-/** Only Linux has these files. */
-function orEmpty(read: () => string): string {
+function computePidSpace(): string {
+  const hostname = os.hostname();
+  // These two files exist only on Linux.
+  const machineId = readOrDefaultToEmpty(() => readFileSync('/etc/machine-id', 'utf8'));
+  const pidNamespace = readOrDefaultToEmpty(() => readlinkSync('/proc/self/ns/pid'));
+
+  const digest = hash('sha256', JSON.stringify([hostname, machineId, pidNamespace]));
+  return digest.slice(0, PID_SPACE_HEX_DIGITS);
+}
+
+function readOrDefaultToEmpty(read: () => string): string {
   try {
     return read();
   } catch {

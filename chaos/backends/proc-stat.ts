@@ -1,21 +1,39 @@
-/** @see https://man7.org/linux/man-pages/man5/proc_pid_stat.5.html */
+/**
+ * Parses the Linux file /proc/PID/stat, from which the lab and the benchmarks read the state and the CPU time of a
+ * process.
+ *
+ * @see https://man7.org/linux/man-pages/man5/proc_pid_stat.5.html
+ */
 
-/** USER_HZ is 100 on every Linux. */
+/** The file counts CPU time in ticks. On every Linux system, a second has 100 ticks (USER_HZ). */
 const MS_PER_TICK = 10;
+
+/** The positions of the fields, counted from the first field after the process name. */
+const STATE_INDEX = 0;
+const PARENT_PID_INDEX = 1;
+const USER_TICKS_INDEX = 11;
+const SYSTEM_TICKS_INDEX = 12;
 
 export interface ProcStat {
   readonly pid: number;
   readonly parent: number;
-  /** it has ended, and nobody has reaped it */
+  /** Whether the process has exited, but its parent has not collected its exit status yet. */
   readonly isZombie: boolean;
-  /** processor time of all its threads */
+  /** The CPU time that all threads of the process have used. */
   readonly usedMs: number;
 }
 
-/** @param text of /proc/PID/stat. If it is empty, the numbers are NaN */
+/** Parses the content of /proc/PID/stat. If the text is empty, all numbers in the result are NaN. */
 export function parseProcStat(text: string): ProcStat {
-  // Skip the process name, which may contain spaces and brackets.
-  const fields = text.slice(text.lastIndexOf(')') + 2).split(' ');
-  const usedMs = (Number(fields[11]) + Number(fields[12])) * MS_PER_TICK;
-  return { pid: parseInt(text), parent: Number(fields[1]), isZombie: fields[0] === 'Z', usedMs };
+  // The text starts with "PID (name) ". The name may contain spaces and parentheses, so search from the end.
+  const nameEndIndex = text.lastIndexOf(')');
+  const fields = text.slice(nameEndIndex + 2).split(' ');
+  const usedTicks = Number(fields[USER_TICKS_INDEX]) + Number(fields[SYSTEM_TICKS_INDEX]);
+
+  return {
+    pid: parseInt(text),
+    parent: Number(fields[PARENT_PID_INDEX]),
+    isZombie: fields[STATE_INDEX] === 'Z',
+    usedMs: usedTicks * MS_PER_TICK,
+  };
 }

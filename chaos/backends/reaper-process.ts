@@ -1,18 +1,28 @@
-/** What the reaper runs, in a process of its own: waits for the lab's end of the pipe to close. See ./reaper.ts. */
+/**
+ * The program of the reaper, a separate process that undoes the faults of a run if the lab is killed. ./reaper.ts
+ * starts this program with a pipe as its standard input. The program waits until the pipe closes. If the lab has not
+ * sent the dismissal message by then, the lab has died, and the program undoes the faults.
+ */
 import { text } from 'node:stream/consumers';
 import { continueProcesses } from './processes/continue.ts';
 import { DISMISSED } from './reaper.ts';
 
-/** For an engine that does not answer. */
-const LIMIT_MS = 120_000;
+/** The reaper gives up after this time, in case the Docker engine does not respond. */
+const CLEAN_UP_TIMEOUT_MS = 120_000;
 
-const [backend, subject] = process.argv.slice(2);
-if (subject === undefined)
+const [backend, runIdOrDirectory] = process.argv.slice(2);
+if (runIdOrDirectory === undefined)
   throw new Error('usage: reaper-process.ts containers|processes <run or directory>');
 
-if ((await text(process.stdin)) !== DISMISSED) {
-  setTimeout(() => process.exit(1), LIMIT_MS).unref();
-  // Loaded only now: this keeps a waiting reaper cheap.
-  if (backend === 'containers') await (await import('./docker/continue.ts')).continueContainers(subject);
-  else continueProcesses(subject);
+const messageFromLab = await text(process.stdin);
+if (messageFromLab !== DISMISSED) {
+  setTimeout(() => process.exit(1), CLEAN_UP_TIMEOUT_MS).unref();
+
+  if (backend === 'containers') {
+    // The Docker code is loaded only now, so that a waiting reaper uses few resources.
+    const dockerCleanUp = await import('./docker/continue.ts');
+    await dockerCleanUp.continueContainers(runIdOrDirectory);
+  } else {
+    continueProcesses(runIdOrDirectory);
+  }
 }

@@ -1,4 +1,11 @@
-/** The command line of the lab: text in, a command or one clear sentence out. Commander parses it. */
+/**
+ * Defines the commands and options of the lab's command line, and parses the arguments with Commander. The result is
+ * either a `Command` object, which ./commands.ts performs, or a UsageError with a one-sentence explanation.
+ *
+ * The help texts use some terms of the lab. A target is the system under test, and a scenario describes the faults to
+ * inject and the claims to check. The gate is the set of scenarios that every change must pass. A sweep injects a fault
+ * at each message, flush and service of a recorded run. A pack is a signed archive of results.
+ */
 import { CommanderError, InvalidArgumentError, Option, Command as Program } from 'commander';
 import manifest from '../package.json' with { type: 'json' };
 import { UsageError } from '../core/util/usage-error.ts';
@@ -12,9 +19,20 @@ import type { LabBackend } from '../core/cluster.ts';
 import { PROGRAM } from '../core/util/program.ts';
 import { SIGNING_KEY_FILE } from '../pack/key.ts';
 
-/** What `explore` draws for a target without faults of its own. */
+/** The names of the faults from which `explore` picks if the target does not add its own faults. */
 export const BUILT_IN_VARIANTS = new FaultGenerator(BUILT_IN_FAULTS, { purpose: 'explore' }).variantNames;
 
+/** Where `explore`, `sweep` and `new` write their files, unless the user passes `--out`. */
+const DEFAULT_OUTPUT_DIRECTORY = 'resilience';
+const DEFAULT_EXPLORE_BUDGET_MS = 300_000;
+
+const SECONDS_BY_UNIT: Readonly<Record<string, number>> = { s: 1, m: 60, h: 3_600 };
+const MAX_DURATION_SECONDS = 24 * 3_600;
+
+/** Matches any option except those for the help and the version: -h, --help, -V and --version. */
+const COMMAND_OPTION_PATTERN = /^-(?!(h|-help|V|-version)$)/;
+
+/** All options of all commands. Each key is the name under which Commander reports the option's value. */
 const OPTIONS = {
   cluster: new Option(
     '--cluster <backend>',
@@ -29,7 +47,7 @@ const OPTIONS = {
   duration: new Option(
     '--duration <time>',
     'how long a random scenario injects faults (default: 60s), explore searches (5m), or sweep goes on (no limit)',
-  ).argParser(durationOf),
+  ).argParser(parseDurationMs),
   seed: whole('--seed <n>', 'decides which nodes are hit, and when; default random', 0, 0xffff_ffff),
   results: new Option('--results <directory>', 'for reports').default('chaos-results'),
   json: new Option('--json', 'print the result as one JSON document, and all else to stderr'),
@@ -43,7 +61,7 @@ const OPTIONS = {
   shard: new Option(
     '--shard <index/count>',
     'only this part of the gate or the sweep, such as 2/3, for one of several CI jobs',
-  ).argParser(shardOf),
+  ).argParser(parseShard),
   failFast: new Option('--fail-fast', 'stop at the first scenario or finding that prevents a pass'),
   allowSkip: new Option(
     '--allow-skip <scenarios...>',
@@ -75,15 +93,15 @@ const OPTIONS = {
   resume: new Option('--resume <directory>', 'go on with that sweep, such as chaos-results/latest'),
   key: new Option('--key <file>', 'Ed25519 key that signs, created on first use').default(SIGNING_KEY_FILE),
   out: new Option('--out <path>', 'where to write (pack: <run>.evidence.tar.gz; others: resilience)'),
-  profile: new Option('--profile <name>', 'as for docker compose; may be repeated').argParser(appended),
-  envFile: new Option('--env-file <file>', 'as for docker compose; may be repeated').argParser(appended),
+  profile: new Option('--profile <name>', 'as for docker compose; may be repeated').argParser(collectValues),
+  envFile: new Option('--env-file <file>', 'as for docker compose; may be repeated').argParser(collectValues),
   start: new Option('--no-start', 'guess from the files alone'),
   startLimit: new Option(
     '--start-limit <time>',
     'how long the services may take to start, up to 10m',
-  ).argParser(durationOf),
+  ).argParser(parseDurationMs),
   trust: new Option('--trust <fingerprint>', 'refuse packs that this key has not signed').argParser(
-    fingerprintOf,
+    parseFingerprint,
   ),
   workload: new Option('--workload <name>', 'registers, one of them (register-a), set or bank').default(
     'registers',
@@ -92,82 +110,92 @@ const OPTIONS = {
   force: new Option('--force', 'also remove resources of running runs'),
 };
 
-/** The values of the options, by the names in `OPTIONS`. */
-type Given = Readonly<
-  {
-    results: string;
-    key: string;
-    workload: string;
-    rounds: number;
-    runs: number;
-    repeats: number;
-    faults?: string[];
-    only?: SweepCommand['only'];
-    var?: string[];
-    cluster?: LabBackend;
-    allowSkip?: string[];
-    shard?: GateChoices['shard'];
-    profile?: string[];
-    envFile?: string[];
-    start?: boolean;
-    startLimit?: number;
-  } & Partial<Record<'nodes' | 'duration' | 'seed', number>> &
-    Partial<Record<'target' | 'defaultTarget' | 'out' | 'trust' | 'module' | 'command' | 'resume', string>> &
-    Partial<
-      Record<
-        'json' | 'strictTiming' | 'full' | 'quick' | 'verbose' | 'failFast' | 'wholeGate' | 'force',
-        true
-      >
-    >
->;
+/**
+ * The parsed values of the options. See `OPTIONS` for their meanings. A command gets only the options that it lists.
+ */
+interface OptionValues {
+  // These options have default values.
+  readonly results: string;
+  readonly key: string;
+  readonly workload: string;
+  readonly rounds: number;
+  readonly runs: number;
+  readonly repeats: number;
 
-interface Definition {
-  readonly says: string;
-  readonly options?: readonly (keyof typeof OPTIONS)[];
-  /** @param seed the given one, or a random one. @throws UsageError */
-  readonly read: (given: Given, args: readonly string[], seed: number) => Command;
+  // These options take a value, and are absent unless the user passes them.
+  readonly target?: string;
+  readonly defaultTarget?: string;
+  readonly cluster?: LabBackend;
+  readonly nodes?: number;
+  readonly seed?: number;
+  /** The duration in milliseconds. */
+  readonly duration?: number;
+  /** The time limit in milliseconds. */
+  readonly startLimit?: number;
+  readonly faults?: string[];
+  readonly only?: SweepCommand['only'];
+  readonly var?: string[];
+  readonly allowSkip?: string[];
+  readonly shard?: GateChoices['shard'];
+  readonly profile?: string[];
+  readonly envFile?: string[];
+  readonly out?: string;
+  readonly trust?: string;
+  readonly module?: string;
+  readonly command?: string;
+  readonly resume?: string;
+
+  // These options are flags.
+  /** False if the user passes `--no-start`. */
+  readonly start?: boolean;
+  readonly json?: true;
+  readonly strictTiming?: true;
+  readonly full?: true;
+  readonly quick?: true;
+  readonly verbose?: true;
+  readonly failFast?: true;
+  readonly wholeGate?: true;
+  readonly force?: true;
 }
 
-const OF_A_RUN = ['cluster', 'target', 'nodes', 'seed', 'results', 'json', 'strictTiming'] as const;
+/**
+ * Checks the options and the positional arguments of one command, and converts them to a `Command` object.
+ *
+ * @param seed The value of `--seed`, or a random seed if the user has not passed that option.
+ * @throws UsageError if the options and arguments do not fit together
+ */
+type CommandFactory = (values: OptionValues, args: readonly string[], seed: number) => Command;
 
-/** By name and arguments, in Commander's syntax. */
-const COMMANDS: Readonly<Record<string, Definition>> = {
+interface CommandDefinition {
+  readonly description: string;
+  readonly options?: readonly (keyof typeof OPTIONS)[];
+  readonly createCommand: CommandFactory;
+}
+
+/** The options that the commands `gate` and `run` share. */
+const RUN_OPTION_NAMES = ['cluster', 'target', 'nodes', 'seed', 'results', 'json', 'strictTiming'] as const;
+
+/** All commands. Each key is the command's name followed by its arguments, in Commander's syntax. */
+const COMMANDS: Readonly<Record<string, CommandDefinition>> = {
   gate: {
-    says: "run a target's resilience gate (default command)",
-    options: [...OF_A_RUN, 'full', 'quick', 'verbose', 'shard', 'failFast', 'allowSkip'],
-    read: ({ failFast, allowSkip, shard, verbose, ...given }, _, seed) => ({
-      command: 'gate',
-      ...runOf(given, seed),
-      scope: chooseScope({ ...given, shard }),
-      failFast,
-      allowSkip,
-      shard,
-      verbose,
-    }),
+    description: "run a target's resilience gate (default command)",
+    options: [...RUN_OPTION_NAMES, 'full', 'quick', 'verbose', 'shard', 'failFast', 'allowSkip'],
+    createCommand: createGateCommand,
   },
   'run [scenario]': {
-    says: 'run one scenario, by its name or file',
-    options: [...OF_A_RUN, 'rounds', 'duration', 'var'],
-    read: (given, [scenario = null], seed) => ({
-      command: 'run',
-      ...runOf(given, seed),
-      scenario:
-        scenario ??
-        (given.target === undefined && given.defaultTarget !== undefined
-          ? refuse('run needs a scenario; `list` names them')
-          : null),
-      rounds: given.rounds,
-      durationMs: given.duration ?? null,
-      variables: given.var && Object.fromEntries(given.var.map(variableOf)),
-    }),
+    description: 'run one scenario, by its name or file',
+    options: [...RUN_OPTION_NAMES, 'rounds', 'duration', 'var'],
+    createCommand: createRunCommand,
   },
   list: {
-    says: 'list all scenarios; the quick gate runs those marked quick, and the whole gate adds those marked gate',
+    description:
+      'list all scenarios; the quick gate runs those marked quick, and the whole gate adds those marked gate',
     options: ['target'],
-    read: (given) => ({ command: 'list', target: chooseTarget(given) }),
+    createCommand: (values) => ({ command: 'list', target: chooseTarget(values) }),
   },
   'explore [compose-files...]': {
-    says: 'search for faults that break a claim; shrink a failure, and write it as a scenario and a jest test',
+    description:
+      'search for faults that break a claim; shrink a failure, and write it as a scenario and a jest test',
     options: [
       'target',
       'duration',
@@ -181,23 +209,11 @@ const COMMANDS: Readonly<Record<string, Definition>> = {
       'results',
       'json',
     ],
-    read: (given, compose, seed) => ({
-      command: 'explore',
-      ...runOf(given, seed),
-      target: compose.length > 0 ? given.target : chooseTarget(given),
-      compose:
-        compose.length > 0 && (given.target ?? given.cluster) !== undefined
-          ? refuse('compose files go with neither --target nor --cluster')
-          : compose,
-      budgetMs: given.duration ?? 300_000,
-      kinds: given.faults,
-      variables: Object.fromEntries((given.var ?? []).map(variableOf)),
-      repeats: given.repeats,
-      out: given.out ?? 'resilience',
-    }),
+    createCommand: createExploreCommand,
   },
   'sweep [compose-files...]': {
-    says: 'record every message, flush and service of a clean run, break each once, and write a test for each finding',
+    description:
+      'record every message, flush and service of a clean run, break each once, and write a test for each finding',
     options: [
       'target',
       'module',
@@ -215,150 +231,140 @@ const COMMANDS: Readonly<Record<string, Definition>> = {
       'results',
       'json',
     ],
-    read: ({ module, command, only, duration, shard, resume, failFast, ...given }, compose, seed) => {
-      const workload = module === undefined ? (command === undefined ? undefined : { command }) : { module };
-      if (given.target === undefined && workload === undefined)
-        refuse('sweep needs --target, --module or --command');
-      if (given.target !== undefined && (workload !== undefined || compose.length > 0))
-        refuse('a target names its own compose files, and its `module` or `command`');
-      const variables = Object.fromEntries((given.var ?? []).map(variableOf));
-      const choices = {
-        only,
-        duration,
-        shard,
-        resume,
-        failFast,
-        repeats: given.repeats,
-        out: given.out ?? 'resilience',
-      };
-      return {
-        command: 'sweep',
-        ...runOf(given, seed),
-        target: given.target,
-        ...choices,
-        compose,
-        workload,
-        variables,
-      };
-    },
+    createCommand: createSweepCommand,
   },
   'replay <run>': {
-    says: 'repeat a run: same scenario, backend, nodes and seed',
+    description: 'repeat a run: same scenario, backend, nodes and seed',
     options: ['target', 'results', 'json'],
-    read: (given, [run = '']) => ({
+    createCommand: (values, [run = '']) => ({
       command: 'replay',
       run,
-      target: chooseTarget(given),
-      results: given.results,
+      target: chooseTarget(values),
+      results: values.results,
     }),
   },
   'shrink <run>': {
-    says: 'find the fewest and shortest faults with which a failed run still fails',
+    description: 'find the fewest and shortest faults with which a failed run still fails',
     options: ['target', 'results', 'runs'],
-    read: (given, [run = '']) => ({
+    createCommand: (values, [run = '']) => ({
       command: 'shrink',
       run,
-      target: chooseTarget(given),
-      results: given.results,
-      runs: given.runs,
+      target: chooseTarget(values),
+      results: values.results,
+      runs: values.runs,
     }),
   },
   'export <run>': {
-    says: "print the history of a target's run in Jepsen's format, for other checkers",
+    description: "print the history of a target's run in Jepsen's format, for other checkers",
     options: ['workload', 'results'],
-    read: ({ workload, results }, [run = '']) => ({ command: 'export', run, workload, results }),
+    createCommand: (values, [run = '']) => ({
+      command: 'export',
+      run,
+      workload: values.workload,
+      results: values.results,
+    }),
   },
   'new [compose-files...]': {
-    says: 'start a copy of your compose project once, and write a target and a first scenario for it',
+    description: 'start a copy of your compose project once, and write a target and a first scenario for it',
     options: ['out', 'profile', 'envFile', 'start', 'startLimit'],
-    read: (
-      { out = 'resilience', profile: profiles, envFile: envFiles, start, startLimit: startLimitMs },
-      compose,
-    ) => ({
+    createCommand: (values, composeFiles) => ({
       command: 'new',
-      compose,
-      out,
-      profiles,
-      envFiles,
-      start,
-      startLimitMs,
+      compose: composeFiles,
+      out: values.out ?? DEFAULT_OUTPUT_DIRECTORY,
+      profiles: values.profile,
+      envFiles: values.envFile,
+      start: values.start,
+      startLimitMs: values.startLimit,
     }),
   },
   'target <check|schema> [file]': {
-    says: 'check a target, and start nothing; `target schema [scenario]` prints a JSON Schema',
+    description: 'check a target, and start nothing; `target schema [scenario]` prints a JSON Schema',
     options: ['json'],
-    read: ({ json }, [verb, what]) => {
-      if (verb === 'schema' && json) refuse('a schema is JSON already; leave out --json');
-      if (verb === 'check' && what !== undefined) return { command: 'target-check', target: what };
-      if (verb === 'schema' && (what === undefined || what === 'scenario'))
-        return { command: 'target-schema', of: what ?? 'target' };
-      return refuse('use target check <file>, target schema or target schema scenario');
-    },
+    createCommand: createTargetCommand,
   },
   'pack <run>': {
-    says: 'pack the evidence of a run or a gate into one signed archive',
+    description: 'pack the evidence of a run or a gate into one signed archive',
     options: ['results', 'key', 'out'],
-    read: ({ results, key, out = null }, [run = '']) => ({
+    createCommand: (values, [run = '']) => ({
       command: 'pack',
       run,
-      results,
-      key,
-      out,
+      results: values.results,
+      key: values.key,
+      out: values.out ?? null,
     }),
   },
   'verify <pack>': {
-    says: 'check a pack offline: signature and hashes, then every checker again on its history',
+    description: 'check a pack offline: signature and hashes, then every checker again on its history',
     options: ['trust', 'wholeGate', 'target'],
-    read: ({ trust = null, wholeGate = false, ...given }, [pack = '']) => ({
+    createCommand: (values, [pack = '']) => ({
       command: 'verify',
       pack,
-      trust,
-      target: chooseTarget(given),
-      needsSameTarget: given.target !== undefined,
-      needsWholeGate: wholeGate,
+      trust: values.trust ?? null,
+      target: chooseTarget(values),
+      needsSameTarget: values.target !== undefined,
+      needsWholeGate: values.wholeGate ?? false,
     }),
   },
   doctor: {
-    says: 'start a small compose service, try each kind of fault on it, and say what to do about problems',
+    description:
+      'start a small compose service, try each kind of fault on it, and say what to do about problems',
     options: ['json'],
-    read: (given) => ({ command: 'doctor', target: chooseTarget(given) }),
+    createCommand: (values) => ({ command: 'doctor', target: chooseTarget(values) }),
   },
   clean: {
-    says: 'remove what killed runs left behind',
+    description: 'remove what killed runs left behind',
     options: ['force'],
-    read: ({ force = false }) => ({ command: 'clean', force }),
+    createCommand: (values) => ({ command: 'clean', force: values.force ?? false }),
   },
 };
 
+/** The text at the end of every help page. */
 export const EXITS = `
 Exit codes: 0 pass, 1 fail, 2 inconclusive (a fault is not proven, or too little was seen)
             or unsupported, 3 error of the lab or wrong usage, 130 interrupted`;
 
-/** @throws UsageError */
-export function parseCommand(args: readonly string[], randomSeed: () => number): Command {
-  let [text, found]: [string, Command | null] = ['', null];
+/**
+ * Parses the command-line arguments. If they request the help or the version, the result is the command `help` with the
+ * text to print.
+ *
+ * @param generateSeed Called if the user has not passed `--seed`.
+ * @throws UsageError if the arguments are invalid
+ */
+export function parseCommand(args: readonly string[], generateSeed: () => number): Command {
+  let helpText = '';
+  let parsedCommand: Command | null = null;
   const program = programOf(
-    (more) => (text += more),
-    (read, given, words) => (found = read(given, words, given.seed ?? randomSeed())),
+    (text) => {
+      helpText += text;
+    },
+    (createCommand, values, positionalArguments) => {
+      const seed = values.seed ?? generateSeed();
+      parsedCommand = createCommand(values, positionalArguments, seed);
+    },
   );
-  // Commander's own default command would take a mistyped command for an argument of the gate.
-  const leadingCount = args[0] === '--default-target' ? 2 : 0;
-  const isGate = /^-(?!(h|-help|V|-version)$)/.test(args[leadingCount] ?? '-');
+
   try {
     if (args.length === 0) program.help();
-    program.parse(isGate ? args.toSpliced(leadingCount, 0, 'gate') : args, { from: 'user' });
+    program.parse(insertDefaultCommand(args), { from: 'user' });
   } catch (error) {
     if (!(error instanceof CommanderError)) throw error;
-    if (error.code === 'commander.help' && error.exitCode !== 0) refuse('unknown command; see --help');
-    if (error.exitCode !== 0) refuse(error.message.replace(/^error: /, '').replaceAll('\n', ' '));
+
+    // Commander also throws after it has written the help or the version, but with the exit code 0.
+    if (error.exitCode !== 0) throw toUsageError(error);
   }
-  return found ?? { command: 'help', text };
+
+  return parsedCommand ?? { command: 'help', text: helpText };
 }
 
-/** All commands with their options. The reference page is generated from it. */
+/**
+ * Creates the Commander program with all commands and their options. The reference page is also generated from it.
+ *
+ * @param writeOut Gets the text of the help or the version, which the program does not print itself.
+ * @param onCommand Called when the program has recognised a command.
+ */
 export function programOf(
-  writeOut: (help: string) => void = () => undefined,
-  onCommand?: (read: Definition['read'], given: Given, args: readonly string[]) => void,
+  writeOut: (text: string) => void = () => undefined,
+  onCommand?: (createCommand: CommandFactory, values: OptionValues, args: readonly string[]) => void,
 ): Program {
   const program = new Program(PROGRAM)
     .version(manifest.version)
@@ -369,67 +375,213 @@ export function programOf(
     .addHelpText('afterAll', EXITS)
     .configureOutput({ writeOut, writeErr: () => undefined })
     .exitOverride();
-  for (const [usage, { says, options = [], read }] of Object.entries(COMMANDS)) {
-    const command = program.command(usage).description(says);
-    for (const name of options) command.addOption(OPTIONS[name]);
-    command.action(() => onCommand?.(read, command.optsWithGlobals<Given>(), command.args));
+
+  for (const [usage, definition] of Object.entries(COMMANDS)) {
+    const subcommand = program.command(usage).description(definition.description);
+    for (const optionName of definition.options ?? []) subcommand.addOption(OPTIONS[optionName]);
+
+    subcommand.action(() => {
+      const values = subcommand.optsWithGlobals<OptionValues>();
+      onCommand?.(definition.createCommand, values, subcommand.args);
+    });
   }
+
   return program;
 }
 
-function runOf(given: Given, seed: number): Choices {
-  const { cluster = 'containers', nodes = null, results, strictTiming } = given;
+/**
+ * Inserts the command `gate` if the arguments name no command. Commander's own support for a default command is not
+ * used, because it would treat a mistyped command as an argument of `gate`.
+ */
+function insertDefaultCommand(args: readonly string[]): readonly string[] {
+  // The command comes first, or after `--default-target <file>`.
+  const commandIndex = args[0] === '--default-target' ? 2 : 0;
+  const wordAtCommandIndex = args[commandIndex];
+
+  const isCommandMissing =
+    wordAtCommandIndex === undefined || COMMAND_OPTION_PATTERN.test(wordAtCommandIndex);
+  return isCommandMissing ? args.toSpliced(commandIndex, 0, 'gate') : args;
+}
+
+function toUsageError(error: CommanderError): UsageError {
+  // Commander fails with this code if it has no command to run or to describe, and shows the general help instead.
+  if (error.code === 'commander.help') return new UsageError('unknown command; see --help');
+
+  const oneLineMessage = error.message.replace(/^error: /, '').replaceAll('\n', ' ');
+  return new UsageError(oneLineMessage);
+}
+
+function createGateCommand(values: OptionValues, _args: readonly string[], seed: number): Command {
   return {
-    target: chooseTarget(given),
-    backend: cluster,
-    nodes,
-    seed,
-    results,
-    ...(given.seed !== undefined && { isSeedGiven: true }),
-    ...(strictTiming && { strictTiming }),
+    command: 'gate',
+    ...createCommonOptions(values, seed),
+    scope: chooseGateScope(values),
+    failFast: values.failFast,
+    allowSkip: values.allowSkip,
+    shard: values.shard,
+    verbose: values.verbose,
   };
 }
 
-function chooseTarget({ target, defaultTarget }: Given): string | undefined {
+function createRunCommand(values: OptionValues, args: readonly string[], seed: number): Command {
+  // The scenario may be left out with an explicit --target, which then runs the first scenario of its gate.
+  const scenario = args[0] ?? null;
+  const usesDefaultTarget = values.target === undefined && values.defaultTarget !== undefined;
+  if (scenario === null && usesDefaultTarget) throw new UsageError('run needs a scenario; `list` names them');
+
+  return {
+    command: 'run',
+    ...createCommonOptions(values, seed),
+    scenario,
+    rounds: values.rounds,
+    durationMs: values.duration ?? null,
+    variables: values.var === undefined ? undefined : parseVariables(values.var),
+  };
+}
+
+function createExploreCommand(values: OptionValues, composeFiles: readonly string[], seed: number): Command {
+  const hasComposeFiles = composeFiles.length > 0;
+  const hasTargetOrCluster = values.target !== undefined || values.cluster !== undefined;
+  if (hasComposeFiles && hasTargetOrCluster)
+    throw new UsageError('compose files go with neither --target nor --cluster');
+
+  return {
+    command: 'explore',
+    ...createCommonOptions(values, seed),
+    // With Compose files, the lab generates a target from them, so the default target does not apply.
+    target: hasComposeFiles ? undefined : chooseTarget(values),
+    compose: composeFiles,
+    budgetMs: values.duration ?? DEFAULT_EXPLORE_BUDGET_MS,
+    kinds: values.faults,
+    variables: parseVariables(values.var ?? []),
+    repeats: values.repeats,
+    out: values.out ?? DEFAULT_OUTPUT_DIRECTORY,
+  };
+}
+
+function createSweepCommand(values: OptionValues, composeFiles: readonly string[], seed: number): Command {
+  const workload = chooseSweepWorkload(values);
+  const hasWorkload = workload !== undefined;
+  const hasTarget = values.target !== undefined;
+  if (!hasTarget && !hasWorkload) throw new UsageError('sweep needs --target, --module or --command');
+  if (hasTarget && (hasWorkload || composeFiles.length > 0))
+    throw new UsageError('a target names its own compose files, and its `module` or `command`');
+
+  return {
+    command: 'sweep',
+    ...createCommonOptions(values, seed),
+    // A sweep never uses the default target.
+    target: values.target,
+    only: values.only,
+    duration: values.duration,
+    shard: values.shard,
+    resume: values.resume,
+    failFast: values.failFast,
+    repeats: values.repeats,
+    out: values.out ?? DEFAULT_OUTPUT_DIRECTORY,
+    compose: composeFiles,
+    workload,
+    variables: parseVariables(values.var ?? []),
+  };
+}
+
+/** Handles the three forms `target check <file>`, `target schema` and `target schema scenario`. */
+function createTargetCommand(values: OptionValues, args: readonly string[]): Command {
+  const [subcommand, argument] = args;
+
+  if (subcommand === 'check' && argument !== undefined) return { command: 'target-check', target: argument };
+
+  if (subcommand === 'schema') {
+    if (values.json) throw new UsageError('a schema is JSON already; leave out --json');
+    if (argument === undefined || argument === 'scenario')
+      return { command: 'target-schema', of: argument ?? 'target' };
+  }
+
+  throw new UsageError('use target check <file>, target schema or target schema scenario');
+}
+
+/** Collects the options that all commands that start a cluster have in common. */
+function createCommonOptions(values: OptionValues, seed: number): Choices {
+  let options: Choices = {
+    target: chooseTarget(values),
+    backend: values.cluster ?? 'containers',
+    nodes: values.nodes ?? null,
+    seed,
+    results: values.results,
+  };
+
+  if (values.seed !== undefined) options = { ...options, isSeedGiven: true };
+  if (values.strictTiming) options = { ...options, strictTiming: true };
+  return options;
+}
+
+function chooseTarget({ target, defaultTarget }: OptionValues): string | undefined {
   return target ?? defaultTarget;
 }
 
-/** Only the default target has a quick gate. Shards divide the whole gate, so that together they leave nothing out. */
-function chooseScope({ full, quick, target, shard }: Given): GateScope {
+/**
+ * Decides between the quick gate and the full gate. Only the default target has a quick gate. Shards always divide the
+ * full gate, so that all shards together leave no scenario out.
+ */
+function chooseGateScope({ full, quick, target, shard }: OptionValues): GateScope {
   if (quick)
-    refuse('--quick no longer exists: the quick gate is the default, and --full runs the whole gate');
-  return full || target !== undefined || shard !== undefined ? 'full' : 'quick';
+    throw new UsageError(
+      '--quick no longer exists: the quick gate is the default, and --full runs the whole gate',
+    );
+
+  const needsFullGate = full === true || target !== undefined || shard !== undefined;
+  return needsFullGate ? 'full' : 'quick';
 }
 
-function variableOf(text: string): readonly [name: string, value: string] {
-  const [, name, value = ''] = /^([^=]+)=(.*)$/s.exec(text) ?? [];
-  return name === undefined ? refuse(`--var must be like name=value, not ${text}`) : [name, value];
+/** Returns the workload from `--module` or `--command`, or undefined if the user has passed neither option. */
+function chooseSweepWorkload({ module, command }: OptionValues): SweepCommand['workload'] {
+  if (module !== undefined) return { module };
+  if (command !== undefined) return { command };
+  return undefined;
 }
 
-function appended(text: string, earlier: readonly string[] = []): readonly string[] {
-  return [...earlier, text];
+/** Parses the `name=value` arguments of `--var`. */
+function parseVariables(assignments: readonly string[]): Record<string, string> {
+  return Object.fromEntries(assignments.map(parseAssignment));
 }
 
-function refuse(why: string): never {
-  throw new UsageError(why);
+function parseAssignment(text: string): readonly [name: string, value: string] {
+  const match = /^([^=]+)=(.*)$/s.exec(text);
+  if (match === null) throw new UsageError(`--var must be like name=value, not ${text}`);
+
+  const [, name = '', value = ''] = match;
+  return [name, value];
 }
 
-function shardOf(text: string): GateChoices['shard'] {
-  const [index = 0, count = 0] = /^\d{1,3}\/\d{1,3}$/.test(text) ? text.split('/').map(Number) : [];
-  if (index >= 1 && index <= count) return { index, count };
+/** Collects the values of an option that may be repeated. */
+function collectValues(value: string, previousValues: readonly string[] = []): readonly string[] {
+  return [...previousValues, value];
+}
+
+/** Parses a shard such as `2/3`. */
+function parseShard(text: string): GateChoices['shard'] {
+  if (/^\d{1,3}\/\d{1,3}$/.test(text)) {
+    const [index = 0, count = 0] = text.split('/').map(Number);
+    if (index >= 1 && index <= count) return { index, count };
+  }
   throw new InvalidArgumentError('It must be like 2/3: the second of three parts.');
 }
 
-function durationOf(text: string): number {
-  const [, digits, unit] = /^(\d+)([smh])$/.exec(text) ?? [];
-  const seconds = Number(digits) * (unit === 'h' ? 3_600 : unit === 'm' ? 60 : 1);
-  if (seconds >= 1 && seconds <= 24 * 3_600) return seconds * 1_000;
+/** Parses a duration such as `90s`, `20m` or `2h`, and returns it in milliseconds. */
+function parseDurationMs(text: string): number {
+  const match = /^(\d+)([smh])$/.exec(text);
+  if (match !== null) {
+    const [, amount, unit = ''] = match;
+    const seconds = Number(amount) * (SECONDS_BY_UNIT[unit] ?? 1);
+    if (seconds >= 1 && seconds <= MAX_DURATION_SECONDS) return seconds * 1_000;
+  }
   throw new InvalidArgumentError('It must be like 90s, 20m or 2h, up to 24h.');
 }
 
-/** Accepts upper case, colons and spaces, as `openssl` prints them or a person types them. */
-function fingerprintOf(text: string, earlier: string | undefined): string {
-  if (earlier !== undefined) throw new InvalidArgumentError('The option may be given only once.');
+/** Parses a key's fingerprint. Upper case, colons and spaces are accepted, because `openssl` and people use them. */
+function parseFingerprint(text: string, previousValue: string | undefined): string {
+  if (previousValue !== undefined) throw new InvalidArgumentError('The option may be given only once.');
+
   const fingerprint = text.toLowerCase().replaceAll(/[:\s]/g, '');
   if (/^[0-9a-f]{64}$/.test(fingerprint)) return fingerprint;
   throw new InvalidArgumentError('It must have 64 hexadecimal digits.');

@@ -1,4 +1,10 @@
-/** What the commands of the lab are given, once cli.ts has checked the command line. */
+/**
+ * The types of the lab's parsed commands. ./cli.ts creates a `Command` from the command-line arguments, and
+ * ./commands.ts performs it.
+ *
+ * A target is the system under test, which the user describes in a target file or module. A scenario lists the faults
+ * to inject and the claims to check, and a run is one execution of a scenario.
+ */
 import type { ExploreOptions } from '../explore/command.ts';
 import type { SweepOptions } from '../api/types.ts';
 import type { LabBackend } from '../core/cluster.ts';
@@ -14,73 +20,164 @@ export type Command =
   | SweepCommand
   | ReplayCommand
   | ShrinkCommand
-  | { readonly command: 'export'; readonly run: string; readonly workload: string; readonly results: string }
-  | ({ readonly command: 'pack' } & PackOptions)
-  | { readonly command: 'target-check'; readonly target: string }
-  | { readonly command: 'target-schema'; readonly of: 'target' | 'scenario' }
-  | ({ readonly command: 'new'; readonly compose: readonly string[]; readonly out: string } & ScaffoldChoices)
-  | ({ readonly command: 'verify'; readonly target: Choices['target'] } & VerifyOptions)
-  | { readonly command: 'list'; readonly target: Choices['target'] }
-  | { readonly command: 'doctor'; readonly target: Choices['target'] }
-  | { readonly command: 'clean'; readonly force: boolean }
-  /** the help or the version */
-  | { readonly command: 'help'; readonly text: string };
+  | ExportCommand
+  | PackCommand
+  | TargetCheckCommand
+  | TargetSchemaCommand
+  | NewCommand
+  | VerifyCommand
+  | ListCommand
+  | DoctorCommand
+  | CleanCommand
+  | HelpCommand;
 
-/** What `run`, `gate` and `explore` share. */
+/** The options that the commands `run`, `gate` and `explore` share. */
 export interface Choices extends SeedChoice {
-  /** the file that --target names, or else that of --default-target */
+  /** The target's file, from `--target` or else from `--default-target`. Undefined if the user has passed neither. */
   readonly target?: string | undefined;
   readonly backend: LabBackend;
-  /** null: the target's default */
+  /** The number of nodes, or null for the target's default. */
   readonly nodes: number | null;
+  /** The directory for the reports. */
   readonly results: string;
+  /** Whether to enforce the target's time budgets, such as the longest allowed recovery, on real nodes. */
   readonly strictTiming?: boolean;
 }
 
+/** Runs one scenario. */
 export interface RunCommand extends Choices {
   readonly command: 'run';
-  /** its name or its file; null: the first of the target's gate */
+  /** The name or the file of the scenario. Null selects the first scenario of the target's gate. */
   readonly scenario: string | null;
+  /** How often the scenario's faults are injected. */
   readonly rounds: number;
-  /** null: as long as the scenario needs */
+  /** How long a random scenario injects faults. Null leaves the duration to the scenario. */
   readonly durationMs: number | null;
+  /** The values of the scenario's variables, or undefined if the user has not passed `--var`. */
   readonly variables: Readonly<Record<string, string>> | undefined;
 }
 
+/** Runs the target's gate, which is the set of scenarios that every change must pass. */
 export interface GateCommand extends Choices, GateChoices {
   readonly command: 'gate';
   readonly scope: GateScope;
   readonly verbose?: boolean | undefined;
 }
 
+/** Injects random faults in search of a failure. */
 export interface ExploreCommand extends ExploreOptions {
   readonly command: 'explore';
+  /** The directory for the reports. */
   readonly results: string;
-  /** With neither these nor a target, the lab explores the compose project of this directory. */
+  /**
+   * The Compose files from which the lab generates a target if the user has named none. If the list is empty too, the
+   * lab uses the Compose project in the current directory.
+   */
   readonly compose: readonly string[];
 }
 
+/** Records a run without faults, and then injects a fault at each of its messages, flushes and services. */
 export interface SweepCommand extends SweepOptions, Pick<Choices, 'target' | 'nodes' | 'seed' | 'results'> {
   readonly command: 'sweep';
-  /** Without a target: for one that it drafts. None: the project of this directory. */
+  /**
+   * The Compose files from which the lab generates a target if the user has named none. If the list is empty too, the
+   * lab uses the Compose project in the current directory.
+   */
   readonly compose: readonly string[];
+  /** What the clients of a generated target do: a module or a shell command. */
   readonly workload: ScaffoldChoices['workload'];
+  /** The values of the target's variables. */
   readonly variables: Readonly<Record<string, string>>;
+  /** The directory for the generated target and tests. */
   readonly out: string;
 }
 
+/** Repeats a stored run with the same scenario and seed. */
 export interface ReplayCommand {
   readonly command: 'replay';
+  /** The name or the directory of the stored run. */
   readonly run: string;
   readonly target: Choices['target'];
+  /** The directory that holds the stored runs. */
   readonly results: string;
 }
 
+/** Searches for the fewest and shortest faults with which a failed run still fails. */
 export interface ShrinkCommand {
   readonly command: 'shrink';
+  /** The name or the directory of the failed run. */
   readonly run: string;
   readonly target: Choices['target'];
+  /** The directory that holds the stored runs. */
   readonly results: string;
-  /** maximum number of runs */
+  /** The maximum number of runs that the search may use. */
   readonly runs: number;
+}
+
+/** Prints the recorded operations of a stored run in Jepsen's format. */
+interface ExportCommand {
+  readonly command: 'export';
+  /** The name or the directory of the stored run. */
+  readonly run: string;
+  /** The name of the workload whose operations are printed. */
+  readonly workload: string;
+  /** The directory that holds the stored runs. */
+  readonly results: string;
+}
+
+/** Packs the results of a run or a gate into a signed archive. */
+interface PackCommand extends PackOptions {
+  readonly command: 'pack';
+}
+
+/** Verifies an archive that the command `pack` has created. */
+interface VerifyCommand extends VerifyOptions {
+  readonly command: 'verify';
+  readonly target: Choices['target'];
+}
+
+/** Validates a target file without starting anything. */
+interface TargetCheckCommand {
+  readonly command: 'target-check';
+  readonly target: string;
+}
+
+/** Prints the JSON Schema of target files or of scenario files. */
+interface TargetSchemaCommand {
+  readonly command: 'target-schema';
+  readonly of: 'target' | 'scenario';
+}
+
+/** Generates a target file and a first scenario for a Compose project. */
+interface NewCommand extends ScaffoldChoices {
+  readonly command: 'new';
+  /** The Compose files of the project. */
+  readonly compose: readonly string[];
+  /** The directory for the generated files. */
+  readonly out: string;
+}
+
+/** Lists the scenarios of a target. */
+interface ListCommand {
+  readonly command: 'list';
+  readonly target: Choices['target'];
+}
+
+/** Tests which faults this machine supports. */
+interface DoctorCommand {
+  readonly command: 'doctor';
+  readonly target: Choices['target'];
+}
+
+/** Removes what killed runs have left behind. */
+interface CleanCommand {
+  readonly command: 'clean';
+  /** Whether to remove the resources of runs that may still be running, too. */
+  readonly force: boolean;
+}
+
+/** Prints the help or the version. */
+interface HelpCommand {
+  readonly command: 'help';
+  readonly text: string;
 }

@@ -1,4 +1,10 @@
-/** Performs each command and returns its exit code. */
+/**
+ * Performs the commands that ./cli.ts has parsed. Each function loads the target (the system under test), calls the
+ * part of the lab that does the work, prints the result, and returns the exit code.
+ *
+ * A scenario lists the faults to inject and the claims to check, and a run is one execution of a scenario. A target's
+ * gate is the set of scenarios that every change must pass.
+ */
 import { existsSync, realpathSync } from 'node:fs';
 import path from 'node:path';
 import { UsageError } from '../core/util/usage-error.ts';
@@ -34,28 +40,42 @@ import { shrinkRun } from '../core/search/shrink-run.ts';
 import { addToJson } from '../core/util/json-output.ts';
 import { PROGRAM } from '../core/util/program.ts';
 import { EXIT_CODES } from '../core/verdict.ts';
-import * as targets from '../compose/commands.ts';
+import * as targetCommands from '../compose/commands.ts';
 import { readCheckedTarget } from '../compose/checked.ts';
-import { readTarget, targetOf as composeTarget } from '../compose/open.ts';
+import { readTarget, targetOf as createTargetFromDescription } from '../compose/open.ts';
 import { readDescription } from '../compose/target.ts';
 import { scaffold } from '../compose/scaffold.ts';
 import { STABLE_MS, sweep } from '../sweep/command.ts';
 import { isTargetModule } from '../core/target-module.ts';
 import { readText } from '../core/util/files.ts';
 
-/** @returns the exit code */
+/** The widths of the columns that the command `list` prints. */
+const NAME_COLUMN_WIDTH = 18;
+const GATE_COLUMN_WIDTH = 6;
+
+/** The width of the elapsed seconds at the start of a progress line. */
+const SECONDS_COLUMN_WIDTH = 6;
+
+/**
+ * Performs a command, and returns its exit code.
+ *
+ * @param signal Aborted when the user interrupts the lab.
+ */
 export async function perform(command: Command, signal: AbortSignal): Promise<number> {
   switch (command.command) {
     case 'gate':
-      return performGate(command, await targetOf(command), signal);
+      return performGate(command, await loadTargetForCommand(command), signal);
     case 'run':
-      return performRun(command, await targetOf(command), signal);
+      return performRun(command, await loadTargetForCommand(command), signal);
     case 'target-check':
-      return targets.checkTarget(command.target);
+      return targetCommands.checkTarget(command.target);
     case 'target-schema':
-      return targets.printSchema(command.of);
-    case 'new':
-      return targets.performNew(command.compose, command.out, { ...command, ...optionsOf('', signal) });
+      return targetCommands.printSchema(command.of);
+    case 'new': {
+      // This command writes no reports, so it has no results directory.
+      const options = { ...command, ...createRuntimeOptions('', signal) };
+      return targetCommands.performNew(command.compose, command.out, options);
+    }
     case 'explore':
       return performExplore(command, signal);
     case 'sweep':
@@ -65,13 +85,15 @@ export async function perform(command: Command, signal: AbortSignal): Promise<nu
     case 'shrink':
       return performShrink(command, signal);
     case 'export':
-      return targets.performExport(findRun(command.run, command.results), command.workload);
+      return targetCommands.performExport(findRun(command.run, command.results), command.workload);
     case 'pack':
       return packEvidence(command);
-    case 'verify':
-      return performVerify(command, command.target === undefined ? null : await readTarget(command.target));
+    case 'verify': {
+      const target = command.target === undefined ? null : await readTarget(command.target);
+      return performVerify(command, target);
+    }
     case 'list':
-      print(list(await targetOf(command)));
+      print(formatScenarioList(await loadTargetForCommand(command)));
       return 0;
     case 'doctor':
       return diagnose(command.target, print, signal);
@@ -83,214 +105,324 @@ export async function perform(command: Command, signal: AbortSignal): Promise<nu
   }
 }
 
-/** @throws UsageError if the target lacks what the command asks for; BadFileError */
-async function targetOf(
-  { command, target: file, backend, nodes, strictTiming }: Pick<Command, 'command'> & Partial<Choices>,
-  read = readTarget,
+/**
+ * Loads the target that a command names, and checks that the target supports the command's options.
+ *
+ * @throws UsageError if the command names no target, or the target does not support an option
+ * @throws BadFileError if the target's file is invalid
+ */
+async function loadTargetForCommand(
+  options: Pick<Command, 'command'> & Partial<Choices>,
+  loadFile = readTarget,
 ): Promise<Target> {
-  if (file === undefined)
-    throw new UsageError(`${command} needs --target FILE; \`${PROGRAM} new\` writes one`);
-  const target = await read(file);
-  const { backends = ['containers'], nodesMin = 1 } = target;
-  if (backend !== undefined && !backends.includes(backend))
-    throw new UsageError(`this target runs only with --cluster ${backends.join(' or ')}`);
-  if ((nodes ?? nodesMin) < nodesMin)
-    throw new UsageError(`--nodes must be at least ${nodesMin}, not ${nodes}`);
+  const { command: commandName, target: targetFile, backend, nodes: nodeCount, strictTiming } = options;
+  if (targetFile === undefined)
+    throw new UsageError(`${commandName} needs --target FILE; \`${PROGRAM} new\` writes one`);
+
+  const target = await loadFile(targetFile);
+
+  const supportedBackends = target.backends ?? ['containers'];
+  if (backend !== undefined && !supportedBackends.includes(backend))
+    throw new UsageError(`this target runs only with --cluster ${supportedBackends.join(' or ')}`);
+
+  const minNodeCount = target.nodesMin ?? 1;
+  const hasTooFewNodes = nodeCount !== undefined && nodeCount !== null && nodeCount < minNodeCount;
+  if (hasTooFewNodes) throw new UsageError(`--nodes must be at least ${minNodeCount}, not ${nodeCount}`);
+
   if (strictTiming === true && target.countStrictRounds === undefined)
     throw new UsageError('this target has no time budgets; leave out --strict-timing');
+
   return target;
 }
 
 async function performGate(command: GateCommand, target: Target, signal: AbortSignal): Promise<number> {
   if (target.gate.length === 0)
     throw new UsageError(`${command.target} has no gate; use run with a scenario`);
-  const options = { ...gateOptionsOf(command, target, signal), verbose: command.verbose };
-  const scenarioCount = runsOf(options).flatMap(({ parts }) => parts).length;
+
+  const options = { ...toGateOptions(command, target, signal), verbose: command.verbose };
+  // Several scenarios may share one run, of which they are the parts.
+  const plannedRuns = runsOf(options);
+  const scenarioCount = plannedRuns.flatMap((plannedRun) => plannedRun.parts).length;
   if (scenarioCount === 0) throw new UsageError('this shard has no scenario; use fewer shards');
 
-  print(describePlan(command, scenarioCount));
-  const { results, directory } = (await failedInSimulation(options)) ?? (await runGateAndReport(options));
+  print(describeGatePlan(command, scenarioCount));
+  const failedSimulation = await runGateInSimulatorFirst(options);
+  const { results, directory } = failedSimulation ?? (await runGateAndReport(options));
+
   addToJson({ ...results, directory });
   return EXIT_CODES[results.verdict];
 }
 
-/** The simulator is exact and needs seconds, so it goes first. @returns its gate if that has failed or was stopped */
-async function failedInSimulation(options: ProgressOptions): Promise<Gate | null> {
-  if (options.backend === 'simulated' || options.target.backends?.includes('simulated') !== true) return null;
+/**
+ * Runs the gate in the simulator before it runs on real nodes, if the target supports that. The simulator is
+ * deterministic and needs only seconds, so it finds failures early.
+ *
+ * @returns the result of the simulated gate if it has failed or was interrupted, or null if the real gate should run
+ */
+async function runGateInSimulatorFirst(options: ProgressOptions): Promise<Gate | null> {
+  const isAlreadySimulated = options.backend === 'simulated';
+  const canSimulate = options.target.backends?.includes('simulated') === true;
+  if (isAlreadySimulated || !canSimulate) return null;
+
+  // A missing Docker engine should be reported now, and not only after the simulation.
   if (options.backend === 'containers') await connectEngine();
-  // The real nodes run what the simulator must skip.
-  const allowSkip = options.target.gate.map(({ scenario }) => scenario.name);
-  const simulated = { backend: 'simulated', roundsOf: () => 1, allowSkip, isPreliminary: true } as const;
-  const gate = await runGateAndReport({ ...options, ...simulated });
-  return isFinal(gate) ? gate : null;
+
+  // The simulator may skip any scenario that it does not support, because the real nodes run all scenarios afterwards.
+  const allScenarioNames = options.target.gate.map((entry) => entry.scenario.name);
+  const simulatedGate = await runGateAndReport({
+    ...options,
+    backend: 'simulated',
+    roundsOf: () => 1,
+    allowSkip: allScenarioNames,
+    isPreliminary: true,
+  });
+  return isFinal(simulatedGate) ? simulatedGate : null;
 }
 
-function describePlan({ backend, scope }: GateCommand, scenarioCount: number): string {
-  const gate = scope === 'quick' ? 'the quick gate' : 'the gate';
-  const scenarios = scenarioCount === 1 ? '1 scenario' : `${scenarioCount} scenarios`;
-  const nodes = backend === 'simulated' ? 'simulated nodes' : backend;
+function describeGatePlan({ backend, scope }: GateCommand, scenarioCount: number): string {
+  const gateText = scope === 'quick' ? 'the quick gate' : 'the gate';
+  const scenariosText = scenarioCount === 1 ? '1 scenario' : `${scenarioCount} scenarios`;
+  const nodesText = backend === 'simulated' ? 'simulated nodes' : backend;
   const warning = backend === 'containers' ? ' A first run may also build images, which takes minutes.' : '';
-  return `Running ${gate}: ${scenarios} on ${nodes}.${warning}`;
+  return `Running ${gateText}: ${scenariosText} on ${nodesText}.${warning}`;
 }
 
 async function performRun(command: RunCommand, target: Target, signal: AbortSignal): Promise<number> {
   const { variables, durationMs } = command;
-  const { scenario: named, ...entry } = entryOf(target, command);
-  if (durationMs !== null && named.isRandom !== true)
-    throw new UsageError(`only random scenarios take --duration; use --rounds to make ${named.name} longer`);
-  const scenario = variables === undefined ? named : named.withVariables?.(variables);
-  if (scenario === undefined) throw new UsageError(`${named.name} takes no --var`);
-  const planned = runOf({ ...entry, scenario }, gateOptionsOf(command, target, signal));
-  const options = {
-    ...planned,
-    ...optionsOf(command.results, signal),
-    rounds: Math.max(command.rounds, planned.rounds),
+  const entry = selectScenarioEntry(target, command);
+  const baseScenario = entry.scenario;
+  if (durationMs !== null && baseScenario.isRandom !== true)
+    throw new UsageError(
+      `only random scenarios take --duration; use --rounds to make ${baseScenario.name} longer`,
+    );
+
+  // Only a scenario that accepts variables has the method `withVariables`.
+  const scenario = variables === undefined ? baseScenario : baseScenario.withVariables?.(variables);
+  if (scenario === undefined) throw new UsageError(`${baseScenario.name} takes no --var`);
+
+  // The scenario runs with the same options as in the gate, except for those that the user has overridden.
+  const optionsInGate = runOf({ ...entry, scenario }, toGateOptions(command, target, signal));
+  const completedRun = await runAndReport({
+    ...optionsInGate,
+    ...createRuntimeOptions(command.results, signal),
+    rounds: Math.max(command.rounds, optionsInGate.rounds),
     durationMs,
-  };
-  return told(await runAndReport(options));
-}
-
-function gateOptionsOf(command: GateCommand | RunCommand, target: Target, signal: AbortSignal): GateOptions {
-  const resultsIn = path.resolve(command.results);
-  const roundsOf: GateOptions['roundsOf'] = (scenario) =>
-    (command.strictTiming && target.countStrictRounds?.(scenario, command.backend)) || 1;
-  return { ...command, target, signal, resultsIn, roundsOf };
-}
-
-function entryOf(target: Target, { scenario: name, nodes }: RunCommand): GateEntry {
-  const entries = entriesOf(target);
-  const found = (name === null ? target.gate : entries).find(
-    ({ scenario }) => scenario.name === (name ?? scenario.name),
-  );
-  if (found !== undefined) return found;
-  if (name !== null && (existsSync(name) || /\.(ya?ml|json)$/.test(name)))
-    return { scenario: target.parse(readText(name), { file: name, nodes }) };
-  const names = new Set(entries.map(({ scenario }) => scenario.name));
-  const problem = name === null ? 'the target has no gate' : `unknown scenario ${name}`;
-  throw new UsageError(`${problem}; name a file, or one of ${[...names].join(', ')}`);
-}
-
-/** The gate first, then the other scenarios. */
-function entriesOf({ gate, scenarios }: Target): readonly GateEntry[] {
-  const others = [...(scenarios?.values() ?? [])].filter(
-    (one) => !gate.some(({ scenario }) => scenario === one),
-  );
-  return [...gate, ...others.map((scenario) => ({ scenario }))];
-}
-
-async function performExplore(command: ExploreCommand, signal: AbortSignal): Promise<number> {
-  const options = { ...command, ...optionsOf(command.results, signal) };
-  if (command.target === undefined) {
-    // Drafting starts the project and writes files, so a misspelt name is refused first.
-    checkVariantNames(command.kinds, BUILT_IN_VARIANTS);
-    options.target = await drafted(options);
-  }
-  const { exitCode, explored } = await explore(await targetOf(options, readCheckedTarget), options);
-  addToJson(explored);
-  return exitCode;
-}
-
-async function performSweep(command: SweepCommand, signal: AbortSignal): Promise<number> {
-  const options = { ...command, ...optionsOf(command.results, signal) };
-  const { variables, resume } = command;
-  const file = command.target ?? (await drafted(options));
-  if (isTargetModule(file)) throw new UsageError('sweep needs a target file, not a module');
-  const { lines, ...swept } = await sweep(composeTarget(await readDescription(file), STABLE_MS), {
-    ...options,
-    resume: resume !== undefined && existsSync(resume) ? realpathSync(resume) : resume,
-    frame: Object.keys(variables).length === 0 ? {} : { variables },
   });
-  print(['', ...lines, `verdict: ${swept.verdict.toUpperCase()}`].join('\n'));
-  addToJson(swept);
-  return EXIT_CODES[swept.verdict];
+  return told(completedRun);
 }
 
-/** Writes a target for the compose files. @returns its file */
-async function drafted(
-  options: (ExploreCommand | SweepCommand) & Pick<RunOptions, 'signal' | 'progress'>,
-): Promise<string> {
-  const { command, compose, out, progress } = options;
-  const file = path.join(out, 'target.yml');
-  if (existsSync(file))
-    throw new UsageError(`${file} exists; ${command} it with --target, or choose another --out`);
-  progress(`wrote ${(await scaffold(compose, out, options)).join(' and ')}`);
-  return file;
-}
-
-async function performReplay(command: ReplayCommand, signal: AbortSignal): Promise<number> {
-  const directory = findRun(command.run, command.results);
-  const target = await targetOfRun(command, readResults(directory));
-  const options = { ...optionsOf(command.results, signal), ...recordedIn(directory), target };
-  return told(await runAndReport(options));
-}
-
-async function performShrink(command: ShrinkCommand, signal: AbortSignal): Promise<number> {
-  const directory = findRun(command.run, command.results);
-  const results = readResults(directory);
-  const { verdict } = results;
-  const failed = failedIn(results);
-  if (verdict !== 'fail' || failed.length === 0)
-    throw new UsageError(`only a failed run can be shrunk; the verdict of this one is ${verdict}`);
-  const target = await targetOfRun(command, results);
-  const resultsIn = path.join(path.resolve(command.results), `shrink-${newRunId()}`);
-  const options = {
-    ...optionsOf(command.results, signal),
-    ...recordedIn(directory),
-    target,
-    resultsIn,
+function toGateOptions(command: GateCommand | RunCommand, target: Target, signal: AbortSignal): GateOptions {
+  // A scenario runs for one round, unless --strict-timing needs more rounds to measure the target's time budgets.
+  const chooseRoundCount: GateOptions['roundsOf'] = (scenario) => {
+    if (!command.strictTiming) return 1;
+    const strictRoundCount = target.countStrictRounds?.(scenario, command.backend) ?? 0;
+    return strictRoundCount === 0 ? 1 : strictRoundCount;
   };
-  const shrunk = await shrinkRun({ ...options, failed, runsMax: command.runs }, runAndReport);
-  print(
-    `reduced ${scheduleOf(options).steps.length} steps to ${shrunk.steps.length}, in ${shrunk.runs.length} runs`,
-  );
-  const errors = shrunk.runs.filter((run) => run.results.verdict === 'error');
-  const exitCode = toldShrunk(shrunk.smallest !== null, errors);
-  if (shrunk.smallest === null) return exitCode;
-  for (const step of shrunk.steps) print(`  ${oneLine(JSON.stringify(step))}`);
-  const smallest = oneLine(path.relative(process.cwd(), shrunk.smallest.directory));
-  print(`${PROGRAM} replay ${smallest} --target ${command.target}`);
-  return exitCode;
-}
 
-function list(target: Target): string {
-  const markOf = (entry: GateEntry): string =>
-    entry.quick ? 'quick' : target.gate.includes(entry) ? 'gate' : '';
-  return entriesOf(target)
-    .map(
-      (entry) =>
-        `${entry.scenario.name.padEnd(18)} ${markOf(entry).padEnd(6)} ${oneLine(entry.scenario.says)}`,
-    )
-    .join('\n');
+  return { ...command, target, signal, resultsIn: path.resolve(command.results), roundsOf: chooseRoundCount };
 }
 
 /**
- * Reading a target runs its adapter module on this machine, and the run may come from a stranger's pack. So the user
- * must name the target.
+ * Returns the scenario that the command `run` selects: a scenario of the target with that name, or else a scenario
+ * file. Without a name, the result is the first scenario of the gate.
+ *
+ * @throws UsageError if there is no such scenario
  */
-async function targetOfRun(
-  { command, target: file }: ReplayCommand | ShrinkCommand,
-  results: Results,
-): Promise<Target> {
-  const target = file === undefined ? null : await targetOf({ command, target: file });
-  if (target?.name === results.target) return target;
+function selectScenarioEntry(target: Target, command: RunCommand): GateEntry {
+  const nameOrFile = command.scenario;
+  const entries = listScenarioEntries(target);
 
-  const name = oneLine(results.target);
+  const matchingEntry =
+    nameOrFile === null ? target.gate[0] : entries.find((entry) => entry.scenario.name === nameOrFile);
+  if (matchingEntry !== undefined) return matchingEntry;
+
+  if (nameOrFile !== null && isScenarioFileName(nameOrFile)) {
+    const scenario = target.parse(readText(nameOrFile), { file: nameOrFile, nodes: command.nodes });
+    return { scenario };
+  }
+
+  const knownNames = new Set(entries.map((entry) => entry.scenario.name));
+  const problem = nameOrFile === null ? 'the target has no gate' : `unknown scenario ${nameOrFile}`;
+  throw new UsageError(`${problem}; name a file, or one of ${[...knownNames].join(', ')}`);
+}
+
+/** A missing file with a YAML or JSON extension also counts, so that the user gets an error about the file. */
+function isScenarioFileName(name: string): boolean {
+  return existsSync(name) || /\.(ya?ml|json)$/.test(name);
+}
+
+/** Lists all scenarios of the target: first the scenarios of its gate, and then the others. */
+function listScenarioEntries(target: Target): readonly GateEntry[] {
+  const gateScenarios = new Set(target.gate.map((entry) => entry.scenario));
+  const allScenarios = Array.from(target.scenarios?.values() ?? []);
+  const otherScenarios = allScenarios.filter((scenario) => !gateScenarios.has(scenario));
+  const otherEntries = otherScenarios.map((scenario) => ({ scenario }));
+  return [...target.gate, ...otherEntries];
+}
+
+async function performExplore(command: ExploreCommand, signal: AbortSignal): Promise<number> {
+  const options = { ...command, ...createRuntimeOptions(command.results, signal) };
+  if (command.target === undefined) {
+    // Generating a target starts the project and writes files, so a misspelt fault name is rejected first.
+    checkVariantNames(command.kinds, BUILT_IN_VARIANTS);
+    options.target = await generateTargetFile(options);
+  }
+
+  const target = await loadTargetForCommand(options, readCheckedTarget);
+  const outcome = await explore(target, options);
+  addToJson(outcome.explored);
+  return outcome.exitCode;
+}
+
+async function performSweep(command: SweepCommand, signal: AbortSignal): Promise<number> {
+  const options = { ...command, ...createRuntimeOptions(command.results, signal) };
+  const targetFile = command.target ?? (await generateTargetFile(options));
+  if (isTargetModule(targetFile)) throw new UsageError('sweep needs a target file, not a module');
+
+  const targetDescription = await readDescription(targetFile);
+  const target = createTargetFromDescription(targetDescription, STABLE_MS);
+
+  const { variables } = command;
+  const hasVariables = Object.keys(variables).length > 0;
+  const { lines: reportLines, ...sweepResult } = await sweep(target, {
+    ...options,
+    resume: resolveResumeDirectory(command.resume),
+    // These are the settings that every scenario of the sweep gets.
+    frame: hasVariables ? { variables } : {},
+  });
+
+  const verdictLine = `verdict: ${sweepResult.verdict.toUpperCase()}`;
+  print(['', ...reportLines, verdictLine].join('\n'));
+  addToJson(sweepResult);
+  return EXIT_CODES[sweepResult.verdict];
+}
+
+/** Resolves a symbolic link such as chaos-results/latest. A path that does not exist is returned unchanged. */
+function resolveResumeDirectory(directory: string | undefined): string | undefined {
+  if (directory === undefined || !existsSync(directory)) return directory;
+  return realpathSync(directory);
+}
+
+/** Generates a target file for the command's Compose project, and returns the path of the file. */
+async function generateTargetFile(
+  options: (ExploreCommand | SweepCommand) & Pick<RunOptions, 'signal' | 'progress'>,
+): Promise<string> {
+  const targetFile = path.join(options.out, 'target.yml');
+  if (existsSync(targetFile))
+    throw new UsageError(
+      `${targetFile} exists; ${options.command} it with --target, or choose another --out`,
+    );
+
+  const writtenFiles = await scaffold(options.compose, options.out, options);
+  options.progress(`wrote ${writtenFiles.join(' and ')}`);
+  return targetFile;
+}
+
+async function performReplay(command: ReplayCommand, signal: AbortSignal): Promise<number> {
+  const runDirectory = findRun(command.run, command.results);
+  const target = await loadTargetForStoredRun(command, readResults(runDirectory));
+
+  const options = { ...createRuntimeOptions(command.results, signal), ...recordedIn(runDirectory), target };
+  const completedRun = await runAndReport(options);
+  return told(completedRun);
+}
+
+/** Removes steps from a failed run for as long as it still fails, and prints the smallest failing list of steps. */
+async function performShrink(command: ShrinkCommand, signal: AbortSignal): Promise<number> {
+  const runDirectory = findRun(command.run, command.results);
+  const storedResults = readResults(runDirectory);
+  const { verdict } = storedResults;
+  const failedCheckers = failedIn(storedResults);
+  if (verdict !== 'fail' || failedCheckers.length === 0)
+    throw new UsageError(`only a failed run can be shrunk; the verdict of this one is ${verdict}`);
+
+  const target = await loadTargetForStoredRun(command, storedResults);
+  const shrinkDirectory = path.join(path.resolve(command.results), `shrink-${newRunId()}`);
+  const options = {
+    ...createRuntimeOptions(command.results, signal),
+    ...recordedIn(runDirectory),
+    target,
+    resultsIn: shrinkDirectory,
+  };
+  const shrinkResult = await shrinkRun(
+    { ...options, failed: failedCheckers, runsMax: command.runs },
+    runAndReport,
+  );
+
+  const originalStepCount = scheduleOf(options).steps.length;
+  print(
+    `reduced ${originalStepCount} steps to ${shrinkResult.steps.length}, in ${shrinkResult.runs.length} runs`,
+  );
+
+  const smallestRun = shrinkResult.smallest;
+  const runsWithLabError = shrinkResult.runs.filter((run) => run.results.verdict === 'error');
+  const exitCode = toldShrunk(smallestRun !== null, runsWithLabError);
+  if (smallestRun === null) return exitCode;
+
+  for (const step of shrinkResult.steps) print(`  ${oneLine(JSON.stringify(step))}`);
+  const smallestRunPath = oneLine(path.relative(process.cwd(), smallestRun.directory));
+  print(`${PROGRAM} replay ${smallestRunPath} --target ${command.target}`);
+  return exitCode;
+}
+
+/** Formats one line per scenario, with its name, the gate that it belongs to, and its description. */
+function formatScenarioList(target: Target): string {
+  const lines = listScenarioEntries(target).map((entry) => {
+    const nameColumn = entry.scenario.name.padEnd(NAME_COLUMN_WIDTH);
+    const gateColumn = getGateLabel(entry, target).padEnd(GATE_COLUMN_WIDTH);
+    const description = oneLine(entry.scenario.says);
+    return `${nameColumn} ${gateColumn} ${description}`;
+  });
+  return lines.join('\n');
+}
+
+/**
+ * Returns whether a scenario is part of the quick gate, only of the full gate, or of neither, as a label for the list.
+ */
+function getGateLabel(entry: GateEntry, target: Target): string {
+  if (entry.quick) return 'quick';
+  return target.gate.includes(entry) ? 'gate' : '';
+}
+
+/**
+ * Loads the target that the user has named for a stored run, and checks that the run belongs to that target.
+ *
+ * The target is never taken from the stored run itself. Loading a target executes its code on this machine, and the run
+ * may come from an untrusted archive.
+ */
+async function loadTargetForStoredRun(
+  command: ReplayCommand | ShrinkCommand,
+  storedResults: Results,
+): Promise<Target> {
+  const { command: commandName, target: targetFile } = command;
+
+  if (targetFile !== undefined) {
+    const target = await loadTargetForCommand({ command: commandName, target: targetFile });
+    if (target.name === storedResults.target) return target;
+  }
+
+  const expectedName = oneLine(storedResults.target);
   throw new UsageError(
-    `${command} needs --target FILE for the target ${name}. A target runs code, so name one that you trust`,
+    `${commandName} needs --target FILE for the target ${expectedName}. A target runs code, so name one that you trust`,
   );
 }
 
-function optionsOf(
-  results: string,
+/**
+ * Creates the options that every long command needs: the absolute results directory, the abort signal, and a function
+ * that prints progress lines with the seconds since this call.
+ */
+function createRuntimeOptions(
+  resultsDirectory: string,
   signal: AbortSignal,
 ): Pick<RunOptions, 'resultsIn' | 'signal' | 'progress'> {
   const startedAt = performance.now();
-  return {
-    resultsIn: path.resolve(results),
-    signal,
-    progress: (line) =>
-      print(`${((performance.now() - startedAt) / 1000).toFixed(1).padStart(6)} s  ${oneLine(line)}`),
+  const printProgress = (line: string): void => {
+    const elapsedSeconds = (performance.now() - startedAt) / 1000;
+    const secondsColumn = elapsedSeconds.toFixed(1).padStart(SECONDS_COLUMN_WIDTH);
+    print(`${secondsColumn} s  ${oneLine(line)}`);
   };
+
+  return { resultsIn: path.resolve(resultsDirectory), signal, progress: printProgress };
 }
 
 function print(line: string): void {

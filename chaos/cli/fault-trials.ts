@@ -1,4 +1,7 @@
-/** Starts a small compose project, and injects and heals each kind of fault on it. `doctor` reports the results. */
+/**
+ * The practical part of `chaos doctor` (./machine-check.ts). It starts a small Compose project, and injects and heals
+ * each built-in kind of fault on it, to find out which faults work on this machine.
+ */
 import { fileURLToPath } from 'node:url';
 import type { ContainerRuntimeClient } from 'testcontainers';
 import { TargetCluster } from '../compose/cluster.ts';
@@ -12,16 +15,19 @@ import { errorMessage } from '../core/util/error-message.ts';
 import { pollProblem } from '../core/util/poll.ts';
 import { BUILT_IN_FAULTS } from '../faults/index.ts';
 
-/** One line of the output of `doctor`. */
+/** The result of one check of `chaos doctor`. It is printed as one line, and is part of the output of `--json`. */
 export interface Diagnosis {
+  /** The name of the check, such as `engine` or the name of a kind of fault. */
   readonly what: string;
   readonly ok: boolean;
-  /** What was seen. For a problem, it ends with the remedy. */
+  /** What the check has observed. For a failed check, the text ends with the remedy. */
   readonly detail: string;
 }
 
 const COMPOSE_FILE = fileURLToPath(new URL('doctor-project.yml', import.meta.url));
-const TARGET = {
+
+/** The content of a target file, which describes the test project to the lab: two replicas of a small HTTP server. */
+const TARGET_FILE_CONTENT = {
   name: 'doctor',
   compose: [COMPOSE_FILE],
   services: {
@@ -31,88 +37,110 @@ const TARGET = {
   steady: { http: 'GET /' },
   'start-limit': '30s',
 };
-const LAYOUT = { nodes: ['server-1', 'server-2'], ports: ['http'] };
-/** A loss rate is proven only after enough packets, which the service sends within about a second. */
+
+/** The nodes and the port roles of the test project, for which each kind of fault generates example faults. */
+const PROJECT_LAYOUT = { nodes: ['server-1', 'server-2'], ports: ['http'] };
+
+/**
+ * How long to wait for proof that a fault is in effect. Packet loss is proven only after enough packets, which the
+ * service sends within about a second.
+ */
 const EVIDENCE_POLLING = { everyMs: 200, budgetMs: 5_000 };
-/** For a fault that fails although the engine has all that it needs. */
+
+/** The advice for a check that fails although the engine has all the features that the check needs. */
 const GENERAL_REMEDY = 'close busy programs and run doctor again; if that does not help, update the engine';
 
 /**
- * Reports `service`, `connection`, each kind of fault by its name, and `clean-up`. After a problem with one of the
- * first two, it tries no fault.
+ * Runs the checks and reports each result. The checks are named `service` (the project starts), `connection` (the lab
+ * reaches it), one name per kind of fault, and `clean-up`. If one of the first two checks fails, no fault is tried.
  *
- * @throws the signal's reason, after the clean-up
+ * @throws the signal's reason if the signal is aborted, after the project has been removed
  */
 export async function tryFaults(
   engine: ContainerRuntimeClient,
   report: (diagnosis: Diagnosis) => void,
   signal: AbortSignal,
 ): Promise<void> {
-  const description = await readDescription(COMPOSE_FILE, JSON.stringify(TARGET));
-  const faults = examplesOf(BUILT_IN_FAULTS, LAYOUT).map(({ spec }) => spec);
+  const description = await readDescription(COMPOSE_FILE, JSON.stringify(TARGET_FILE_CONTENT));
+  const allExampleFaults = listExampleSpecs(BUILT_IN_FAULTS);
   const createCluster = (): TargetCluster =>
     new TargetCluster(engine, description, {
       runId: newRunId(),
       variables: {},
-      preparation: { faults },
+      preparation: { faults: allExampleFaults },
       signal,
       progress: () => {},
     });
 
-  const attempt = async (what: string, remedy: string, action: () => Promise<string>): Promise<boolean> => {
+  // Runs one check, reports its result, and returns whether it has passed. `action` returns the detail to report.
+  const runCheck = async (name: string, remedy: string, action: () => Promise<string>): Promise<boolean> => {
     try {
-      report({ what, ok: true, detail: await action() });
+      const detail = await action();
+      report({ what: name, ok: true, detail });
       return true;
     } catch (error) {
       signal.throwIfAborted();
-      report({ what, ok: false, detail: `failed: ${errorMessage(error).trim()}; ${remedy}` });
+      report({ what: name, ok: false, detail: `failed: ${errorMessage(error).trim()}; ${remedy}` });
       return false;
     }
   };
 
   let cluster = createCluster();
   const leftovers: string[] = [];
+  const closeCluster = async (): Promise<void> => {
+    const closeReport = await cluster.close();
+    leftovers.push(...closeReport.leftovers);
+  };
+
   try {
-    if (!(await attempt('service', 'check that `docker compose up` works here', () => start(cluster))))
-      return;
-    if (!(await attempt('connection', GENERAL_REMEDY, () => connect(cluster)))) return;
+    const startRemedy = 'check that `docker compose up` works here';
+    const hasStarted = await runCheck('service', startRemedy, () => startCluster(cluster));
+    if (!hasStarted) return;
+
+    const isReachable = await runCheck('connection', GENERAL_REMEDY, () => connectToCluster(cluster));
+    if (!isReachable) return;
 
     for (const kind of BUILT_IN_FAULTS) {
       signal.throwIfAborted();
-      const { findUnsupportedReason } = createInjector([kind], cluster);
-      const examples = examplesOf([kind], LAYOUT).map(({ spec }) => spec);
-      const spec = examples.find((example) => findUnsupportedReason(example) === null);
-      if (spec === undefined) {
-        report({
-          what: kind.name,
-          ok: false,
-          detail: `unsupported: ${examples.map(findUnsupportedReason).at(-1)}`,
-        });
+
+      const injector = createInjector([kind], cluster);
+      const exampleSpecs = listExampleSpecs([kind]);
+      const supportedSpec = exampleSpecs.find((spec) => injector.findUnsupportedReason(spec) === null);
+      if (supportedSpec === undefined) {
+        const reasons = exampleSpecs.map((spec) => injector.findUnsupportedReason(spec));
+        report({ what: kind.name, ok: false, detail: `unsupported: ${reasons.at(-1)}` });
         continue;
       }
 
-      if (await attempt(kind.name, GENERAL_REMEDY, () => injectAndHeal(kind, spec, cluster))) continue;
+      const hasPassed = await runCheck(kind.name, GENERAL_REMEDY, () =>
+        injectAndHeal(kind, supportedSpec, cluster),
+      );
+      if (hasPassed) continue;
 
-      // A fault that has failed may have left the service broken, which must not count against the next kind.
-      leftovers.push(...(await cluster.close()).leftovers);
+      // A failed fault may have left the service broken, so the next kind of fault gets a new cluster.
+      await closeCluster();
       cluster = createCluster();
-      await start(cluster);
-      await connect(cluster);
+      await startCluster(cluster);
+      await connectToCluster(cluster);
     }
   } finally {
-    leftovers.push(...(await cluster.close()).leftovers);
-    const ok = leftovers.length === 0;
-    const detail = ok ? 'nothing is left' : `${leftovers.join(', ')} stayed behind; run the command clean`;
-    report({ what: 'clean-up', ok, detail });
+    await closeCluster();
+    report(diagnoseCleanUp(leftovers));
   }
 }
 
-async function start(cluster: TargetCluster): Promise<string> {
+function listExampleSpecs(kinds: readonly FaultKind[]): readonly FaultSpec[] {
+  return examplesOf(kinds, PROJECT_LAYOUT).map((example) => example.spec);
+}
+
+/** Starts the test project, and returns the detail for the report. */
+async function startCluster(cluster: TargetCluster): Promise<string> {
   await cluster.open();
   return `Compose has started ${cluster.nodes.length} containers`;
 }
 
-async function connect(cluster: TargetCluster): Promise<string> {
+/** Waits until all nodes respond, and returns a description of how the lab reaches them. */
+async function connectToCluster(cluster: TargetCluster): Promise<string> {
   await waitUntilReady(cluster);
   return cluster.features.hasLocalPorts
     ? 'through published ports'
@@ -120,26 +148,40 @@ async function connect(cluster: TargetCluster): Promise<string> {
 }
 
 async function waitUntilReady(cluster: TargetCluster): Promise<void> {
-  for (const node of cluster.nodes)
+  for (const node of cluster.nodes) {
     await cluster.require(`${node.name} does not respond`, () => node.whyNotReady());
+  }
 }
 
-/** @throws unless the fault proves both its effect and its end, and the service then responds again */
+/**
+ * Injects a fault, verifies it and heals it. Returns the detail for the report.
+ *
+ * @throws if the effect or the end of the fault cannot be proven, or if the service does not respond afterwards
+ */
 async function injectAndHeal(kind: FaultKind, spec: FaultSpec, cluster: TargetCluster): Promise<string> {
   const fault = createInjector([kind], cluster).createFault(spec);
   await fault.inject();
-  const unprovenEffect = await pollProblem(
-    async () => findFalseClaim(await fault.evidence()),
+  const failedEffectClaim = await pollProblem(
+    async () => findFailedClaim(await fault.evidence()),
     EVIDENCE_POLLING,
   );
-  const unprovenEnd = findFalseClaim(await fault.heal());
+  const failedHealingClaim = findFailedClaim(await fault.heal());
 
-  const unproven = unprovenEffect ?? unprovenEnd;
-  if (unproven !== null) throw new Error(`this is not true: ${unproven}`);
+  const failedClaim = failedEffectClaim ?? failedHealingClaim;
+  if (failedClaim !== null) throw new Error(`this is not true: ${failedClaim}`);
+
   await waitUntilReady(cluster);
   return 'supported';
 }
 
-function findFalseClaim({ checks }: Evidence): string | null {
-  return checks.find(({ holds }) => !holds)?.claim ?? null;
+/** Returns the statement of the first check in the evidence that has failed, or null if all checks have passed. */
+function findFailedClaim(evidence: Evidence): string | null {
+  const failedCheck = evidence.checks.find((check) => !check.holds);
+  return failedCheck?.claim ?? null;
+}
+
+function diagnoseCleanUp(leftovers: readonly string[]): Diagnosis {
+  const ok = leftovers.length === 0;
+  const detail = ok ? 'nothing is left' : `${leftovers.join(', ')} stayed behind; run the command clean`;
+  return { what: 'clean-up', ok, detail };
 }

@@ -1,4 +1,7 @@
-/** `chaos doctor`: tries what this machine supports, and says what to do about the rest. */
+/**
+ * Implements `chaos doctor`, which tests whether this machine can run the lab and which faults it supports. The command
+ * prints one line per check, with a remedy for each problem.
+ */
 import type { ContainerRuntimeClient } from 'testcontainers';
 import { compose } from '../backends/docker/compose.ts';
 import { connectEngine, describeEngineVersion, getEngineAddress } from '../backends/docker/engine.ts';
@@ -10,52 +13,64 @@ import { tryFaults } from './fault-trials.ts';
 import type { Diagnosis } from './fault-trials.ts';
 import { canRunOnProcesses, isEngineRequired } from './without-engine.ts';
 
-/** Without these the lab is of no use. Any other problem only makes some scenarios unsupported. */
-const ESSENTIALS = ['service', 'connection', 'partition', 'kill', 'clean-up'];
+/** The checks that must pass for the lab to be usable. Any other failed check only makes some scenarios unsupported. */
+const ESSENTIAL_CHECK_NAMES = ['service', 'connection', 'partition', 'kill', 'clean-up'];
 
-/** @returns exit code: 0 when the lab can run, 3 when it cannot */
+const NAME_COLUMN_WIDTH = 18;
+
+/**
+ * Runs all checks.
+ *
+ * @param targetFile The file of the system under test, if the user has one. It determines whether the lab can run the
+ *   nodes as plain processes when there is no Docker engine.
+ * @returns the exit code: 0 if the lab can run, and 3 if it cannot
+ */
 export async function diagnose(
   targetFile: string | undefined,
   print: (line: string) => void,
   signal: AbortSignal,
 ): Promise<number> {
+  // The output of `--json` refers to this array and is written at the end, so it includes all results that are added.
   const checks: Diagnosis[] = [];
   addToJson({ checks });
+
   const report = (diagnosis: Diagnosis): void => {
     checks.push(diagnosis);
-    print(`${diagnosis.ok ? 'yes' : 'no '}  ${diagnosis.what.padEnd(18)} ${diagnosis.detail}`);
+    const statusColumn = diagnosis.ok ? 'yes' : 'no ';
+    const nameColumn = diagnosis.what.padEnd(NAME_COLUMN_WIDTH);
+    print(`${statusColumn}  ${nameColumn} ${diagnosis.detail}`);
   };
 
-  const hasProcesses = await canRunOnProcesses(targetFile);
-  if (hasProcesses)
+  const supportsProcesses = await canRunOnProcesses(targetFile);
+  if (supportsProcesses)
     report({ what: 'processes', ok: true, detail: `Node ${process.version}; run with --cluster processes` });
 
   const engine = await checkEngine(report);
   if (engine === null) {
-    if (!hasProcesses) return EXIT_CODES.error;
-    const ok = !isEngineRequired();
-    report({
-      what: 'gate',
-      ok,
-      detail: ok ? 'runs on processes, not containers' : 'needs an engine, because CI is set',
-    });
-    return ok ? EXIT_CODES.pass : EXIT_CODES.error;
+    if (!supportsProcesses) return EXIT_CODES.error;
+    const canFallBack = checkProcessFallback(report);
+    return canFallBack ? EXIT_CODES.pass : EXIT_CODES.error;
   }
-  if (!(await checkCompose(report, signal))) return EXIT_CODES.error;
+
+  const hasCompose = await checkCompose(report, signal);
+  if (!hasCompose) return EXIT_CODES.error;
 
   await ensureFaultsImage(engine, print, signal);
   report({ what: 'faults image', ok: true, detail: FAULTS_IMAGE });
 
   await tryFaults(engine, report, signal);
-  const canRun = ESSENTIALS.every((essential) => checks.some(({ what, ok }) => ok && what === essential));
+
+  const passedCheckNames = checks.filter((check) => check.ok).map((check) => check.what);
+  const canRun = ESSENTIAL_CHECK_NAMES.every((name) => passedCheckNames.includes(name));
   return canRun ? EXIT_CODES.pass : EXIT_CODES.error;
 }
 
+/** Reports whether a Docker engine responds. Returns the engine, or null if there is none. */
 async function checkEngine(report: (diagnosis: Diagnosis) => void): Promise<ContainerRuntimeClient | null> {
   try {
     const engine = await connectEngine();
-    const detail = `${await describeEngineVersion(engine)}, at ${getEngineAddress(engine)}`;
-    report({ what: 'engine', ok: true, detail });
+    const version = await describeEngineVersion(engine);
+    report({ what: 'engine', ok: true, detail: `${version}, at ${getEngineAddress(engine)}` });
     return engine;
   } catch (error) {
     if (!(error instanceof BackendUnavailableError)) throw error;
@@ -64,6 +79,15 @@ async function checkEngine(report: (diagnosis: Diagnosis) => void): Promise<Cont
   }
 }
 
+/** Reports and returns whether the gate (the scenarios that every change must pass) may run without an engine. */
+function checkProcessFallback(report: (diagnosis: Diagnosis) => void): boolean {
+  const ok = !isEngineRequired();
+  const detail = ok ? 'runs on processes, not containers' : 'needs an engine, because CI is set';
+  report({ what: 'gate', ok, detail });
+  return ok;
+}
+
+/** Reports and returns whether the command `docker compose` works. */
 async function checkCompose(report: (diagnosis: Diagnosis) => void, signal: AbortSignal): Promise<boolean> {
   try {
     const version = await compose(['version', '--short'], { signal });

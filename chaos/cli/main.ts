@@ -1,4 +1,10 @@
-/** The lab as a program: signals, exit codes, and which command. */
+/**
+ * The entry point of the chaos lab's command line. It runs the requested command, handles signals and errors, and ends
+ * the process with the right exit code.
+ *
+ * This is the main file of the folder. Read ./cli.ts next, which parses the arguments, and then ./commands.ts, which
+ * performs each command.
+ */
 import { randomInt } from 'node:crypto';
 import { inspect } from 'node:util';
 import { setFlagsFromString } from 'node:v8';
@@ -19,13 +25,19 @@ import { BadFileError } from '../core/util/files.ts';
 import { withFallback } from './without-engine.ts';
 
 /**
- * `npm run` forwards Ctrl-C although the terminal has sent it to us as well. Two signals within this time count as one.
+ * Two signals within this time count as one, because `npm run` forwards a Ctrl-C that the terminal has already sent to
+ * this process.
  */
-const SAME_SIGNAL_MS = 1_000;
-const CLEAN_UP_LIMIT_MS = 120_000;
+const DUPLICATE_SIGNAL_WINDOW_MS = 1_000;
 
-/** These errors are explained by their message. Any other is a bug of the lab and is printed with its stack. */
-const KNOWN = [
+/** How long the clean-up may take after an uncaught exception. */
+const CLEAN_UP_TIMEOUT_MS = 120_000;
+
+/** A seed is an unsigned 32-bit integer. */
+const SEED_RANGE = 0x1_0000_0000;
+
+/** These errors are explained by their message. Any other error is a bug in the lab, and is printed with its stack. */
+const EXPECTED_ERROR_CLASSES = [
   UsageError,
   BackendUnavailableError,
   RunUnreadableError,
@@ -36,8 +48,15 @@ const KNOWN = [
 ];
 
 export interface MainOptions {
-  /** Printed after the error if the machine lacks a container engine or an image. Default: nothing. */
+  /** A text that is printed after the error if the machine lacks a container engine or an image. Default: no text. */
   readonly setupAdvice?: string;
+}
+
+interface InterruptionWatcher {
+  /** Aborted after SIGINT or SIGTERM, after an uncaught exception, and when the standard output is closed. */
+  readonly signal: AbortSignal;
+  /** Returns whether SIGINT or SIGTERM has caused the abort. */
+  readonly wasAbortedByOsSignal: () => boolean;
 }
 
 /**
@@ -47,70 +66,94 @@ export interface MainOptions {
  * await main(['--default-target', 'target.ts', ...process.argv.slice(2)]);
  */
 export async function main(args: readonly string[], { setupAdvice }: MainOptions = {}): Promise<never> {
-  // On a large machine, V8 lets the heap grow to four times what is alive before it collects.
+  // This flag limits the memory use. On a large machine, V8 would let the heap grow to four times the live data.
   setFlagsFromString('--heap-growing-percent=30');
   chooseOutput(args);
-  const { signal, isSignalled } = watchForInterruptions();
+  const { signal, wasAbortedByOsSignal } = watchForInterruptions();
+
   try {
-    const command = parseCommand(args, () => randomInt(0x1_0000_0000));
-    const isBackendChosen = args.some((word) => word.startsWith('--cluster'));
-    const exitCode = await (isBackendChosen
-      ? perform(command, signal)
-      : withFallback(command, (chosen) => perform(chosen, signal)));
-    if (signal.reason instanceof UncaughtError) return await leave(EXIT_CODES.error);
-    // Some commands go on to their end after a signal. The script that called them must still stop.
-    return await leave(isSignalled() && exitCode === EXIT_CODES.pass ? EXIT_CODES.interrupted : exitCode);
+    const exitCode = await parseAndPerform(args, signal);
+    if (signal.reason instanceof UncaughtError) return await flushAndExit(EXIT_CODES.error);
+
+    // Some commands finish successfully despite a signal. The exit code must still make a calling script stop.
+    const hasPassedDespiteSignal = wasAbortedByOsSignal() && exitCode === EXIT_CODES.pass;
+    return await flushAndExit(hasPassedDespiteSignal ? EXIT_CODES.interrupted : exitCode);
   } catch (error) {
-    const isKnown = KNOWN.some((kind) => error instanceof kind);
-    if (error !== signal.reason) {
-      const text = isKnown && error instanceof Error ? error.message : inspect(error);
-      addToJson({ error: text });
-      // An error may quote the files of a stranger's run.
-      console.error(prefixed('chaos: ', text));
-      if (error instanceof BackendUnavailableError && setupAdvice !== undefined)
-        console.error(prefixed('chaos: ', setupAdvice));
-    }
-    return leave(isInterrupted(signal) ? EXIT_CODES.interrupted : EXIT_CODES.error);
+    // The reason of an abort needs no further message.
+    if (error !== signal.reason) printCommandError(error, setupAdvice);
+    return flushAndExit(isInterrupted(signal) ? EXIT_CODES.interrupted : EXIT_CODES.error);
   }
 }
 
-function watchForInterruptions(): { readonly signal: AbortSignal; readonly isSignalled: () => boolean } {
-  const interruption = new AbortController();
-  let interruptedAt = 0;
-  for (const signal of ['SIGINT', 'SIGTERM'] as const) {
-    process.on(signal, () => {
-      if (!interruption.signal.aborted) {
-        interruptedAt = performance.now();
-        console.error(`${signal}: cleaning up (press again to leave at once)`);
-        interruption.abort(new Error('interrupted'));
-      } else if (performance.now() - interruptedAt > SAME_SIGNAL_MS) {
+/** Performs the command that the arguments describe, and returns its exit code. */
+function parseAndPerform(args: readonly string[], signal: AbortSignal): Promise<number> {
+  const command = parseCommand(args, () => randomInt(SEED_RANGE));
+
+  // Only if the user has not chosen where the nodes run may the lab use processes in place of a missing Docker engine.
+  const hasUserChosenBackend = args.some((argument) => argument.startsWith('--cluster'));
+  if (hasUserChosenBackend) return perform(command, signal);
+  return withFallback(command, (finalCommand) => perform(finalCommand, signal));
+}
+
+function printCommandError(error: unknown, setupAdvice: string | undefined): void {
+  const isExpected = EXPECTED_ERROR_CLASSES.some((errorClass) => error instanceof errorClass);
+  const text = isExpected && error instanceof Error ? error.message : inspect(error);
+  addToJson({ error: text });
+
+  // The text may quote files of an untrusted run. Every line is prefixed, so that it cannot pass for other output.
+  console.error(prefixed('chaos: ', text));
+  if (error instanceof BackendUnavailableError && setupAdvice !== undefined)
+    console.error(prefixed('chaos: ', setupAdvice));
+}
+
+/** Installs the handlers that make the lab stop and clean up. A second SIGINT or SIGTERM ends the process at once. */
+function watchForInterruptions(): InterruptionWatcher {
+  const controller = new AbortController();
+  // The time of the first SIGINT or SIGTERM, or 0 if no signal has caused an abort.
+  let signalledAt = 0;
+
+  for (const signalName of ['SIGINT', 'SIGTERM'] as const) {
+    process.on(signalName, () => {
+      if (!controller.signal.aborted) {
+        signalledAt = performance.now();
+        console.error(`${signalName}: cleaning up (press again to leave at once)`);
+        controller.abort(new Error('interrupted'));
+      } else if (performance.now() - signalledAt > DUPLICATE_SIGNAL_WINDOW_MS) {
         console.error(`again: leaving at once; \`${PROGRAM} clean\` removes what is left`);
         process.exit(EXIT_CODES.interrupted);
       }
     });
   }
 
-  // The reader of our output may leave early (`| head`).
-  process.stdout.on('error', () => interruption.abort(new Error('nobody reads the output')));
+  // The program that reads the lab's output may exit early, as in `chaos gate | head`.
+  process.stdout.on('error', () => controller.abort(new Error('nobody reads the output')));
 
-  // An adapter module may throw in a callback. Node would exit at once with 1, the code of a broken property.
-  process.on('uncaughtException', (error) => {
-    if (interruption.signal.aborted) return;
-    console.error(prefixed('chaos: ', `${inspect(error)}\ncleaning up`));
-    addToJson({ error: inspect(error) });
-    interruption.abort(new UncaughtError(`uncaught: ${inspect(error)}`));
-    // The error may have dropped something that the clean-up waits for. An idle process then ends at once.
-    process.exitCode = EXIT_CODES.error;
-    setTimeout(() => {
-      console.error(`chaos: the clean-up hangs; \`${PROGRAM} clean\` removes what is left`);
-      endProcess(EXIT_CODES.error);
-    }, CLEAN_UP_LIMIT_MS).unref();
-  });
+  // A user's module may throw in a callback. Node would then exit without a clean-up and with the exit code 1, which
+  // would wrongly mean that the system under test has failed.
+  process.on('uncaughtException', (error) => handleUncaughtException(error, controller));
 
-  return { signal: interruption.signal, isSignalled: () => interruptedAt > 0 };
+  return { signal: controller.signal, wasAbortedByOsSignal: () => signalledAt > 0 };
 }
 
-async function leave(exitCode: number): Promise<never> {
+/** Reports the exception and starts the clean-up. Exceptions during a clean-up are ignored. */
+function handleUncaughtException(error: Error, controller: AbortController): void {
+  if (controller.signal.aborted) return;
+
+  console.error(prefixed('chaos: ', `${inspect(error)}\ncleaning up`));
+  addToJson({ error: inspect(error) });
+  controller.abort(new UncaughtError(`uncaught: ${inspect(error)}`));
+
+  // Because of the exception, the clean-up may wait for something that never happens. If nothing else is pending, Node
+  // then exits by itself with this exit code. Otherwise the timer ends the process.
+  process.exitCode = EXIT_CODES.error;
+  const timer = setTimeout(() => {
+    console.error(`chaos: the clean-up hangs; \`${PROGRAM} clean\` removes what is left`);
+    endProcess(EXIT_CODES.error);
+  }, CLEAN_UP_TIMEOUT_MS);
+  timer.unref();
+}
+
+async function flushAndExit(exitCode: number): Promise<never> {
   await endOutput(exitCode);
   endProcess(exitCode);
 }

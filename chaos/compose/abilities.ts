@@ -1,39 +1,62 @@
-/** Which capabilities a service lacks because of its settings or its image. No container runs to find that out. */
+/**
+ * Finds the capabilities that a compose service lacks because of its settings or its image. A capability is something
+ * that a fault needs from a node, such as a clock that can be shifted. `target check` and the cluster use the result to
+ * explain why a fault is unsupported. No container has to run for these checks.
+ */
 import type { ContainerRuntimeClient } from 'testcontainers';
 import { getRunLabels } from '../backends/docker/engine.ts';
 import type { Container } from '../backends/docker/engine.ts';
 import type { Capability } from '../core/cluster.ts';
 import type { Project } from './project.ts';
 
-/** by capability: why */
+/** Maps each missing capability to the reason why it is missing. */
 export type Lacks = Readonly<Partial<Record<Capability, string>>>;
 
-/** This file is part of glibc since 2.34, which the libfaketime of the side containers needs. */
-const GLIBCS = ['x86_64', 'aarch64'].map((cpu) => `/usr/lib/${cpu}-linux-gnu/libc_malloc_debug.so.0`);
+/**
+ * An image has one of these files if its glibc is version 2.34 or later. The lab shifts clocks with libfaketime, and
+ * its build of that library needs such a glibc.
+ */
+const RECENT_GLIBC_FILES = ['x86_64', 'aarch64'].map(
+  (architecture) => `/usr/lib/${architecture}-linux-gnu/libc_malloc_debug.so.0`,
+);
 
-export function lacksInProject(name: string, { services }: Project): Lacks {
-  const isShared = Object.entries(services).some(([other, { network_mode: mode }]) =>
-    other === name ? mode !== undefined : mode === `service:${name}`,
-  );
-  if (isShared)
+/** Returns the capabilities that the service's network settings in the compose files rule out. */
+export function lacksInProject(serviceName: string, { services }: Project): Lacks {
+  const lacksExclusiveNetwork = Object.entries(services).some(([name, service]) => {
+    // Either the service itself sets a `network_mode`, or another service joins its network.
+    if (name === serviceName) return service.network_mode !== undefined;
+    return service.network_mode === `service:${serviceName}`;
+  });
+  if (lacksExclusiveNetwork) {
     return { startElsewhere: 'it has no network for itself', clock: 'it has no network for itself' };
-  const isFixed = JSON.stringify(services[name]?.['networks'] ?? {}).includes('"ipv4_address"');
-  return isFixed ? { startElsewhere: 'its address is fixed' } : {};
+  }
+
+  const networkSettings = JSON.stringify(services[serviceName]?.['networks'] ?? {});
+  const hasFixedAddress = networkSettings.includes('"ipv4_address"');
+  return hasFixedAddress ? { startElsewhere: 'its address is fixed' } : {};
 }
 
+/** Returns the capabilities that need files which the container does not have. */
 export async function lacksInContainer(container: Container): Promise<Lacks> {
-  const has = (path: string): Promise<boolean> =>
+  const hasFile = (path: string): Promise<boolean> =>
     container.infoArchive({ path }).then(
       () => true,
       () => false,
     );
-  if (!(await has('/bin/sh')))
-    return { startCpuHogs: 'its image has no shell', clock: 'its image has no shell' };
-  for (const file of GLIBCS) if (await has(file)) return {};
+
+  const hasShell = await hasFile('/bin/sh');
+  if (!hasShell) return { startCpuHogs: 'its image has no shell', clock: 'its image has no shell' };
+
+  for (const file of RECENT_GLIBC_FILES) {
+    if (await hasFile(file)) return {};
+  }
   return { clock: 'its image is neither Debian 12, Ubuntu 22.04 nor a later one' };
 }
 
-/** @returns nothing for an image that is not on this machine */
+/**
+ * Returns the capabilities that need files which the image does not have. The function examines a temporary container,
+ * which it never starts. If the image is not on this machine, no capability is reported as missing.
+ */
 export async function lacksInImage(
   engine: ContainerRuntimeClient,
   image: string,
@@ -47,9 +70,11 @@ export async function lacksInImage(
       HostConfig: { NetworkMode: 'none' },
     })
     .catch(() => null);
+
   try {
     return container === null ? {} : await lacksInContainer(container);
   } finally {
+    // The option `v` also removes the container's anonymous volumes.
     await container?.remove({ v: true });
   }
 }

@@ -1,83 +1,134 @@
-/** The workload of a target's adapter, or of its steady probe: from the first success to the final reads. */
+/**
+ * Runs the lab's built-in clients against a compose project, from their first successful request to their final reads.
+ *
+ * If the target (the system under test) has an adapter, which tells the lab how to read and write keys, the clients use
+ * that adapter. Otherwise they repeat the target's steady probe, which is a request that a healthy system serves.
+ */
 import { NotSteadyError } from '../core/lab.ts';
 import type { RunContext } from '../core/lab.ts';
 import { pollProblem } from '../core/util/poll.ts';
 import type { WorkloadClients, TargetWorkload } from '../core/workload.ts';
 import { READBACK } from '../workloads/adapter/adapter-lines.ts';
 import type { Readback } from '../workloads/adapter/adapter-lines.ts';
+import type { AdapterCall } from '../workloads/adapter/adapter-types.ts';
 import { AdapterClients } from '../workloads/adapter/clients.ts';
 import { OF_BANK } from '../workloads/adapter/index.ts';
 import { adapterChecks } from './claims.ts';
 import type { TargetCluster } from './cluster.ts';
 import { ask, isOk } from './probe.ts';
+import type { Probe } from './probe.ts';
 
-/** Guesses, all generous. */
-const READ_LIMIT_MS = 60_000;
-/** How long nodes may still differ after the clients have stopped. */
+// The four time limits below are generous estimates.
+
+/** How long one round of final reads may take. */
+const FINAL_READ_LIMIT_MS = 60_000;
+/** How long the nodes' data may still differ after the clients have stopped. */
 const SETTLE_LIMIT_MS = 15_000;
-/** How much longer clients continue while some kind of request has not succeeded since the last fault. */
+/** How much longer the clients continue while some kind of request has not succeeded since the last fault. */
 const LATE_SUCCESS_LIMIT_MS = 10_000;
+/** How long the adapter has, before the first fault, to show that its `write` overwrites a key. */
 const OVERWRITE_LIMIT_MS = 10_000;
-const LOOK_EVERY_MS = 200;
 
-/** @param findUnsupportedReason see `adapterChecks` */
+const POLL_INTERVAL_MS = 200;
+
+/**
+ * Creates the workload of the built-in clients, together with its checkers.
+ *
+ * @param findUnsupportedReason Returns why the target cannot test a claim, or null if it can.
+ */
 export function adapterWorkload(findUnsupportedReason?: (claim: string) => string | null): TargetWorkload {
   return {
     ...adapterChecks(findUnsupportedReason),
-    open: (lab, schedule) =>
-      clientsOf(
-        lab,
-        OF_BANK.some(({ name }) => name in schedule.claims),
-      ),
+    open: (context, schedule) => {
+      // The clients transfer money between accounts only if the run makes a claim about bank transfers.
+      const hasBankClaim = OF_BANK.some(({ name }) => name in schedule.claims);
+      return createClients(context, hasBankClaim);
+    },
   };
 }
 
-function clientsOf(lab: RunContext, hasBank: boolean): WorkloadClients | null {
-  const { history, signal } = lab;
-  const cluster = lab.cluster as TargetCluster;
+/** Returns null if the target has neither an adapter nor a steady probe, so that the clients have nothing to send. */
+function createClients(context: RunContext, hasBankClaim: boolean): WorkloadClients | null {
+  const { history, signal } = context;
+  const cluster = context.cluster as TargetCluster;
   const { target, servers, variables } = cluster;
-  const { adapter, steady } = target;
-  if (adapter === null && steady === undefined) return null;
+  const { adapter, steady: steadyProbe } = target;
+  if (adapter === null && steadyProbe === undefined) return null;
+
   const clients = new AdapterClients({
-    ...lab,
+    ...context,
     target,
     servers,
     variables,
-    probe: async (call) => {
-      const answer = await ask(call.node, steady ?? {}, call.variables, call.signal);
-      if (!isOk(steady ?? {}, answer)) throw new Error(answer);
-      return steady?.http === undefined ? null : `${answer[0]}xx`;
-    },
+    probe: (call) => sendSteadyProbe(steadyProbe ?? {}, call),
   });
-  const until = (budgetMs: number, question: () => Promise<string | null>): Promise<string | null> =>
-    pollProblem(question, { everyMs: LOOK_EVERY_MS, budgetMs, signal });
+
+  /** Returns null as soon as `findProblem` finds no problem, or the last problem when the time is over. */
+  const waitForNoProblem = (
+    budgetMs: number,
+    findProblem: () => Promise<string | null>,
+  ): Promise<string | null> => pollProblem(findProblem, { everyMs: POLL_INTERVAL_MS, budgetMs, signal });
+
   return {
     start: async () => {
-      clients.start({ hasBank });
+      clients.start({ hasBank: hasBankClaim });
       await cluster.require('no request succeeds', async () => clients.whyNotServed());
-      const problem = adapter && (await until(OVERWRITE_LIMIT_MS, () => clients.whyNoOverwrite(adapter)));
-      if (problem !== null)
+      if (adapter === null) return;
+
+      const problem = await waitForNoProblem(OVERWRITE_LIMIT_MS, () => clients.whyNoOverwrite(adapter));
+      if (problem !== null) {
         throw new NotSteadyError(
           `${problem}. The adapter's write must overwrite a key; for a system that only adds, ` +
             'write a workload with submit and list',
         );
+      }
     },
-    watch: ({ nodes }) => (clients.expectFault(nodes), {}),
-    coolDown: async () => void (await until(LATE_SUCCESS_LIMIT_MS, async () => clients.whyNoLateSuccess())),
+
+    watch: ({ nodes }) => {
+      clients.expectFault(nodes);
+      // These clients need no callback when the fault begins or ends.
+      return {};
+    },
+
+    coolDown: async () => {
+      await waitForNoProblem(LATE_SUCCESS_LIMIT_MS, async () => clients.whyNoLateSuccess());
+    },
+
     stop: () => clients.stop(),
-    // Reads until all nodes show the same, or the time is over. Only the last round counts for the new keys.
+
     readFinal: async () => {
       if (adapter === null) return;
-      lab.progress('final reads');
-      let finals: readonly Readback[] = [];
-      await until(SETTLE_LIMIT_MS, async () => {
-        const deadline = AbortSignal.any([signal, AbortSignal.timeout(READ_LIMIT_MS)]);
-        finals = await Promise.all(servers.map((node) => clients.readFinal(node, adapter, deadline)));
-        return clients.areSettled(finals) ? null : 'the nodes differ';
+      context.progress('final reads');
+
+      // Read all nodes repeatedly, until they return the same data or the time is over.
+      let lastReadbacks: readonly Readback[] = [];
+      await waitForNoProblem(SETTLE_LIMIT_MS, async () => {
+        const deadline = AbortSignal.any([signal, AbortSignal.timeout(FINAL_READ_LIMIT_MS)]);
+        lastReadbacks = await Promise.all(servers.map((node) => clients.readFinal(node, adapter, deadline)));
+        return clients.areSettled(lastReadbacks) ? null : 'the nodes differ';
       });
       signal.throwIfAborted();
-      for (const { at, node, ...shown } of finals.map((one) => clients.redacted(one)))
-        history.add(READBACK.op(shown, node), at);
+
+      // Only the last round is recorded, so only that round counts for the keys that the clients have added.
+      const redactedReadbacks = lastReadbacks.map((readback) => clients.redacted(readback));
+      for (const { at: readAt, node, ...nodeData } of redactedReadbacks) {
+        history.add(READBACK.op(nodeData, node), readAt);
+      }
     },
   };
+}
+
+/**
+ * Sends the steady probe to the node of the call.
+ *
+ * @returns The class of the HTTP status, such as `2xx`, or null if the probe is not an HTTP request.
+ * @throws If the probe does not succeed.
+ */
+async function sendSteadyProbe(probe: Probe, call: AdapterCall): Promise<string | null> {
+  const response = await ask(call.node, probe, call.variables, call.signal);
+  if (!isOk(probe, response)) throw new Error(response);
+  if (probe.http === undefined) return null;
+
+  const firstStatusDigit = response[0];
+  return `${firstStatusDigit}xx`;
 }

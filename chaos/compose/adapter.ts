@@ -1,6 +1,9 @@
 /**
- * How the lab reads and writes keys of a target: by probes in the target's file, or by a module of its own. Keys and
- * values consist of a-z, 0-9 and `-`, so no adapter has to escape them.
+ * Builds an adapter from the `adapter` section of a target file. An adapter tells the lab's clients how to read and
+ * write keys of the system under test. In a target file, each operation is a probe (a request template, see ./probe.ts)
+ * with regular expressions that interpret the response. A target may instead implement its adapter in a module.
+ *
+ * Keys and values consist of a-z, 0-9 and `-`, so no adapter has to escape them.
  */
 import { z } from 'zod';
 import type { Adapter, AdapterCall } from '../workloads/adapter/adapter-types.ts';
@@ -8,31 +11,46 @@ import { ask, isOk, isOneKind, ONE_KIND, Pattern, PROBE_FIELDS } from './probe.t
 import type { Probe } from './probe.ts';
 import type { Variables } from './template.ts';
 
-const CHANGE = { ...PROBE_FIELDS, refused: Pattern.optional().describe('certainly nothing was written') };
-const Change = z.strictObject(CHANGE).refine(isOneKind, ONE_KIND);
-const Swap = z
+/** An error message quotes a response in full up to this length. Of a longer response, it quotes both ends. */
+const MAX_QUOTED_CHARS = 200;
+const QUOTED_START_CHARS = 40;
+const QUOTED_END_CHARS = MAX_QUOTED_CHARS - QUOTED_START_CHARS;
+
+const WRITE_FIELDS = {
+  ...PROBE_FIELDS,
+  refused: Pattern.optional().describe('certainly nothing was written'),
+};
+const WriteProbe = z.strictObject(WRITE_FIELDS).refine(isOneKind, ONE_KIND);
+
+const CompareAndSwapProbe = z
   .strictObject({
-    ...CHANGE,
+    ...WRITE_FIELDS,
     mismatch: Pattern.optional().describe('the key had another value than {{from}}'),
   })
   .refine(isOneKind, ONE_KIND);
 
-const Finding = {
+/** The fields that specify how to extract a value from a response. */
+const EXTRACTION_FIELDS = {
   value: Pattern.describe('its first group is the value'),
   decode: z.literal('base64').optional(),
 };
 
+/** The `adapter` section of a target file, which has one probe for each operation. `cas` is compare-and-swap. */
 export const Operations = z.strictObject({
   read: z
-    .strictObject({ ...PROBE_FIELDS, ...Finding, missing: Pattern.describe('the key has no value') })
+    .strictObject({
+      ...PROBE_FIELDS,
+      ...EXTRACTION_FIELDS,
+      missing: Pattern.describe('the key has no value'),
+    })
     .refine(isOneKind, ONE_KIND),
-  write: Change,
-  cas: Swap.optional(),
+  write: WriteProbe,
+  cas: CompareAndSwapProbe.optional(),
   list: z
-    .strictObject({ ...PROBE_FIELDS, ...Finding })
+    .strictObject({ ...PROBE_FIELDS, ...EXTRACTION_FIELDS })
     .refine(isOneKind, ONE_KIND)
     .optional(),
-  transfer: Change.optional(),
+  transfer: WriteProbe.optional(),
   balances: z
     .strictObject({ ...PROBE_FIELDS, value: Pattern.describe('each match: an account, and its balance') })
     .refine(isOneKind, ONE_KIND)
@@ -40,67 +58,107 @@ export const Operations = z.strictObject({
 });
 export type Operations = z.infer<typeof Operations>;
 
-export function adapterOf({ read, write, cas, list, transfer, balances }: Operations): Adapter {
-  return {
-    read: async ({ node, key, variables, signal }) => {
-      const answer = await ask(node, read, { ...variables, key }, signal);
-      if (read.ok?.test(answer) === false) throw notUnderstood(answer);
-      const value = read.value.exec(answer)?.[1];
-      if (value !== undefined) return decoded(value, read.decode);
-      if (read.missing.test(answer)) return null;
-      throw notUnderstood(answer);
+/** Creates an adapter that has a method for each probe that the target file defines. */
+export function adapterOf(probes: Operations): Adapter {
+  const { read, write, cas, list, transfer, balances } = probes;
+
+  const adapter: Adapter = {
+    read: (call) => sendRead(read, call),
+    write: async (call, value) => {
+      const outcome = await sendWrite(write, call, { value });
+      return outcome === true;
     },
-    write: async (call, value) => (await change(write, call, { value })) === true,
-    ...(cas !== undefined && { cas: (call, from, value) => change(cas, call, { from, value }) }),
-    ...(list !== undefined && {
-      list: async (call) => (await matchesOf(list, call)).map(([, key = '']) => decoded(key, list.decode)),
-    }),
-    ...(transfer !== undefined && {
-      transfer: async (call, from, to) => (await change(transfer, call, { from, to })) === true,
-    }),
-    ...(balances !== undefined && {
-      balances: async (call) => {
-        const found = await matchesOf(balances, call);
-        return Object.fromEntries(found.map(([, account = '', balance]) => [account, Number(balance)]));
-      },
-    }),
   };
+
+  if (cas !== undefined) {
+    adapter.cas = (call, from, value) => sendWrite(cas, call, { from, value });
+  }
+
+  if (list !== undefined) {
+    adapter.list = async (call) => {
+      const matches = await fetchAllMatches(list, call);
+      return matches.map((match) => decodeValue(match[1] ?? '', list.decode));
+    };
+  }
+
+  if (transfer !== undefined) {
+    adapter.transfer = async (call, from, to) => {
+      const outcome = await sendWrite(transfer, call, { from, to });
+      return outcome === true;
+    };
+  }
+
+  if (balances !== undefined) {
+    adapter.balances = async (call) => {
+      const matches = await fetchAllMatches(balances, call);
+      return Object.fromEntries(matches.map(([, account = '', balance]) => [account, Number(balance)]));
+    };
+  }
+
+  return adapter;
 }
 
-async function change(
-  probe: z.infer<typeof Swap>,
+/** Reads the key of the call. Returns null if the key has no value. */
+async function sendRead(probe: Operations['read'], call: AdapterCall): Promise<string | null> {
+  const { node, key, variables, signal } = call;
+  const response = await ask(node, probe, { ...variables, key }, signal);
+  const failsOkPattern = probe.ok !== undefined && !probe.ok.test(response);
+  if (failsOkPattern) throw createUnexpectedResponseError(response);
+
+  const value = probe.value.exec(response)?.[1];
+  if (value !== undefined) return decodeValue(value, probe.decode);
+  if (probe.missing.test(response)) return null;
+  throw createUnexpectedResponseError(response);
+}
+
+/**
+ * Sends a probe that changes data, which is a write, a compare-and-swap or a transfer.
+ *
+ * @param operands The values for the placeholders that are specific to the operation, such as `{{value}}`.
+ * @returns True if the write was acknowledged, false if it is certain that nothing was written, and 'mismatch' if a
+ *   compare-and-swap found an unexpected value.
+ * @throws If it is unknown whether the write took effect.
+ */
+async function sendWrite(
+  probe: z.infer<typeof CompareAndSwapProbe>,
   call: AdapterCall,
-  values: Variables,
+  operands: Variables,
 ): Promise<boolean | 'mismatch'> {
   const { node, key, variables, signal } = call;
-  let answer: string;
+  let response: string;
   try {
-    answer = await ask(node, probe, { ...variables, ...values, key }, signal);
+    response = await ask(node, probe, { ...variables, ...operands, key }, signal);
   } catch (error) {
+    // If the connection was refused, the request was never sent.
     if ((error as NodeJS.ErrnoException).code === 'ECONNREFUSED') return false;
     throw error;
   }
-  // The user's patterns come before the default, which accepts any answer over TCP.
-  if (probe.ok?.test(answer) === true) return true;
-  if (probe.mismatch?.test(answer) === true) return 'mismatch';
-  if (probe.refused?.test(answer) === true) return false;
-  if (isOk(probe, answer)) return true;
-  throw notUnderstood(answer);
+
+  // The user's patterns come before the default rule for success, because that rule accepts any response over TCP.
+  if (probe.ok?.test(response) === true) return true;
+  if (probe.mismatch?.test(response) === true) return 'mismatch';
+  if (probe.refused?.test(response) === true) return false;
+  if (isOk(probe, response)) return true;
+  throw createUnexpectedResponseError(response);
 }
 
-async function matchesOf(
+/** Sends the probe, and returns every match of its pattern `value` in the response. */
+async function fetchAllMatches(
   probe: Probe & { readonly value: RegExp },
   { node, variables, signal }: AdapterCall,
 ) {
-  const answer = await ask(node, probe, variables, signal);
-  if (!isOk(probe, answer)) throw notUnderstood(answer);
-  return [...answer.matchAll(new RegExp(probe.value, 'gs'))];
+  const response = await ask(node, probe, variables, signal);
+  if (!isOk(probe, response)) throw createUnexpectedResponseError(response);
+
+  const globalPattern = new RegExp(probe.value, 'gs');
+  return [...response.matchAll(globalPattern)];
 }
 
-function decoded(text: string, how: 'base64' | undefined): string {
-  return how === undefined ? text : Buffer.from(text, how).toString();
+function decodeValue(text: string, encoding: 'base64' | undefined): string {
+  return encoding === undefined ? text : Buffer.from(text, encoding).toString();
 }
 
-function notUnderstood(answer: string): Error {
-  return new Error(answer.length > 200 ? `${answer.slice(0, 40)} … ${answer.slice(-160)}` : answer);
+function createUnexpectedResponseError(response: string): Error {
+  if (response.length <= MAX_QUOTED_CHARS) return new Error(response);
+  return new Error(`${response.slice(0, QUOTED_START_CHARS)} … ${response.slice(-QUOTED_END_CHARS)}`);
 }

@@ -1,4 +1,7 @@
-/** Reads a target together with its compose files and images, which rule out some faults. It starts nothing. */
+/**
+ * Reads a target file (the description of a system under test) and checks it against its compose files and images,
+ * which may rule out some faults. The command line uses this to report mistakes early. No container is started.
+ */
 import { connectEngine } from '../backends/docker/engine.ts';
 import { newRunId } from '../core/run/run-directory.ts';
 import { importTarget, isTargetModule } from '../core/target-module.ts';
@@ -11,26 +14,38 @@ import { refuseUnfit } from './refusals.ts';
 import { environmentOf, readDescription } from './target.ts';
 import type { Description } from './target.ts';
 
-/** As `readTarget`, with `readChecked`. @throws BadFileError */
+/**
+ * Reads and checks a target file. If the file is a JavaScript or TypeScript module, this function only imports it.
+ *
+ * @throws BadFileError if the target or its compose project is invalid.
+ */
 export async function readCheckedTarget(file: string): Promise<Target> {
-  return isTargetModule(file) ? importTarget(file) : targetOf(await readChecked(file));
+  if (isTargetModule(file)) return importTarget(file);
+  return targetOf(await readChecked(file));
 }
 
-/** @throws BadFileError */
+/**
+ * Reads a target file, and adds its compose project and the capabilities that each of its services lacks.
+ *
+ * @throws BadFileError if the target is invalid, or if the lab cannot start a copy of the project.
+ */
 export async function readChecked(file: string): Promise<Description> {
   const description = await readDescription(file);
+
+  // A real run generates the variable `secret`. Any value will do for reading the compose files.
   const env = environmentOf(description, { ...description.variables, secret: 'secret' });
   const project = await readProject(description, 'check', { env });
   await refuseUnfit(project, description);
+
+  // Without a container engine, the images are not examined.
   const engine = await connectEngine().catch(() => null);
-  const lacks: Record<string, Lacks> = {};
-  for (const name of Object.keys(description.services)) {
-    const { image = '', build } = project.services[name] ?? {};
-    const own = build === undefined ? image : builtImageOf(description, name);
-    lacks[name] = {
-      ...(engine && (await lacksInImage(engine, own, newRunId()))),
-      ...lacksInProject(name, project),
-    };
+  const missingByService: Record<string, Lacks> = {};
+  for (const serviceName of Object.keys(description.services)) {
+    const { image: declaredImage = '', build } = project.services[serviceName] ?? {};
+    const image = build === undefined ? declaredImage : builtImageOf(description, serviceName);
+    const missingInImage = engine === null ? {} : await lacksInImage(engine, image, newRunId());
+    missingByService[serviceName] = { ...missingInImage, ...lacksInProject(serviceName, project) };
   }
-  return { ...description, project, lacks };
+
+  return { ...description, project, lacks: missingByService };
 }

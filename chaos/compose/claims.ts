@@ -1,4 +1,11 @@
-/** What a target file, its scenarios and its gate may claim. */
+/**
+ * Defines the claims that a target file and its scenarios may make. A claim is a property that the system under test
+ * must have, such as "no outage is longer than 5 s", and a checker evaluates it against the history of a run.
+ *
+ * Each claim belongs to a workload. The workloads in this file have claims and checkers but no clients (their `open`
+ * returns null), which is enough to validate files and to check a stored history. The files ./recovery-workload.ts,
+ * ./needed-workload.ts and ./adapter-workload.ts add the clients.
+ */
 import { z } from 'zod';
 import { claimsOf, exceptSchema } from '../core/scenario/file.ts';
 import { createFinding, createUnknownFinding } from '../core/checker.ts';
@@ -11,7 +18,7 @@ import { ADAPTER_LANES, OF_DATA } from '../workloads/adapter/index.ts';
 import { judging } from '../workloads/custom/index.ts';
 import { availability, recovery } from './times.ts';
 
-/** The workload of recovery, without its clients. */
+/** The claims and checkers about the length of outages and recoveries. */
 export const RECOVERY_CHECKS: TargetWorkload = {
   name: 'recovery',
   claims: {
@@ -20,75 +27,97 @@ export const RECOVERY_CHECKS: TargetWorkload = {
     ),
     recovery: Budget.describe('longest time from the end of a fault until all nodes are ready and serve'),
   },
-  // `recovery` judges every run; its claim only adds a budget.
   createCheckers: (claims) => {
-    const outageMs = findBudgetMs(claims, 'availability');
-    return [
-      ...(outageMs === null ? [] : [availability(outageMs)]),
-      recovery(findBudgetMs(claims, 'recovery')),
-    ];
+    const checkers: Checker[] = [];
+    const outageBudgetMs = findBudgetMs(claims, 'availability');
+    if (outageBudgetMs !== null) checkers.push(availability(outageBudgetMs));
+
+    // The recovery checker evaluates every run. The claim `recovery` only adds a time limit to it.
+    checkers.push(recovery(findBudgetMs(claims, 'recovery')));
+    return checkers;
   },
   open: () => null,
 };
 
-/** The victims of the faults that hit no needed node. */
+/** The history event that lists the nodes of those faults which affected only nodes that no client call needed. */
 export const UNNEEDED = defineEvent('lab', 'unneeded', z.array(ShortText).readonly());
 
-const needed: Checker = {
+/** Makes a run inconclusive if a fault affected only nodes that no client call needed. */
+const neededChecker: Checker = {
   name: 'needed',
   claim: 'the calls need the services that had faults',
   begin: () => {
-    let names: readonly string[] = [];
+    let unneededNodes: readonly string[] = [];
     return {
-      add: (op) => void (UNNEEDED.is(op) && (names = op.value)),
-      evaluate: () =>
-        names.length === 0
-          ? createFinding([], 'no fault hit only services that the calls left alone')
-          : createUnknownFinding(
-              `no call needed ${names.join(', ')}, so faults there prove nothing. Point \`steady\` at a page that ` +
-                'uses it, or add such a call to a workload. The claim `needed: false` switches this off',
-            ),
+      add: (op) => {
+        if (UNNEEDED.is(op)) unneededNodes = op.value;
+      },
+      evaluate: () => {
+        if (unneededNodes.length === 0) {
+          return createFinding([], 'no fault hit only services that the calls left alone');
+        }
+
+        const nodeList = unneededNodes.join(', ');
+        return createUnknownFinding(
+          `no call needed ${nodeList}, so faults there prove nothing. Point \`steady\` at a page that ` +
+            'uses it, or add such a call to a workload. The claim `needed: false` switches this off',
+        );
+      },
     };
   },
 };
 
-/** The workload of ./needed.ts, without its clients. */
+/** The claim `needed` and its checker. The claim states that each fault affects a service that the clients need. */
 export const NEEDED_CHECKS: TargetWorkload = {
   name: 'needed',
   claims: { needed: z.boolean().optional().describe('each fault hits a service that the calls need') },
-  createCheckers: (claims) => ('needed' in claims ? [needed] : []),
+  createCheckers: (claims) => ('needed' in claims ? [neededChecker] : []),
   open: () => null,
 };
 
 /**
- * Creates the adapter's workload, without its clients.
+ * Creates the claims and checkers about data, such as `no-lost-writes`. They need an adapter, which tells the lab how
+ * to read and write the target's keys.
  *
- * @param findUnsupportedReason returns why the target cannot test a claim, or null if it can
+ * @param findUnsupportedReason Returns why the target cannot test a claim, or null if it can.
  */
 export function adapterChecks(
   findUnsupportedReason = (_claim: string): string | null => null,
 ): TargetWorkload {
-  const schemaOf = (problem: string | null) =>
-    (problem === null ? z.boolean() : z.literal(false, problem)).optional();
+  const createClaimSchema = (claim: string) => {
+    const unsupportedReason = findUnsupportedReason(claim);
+    // A file may set an unsupported claim only to false. The reason becomes the error message for any other value.
+    const schema = unsupportedReason === null ? z.boolean() : z.literal(false, unsupportedReason);
+    return schema.optional();
+  };
+
   return {
     name: 'adapter',
-    claims: Object.fromEntries(OF_DATA.map(({ name }) => [name, schemaOf(findUnsupportedReason(name))])),
+    claims: Object.fromEntries(OF_DATA.map(({ name }) => [name, createClaimSchema(name)])),
     lanes: ADAPTER_LANES,
-    createCheckers: (made) => OF_DATA.filter(({ name }) => name in made),
+    createCheckers: (claims) => OF_DATA.filter(({ name }) => name in claims),
     open: () => null,
   };
 }
 
-/** The workloads of every target file, without clients and without a user's own checks. */
-export const { workloads: WORKLOADS } = judging(
-  { workloads: [RECOVERY_CHECKS, NEEDED_CHECKS, adapterChecks()] },
-  {},
-);
+const BUILT_IN_CHECKS = [RECOVERY_CHECKS, NEEDED_CHECKS, adapterChecks()];
 
-/** `false` withdraws a claim. `except` does the same with a reason. */
+/**
+ * The workloads that every target file has, without their clients. These are the three workloads above, and the
+ * workloads with the general claims about a user's calls. The user's own checks are not included.
+ */
+export const WORKLOADS = judging({ workloads: BUILT_IN_CHECKS }, {}).workloads;
+
+/** The schema of each claim's value, by the claim's name. */
 export const CLAIMS = claimsOf({ workloads: WORKLOADS });
+
+/** The field `claims` of a target file. The value `false` withdraws a claim. */
 export const Claims = z.strictObject(CLAIMS).default({});
+
+/** The field `except`, which withdraws claims and gives a reason for each. */
 export const Except = exceptSchema({ workloads: WORKLOADS });
 
 const VariableValue = z.union([z.string().max(2_000), z.number(), z.boolean()]).transform(String);
+
+/** The field `variables`, which holds the values for `{{name}}` placeholders. */
 export const VariableValues = z.record(Name, VariableValue).default({});

@@ -1,4 +1,8 @@
-/** A copy of a target's compose project, started and removed by the lab. */
+/**
+ * The cluster of a target file, which is the description of a user's compose project. For each run, the lab starts a
+ * private copy of that project, injects faults into its containers, and removes it afterwards. Each container of a
+ * service that the target file lists is one node of the cluster (see ./node.ts).
+ */
 import { randomBytes } from 'node:crypto';
 import type { ContainerRuntimeClient } from 'testcontainers';
 import { ComposeCluster } from '../backends/docker/cluster.ts';
@@ -34,98 +38,131 @@ import { copyOf, readProject } from './project.ts';
 import type { Project } from './project.ts';
 import { refuseUnfit } from './refusals.ts';
 import { dependenciesOf, environmentOf, nodeNameOf, nodeNamesOf, servesClients } from './target.ts';
-import type { Description } from './target.ts';
+import type { Description, Service } from './target.ts';
 import type { Variables } from './template.ts';
 
 export interface TargetClusterOptions {
   readonly runId: string;
+  /** The values for the `{{name}}` placeholders of the target file. */
   readonly variables: Variables;
   readonly signal: AbortSignal;
   readonly progress: (line: string) => void;
+  /** The faults that the run may inject. They decide which disks, clocks and proxies the cluster sets up. */
   readonly preparation: Preparation;
-  /** Gets the project's settings before anything is built or started. */
+  /** Receives the settings of the compose project before anything is built or started. */
   readonly onProject?: (project: Project) => void;
+  /** Called when a node exits although the lab has not stopped it. */
   readonly died?: (death: Death) => void;
 }
 
-/** Guesses, both generous: a timeout should mean a broken target, not a slow machine. */
+/**
+ * How long the nodes may take to get ready, by default. This is a generous estimate, because a timeout should indicate
+ * a broken target and not a slow machine.
+ */
 export const START_LIMIT_MS = 120_000;
+/** How long the lab waits until exactly one node is the leader. This is also a generous estimate. */
 const LEADER_LIMIT_MS = 20_000;
-/** For the lab's own probes, such as readiness. A guess: a busy machine takes a second to run a command. */
+/**
+ * The timeout of the lab's own probes, such as the readiness probe. It is an estimate that allows for a busy machine,
+ * which takes a second to run a command in a container.
+ */
 const PROBE_TIMEOUT_MS = 3_000;
+
+const POLL_INTERVAL_MS = 200;
+const MAX_QUOTED_RESPONSE_CHARS = 200;
+const SECRET_BYTES = 24;
+const NANOSECONDS_PER_MS = 1e6;
+/** Listening on this port makes the operating system choose a free port. */
+const ANY_FREE_PORT = 0;
 
 export class TargetCluster extends ComposeCluster<TargetNode> {
   readonly target: Description;
-  /** with `secret`, which is random for each run */
+  /** The variables from the options, plus the variable `secret`, which is random for each run. */
   readonly variables: Variables;
-  /** Until the first fault, a node that ends with 0 is a job and has not crashed. */
+  /**
+   * Whether the run has begun to inject faults. Until then, a node that exits with code 0 is taken to be a job (a
+   * service that does one task and ends), and its exit is not reported as a crash.
+   */
   hasFaults = false;
+  /** One proxy on this machine for each TCP port of each node. Its address stays the same when the node restarts. */
   readonly stableEndpoints: StableEndpoint[] = [];
   readonly #options: TargetClusterOptions;
-  /** by node, of those that were prepared for a clock of their own */
-  readonly #clocks = new Map<string, Lacks>();
-  /** Before that, a service may well exit until those that it needs are there. */
+  /** The capabilities that a node's image lacks, by node name. Only nodes prepared for clock faults have an entry. */
+  readonly #missingImageCapabilities = new Map<string, Lacks>();
+  /**
+   * Whether `open` has finished. Earlier exits are ignored, because a service may exit repeatedly until the services
+   * that it depends on are running.
+   */
   #isOpen = false;
-  #project: Project | undefined;
-  #inspections: Promise<readonly ContainerInspection[]> | undefined;
+  /** The settings from the compose files. Undefined before the start, and if the cluster uses existing containers. */
+  #composeProject: Project | undefined;
+  #cachedInspections: Promise<readonly ContainerInspection[]> | undefined;
 
   constructor(engine: ContainerRuntimeClient, target: Description, options: TargetClusterOptions) {
     super(engine, options.runId);
     this.target = target;
-    this.variables = { ...options.variables, secret: randomBytes(24).toString('hex') };
+    this.variables = { ...options.variables, secret: randomBytes(SECRET_BYTES).toString('hex') };
     this.#options = options;
   }
 
+  /** The names that the target file gives to the services' ports, such as `http`. */
   get portRoles(): readonly string[] {
-    return [...new Set(Object.values(this.target.services).flatMap(({ ports }) => Object.keys(ports)))];
+    const roles = Object.values(this.target.services).flatMap(({ ports }) => Object.keys(ports));
+    return [...new Set(roles)];
   }
 
-  /** The nodes that clients use. */
+  /** The nodes to which clients send requests. */
   get servers(): readonly TargetNode[] {
     return this.nodes.filter(({ service }) => servesClients(service, this.target));
   }
 
+  /** The pairs of node names in which the first node connects to the second. */
   get dependencies(): readonly (readonly [from: string, to: string])[] {
     const { target } = this;
-    return dependenciesOf({ ...target, project: this.#project }).flatMap(([from, to]) =>
-      nodeNamesOf(from, target).flatMap((one) =>
-        nodeNamesOf(to, target).map((other) => [one, other] as const),
-      ),
-    );
+    const servicePairs = dependenciesOf({ ...target, project: this.#composeProject });
+    return servicePairs.flatMap(([fromService, toService]) => {
+      const fromNodes = nodeNamesOf(fromService, target);
+      const toNodes = nodeNamesOf(toService, target);
+      return fromNodes.flatMap((fromNode) => toNodes.map((toNode) => [fromNode, toNode] as const));
+    });
   }
 
-  override explainMissingCapability(capability: Capability, names: readonly string[] = []): string | null {
-    const unprepared: Lacks = { clock: 'it was started without a clock of its own; a test needs prepareFor' };
-    for (const { name, serviceName } of this.nodes.filter((node) => names.includes(node.name))) {
-      const ofProject = this.#project && lacksInProject(serviceName, this.#project);
-      const why = ofProject?.[capability] ?? (this.#clocks.get(name) ?? unprepared)[capability];
-      if (why !== undefined) return `${name}: ${why}`;
+  override explainMissingCapability(
+    capability: Capability,
+    nodeNames: readonly string[] = [],
+  ): string | null {
+    const project = this.#composeProject;
+    const missingIfUnprepared: Lacks = {
+      clock: 'it was started without a clock of its own; a test needs prepareFor',
+    };
+
+    const nodes = this.nodes.filter((node) => nodeNames.includes(node.name));
+    for (const { name, serviceName } of nodes) {
+      const missingInProject: Lacks = project === undefined ? {} : lacksInProject(serviceName, project);
+      const missingInNode = this.#missingImageCapabilities.get(name) ?? missingIfUnprepared;
+      const reason = missingInProject[capability] ?? missingInNode[capability];
+      if (reason !== undefined) return `${name}: ${reason}`;
     }
     return super.explainMissingCapability(capability);
   }
 
-  /** Call `close` also when this fails. @throws BadFileError */
+  /**
+   * Starts the copy of the project, or takes over the running containers that the target names. The caller must call
+   * `close` even if this method fails.
+   *
+   * @throws BadFileError if the project cannot be started.
+   */
   async open(): Promise<void> {
-    if (this.target.containers === undefined) await this.#start();
-    else await this.adopt(this.target.containers);
-    for (const node of this.nodes)
-      for (const role of Object.keys(node.ports).filter((one) => isTcp(node.ports[one] ?? 0))) {
-        const proxy = new TcpProxy(() => node.endpoint(role));
-        const isPerReplica = this.servers.length > 1 && this.servers.includes(node);
-        this.stableEndpoints.push({ node: node.name, role, proxy, isPerReplica });
-        // A command expects the ports that the compose file publishes.
-        const usual = this.#project?.services[node.serviceName]?.ports?.find(
-          (one) => one.target === node.ports[role],
-        );
-        const isFirst = this.nodes.find(({ serviceName }) => serviceName === node.serviceName) === node;
-        const port = (this.target.command !== undefined && isFirst && Number(usual?.published)) || 0;
-        await proxy.listen(port).catch((cause: unknown) => {
-          throw new BadFileError(
-            `the command needs the port ${port}, which is in use; stop your project first`,
-            { cause },
-          );
-        });
-      }
+    if (this.target.containers === undefined) {
+      await this.#startProject();
+    } else {
+      await this.adopt(this.target.containers);
+    }
+
+    for (const node of this.nodes) {
+      const tcpRoles = Object.keys(node.ports).filter((role) => isTcp(node.ports[role] ?? 0));
+      for (const role of tcpRoles) await this.#openStableEndpoint(node, role);
+    }
     this.#isOpen = true;
   }
 
@@ -134,213 +171,341 @@ export class TargetCluster extends ComposeCluster<TargetNode> {
     return super.close();
   }
 
-  async #start(): Promise<void> {
-    const { preparation, signal, progress } = this.#options;
-    const hasDisks = findFaultsNeeding('disk', BUILT_IN_FAULTS, preparation.faults).length > 0;
-    const env = await this.#environment();
-    const project = await readProject(this.target, this.project, { env, signal });
-    this.#options.onProject?.(project);
-    this.#project = project;
-    await refuseUnfit(project, this.target);
-    const copier = new MountCopier(this.engine, {
-      ...this.#options,
-      limitMib: this.target['copy-limit-mib'],
-    });
-    const copy = await withCopiedMounts(copyOf(project, this.target, getRunLabels(this.runId)), copier);
-    const isolated = withVolumes(copy, this.target);
-    const proxied = this.#proxied();
-    if (proxied.length > 0)
-      await this.rules.enforce(
-        standingProxies(({ serviceName }) => proxied.includes(serviceName)),
-        true,
-      );
-    const isLeaf = (name: string): boolean => project.services[name]?.depends_on === undefined;
-    progress('building and starting the project');
-    await this.up({
-      files: [],
-      override: hasDisks ? await withDisks(isolated, this.target, this.disks) : isolated,
-      env,
-      builds: true,
-      first: proxied.length === 0 ? undefined : proxied.filter(isLeaf),
-      beforeStart: async () => {
-        if (hasDisks) await allOrFirstError(this.nodes.map((node) => this.#findDisk(node)));
-        await this.#lendClocks();
-      },
-      signal,
-    }).catch(async (error: unknown) => {
-      // Another lab may have taken a fixed subnet in the meantime.
-      await refuseUnfit(project, this.target);
-      throw error;
-    });
-  }
-
-  /** How much longer than usual the nodes may take to get ready: the longest `start_period` of their health checks. */
+  /**
+   * Returns the longest `start_period` of the nodes' health checks. The nodes get this much extra time to get ready.
+   */
   async startPeriodMs(): Promise<number> {
-    const all = await (this.#inspections ??= Promise.all(this.nodes.map((node) => node.inspect())));
-    return Math.max(0, ...all.map(({ Config }) => (Config.Healthcheck?.StartPeriod ?? 0) / 1e6));
+    this.#cachedInspections ??= Promise.all(this.nodes.map((node) => node.inspect()));
+    const inspections = await this.#cachedInspections;
+    const periodsMs = inspections.map(
+      ({ Config }) => (Config.Healthcheck?.StartPeriod ?? 0) / NANOSECONDS_PER_MS,
+    );
+    return Math.max(0, ...periodsMs);
   }
 
-  /** Waiting would not help a node that has ended before any fault. @throws NotSteadyError */
+  /**
+   * Checks that no node has exited before the first fault. Waiting for such a node to get ready would be pointless.
+   *
+   * @throws NotSteadyError if a node has exited.
+   */
   async requireRunning(): Promise<void> {
-    for (const node of this.nodes.filter(({ state }) => state === 'stopped')) {
-      const { Status, ExitCode } = (await node.inspect()).State;
-      if (
-        ExitCode === 0 &&
-        (Status === 'exited' || (Status === 'restarting' && !node.service['may-restart']))
-      )
+    const stoppedNodes = this.nodes.filter(({ state }) => state === 'stopped');
+    for (const node of stoppedNodes) {
+      const inspection = await node.inspect();
+      const { Status: status, ExitCode: exitCode } = inspection.State;
+
+      const isRestartingUnexpectedly = status === 'restarting' && !node.service['may-restart'];
+      const isJob = exitCode === 0 && (status === 'exited' || isRestartingUnexpectedly);
+      if (isJob) {
         throw new NotSteadyError(
           `${node.name} ended with 0 before any fault, so it is a job. Remove it from the target's services and steps`,
         );
-      if (Status === 'exited')
-        throw new NotSteadyError(
-          `${node.name} ended with ${ExitCode} before any fault: ${endOfLog(await node.logs())}`,
-        );
+      }
+
+      if (status === 'exited') {
+        const logTail = endOfLog(await node.logs());
+        throw new NotSteadyError(`${node.name} ended with ${exitCode} before any fault: ${logTail}`);
+      }
     }
   }
 
-  /** Waits until nothing is wrong before the first fault. @throws NotSteadyError */
-  async require(what: string, findProblem: () => Promise<string | null>): Promise<void> {
-    const budgetMs = this.target['start-limit'] ?? START_LIMIT_MS + (await this.startPeriodMs());
+  /**
+   * Waits for a condition that must hold before the first fault.
+   *
+   * @param failureSummary The beginning of the error message, such as "not ready".
+   * @param findProblem Returns why the condition does not hold yet, or null once it holds.
+   * @throws NotSteadyError if a node exits, or if the problem outlasts the target's start limit.
+   */
+  async require(failureSummary: string, findProblem: () => Promise<string | null>): Promise<void> {
+    const budgetMs = await this.readStartLimitMs();
     const { signal } = this.#options;
     const problem = await pollProblem(() => this.requireRunning().then(findProblem), {
-      everyMs: 200,
+      everyMs: POLL_INTERVAL_MS,
       budgetMs,
       signal,
     });
-    if (problem !== null)
+
+    if (problem !== null) {
       throw new NotSteadyError(
-        `${what} after ${budgetMs / 1000} s: ${problem}. The target's start-limit sets this time`,
+        `${failureSummary} after ${budgetMs / 1000} s: ${problem}. The target's start-limit sets this time`,
       );
+    }
   }
 
-  /** @returns null if the probe is ok, else its answer or why there is none */
+  /** Returns how long the nodes may take to get ready. */
+  async readStartLimitMs(): Promise<number> {
+    const configuredLimitMs = this.target['start-limit'];
+    if (configuredLimitMs !== undefined) return configuredLimitMs;
+    return START_LIMIT_MS + (await this.startPeriodMs());
+  }
+
+  /**
+   * Sends a probe (a request that the target file defines) to a node.
+   *
+   * @returns Null if the probe succeeds. Otherwise the start of the response, or the reason why no response came.
+   */
   async trouble(node: TargetNode, probe: Probe, timeoutMs = PROBE_TIMEOUT_MS): Promise<string | null> {
     try {
-      const answer = await ask(node, probe, this.variables, AbortSignal.timeout(timeoutMs));
-      return isOk(probe, answer) ? null : answer.slice(0, 200);
+      const response = await ask(node, probe, this.variables, AbortSignal.timeout(timeoutMs));
+      return isOk(probe, response) ? null : response.slice(0, MAX_QUOTED_RESPONSE_CHARS);
     } catch (error) {
       return (error as Error).message;
     }
   }
 
+  /**
+   * Waits until the target's `leader` probe succeeds on exactly one node.
+   *
+   * @returns The name of that node, or null if the target has no such probe.
+   * @throws FaultError if there is still no leader, or more than one, when the time is over.
+   */
   async findLeader(): Promise<string | null> {
-    const { leader: probe } = this.target;
-    if (probe === undefined) return null;
-    const onlyLeader = async (): Promise<string | null> => {
-      // A frozen leader would only delay the answer.
-      const running = this.servers.filter(({ state }) => state === 'running');
-      const troubles = await Promise.all(running.map((node) => this.trouble(node, probe)));
-      const [first, ...others] = running.filter((_node, i) => troubles[i] === null);
-      return others.length === 0 ? (first?.name ?? null) : null;
+    const leaderProbe = this.target.leader;
+    if (leaderProbe === undefined) return null;
+
+    const findSingleLeader = async (): Promise<string | null> => {
+      // Frozen nodes are skipped, because probing them would only wait for the timeout.
+      const runningNodes = this.servers.filter(({ state }) => state === 'running');
+      const problems = await Promise.all(runningNodes.map((node) => this.trouble(node, leaderProbe)));
+      const leaders = runningNodes.filter((_node, index) => problems[index] === null);
+      if (leaders.length > 1) return null;
+      return leaders[0]?.name ?? null;
     };
+
     const { signal } = this.#options;
-    const leader = await poll(onlyLeader, { everyMs: 200, budgetMs: LEADER_LIMIT_MS, signal });
+    const leader = await poll(findSingleLeader, {
+      everyMs: POLL_INTERVAL_MS,
+      budgetMs: LEADER_LIMIT_MS,
+      signal,
+    });
     if (leader === null) throw new FaultError('there is no single leader');
     return leader;
   }
 
-  /** @returns null if the node is ready, else why not */
+  /** Returns why the node is not ready, or null if it is ready. */
   whyNotReady(node: TargetNode): Promise<string | null> {
     return node.whyNotReady();
   }
 
   /**
-   * Flushes what the project wrote during set-up, so that it survives a power loss as it would after a day in service.
-   * @throws FaultError if it wrote nothing: then its data is elsewhere, and a fault of this disk proves nothing
+   * Flushes the files that the project wrote during its set-up. They then survive a simulated power loss, as they would
+   * on a system that has been in service for a day.
+   *
+   * @throws FaultError if a node wrote nothing to its disk. Its data is then elsewhere, so a fault of this disk would
+   *   prove nothing.
    */
   async flushDisks(): Promise<void> {
-    for (const { name, disk } of this.nodes)
-      if ((await disk?.flush()) === false) throw new FaultError(`${name} has no files on its disk`);
+    for (const { name, disk } of this.nodes) {
+      // The result is undefined for a node without a disk.
+      const hasFiles = await disk?.flush();
+      if (hasFiles === false) throw new FaultError(`${name} has no files on its disk`);
+    }
   }
 
   protected override createNetworkHooks(): NetworkHooks {
     return {
-      findUnsupportedReason: (spec) =>
-        whyNotOnNetworks(spec, networksOf({ ...this.target, project: this.#project })),
+      findUnsupportedReason: (spec) => {
+        const networks = networksOf({ ...this.target, project: this.#composeProject });
+        return whyNotOnNetworks(spec, networks);
+      },
       endpoints: this.stableEndpoints,
     };
   }
 
   protected createNodes(replicas: readonly Replica[]): TargetNode[] {
     return Object.entries(this.target.services).flatMap(([serviceName, service]) => {
-      const found = replicas.filter((replica) => replica.serviceName === serviceName);
-      if (found.length !== service.replicas)
-        throw new BadFileError(`compose created ${found.length} of ${serviceName}, not ${service.replicas}`);
-      const onDeath = (death: Death): void => {
-        const isJob = death.exitCode === 0 && !this.hasFaults;
-        if (this.#isOpen && !isJob)
-          this.#options.died?.({ ...death, ...(service['may-restart'] && { isExcused: true }) });
-      };
-      return found.map(
-        ({ id, number }) =>
-          new TargetNode(this, service, {
-            id,
-            serviceName,
-            name: nodeNameOf(serviceName, service, number),
-            onDeath,
-          }),
-      );
+      const serviceReplicas = replicas.filter((replica) => replica.serviceName === serviceName);
+      const createdCount = serviceReplicas.length;
+      if (createdCount !== service.replicas) {
+        throw new BadFileError(`compose created ${createdCount} of ${serviceName}, not ${service.replicas}`);
+      }
+
+      const onDeath = (death: Death): void => this.#handleDeath(death, service);
+      return serviceReplicas.map(({ id, number }) => {
+        const name = nodeNameOf(serviceName, service, number);
+        return new TargetNode(this, service, { id, serviceName, name, onDeath });
+      });
     });
   }
 
-  /** The services that planned faults of this kind name. A fault of the leader may hit any of its replicas. */
-  #victimsOf(kind: string): readonly string[] {
-    const { faults } = this.#options.preparation;
-    const named = faults.flatMap((spec) => (spec.kind === kind ? (spec.nodes ?? []) : []));
-    return Object.keys(this.target.services).filter((service) =>
-      nodeNamesOf(service, this.target).some((node) => named.includes(node)),
+  #handleDeath(death: Death, service: Service): void {
+    const isJob = death.exitCode === 0 && !this.hasFaults;
+    if (!this.#isOpen || isJob) return;
+
+    const report: Death = service['may-restart'] ? { ...death, isExcused: true } : death;
+    this.#options.died?.(report);
+  }
+
+  /** Starts a proxy on this machine that forwards to one port of the node. */
+  async #openStableEndpoint(node: TargetNode, role: string): Promise<void> {
+    const proxy = new TcpProxy(() => node.endpoint(role));
+    const isPerReplica = this.servers.length > 1 && this.servers.includes(node);
+    this.stableEndpoints.push({ node: node.name, role, proxy, isPerReplica });
+
+    const port = this.#chooseProxyPort(node, role);
+    await proxy.listen(port).catch((cause: unknown) => {
+      throw new BadFileError(`the command needs the port ${port}, which is in use; stop your project first`, {
+        cause,
+      });
+    });
+  }
+
+  /**
+   * A target's `command`, such as `npm test`, expects the ports that the compose file publishes. For such a target, the
+   * proxies of each service's first node listen on these ports. Any free port will do for all other proxies.
+   */
+  #chooseProxyPort(node: TargetNode, role: string): number {
+    const firstNodeOfService = this.nodes.find(({ serviceName }) => serviceName === node.serviceName);
+    if (this.target.command === undefined || node !== firstNodeOfService) return ANY_FREE_PORT;
+
+    const portMappings = this.#composeProject?.services[node.serviceName]?.ports;
+    const mapping = portMappings?.find(({ target }) => target === node.ports[role]);
+    const publishedPort = Number(mapping?.published);
+    return Number.isNaN(publishedPort) ? ANY_FREE_PORT : publishedPort;
+  }
+
+  /** Reads the compose project, derives the lab's copy from it, and starts that copy. */
+  async #startProject(): Promise<void> {
+    const { preparation, signal, progress } = this.#options;
+    const needsDisks = findFaultsNeeding('disk', BUILT_IN_FAULTS, preparation.faults).length > 0;
+
+    const env = await this.#createEnvironment();
+    const project = await readProject(this.target, this.project, { env, signal });
+    this.#options.onProject?.(project);
+    this.#composeProject = project;
+    await refuseUnfit(project, this.target);
+
+    const projectCopy = await this.#createIsolatedCopy(project);
+
+    const proxiedServices = this.#listProxiedServices();
+    if (proxiedServices.length > 0) {
+      const proxyRules = standingProxies(({ serviceName }) => proxiedServices.includes(serviceName));
+      // No node runs yet, so the rules only take effect as the nodes start.
+      const mayAffectNoNode = true;
+      await this.rules.enforce(proxyRules, mayAffectNoNode);
+    }
+
+    // A proxy must be in place before the first connection, so proxied services without dependencies start first.
+    const hasNoDependencies = (name: string): boolean => project.services[name]?.depends_on === undefined;
+    const firstServices =
+      proxiedServices.length === 0 ? undefined : proxiedServices.filter(hasNoDependencies);
+
+    progress('building and starting the project');
+    await this.up({
+      files: [],
+      override: needsDisks ? await withDisks(projectCopy, this.target, this.disks) : projectCopy,
+      env,
+      builds: true,
+      first: firstServices,
+      beforeStart: async () => {
+        if (needsDisks) await allOrFirstError(this.nodes.map((node) => this.#assignDisk(node)));
+        await this.#installFakeClocks();
+      },
+      signal,
+    }).catch(async (error: unknown) => {
+      // Another lab may have taken a fixed subnet of the project in the meantime. Checking again reports that cause.
+      await refuseUnfit(project, this.target);
+      throw error;
+    });
+  }
+
+  /** Returns the settings for a copy of the project that shares no names and no writable files with the original. */
+  async #createIsolatedCopy(project: Project): Promise<Project> {
+    const copier = new MountCopier(this.engine, {
+      ...this.#options,
+      limitMib: this.target['copy-limit-mib'],
+    });
+    const renamedProject = copyOf(project, this.target, getRunLabels(this.runId));
+    const projectWithCopiedMounts = await withCopiedMounts(renamedProject, copier);
+    return withVolumes(projectWithCopiedMounts, this.target);
+  }
+
+  /**
+   * Lists the services whose nodes the planned faults of this kind name. The result names whole services, because a
+   * fault that is aimed at the leader may hit any replica.
+   */
+  #listServicesWithFault(kind: string): readonly string[] {
+    const faultsOfKind = this.#options.preparation.faults.filter((spec) => spec.kind === kind);
+    const affectedNodes = faultsOfKind.flatMap((spec) => spec.nodes ?? []);
+    return Object.keys(this.target.services).filter((serviceName) =>
+      nodeNamesOf(serviceName, this.target).some((node) => affectedNodes.includes(node)),
     );
   }
 
-  /** The services that get a proxy from the start. A later one must reset their connections to get into the path. */
-  #proxied(): readonly string[] {
+  /**
+   * Lists the services that get a proxy in front of their TCP ports from the start. A proxy that is added later has to
+   * reset a service's open connections before it can see their traffic.
+   */
+  #listProxiedServices(): readonly string[] {
     const { target } = this;
-    const dialled = dependenciesOf({ ...target, project: this.#project }).map(([, to]) => to);
     const { faults, hasAllProxies = false } = this.#options.preparation;
-    const isMeant = ([name, service]: [string, Description['services'][string]]): boolean =>
-      hasAllProxies ||
-      findFaultsNeeding('delay', BUILT_IN_FAULTS, faults).length > 0 ||
-      this.#victimsOf('link').includes(name) ||
-      (target.isOpenEnded === true && (dialled.includes(name) || !servesClients(service, target)));
-    const listening = Object.entries(target.services).filter(([, { ports }]) =>
-      Object.values(ports).some(isTcp),
+    const servicePairs = dependenciesOf({ ...target, project: this.#composeProject });
+    const dialledServices = servicePairs.map(([, toService]) => toService);
+
+    const needsProxy = (name: string, service: Service): boolean => {
+      if (hasAllProxies) return true;
+      if (findFaultsNeeding('delay', BUILT_IN_FAULTS, faults).length > 0) return true;
+      if (this.#listServicesWithFault('link').includes(name)) return true;
+
+      // If the faults are not known yet, every service that other services may connect to gets a proxy.
+      const mayBeDependency = dialledServices.includes(name) || !servesClients(service, target);
+      return target.isOpenEnded === true && mayBeDependency;
+    };
+
+    const tcpServices = Object.entries(target.services).filter(([, service]) =>
+      Object.values(service.ports).some(isTcp),
     );
-    return listening.filter(isMeant).map(([name]) => name);
+    return tcpServices.filter(([name, service]) => needsProxy(name, service)).map(([name]) => name);
   }
 
-  async #lendClocks(): Promise<void> {
+  /** Recreates each container that a clock fault may hit, with a wall clock that the lab can shift. */
+  async #installFakeClocks(): Promise<void> {
     const volume = `${this.project}-clocks`;
-    const victims = this.nodes.filter(({ serviceName }) => this.#victimsOf('clock').includes(serviceName));
-    if (victims.length > 0) await createClockVolume(this.engine, this.runId, volume);
-    for (const node of victims) {
-      this.#clocks.set(node.name, await lacksInContainer(this.engine.container.getById(node.id)));
-      if (this.explainMissingCapability('clock', [node.name]) === null)
+    const affectedServices = this.#listServicesWithFault('clock');
+    const affectedNodes = this.nodes.filter(({ serviceName }) => affectedServices.includes(serviceName));
+    if (affectedNodes.length > 0) await createClockVolume(this.engine, this.runId, volume);
+
+    for (const node of affectedNodes) {
+      const container = this.engine.container.getById(node.id);
+      this.#missingImageCapabilities.set(node.name, await lacksInContainer(container));
+
+      const supportsFakeClock = this.explainMissingCapability('clock', [node.name]) === null;
+      if (supportsFakeClock) {
         await node.recreate({ env: getClockEnvironment(node.name), volumes: { [CLOCKS_DIRECTORY]: volume } });
+      }
     }
   }
 
-  /** A named volume is on a disk already. A replica's own volume is replaced by one that is. */
-  async #findDisk(node: TargetNode): Promise<void> {
+  /**
+   * Sets `node.disk` to the lab's disk that holds the node's data. A named volume is on such a disk already. A
+   * replica's anonymous volume is not, so it is replaced by a volume on a new disk. If that is impossible, the reason
+   * is recorded, and disk faults are unsupported in this run.
+   */
+  async #assignDisk(node: TargetNode): Promise<void> {
     if (node.stateDirectory === null) return;
+
     try {
-      const { volume, at } = await node.findStateVolume();
-      // A container that is replaced cannot keep its place in a shared network.
-      if (this.disks.findByVolume(volume) === null && node.networkOwner.sharers.length > 0)
+      const { volume, at: mountPoint } = await node.findStateVolume();
+      const needsNewDisk = this.disks.findByVolume(volume) === null;
+      // Replacing a volume replaces the container, and the new container cannot keep its place in a shared network.
+      if (needsNewDisk && node.networkOwner.sharers.length > 0) {
         throw new FaultError(`${node.name} shares a network, so its disk must be a named volume`);
-      const own = this.disks.findByVolume(volume) === null ? await this.disks.create() : null;
-      if (own !== null) await node.recreate({ volumes: { [at]: own } });
-      node.disk = this.disks.findByVolume(own ?? volume);
+      }
+
+      const newVolume = needsNewDisk ? await this.disks.create() : null;
+      if (newVolume !== null) await node.recreate({ volumes: { [mountPoint]: newVolume } });
+      node.disk = this.disks.findByVolume(newVolume ?? volume);
     } catch (error) {
       if (!(error instanceof FaultError)) throw error;
       this.disks.lack = error.message;
     }
   }
 
-  async #environment(): Promise<Readonly<Record<string, string>>> {
-    const base = await localBaseImage(this.engine);
-    return {
-      ...(base !== null && { AETHEL_BASE_IMAGE: base }),
-      ...environmentOf(this.target, this.variables),
-    };
+  /** Returns the environment variables that the compose files may refer to. */
+  async #createEnvironment(): Promise<Readonly<Record<string, string>>> {
+    const baseImage = await localBaseImage(this.engine);
+    const targetEnvironment = environmentOf(this.target, this.variables);
+    if (baseImage === null) return targetEnvironment;
+    return { AETHEL_BASE_IMAGE: baseImage, ...targetEnvironment };
   }
 }

@@ -1,4 +1,7 @@
-/** A command such as `npm test` as a workload. One client runs it again and again, and exit code 0 means `ok`. */
+/**
+ * Turns the `command` of a target file, such as `npm test`, into a workload (what the clients do during a run). One
+ * client runs the command repeatedly, and exit code 0 counts as a successful call.
+ */
 import type { Cluster } from '../core/cluster.ts';
 import { hostOf, outlineOf } from '../workloads/custom/host.ts';
 import { handleOf } from '../workloads/custom/module.ts';
@@ -6,32 +9,43 @@ import type { Hosted } from '../workloads/custom/module.ts';
 import type { CallContext, Extensions } from '../workloads/custom/types.ts';
 import { runShellCommand } from './shell-command.ts';
 
+/** The exit code that is reported if a signal ended the command. Shells use this code for SIGKILL. */
+const KILLED_EXIT_CODE = 137;
+
+/** Wraps the command so that the lab can run it like a workload from a user's module. */
 export function commandWorkload(command: string, cwd: string): Hosted {
-  const extensionsOn = (cluster: Cluster | null): Extensions => {
+  /** The cluster is null if only the names of the workload and its calls are needed. */
+  const createExtensions = (cluster: Cluster | null): Extensions => {
     const run = async ({ url, id, signal }: CallContext) => {
-      const env = { ...process.env, ...portsOf(cluster), LAB_URL: url, LAB_ID: id };
+      const env = { ...process.env, ...createPortVariables(cluster), LAB_URL: url, LAB_ID: id };
       const { exitCode, output } = await runShellCommand(command, { cwd, env, signal });
-      return exitCode === 0 || { exitCode: exitCode ?? 137, output };
+
+      // The lab counts `true` as a successful call, and records the exit code and the output of a failed call.
+      if (exitCode === 0) return true;
+      return { exitCode: exitCode ?? KILLED_EXIT_CODE, output };
     };
+
+    // `every` is the pause between two calls.
     return { workloads: { command: { clients: 1, every: 0, calls: { run } } } };
   };
+
   return {
     source: 'command',
-    outline: outlineOf(extensionsOn(null)),
-    invokerOn: (cluster) => hostOf(extensionsOn(cluster), (name) => handleOf(cluster, name)),
+    outline: outlineOf(createExtensions(null)),
+    invokerOn: (cluster) => hostOf(createExtensions(cluster), (nodeName) => handleOf(cluster, nodeName)),
   };
 }
 
-/** Like `LAB_PORT_DB`, for each node with a port. */
-function portsOf(cluster: Cluster | null): Readonly<Record<string, string>> {
-  const entries = (cluster?.nodes ?? []).flatMap((node) => {
+/** Returns an environment variable such as `LAB_PORT_DB` for each node that has a port. */
+function createPortVariables(cluster: Cluster | null): Readonly<Record<string, string>> {
+  const variables: Record<string, string> = {};
+  for (const node of cluster?.nodes ?? []) {
+    const suffix = node.name.toUpperCase().replaceAll(/\W/g, '_');
     try {
-      return [
-        [`LAB_PORT_${node.name.toUpperCase().replaceAll(/\W/g, '_')}`, String(node.stableEndpoint?.().port)],
-      ];
+      variables[`LAB_PORT_${suffix}`] = String(node.stableEndpoint?.().port);
     } catch {
-      return [];
+      // The node has no port, so it gets no variable.
     }
-  });
-  return Object.fromEntries(entries) as Record<string, string>;
+  }
+  return variables;
 }

@@ -1,4 +1,7 @@
-/** The commands of the lab that concern targets. Each returns its exit code. */
+/**
+ * Implements the lab's commands `target check`, `target schema`, `export` and `new`, which all deal with target files
+ * (the descriptions of systems under test). Each function prints its result and returns the exit code of the process.
+ */
 import path from 'node:path';
 import { z } from 'zod';
 import { UsageError } from '../core/util/usage-error.ts';
@@ -17,55 +20,92 @@ import { BUILT_IN_FAULTS } from '../faults/index.ts';
 import { readChecked } from './checked.ts';
 import { targetOf } from './open.ts';
 import { scaffold } from './scaffold.ts';
+import type { ScaffoldOptions } from './scaffold.ts';
 import { TargetFile } from './target.ts';
+import type { Description } from './target.ts';
 import type { Op } from '../core/history/op.ts';
 
-/** Reads the target, its scenarios and its compose files, and starts nothing. @throws BadFileError */
+/**
+ * Runs `target check`, which validates the target, its scenarios and its compose files without starting anything.
+ *
+ * @throws BadFileError if one of these files is invalid.
+ */
 export async function checkTarget(file: string): Promise<number> {
+  // A target that is written as a module has no description.
   const description = isTargetModule(file) ? null : await readChecked(file);
-  const { gate } = description === null ? await importTarget(file) : targetOf(description);
-  for (const [service, lacks] of Object.entries(description?.lacks ?? {}))
-    for (const { name, needs } of BUILT_IN_FAULTS)
-      if (needs && lacks[needs]) console.log(`${service} takes no ${name}: ${lacks[needs]}`);
-  const names = gate.map(({ scenario }) => scenario.name);
-  addToJson({ target: file, scenarios: names });
-  console.log(`${file} is valid. Its scenarios: ${names.join(', ') || 'none'}`);
+  const target = description === null ? await importTarget(file) : targetOf(description);
+  if (description !== null) printUnsupportedFaults(description);
+
+  const scenarioNames = target.gate.map(({ scenario }) => scenario.name);
+  addToJson({ target: file, scenarios: scenarioNames });
+
+  const scenarioList = scenarioNames.length === 0 ? 'none' : scenarioNames.join(', ');
+  console.log(`${file} is valid. Its scenarios: ${scenarioList}`);
   return EXIT_CODES.pass;
 }
 
-/** @param directory of a run. @throws RunUnreadableError, UsageError */
-export async function performExport(directory: string, workload: string): Promise<number> {
-  const file = path.join(directory, FILES.history);
-  const read = async () => {
-    const history: Op[] = [];
-    for await (const op of readHistory(file)) history.push(op);
-    return jepsenWorkloadsOf(history);
-  };
-  const workloads = await read().catch((error: unknown) => {
-    throw new RunUnreadableError(`${file}: ${errorMessage(error)}`);
+/**
+ * Runs `export`, which prints the recorded operations of one workload in the EDN format that Jepsen's checkers read.
+ *
+ * @throws RunUnreadableError if the history of the run cannot be read.
+ * @throws UsageError if the run has no such workload.
+ */
+export async function performExport(runDirectory: string, workloadName: string): Promise<number> {
+  const historyFile = path.join(runDirectory, FILES.history);
+  const workloads = await readJepsenWorkloads(historyFile).catch((error: unknown) => {
+    throw new RunUnreadableError(`${historyFile}: ${errorMessage(error)}`);
   });
-  const ops = workloads.get(workload);
-  if (ops === undefined)
+
+  const operations = workloads.get(workloadName);
+  if (operations === undefined) {
     throw new UsageError(
       workloads.size === 0
         ? 'only a run of a --target with an adapter has a history that fits the checkers of Jepsen'
-        : `this run has no workload ${workload}, only ${[...workloads.keys()].join(', ')}`,
+        : `this run has no workload ${workloadName}, only ${[...workloads.keys()].join(', ')}`,
     );
-  console.log(ednOf(ops).join('\n'));
+  }
+
+  console.log(ednOf(operations).join('\n'));
   return EXIT_CODES.pass;
 }
 
-/** JSON Schema, for editors. */
-export function printSchema(of: 'target' | 'scenario'): number {
-  const schema = of === 'target' ? z.toJSONSchema(TargetFile, { io: 'input' }) : jsonSchemaOf(ANY_TARGET);
+/** Runs `target schema`, which prints a JSON Schema with which an editor can validate target or scenario files. */
+export function printSchema(fileKind: 'target' | 'scenario'): number {
+  const schema =
+    fileKind === 'target' ? z.toJSONSchema(TargetFile, { io: 'input' }) : jsonSchemaOf(ANY_TARGET);
   console.log(JSON.stringify(schema, null, 2));
   return EXIT_CODES.pass;
 }
 
-export async function performNew(...given: Parameters<typeof scaffold>): Promise<number> {
-  const [target = '', ...others] = await scaffold(...given);
-  console.log(`wrote ${[target, ...others].join(' and ')}`);
-  await checkTarget(target);
-  console.log(`Read both, then run: ${PROGRAM} run --target ${target}`);
+/** Runs `new`, which writes a first target file and a first scenario for a compose project, and checks them. */
+export async function performNew(
+  composeFiles: readonly string[],
+  outputDirectory: string,
+  options: ScaffoldOptions,
+): Promise<number> {
+  const [targetFile = '', ...otherFiles] = await scaffold(composeFiles, outputDirectory, options);
+  console.log(`wrote ${[targetFile, ...otherFiles].join(' and ')}`);
+
+  await checkTarget(targetFile);
+  console.log(`Read both, then run: ${PROGRAM} run --target ${targetFile}`);
   return EXIT_CODES.pass;
+}
+
+/** Prints one line for each kind of fault that a service does not support. */
+function printUnsupportedFaults(description: Description): void {
+  for (const [serviceName, reasonByCapability] of Object.entries(description.lacks ?? {})) {
+    for (const faultKind of BUILT_IN_FAULTS) {
+      if (faultKind.needs === undefined) continue;
+
+      const reason = reasonByCapability[faultKind.needs];
+      if (reason !== undefined) console.log(`${serviceName} takes no ${faultKind.name}: ${reason}`);
+    }
+  }
+}
+
+/** Reads a history, and returns its operations in Jepsen's form, grouped by the name of their workload. */
+async function readJepsenWorkloads(historyFile: string) {
+  const history: Op[] = [];
+  for await (const op of readHistory(historyFile)) history.push(op);
+  return jepsenWorkloadsOf(history);
 }

@@ -1,43 +1,73 @@
-/** Where the services of a target keep their data: in volumes of the lab's own copy, which may lie on its disks. */
+/**
+ * Decides where the services keep their data in the lab's copy of a compose project. A target file names each service's
+ * data directory in the field `disk`. That directory always gets a volume. If a run injects disk faults, the volume is
+ * placed on a virtual disk, which the lab can fill or cut off from power.
+ */
 import type { Disks } from '../backends/docker/disks.ts';
 import { mapValues } from '../core/util/map-values.ts';
 import type { ComposeService, Project } from './project.ts';
 import type { Description } from './target.ts';
 
-type Services = Pick<Description, 'services'>;
+type TargetServices = Pick<Description, 'services'>;
 
-/** Gives each replica a volume for its `disk`, unless the project has a mount for it. */
-export function withVolumes(project: Project, target: Services): Project {
-  const services = mapValues(project.services, (service, name) => {
-    const disk = target.services[name]?.disk;
-    if (disk === undefined || mountOf(service, disk) !== undefined) return service;
-    return { ...service, volumes: [...(service.volumes ?? []), { type: 'volume', target: disk }] };
+/** Returns the project with an anonymous volume for each data directory that no mount covers yet. */
+export function withVolumes(project: Project, target: TargetServices): Project {
+  const services = mapValues(project.services, (service, serviceName) => {
+    const dataDirectory = target.services[serviceName]?.disk;
+    if (dataDirectory === undefined) return service;
+
+    const isMounted = findCoveringMount(service, dataDirectory) !== undefined;
+    if (isMounted) return service;
+
+    const existingMounts = service.volumes ?? [];
+    return { ...service, volumes: [...existingMounts, { type: 'volume', target: dataDirectory }] };
   });
   return { ...project, services };
 }
 
-/** Puts the named volumes with data on disks. Compose cannot do that for a replica's own volume. */
+/**
+ * Creates a virtual disk for each named volume that holds a data directory, and returns the project with these volumes
+ * on their disks. Compose cannot do the same for a replica's anonymous volume, so ./cluster.ts replaces anonymous
+ * volumes after the containers have been created.
+ */
 export async function withDisks(
   project: Project,
-  target: Services,
+  target: TargetServices,
   disks: Pick<Disks, 'create' | 'lack'>,
 ): Promise<Project> {
   const volumes = { ...project.volumes };
-  for (const [name, { disk }] of Object.entries(target.services)) {
-    const source = disk === undefined ? undefined : mountOf(project.services[name], disk)?.source;
-    const old = volumes[source ?? ''];
-    if (source === undefined || old === undefined || old !== project.volumes[source]) continue;
-    // On a real disk, a volume in memory would keep what it should lose.
-    if (old.driver_opts !== undefined) disks.lack = `the volume ${source} is not a plain volume`;
-    // An external volume is the lab's copy of a directory, and has the name of its key.
-    const made = await disks.create(old.external === true ? source : undefined);
-    if (made !== null) volumes[source] = { name: made, external: true };
+
+  for (const [serviceName, service] of Object.entries(target.services)) {
+    if (service.disk === undefined) continue;
+
+    const volumeKey = findCoveringMount(project.services[serviceName], service.disk)?.source;
+    if (volumeKey === undefined) continue;
+
+    // Several services may share a volume, which needs only one disk.
+    const volume = volumes[volumeKey];
+    const isAlreadyOnDisk = volume !== project.volumes[volumeKey];
+    if (volume === undefined || isAlreadyOnDisk) continue;
+
+    // A volume with driver options may be in memory. On a disk, it would keep data that it should lose. Recording this
+    // reason makes disk faults unsupported in the run.
+    if (volume.driver_opts !== undefined) disks.lack = `the volume ${volumeKey} is not a plain volume`;
+
+    // An external volume is the lab's copy of a host directory (see ./mounts.ts), so the new disk must start with its
+    // files. The Docker name of such a volume is the same as its key in the project.
+    const volumeToCopy = volume.external === true ? volumeKey : undefined;
+    const diskVolumeName = await disks.create(volumeToCopy);
+    if (diskVolumeName !== null) volumes[volumeKey] = { name: diskVolumeName, external: true };
   }
+
   return { ...project, volumes };
 }
 
-function mountOf(service: ComposeService | undefined, directory: string) {
-  return service?.volumes
-    ?.filter(({ target = '' }) => `${directory}/`.startsWith(`${target}/`))
-    .toSorted((a, b) => (b.target ?? '').length - (a.target ?? '').length)[0];
+/** Returns the innermost mount of the service that contains the directory, or undefined if no mount contains it. */
+function findCoveringMount(service: ComposeService | undefined, directory: string) {
+  const mounts = service?.volumes ?? [];
+  const coveringMounts = mounts.filter(({ target = '' }) => `${directory}/`.startsWith(`${target}/`));
+  const longestPathFirst = coveringMounts.toSorted(
+    (a, b) => (b.target ?? '').length - (a.target ?? '').length,
+  );
+  return longestPathFirst[0];
 }

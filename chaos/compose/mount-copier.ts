@@ -1,7 +1,11 @@
 /**
- * Copies host paths into volumes. A helper container does the work, because it can read other users' files and keep
- * their owners. It mounts the host read-only. If the engine cannot see the path, the lab uploads the files to the
- * helper instead. Helper and volumes have the run's labels, so every clean-up finds them.
+ * Copies files and directories of the host into Docker volumes, so that the lab's copy of a compose project never
+ * writes to the user's files. The file ./mounts.ts decides which paths are copied.
+ *
+ * A helper container does the copying, because it can read other users' files and preserve their owners. The helper has
+ * the host path read-only at /from, and the volume at /to. If the container engine cannot see the path (for example,
+ * because it runs on another machine), the lab uploads the files to the helper instead. The helper and the volumes
+ * carry the labels of the run, so every clean-up finds them.
  */
 import { addAbortListener } from 'node:events';
 import { existsSync, statSync } from 'node:fs';
@@ -20,18 +24,30 @@ import type { Copier } from './mounts.ts';
 
 interface MountCopierOptions {
   readonly runId: string;
-  /** for all copies together */
+  /** The maximum size of all copies together. */
   readonly limitMib: number;
   readonly signal: AbortSignal;
   readonly progress: (line: string) => void;
 }
 
-const PROGRESS_EVERY_MS = 5_000;
-/** A file system that a virtual machine shares with its host may round the time of a file. */
+const PROGRESS_INTERVAL_MS = 5_000;
+/** A file system that a virtual machine shares with its host may round a file's modification time by this much. */
 const TIME_TOLERANCE_MS = 2_000;
-const REMEDY = 'mount it and the paths below it with :ro, or replace it in a second compose file';
-/** Arguments: the group or '', then the subpaths. Prints where the copy is. */
-const COPY = `
+/** The API version of Docker 26, which is the first release that can mount a subpath of a volume. */
+const MIN_SUBPATH_API_VERSION = 1.45;
+const KIB_PER_MIB = 1_024;
+const BYTES_PER_MIB = 2 ** 20;
+
+const COPY_FAILURE_REMEDY =
+  'mount it and the paths below it with :ro, or replace it in a second compose file';
+
+/**
+ * The shell script that copies /from into /to. Its first argument is the id of a group that gets the same permissions
+ * as root on root's files, or '' for no group. The other arguments are subpaths, which the script creates as
+ * directories if they are missing. It prints the path of the copy in the volume, which is `.` for a directory and
+ * `file` for a single file.
+ */
+const COPY_SCRIPT = `
   group=$1; shift; place=.
   if [ -f /from ]; then place=file; fi
   if [ -e /from ]; then cp --archive --no-target-directory /from /to/$place; fi
@@ -40,18 +56,24 @@ const COPY = `
   echo $place`;
 
 export class MountCopier implements Copier {
-  /** Docker Desktop shows the user's files as root's, yet lets every container user write them. A volume does not. */
+  /**
+   * Docker Desktop shows the user's files as owned by root, yet lets every user in a container write to them. A volume
+   * enforces the permissions. So on systems other than Linux, the services get write access through root's group.
+   */
   readonly group = process.platform === 'linux' ? null : '0';
   readonly #engine: ContainerRuntimeClient;
   readonly #options: MountCopierOptions;
-  #totalMib = 0;
+  #totalCopiedMib = 0;
 
   constructor(engine: ContainerRuntimeClient, options: MountCopierOptions) {
     this.#engine = engine;
     this.#options = options;
   }
 
-  /** The engine may have created an empty directory at the same path, so this compares the times of the last change. */
+  /**
+   * Checks whether the lab sees a file at this path that the engine does not see. It is not enough that the path exists
+   * for the engine, which may have created an empty directory there. So this compares the modification times.
+   */
   async isHiddenFromEngine(source: string): Promise<boolean> {
     const localTimeMs = findModificationTimeMs(source);
     if (localTimeMs === null) return false;
@@ -59,52 +81,71 @@ export class MountCopier implements Copier {
     const helper = await this.#createHelper(source, null);
     try {
       await helper.start();
-      const seconds = await this.#run(helper, 'if [ -e /from ]; then stat --format %Y /from; fi', []);
-      if (seconds === '') return true;
+      const script = 'if [ -e /from ]; then stat --format %Y /from; fi';
+      const engineTimeSeconds = await this.#runScript(helper, script, []);
+      if (engineTimeSeconds === '') return true;
 
-      const engineTimeMs = Number(seconds) * 1_000;
-      // A program may have changed the file since the first look.
-      const latestTimeMs = findModificationTimeMs(source) ?? localTimeMs;
-      return (
-        engineTimeMs < localTimeMs - TIME_TOLERANCE_MS || engineTimeMs > latestTimeMs + TIME_TOLERANCE_MS
-      );
+      const engineTimeMs = Number(engineTimeSeconds) * 1_000;
+      // A program may have changed the file while the helper was starting, so the local time is read again.
+      const latestLocalTimeMs = findModificationTimeMs(source) ?? localTimeMs;
+      const isOlderInEngine = engineTimeMs < localTimeMs - TIME_TOLERANCE_MS;
+      const isNewerInEngine = engineTimeMs > latestLocalTimeMs + TIME_TOLERANCE_MS;
+      return isOlderInEngine || isNewerInEngine;
     } finally {
       await removeContainer(helper);
     }
   }
 
-  /** @throws BadFileError, or the signal's reason */
+  /**
+   * Creates the volume, copies `source` into it, and returns the path of the copy in the volume.
+   *
+   * @throws BadFileError if the copy fails, or the signal's reason if the run is aborted.
+   */
   async copy(source: string, volume: string, subpaths: readonly string[]): Promise<string> {
     const { runId, signal } = this.#options;
     const { dockerode } = this.#engine.container;
     try {
       await dockerode.createVolume({ Name: volume, Labels: getRunLabels(runId) });
+
       const isHidden = await this.isHiddenFromEngine(source);
-      // Podman would create a missing source in the user's project.
-      const isMissing = (await isPodman(this.#engine)) && !existsSync(source);
-      const helper = await this.#createHelper(isHidden || isMissing ? null : source, volume);
+      // Podman would create a missing source in the user's project, so the helper must not mount that source.
+      const isMissingOnPodman = (await isPodman(this.#engine)) && !existsSync(source);
+      const sourceToMount = isHidden || isMissingOnPodman ? null : source;
+      const helper = await this.#createHelper(sourceToMount, volume);
       await helper.start();
       if (isHidden) await this.#upload(helper, source);
-      const place = await this.#fill(helper, source, subpaths);
-      if (place !== '.' || subpaths.length > 0) await this.#requireSubpaths();
+
+      const pathInVolume = await this.#copyIntoVolume(helper, source, subpaths);
+      const needsSubpathMounts = pathInVolume !== '.' || subpaths.length > 0;
+      if (needsSubpathMounts) await this.#requireSubpathSupport();
+
       signal.throwIfAborted();
-      return place;
+      return pathInVolume;
     } catch (cause) {
       signal.throwIfAborted();
-      throw new BadFileError(`cannot copy ${source}: ${(cause as Error).message}. Or ${REMEDY}`, { cause });
+      const reason = (cause as Error).message;
+      throw new BadFileError(`cannot copy ${source}: ${reason}. Or ${COPY_FAILURE_REMEDY}`, { cause });
     }
   }
 
-  /** These engines ignore the subpath of a mount, and would mount the whole volume. */
-  async #requireSubpaths(): Promise<void> {
-    if (await isPodman(this.#engine))
+  /** Throws on Podman and on old versions of Docker, which ignore a mount's subpath and mount the whole volume. */
+  async #requireSubpathSupport(): Promise<void> {
+    if (await isPodman(this.#engine)) {
       throw new Error('Podman cannot mount copies of single files or nested mounts');
+    }
+
     const { ApiVersion } = await this.#engine.container.dockerode.version();
-    if (Number(ApiVersion) < 1.45)
+    if (Number(ApiVersion) < MIN_SUBPATH_API_VERSION) {
       throw new Error('single files and nested mounts need Docker 26; upgrade the engine');
+    }
   }
 
-  /** Only the engine knows whether the source exists. Unlike `Binds`, `Mounts` never creates it on Docker. */
+  /**
+   * Creates a helper container.
+   *
+   * @param source The host path to mount at /from, or null to mount nothing there.
+   * @param volume The volume to mount at /to, or null to mount nothing there.
+   */
   async #createHelper(source: string | null, volume: string | null): Promise<Container> {
     try {
       return await this.#engine.container.dockerode.createContainer({
@@ -114,80 +155,104 @@ export class MountCopier implements Copier {
           NetworkMode: 'none',
           CapDrop: ['ALL'],
           CapAdd: ['CHOWN', 'DAC_OVERRIDE', 'FOWNER', 'FSETID'],
-          // With SELinux, the alternative is to relabel the user's files.
+          // Under SELinux, the only other way to read the user's files would be to relabel them.
           SecurityOpt: ['label=disable'],
           Binds: volume === null ? [] : [`${volume}:/to`],
+          // Docker creates a missing source that is listed in `Binds`, but never a source that is listed in `Mounts`.
           Mounts: source === null ? [] : [{ Type: 'bind', Source: source, Target: '/from', ReadOnly: true }],
         },
       });
     } catch (error) {
-      if (source === null || !String(error).includes('source path does not exist')) throw error;
+      // Only the engine knows whether the source exists. If it does not, the helper is created without it.
+      const isSourceMissing = source !== null && String(error).includes('source path does not exist');
+      if (!isSourceMissing) throw error;
       return this.#createHelper(null, volume);
     }
   }
 
-  /** Puts the files at /from in the helper. */
+  /** Uploads the source as a tar archive, and moves it to /from in the helper. */
   async #upload(helper: Container, source: string): Promise<void> {
     const { signal, progress } = this.#options;
-    this.#requireRoomFor(await measureMib(source));
+    this.#requireRoomFor(await measureLocalSizeMib(source));
     progress(`uploading ${source}, which the engine cannot see`);
 
-    // Without the dot, tar would take a name that begins with @ for another archive.
-    const name = `./${path.basename(source)}`;
-    // If tar reads several files at once, it sometimes never finishes a directory with hard links.
-    const options = { cwd: path.dirname(source), filter: isCopyable, strict: true, jobs: 1 };
-    const tarball = createTarball(options, [name]);
-    const { promise: unreadable, reject } = Promise.withResolvers<never>();
-    const body = Readable.from(tarball, { objectMode: false }).on('error', reject);
-    await Promise.race([helper.putArchive(body, { path: '/mnt', abortSignal: signal }), unreadable]);
-    await this.#run(helper, 'cd /mnt; mv "$1" /from', [name]);
+    // Without the leading `./`, tar would treat a name that begins with @ as another archive.
+    const entryName = `./${path.basename(source)}`;
+    // `jobs` is 1 because tar sometimes never finishes a directory with hard links if it reads several files at once.
+    const tarOptions = { cwd: path.dirname(source), filter: isCopyable, strict: true, jobs: 1 };
+    const tarball = createTarball(tarOptions, [entryName]);
+
+    // A file that cannot be read must fail the upload.
+    const readFailure = Promise.withResolvers<never>();
+    const body = Readable.from(tarball, { objectMode: false }).on('error', readFailure.reject);
+    const upload = helper.putArchive(body, { path: '/mnt', abortSignal: signal });
+    await Promise.race([upload, readFailure.promise]);
+
+    await this.#runScript(helper, 'cd /mnt; mv "$1" /from', [entryName]);
   }
 
-  async #fill(helper: Container, source: string, subpaths: readonly string[]): Promise<string> {
+  /** Copies /from into /to, reports the progress, and removes the helper. Returns the copy's path in the volume. */
+  async #copyIntoVolume(helper: Container, source: string, subpaths: readonly string[]): Promise<string> {
     const { signal, progress } = this.#options;
-    const interrupt = addAbortListener(signal, () => void helper.kill().catch(() => undefined));
-    let timer: NodeJS.Timeout | undefined;
+    const abortListener = addAbortListener(signal, () => {
+      helper.kill().catch(() => undefined);
+    });
+    let progressTimer: NodeJS.Timeout | undefined;
+
     try {
-      const mib = await this.#mibOf(helper, '/from');
-      this.#requireRoomFor(mib);
-      this.#totalMib += mib;
-      const report = (done: number): void => progress(`copied ${done.toFixed(1)} of ${mib.toFixed(1)} MiB`);
-      progress(`copying ${source} (${mib.toFixed(1)} MiB)`);
-      timer = setInterval(
-        () => void this.#mibOf(helper, '/to').then(report, () => undefined),
-        PROGRESS_EVERY_MS,
-      );
-      return await this.#run(helper, COPY, [this.group ?? '', ...subpaths]);
+      const sizeMib = await this.#measureSizeMib(helper, '/from');
+      this.#requireRoomFor(sizeMib);
+      this.#totalCopiedMib += sizeMib;
+
+      const reportCopiedSize = (copiedMib: number): void =>
+        progress(`copied ${copiedMib.toFixed(1)} of ${sizeMib.toFixed(1)} MiB`);
+      progress(`copying ${source} (${sizeMib.toFixed(1)} MiB)`);
+      progressTimer = setInterval(() => {
+        // A failed measurement only skips one progress line.
+        this.#measureSizeMib(helper, '/to').then(reportCopiedSize, () => undefined);
+      }, PROGRESS_INTERVAL_MS);
+
+      return await this.#runScript(helper, COPY_SCRIPT, [this.group ?? '', ...subpaths]);
     } finally {
-      clearInterval(timer);
-      interrupt[Symbol.dispose]();
+      clearInterval(progressTimer);
+      abortListener[Symbol.dispose]();
       await removeContainer(helper);
     }
   }
 
-  #requireRoomFor(mib: number): void {
+  /** Throws if another copy of this size would exceed the limit for all copies. */
+  #requireRoomFor(sizeMib: number): void {
     const { limitMib } = this.#options;
-    if (this.#totalMib + mib > limitMib)
+    if (this.#totalCopiedMib + sizeMib > limitMib) {
+      const size = sizeMib.toFixed(1);
       throw new Error(
-        `with its ${mib.toFixed(1)} MiB, the copies exceed ${limitMib} MiB; raise copy-limit-mib in the target`,
+        `with its ${size} MiB, the copies exceed ${limitMib} MiB; raise copy-limit-mib in the target`,
       );
+    }
   }
 
-  async #mibOf(helper: Container, place: string): Promise<number> {
-    const kib = await this.#run(helper, 'if [ -e "$1" ]; then du -sk "$1"; else echo 0; fi', [place]);
-    return Number.parseInt(kib, 10) / 1_024;
+  /** Returns the disk usage of a path in the helper, or 0 if the path does not exist. */
+  async #measureSizeMib(helper: Container, pathInHelper: string): Promise<number> {
+    const script = 'if [ -e "$1" ]; then du -sk "$1"; else echo 0; fi';
+    const output = await this.#runScript(helper, script, [pathInHelper]);
+    const sizeKib = Number.parseInt(output, 10);
+    return sizeKib / KIB_PER_MIB;
   }
 
-  async #run(helper: Container, script: string, args: readonly string[]): Promise<string> {
+  /** Runs a shell script in the helper and returns its standard output. Throws if the script fails. */
+  async #runScript(helper: Container, script: string, args: readonly string[]): Promise<string> {
+    // The second `sh` becomes the script's $0, so that the arguments start at $1.
     const command = ['sh', '-ec', script, 'sh', ...args];
     const { exitCode, stdout, stderr } = await this.#engine.container.exec(helper, command, { log: false });
-    if (exitCode !== 0)
-      throw new Error(`${stderr.split('\n', 1)[0]}; if a program writes to it, stop that first`);
+    if (exitCode !== 0) {
+      const firstErrorLine = stderr.split('\n', 1)[0];
+      throw new Error(`${firstErrorLine}; if a program writes to it, stop that first`);
+    }
     return stdout.trim();
   }
 }
 
-/** @returns null if the path is missing, or in a directory that only another user can read */
+/** Returns null if the file is missing, or if it is in a directory that only another user can read. */
 function findModificationTimeMs(file: string): number | null {
   try {
     return statSync(file).mtimeMs;
@@ -196,20 +261,23 @@ function findModificationTimeMs(file: string): number | null {
   }
 }
 
-/** The size of a file, or of all files in a directory. A file with several names counts once. */
-async function measureMib(source: string): Promise<number> {
+/** Returns the size of a file, or of all files in a directory. A file with several hard links counts once. */
+async function measureLocalSizeMib(source: string): Promise<number> {
   const bytesByInode = new Map<bigint, bigint>();
   const visit = async (file: string): Promise<void> => {
     const stats = await lstat(file, { bigint: true });
     bytesByInode.set(stats.ino, stats.size);
-    if (stats.isDirectory()) for (const name of await readdir(file)) await visit(path.join(file, name));
-  };
+    if (!stats.isDirectory()) return;
 
+    for (const name of await readdir(file)) await visit(path.join(file, name));
+  };
   await visit(source);
-  return [...bytesByInode.values()].reduce((sum, bytes) => sum + Number(bytes), 0) / 2 ** 20;
+
+  const totalBytes = [...bytesByInode.values()].reduce((sum, bytes) => sum + Number(bytes), 0);
+  return totalBytes / BYTES_PER_MIB;
 }
 
-/** A socket or a pipe means nothing on another machine, and makes tar wait for ever. */
+/** Excludes sockets and pipes, which are useless on another machine and make tar wait forever. */
 function isCopyable(_file: string, entry: Stats | ReadEntry): boolean {
   return 'isFile' in entry && (entry.isFile() || entry.isDirectory() || entry.isSymbolicLink());
 }

@@ -1,7 +1,12 @@
 /**
- * Replaces host mounts with volumes that hold copies: the mounts that a project could change, and those whose files the
- * engine cannot see, because it has another file system than the lab. Mounts that overlap on the host share one volume,
- * so services still see each other's writes. Secrets and configs stay if the engine sees them: they are read-only.
+ * Replaces the host mounts in the lab's copy of a compose project with volumes that hold copies of the files. This
+ * happens in two cases:
+ *
+ * - The project could change the user's files through the mount.
+ * - The container engine cannot see the files, because it has a different file system from the lab.
+ *
+ * Mounts that overlap on the host share one volume, so the services still see each other's writes. Secrets and configs
+ * are read-only, so they stay as they are if the engine can see them.
  */
 import { existsSync, realpathSync } from 'node:fs';
 import path from 'node:path';
@@ -12,97 +17,135 @@ import type { ComposeService, Project } from './project.ts';
 
 type Mount = NonNullable<ComposeService['volumes']>[number];
 
+/** A mount of a service, together with the real path on the host to which it refers. */
+interface HostMount {
+  readonly mount: Mount;
+  readonly hostPath: string;
+}
+
+/** Copies host paths into volumes. The implementation is in ./mount-copier.ts. */
 export interface Copier {
-  /** a group that services need in order to write to the copies */
+  /** The id of a group that services must join in order to write to the copies, or null if they need none. */
   readonly group: string | null;
-  /** Whether this path exists for the lab, while the engine has no such file or another one. */
+  /** Checks whether this path exists for the lab, while the engine sees no file or a different file there. */
   isHiddenFromEngine(source: string): Promise<boolean>;
   /**
-   * Creates the volume, with a copy of `source`.
-   * @param subpaths mounted paths below the source. Missing ones become directories, as they would on the host
-   * @returns where the copy is in the volume; '.' for a directory
+   * Creates the volume and copies `source` into it.
+   *
+   * @param subpaths The paths below the source that are mounted separately. A missing path becomes a directory, as it
+   *   would on the host.
+   * @returns The path of the copy in the volume, which is '.' if the source is a directory.
    */
   copy(source: string, volume: string, subpaths: readonly string[]): Promise<string>;
 }
 
-/** The directory in which compose puts a secret or a config, unless its target is an absolute path. */
+/** The directory in which compose puts a secret or a config whose `target` is not an absolute path. */
 const DEFAULT_DIRECTORIES = { secrets: '/run/secrets', configs: '/' } as const;
 
-/** @param original the result of `copyOf`. @throws what the copier throws */
-export async function withCopiedMounts(original: Project, copier: Copier): Promise<Project> {
-  const project = await mountHiddenFiles(
-    await mountHiddenFiles(original, 'secrets', copier),
-    'configs',
-    copier,
-  );
-  const mounts = Object.values(project.services)
-    .flatMap(({ volumes = [] }) => volumes)
-    .flatMap((mount) => {
-      const source = hostPathOf(mount, project);
-      return source === null || COMMON_DEVICES.test(source) ? [] : [{ mount, source }];
-    });
-  const sources = [...new Set(mounts.map(({ source }) => source))];
-  const roots = sources.filter((one) => !sources.some((other) => other !== one && isWithin(one, other)));
-  const volumes = Object.entries(project.volumes).filter(([, volume]) => boundPathOf(volume) === null);
-  const replaced = new Map<Mount, Mount>();
-  for (const [index, root] of roots.entries()) {
-    const sharing = mounts.filter(({ source }) => isWithin(source, root));
-    const isChanged = sharing.some(({ mount, source }) => changesHost(mount, source));
-    if (!isChanged && !(await copier.isHiddenFromEngine(root))) continue;
-    const name = `${project.name}-mount-${index}`;
-    const below = (source: string): string => path.relative(root, source).replaceAll(path.sep, '/');
-    const subpaths = sharing.map(({ source }) => below(source)).filter(Boolean);
-    const place = await copier.copy(root, name, subpaths);
-    volumes.push([name, { name, external: true }]);
-    for (const { mount, source } of sharing)
-      replaced.set(mount, inVolume(mount, name, path.posix.join(place, below(source))));
+/**
+ * Copies the host paths that need a copy, and returns the project with mounts of these copies.
+ *
+ * @param projectCopy The result of `createProjectCopy`.
+ * @throws Any error that the copier throws.
+ */
+export async function withCopiedMounts(projectCopy: Project, copier: Copier): Promise<Project> {
+  const projectWithSecretMounts = await convertHiddenFilesToMounts(projectCopy, 'secrets', copier);
+  const project = await convertHiddenFilesToMounts(projectWithSecretMounts, 'configs', copier);
+  const hostMounts = listHostMounts(project);
+
+  // A volume that is bound to a host directory is dropped, because all mounts of it are replaced below.
+  const volumeEntries = Object.entries(project.volumes).filter(([, volume]) => boundPathOf(volume) === null);
+  const replacements = new Map<Mount, Mount>();
+
+  for (const [index, root] of listOutermostPaths(hostMounts).entries()) {
+    const mountsInRoot = hostMounts.filter(({ hostPath }) => isWithin(hostPath, root));
+    const needsCopy = mountsInRoot.some(canChangeHost) || (await copier.isHiddenFromEngine(root));
+    if (!needsCopy) continue;
+
+    const volumeName = `${project.name}-mount-${index}`;
+    const relativePaths = mountsInRoot.map(({ hostPath }) => toRelativePosixPath(root, hostPath));
+    const subpaths = relativePaths.filter((relativePath) => relativePath !== '');
+    const rootInVolume = await copier.copy(root, volumeName, subpaths);
+    volumeEntries.push([volumeName, { name: volumeName, external: true }]);
+
+    for (const { mount, hostPath } of mountsInRoot) {
+      const pathInVolume = path.posix.join(rootInVolume, toRelativePosixPath(root, hostPath));
+      replacements.set(mount, toVolumeMount(mount, volumeName, pathInVolume));
+    }
   }
-  const services = mapValues(project.services, (service) => {
-    const { volumes: own = [], group_add: groups = [] } = service;
-    if (!own.some((mount) => replaced.has(mount))) return service;
-    return {
-      ...service,
-      volumes: own.map((mount) => replaced.get(mount) ?? mount),
-      ...(copier.group !== null && { group_add: [...new Set([...groups, copier.group])] }),
-    };
-  });
-  return { ...project, services, volumes: Object.fromEntries(volumes) };
+
+  const services = mapValues(project.services, (service) =>
+    replaceMounts(service, replacements, copier.group),
+  );
+  return { ...project, services, volumes: Object.fromEntries(volumeEntries) };
 }
 
 /** Turns the secrets or configs that the engine cannot see into read-only host mounts, which are then copied. */
-async function mountHiddenFiles(
+async function convertHiddenFilesToMounts(
   project: Project,
   kind: 'secrets' | 'configs',
   copier: Copier,
 ): Promise<Project> {
-  const hiddenFiles = new Map<string, string>();
-  for (const [name, { file }] of Object.entries(project[kind] ?? {}))
-    if (file !== undefined && (await copier.isHiddenFromEngine(resolveLinks(file.replaceAll('$$', '$')))))
-      hiddenFiles.set(name, file);
+  const hiddenFileByName = new Map<string, string>();
+  for (const [name, { file }] of Object.entries(project[kind] ?? {})) {
+    if (file === undefined) continue;
+
+    const hostPath = resolveLinks(unescapeDollarSigns(file));
+    if (await copier.isHiddenFromEngine(hostPath)) hiddenFileByName.set(name, file);
+  }
 
   const services = mapValues(project.services, (service) => {
-    const { hidden = [], visible = [] } = Object.groupBy(service[kind] ?? [], ({ source }) =>
-      hiddenFiles.has(source) ? 'hidden' : 'visible',
+    const references = service[kind] ?? [];
+    const { hidden = [], visible = [] } = Object.groupBy(references, ({ source }) =>
+      hiddenFileByName.has(source) ? 'hidden' : 'visible',
     );
     if (hidden.length === 0) return service;
-    const mounts = hidden.map(({ source, target = source }) => ({
+
+    const existingMounts = service.volumes ?? [];
+    const newMounts = hidden.map(({ source, target = source }) => ({
       type: 'bind',
-      source: hiddenFiles.get(source),
+      source: hiddenFileByName.get(source),
       target: path.posix.resolve(DEFAULT_DIRECTORIES[kind], target),
       read_only: true,
     }));
-    return { ...service, [kind]: visible, volumes: [...(service.volumes ?? []), ...mounts] };
+    return { ...service, [kind]: visible, volumes: [...existingMounts, ...newMounts] };
   });
   return { ...project, services };
 }
 
-function hostPathOf({ type, source = '', volume }: Mount, project: Project): string | null {
-  const base = type === 'bind' ? source : boundPathOf(project.volumes[source] ?? {});
-  // Compose prints and reads a dollar sign as two.
-  return base === null ? null : resolveLinks(path.join(base, volume?.subpath ?? '').replaceAll('$$', '$'));
+/** Lists the mounts of all services that refer to the host, except for harmless devices such as /dev/null. */
+function listHostMounts(project: Project): readonly HostMount[] {
+  const allMounts = Object.values(project.services).flatMap((service) => service.volumes ?? []);
+  const hostMounts: HostMount[] = [];
+  for (const mount of allMounts) {
+    const hostPath = findHostPath(mount, project);
+    if (hostPath !== null && !COMMON_DEVICES.test(hostPath)) hostMounts.push({ mount, hostPath });
+  }
+  return hostMounts;
 }
 
-/** The end of the path may be missing, or in a directory that only another user can read. */
+/** Lists the mounted host paths that are not inside another mounted path. */
+function listOutermostPaths(hostMounts: readonly HostMount[]): readonly string[] {
+  const hostPaths = [...new Set(hostMounts.map(({ hostPath }) => hostPath))];
+  const isNested = (hostPath: string): boolean =>
+    hostPaths.some((otherPath) => otherPath !== hostPath && isWithin(hostPath, otherPath));
+  return hostPaths.filter((hostPath) => !isNested(hostPath));
+}
+
+/** Returns the real host path behind a mount, or null if the mount does not refer to the host. */
+function findHostPath(mount: Mount, project: Project): string | null {
+  const source = mount.source ?? '';
+  const basePath = mount.type === 'bind' ? source : boundPathOf(project.volumes[source] ?? {});
+  if (basePath === null) return null;
+
+  const escapedPath = path.join(basePath, mount.volume?.subpath ?? '');
+  return resolveLinks(unescapeDollarSigns(escapedPath));
+}
+
+/**
+ * Resolves the symbolic links in the longest readable part of a path. The end of the path may be missing, or it may be
+ * in a directory that only another user can read.
+ */
 function resolveLinks(file: string): string {
   try {
     return realpathSync.native(file);
@@ -112,19 +155,58 @@ function resolveLinks(file: string): string {
   }
 }
 
-function isWithin(inner: string, outer: string): boolean {
-  return path.join(inner, path.sep).startsWith(path.join(outer, path.sep));
+/**
+ * Checks whether the mount can change files on the host. Even for a read-only mount, the engine creates a missing
+ * source, and fills an empty volume with files from the image.
+ */
+function canChangeHost({ mount, hostPath }: HostMount): boolean {
+  return mount.read_only !== true || mount.type === 'volume' || !existsSync(hostPath);
 }
 
-/** Even for a read-only mount, the engine creates a missing source, and fills an empty volume from the image. */
-function changesHost(mount: Mount, source: string): boolean {
-  return mount.read_only !== true || mount.type === 'volume' || !existsSync(source);
-}
-
-function inVolume({ type, target, read_only, volume }: Mount, source: string, subpath: string): Mount {
-  const options = {
-    nocopy: type === 'bind' || volume?.nocopy === true,
-    ...(subpath !== '.' && { subpath: subpath.split('$').join('$$') }),
+/** Returns a mount with the same destination and permissions that refers to a path in the given volume. */
+function toVolumeMount(mount: Mount, volumeName: string, subpath: string): Mount {
+  // `nocopy` keeps the engine from filling the volume with files from the image, which a bind mount never gets.
+  const nocopy = mount.type === 'bind' || mount.volume?.nocopy === true;
+  const options = subpath === '.' ? { nocopy } : { nocopy, subpath: escapeDollarSigns(subpath) };
+  return {
+    type: 'volume',
+    source: volumeName,
+    target: mount.target,
+    read_only: mount.read_only,
+    volume: options,
   };
-  return { type: 'volume', source, target, read_only, volume: options };
+}
+
+/** Returns the service with its mounts replaced. A service that mounts a copy also joins `writeGroup`, if given. */
+function replaceMounts(
+  service: ComposeService,
+  replacements: ReadonlyMap<Mount, Mount>,
+  writeGroup: string | null,
+): ComposeService {
+  const { volumes: mounts = [], group_add: groups = [] } = service;
+  if (!mounts.some((mount) => replacements.has(mount))) return service;
+
+  const volumes = mounts.map((mount) => replacements.get(mount) ?? mount);
+  if (writeGroup === null) return { ...service, volumes };
+
+  const uniqueGroups = new Set([...groups, writeGroup]);
+  return { ...service, volumes, group_add: [...uniqueGroups] };
+}
+
+function isWithin(innerPath: string, outerPath: string): boolean {
+  return path.join(innerPath, path.sep).startsWith(path.join(outerPath, path.sep));
+}
+
+function toRelativePosixPath(root: string, hostPath: string): string {
+  return path.relative(root, hostPath).replaceAll(path.sep, '/');
+}
+
+/** Compose reads `$$` as a literal dollar sign. */
+function escapeDollarSigns(text: string): string {
+  return text.split('$').join('$$');
+}
+
+/** Compose prints a literal dollar sign as `$$`. */
+function unescapeDollarSigns(text: string): string {
+  return text.replaceAll('$$', '$');
 }

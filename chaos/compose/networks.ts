@@ -1,6 +1,7 @@
 /**
- * Which of a target's ports are UDP, which of its nodes have no network of their own, and which network faults that
- * rules out. All of it is known before the project starts.
+ * Decides which network faults a compose project supports. That depends on which ports are UDP, and on which nodes have
+ * no network of their own because of `network_mode`. Both facts are known before the project starts, so the lab can
+ * reject a scenario early. Ports are identified by their role, which is the name that the target file gives them.
  */
 import { isNetworkCapability } from '../core/cluster.ts';
 import type { FaultSpec } from '../core/fault-spec.ts';
@@ -12,72 +13,142 @@ import { networkOwnerOf } from './project.ts';
 import { nodeNameOf, nodeNamesOf } from './target.ts';
 import type { Description } from './target.ts';
 
-interface Networks {
-  /** the roles of the UDP ports */
+/**
+ * Maps each node without a network of its own to the owner of the network that it uses. The owner is null if the node
+ * has no network at all.
+ */
+type NetworkOwners = ReadonlyMap<string, string | null>;
+
+interface NetworkLayout {
+  /** The roles of all UDP ports. */
   readonly udpRoles: readonly string[];
-  /** by node: the roles of the TCP ports in its network */
-  readonly tcpRoles: ReadonlyMap<string, readonly string[]>;
-  /** for each node without a network of its own: whose network it uses; null: none */
-  readonly owners: ReadonlyMap<string, string | null>;
+  /** Maps each node that owns a network to the roles of the TCP ports of all nodes in that network. */
+  readonly tcpRolesByOwner: ReadonlyMap<string, readonly string[]>;
+  readonly owners: NetworkOwners;
 }
 
-/** Before the compose files are read, every node counts as the owner of its network. */
-export function networksOf({ services, project }: Pick<Description, 'services' | 'project'>): Networks {
-  const ports = Object.values(services).flatMap((service) => Object.entries(service.ports));
-  const owners = new Map<string, string | null>();
-  for (const name of Object.keys(services)) {
-    const owner = project === undefined ? name : networkOwnerOf(name, project);
-    if (owner === name) continue;
-    const listed = owner === null ? undefined : services[owner];
-    // Compose joins the first replica.
-    const node = owner !== null && listed !== undefined ? nodeNameOf(owner, listed, 1) : owner;
-    for (const sharer of nodeNamesOf(name, { services })) owners.set(sharer, node);
-  }
-  const tcpRoles = new Map<string, readonly string[]>();
-  for (const [name, service] of Object.entries(services))
-    for (const owner of nodeNamesOf(name, { services }).map((node) => owners.get(node) ?? node)) {
-      const roles = Object.entries(service.ports).flatMap(([role, port]) => (isTcp(port) ? role : []));
-      tcpRoles.set(owner, [...(tcpRoles.get(owner) ?? []), ...roles]);
+type TargetWithProject = Pick<Description, 'services' | 'project'>;
+
+/** Computes the network layout. Until the compose files are read, every node counts as the owner of its network. */
+export function networksOf(target: TargetWithProject): NetworkLayout {
+  const owners = computeNetworkOwners(target);
+  const udpRoles: string[] = [];
+  const tcpRolesByOwner = new Map<string, readonly string[]>();
+
+  for (const [serviceName, service] of Object.entries(target.services)) {
+    const tcpRoles: string[] = [];
+    for (const [role, port] of Object.entries(service.ports)) {
+      if (isTcp(port)) tcpRoles.push(role);
+      else udpRoles.push(role);
     }
-  return { udpRoles: ports.flatMap(([role, port]) => (isTcp(port) ? [] : role)), tcpRoles, owners };
-}
 
-/** @returns null if the fault is possible in these networks */
-export function whyNotOnNetworks(spec: FaultSpec, { udpRoles, tcpRoles, owners }: Networks): string | null {
-  const needs = BUILT_IN_FAULTS.find(({ name }) => name === spec.kind)?.needs;
-  if (!isNetworkCapability(needs)) return null;
-  const node = getNamedNodes(spec).find((name) => owners.has(name) && needsOwnNetwork(name, spec, owners));
-  if (node !== undefined) {
-    const owner = owners.get(node) ?? null;
-    return owner === null
-      ? `${node} has no network to disturb; kill or freeze it instead`
-      : `${node} uses the network of ${owner}; list ${owner} in the target and aim the fault at it, which hits both`;
+    for (const node of nodeNamesOf(serviceName, target)) {
+      const owner = owners.get(node) ?? node;
+      const earlierRoles = tcpRolesByOwner.get(owner) ?? [];
+      tcpRolesByOwner.set(owner, [...earlierRoles, ...tcpRoles]);
+    }
   }
-  const closed =
-    spec.kind === 'link'
-      ? spec.nodes?.find((name) => tcpRoles.get(name)?.some((one) => coversPort(spec, one)) === false)
-      : undefined;
-  if (closed !== undefined) return `${closed} has no such TCP port in the target, so nothing can dial it`;
-  const role = spec.kind === 'latency' ? udpRoles.find((one) => coversPort(spec, one)) : undefined;
-  return role === undefined
-    ? null
-    : `a delay works on TCP only, and the port ${role} is UDP; name the TCP ports in \`ports\``;
+
+  return { udpRoles, tcpRolesByOwner, owners };
 }
 
-/** A fault of a network hits all containers in it. So it must not ask more of this node than of the network's owner. */
-function needsOwnNetwork(node: string, spec: FaultSpec, owners: Networks['owners']): boolean {
-  const ownerOf = (name: string): string => owners.get(name) ?? name;
-  const owner = ownerOf(node);
-  const { grudges } = spec;
-  const names = spec.isolated ?? spec.nodes ?? [];
-  if (names.includes(node)) return owner === node || !names.includes(owner);
-  if (grudges === undefined) return false;
-  const cuts = Object.entries(grudges)
-    .flatMap(([at, others]) => others.map((from) => [at, from] as const))
-    .filter(([at, from]) => ownerOf(at) !== ownerOf(from));
-  if (cuts.length === 0) return names.length === 0;
-  // `isolated` nodes are also cut off from an owner that the target does not list.
-  const isCut = (at: string, from: string): boolean =>
-    dropsPacketsFrom(grudges, at, from) || names.includes(at) || names.includes(from);
-  return cuts.some((cut) => cut.includes(node) && !isCut(ownerOf(cut[0]), ownerOf(cut[1])));
+/** Returns why the fault is impossible in this network layout, or null if the layout allows it. */
+export function whyNotOnNetworks(spec: FaultSpec, layout: NetworkLayout): string | null {
+  const neededCapability = BUILT_IN_FAULTS.find(({ name }) => name === spec.kind)?.needs;
+  if (!isNetworkCapability(neededCapability)) return null;
+
+  const ownershipProblem = findOwnershipProblem(spec, layout.owners);
+  if (ownershipProblem !== null) return ownershipProblem;
+
+  if (spec.kind === 'link') return findMissingTcpPortProblem(spec, layout);
+  if (spec.kind === 'latency') return findUdpPortProblem(spec, layout);
+  return null;
+}
+
+function computeNetworkOwners({ services, project }: TargetWithProject): NetworkOwners {
+  const owners = new Map<string, string | null>();
+  if (project === undefined) return owners;
+
+  // Compose joins the network of the owner's first replica. An owner that the target file does not list has no nodes,
+  // so it keeps its service name.
+  const getOwnerNodeName = (ownerName: string): string => {
+    const ownerService = services[ownerName];
+    return ownerService === undefined ? ownerName : nodeNameOf(ownerName, ownerService, 1);
+  };
+
+  for (const serviceName of Object.keys(services)) {
+    const ownerName = networkOwnerOf(serviceName, project);
+    if (ownerName === serviceName) continue;
+
+    const ownerNode = ownerName === null ? null : getOwnerNodeName(ownerName);
+    for (const node of nodeNamesOf(serviceName, { services })) owners.set(node, ownerNode);
+  }
+  return owners;
+}
+
+/** Reports a node that needs a network of its own for this fault, but does not have one. */
+function findOwnershipProblem(spec: FaultSpec, owners: NetworkOwners): string | null {
+  const node = getNamedNodes(spec).find((name) => owners.has(name) && needsOwnNetwork(name, spec, owners));
+  if (node === undefined) return null;
+
+  const owner = owners.get(node) ?? null;
+  if (owner === null) return `${node} has no network to disturb; kill or freeze it instead`;
+  return `${node} uses the network of ${owner}; list ${owner} in the target and aim the fault at it, which hits both`;
+}
+
+/** Reports a node of the fault whose network has none of the TCP ports that the fault selects. */
+function findMissingTcpPortProblem(spec: FaultSpec, { tcpRolesByOwner }: NetworkLayout): string | null {
+  const unreachableNode = spec.nodes?.find((node) => {
+    const tcpRoles = tcpRolesByOwner.get(node);
+    return tcpRoles !== undefined && !tcpRoles.some((role) => coversPort(spec, role));
+  });
+  if (unreachableNode === undefined) return null;
+  return `${unreachableNode} has no such TCP port in the target, so nothing can dial it`;
+}
+
+/** Reports a UDP port among the ports that the fault selects. */
+function findUdpPortProblem(spec: FaultSpec, { udpRoles }: NetworkLayout): string | null {
+  const udpRole = udpRoles.find((role) => coversPort(spec, role));
+  if (udpRole === undefined) return null;
+  return `a delay works on TCP only, and the port ${udpRole} is UDP; name the TCP ports in \`ports\``;
+}
+
+/**
+ * Checks whether the fault would need the node to have a network of its own. A network fault affects all containers
+ * that share a network, so everything that the fault does to this node must also apply to the network's owner.
+ */
+function needsOwnNetwork(node: string, spec: FaultSpec, owners: NetworkOwners): boolean {
+  const getOwner = (name: string): string => owners.get(name) ?? name;
+  const targetedNodes = spec.isolated ?? spec.nodes ?? [];
+
+  if (targetedNodes.includes(node)) {
+    const owner = getOwner(node);
+    const hasNoNetwork = owner === node;
+    return hasNoNetwork || !targetedNodes.includes(owner);
+  }
+
+  // Otherwise the node can only appear in the drop rules of a partition. In each rule, a receiver drops the packets of
+  // a sender.
+  const dropRules = spec.grudges;
+  if (dropRules === undefined) return false;
+
+  const allCuts = Object.entries(dropRules).flatMap(([receiver, senders]) =>
+    senders.map((sender) => ({ receiver, sender })),
+  );
+  const cutsBetweenNetworks = allCuts.filter(
+    ({ receiver, sender }) => getOwner(receiver) !== getOwner(sender),
+  );
+  // A partition that only separates nodes within one network, and isolates no node, would have no effect.
+  if (cutsBetweenNetworks.length === 0) return targetedNodes.length === 0;
+
+  // An isolated node is also cut off from an owner that the target file does not list, which has no drop rules.
+  const isCut = (receiver: string, sender: string): boolean =>
+    dropsPacketsFrom(dropRules, receiver, sender) ||
+    targetedNodes.includes(receiver) ||
+    targetedNodes.includes(sender);
+
+  const cutsOfNode = cutsBetweenNetworks.filter(
+    ({ receiver, sender }) => receiver === node || sender === node,
+  );
+  return cutsOfNode.some(({ receiver, sender }) => !isCut(getOwner(receiver), getOwner(sender)));
 }

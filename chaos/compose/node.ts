@@ -1,4 +1,8 @@
-/** A container of a target, with what the target's file says about its service. */
+/**
+ * One node of a `TargetCluster`, which is a container in the lab's copy of a user's compose project. The class adds to
+ * a plain container what the target file specifies for its service, such as its ports, its data directory and its
+ * readiness probe.
+ */
 import { isDeepStrictEqual } from 'node:util';
 import { ContainerNode } from '../backends/docker/node.ts';
 import type { ContainerNodeContext, ContainerNodeOptions } from '../backends/docker/node.ts';
@@ -15,32 +19,48 @@ import type { Probe } from './probe.ts';
 import { commandOf } from './project.ts';
 import type { Service, Description } from './target.ts';
 
-type TargetModules = ContainerNodeContext & {
+/** The parts of its cluster that a node uses. */
+type TargetNodeDependencies = ContainerNodeContext & {
   readonly target: Description;
   readonly nodes: readonly TargetNode[];
   readonly stableEndpoints: readonly StableEndpoint[];
+  /** Sends the probe to the node. Returns why it failed, or null if it succeeded. */
   trouble(node: TargetNode, probe: Probe, timeoutMs?: number): Promise<string | null>;
 };
 
-/** The engine's default. */
-const HEALTH_TIMEOUT_MS = 30_000;
-/** `date` must see what the node's programs see, so each of them must have loaded the library. */
-const TIME = `for p in /proc/[0-9]*; do grep -qs 'docker-init\\|podman-init\\|tini\\|dumb-init' $p/comm ||
+/** The container engine's default timeout for a health check. */
+const DEFAULT_HEALTH_TIMEOUT_MS = 30_000;
+const MAX_QUOTED_OUTPUT_CHARS = 200;
+const NANOSECONDS_PER_MS = 1e6;
+
+/**
+ * The shell script that prints the container's time in milliseconds since the epoch. The lab shifts that time with
+ * libfaketime. The output of `date` is only meaningful if the node's programs see the same time, so the script first
+ * fails if any process has not loaded the library. It skips init processes, and processes that have ended or whose
+ * memory map it cannot read.
+ */
+const READ_TIME_SCRIPT = `for p in /proc/[0-9]*; do grep -qs 'docker-init\\|podman-init\\|tini\\|dumb-init' $p/comm ||
   ! grep -qs . $p/maps || grep -qs faketime $p/maps || ! [ -e $p/maps ] || exit 1; done; date +%s%3N`;
-/** A command takes this long on a busy machine. */
-const TIME_ERROR_MS = 1_000;
+/** The uncertainty of a time that the script prints. Running a command takes this long on a busy machine. */
+const TIME_UNCERTAINTY_MS = 1_000;
 
 export class TargetNode extends ContainerNode implements AdapterNode {
+  /** The entry for the node's service in the target file. */
   readonly service: Service;
-  /** A process that starts later has another drift, so no command could prove one. */
   readonly clock: NodeClock = {
-    ...createFakedClock(this, async () => Number(await this.runInside(TIME)) || null),
-    errorMs: TIME_ERROR_MS,
+    ...createFakedClock(this, () => this.#readTimeMs()),
+    errorMs: TIME_UNCERTAINTY_MS,
+    // Drift accumulates separately in each process. A newly started `date` would not show the drift of the node's
+    // programs, so the lab could not verify it.
     canDrift: false,
   };
-  readonly #cluster: TargetModules;
+  readonly #cluster: TargetNodeDependencies;
 
-  constructor(cluster: TargetModules, service: Service, options: Omit<ContainerNodeOptions, 'ports'>) {
+  constructor(
+    cluster: TargetNodeDependencies,
+    service: Service,
+    options: Omit<ContainerNodeOptions, 'ports'>,
+  ) {
     super(cluster, { ...options, ports: service.ports });
     this.service = service;
     this.#cluster = cluster;
@@ -50,84 +70,133 @@ export class TargetNode extends ContainerNode implements AdapterNode {
     return this.service.disk ?? null;
   }
 
+  /**
+   * Runs a script in the node's data directory.
+   *
+   * @throws FaultError if a running node uses the same directory.
+   */
   override async runInStateDirectory(script: string): Promise<string> {
-    const own = await this.findStateVolume();
-    for (const other of this.#cluster.nodes)
-      if (
-        other.state === 'running' &&
-        isDeepStrictEqual(await other.findStateVolume().catch(() => null), own)
-      )
-        throw new FaultError(`${other.name} runs on the state of ${this.name}`);
+    const stateVolume = await this.findStateVolume();
+    for (const node of this.#cluster.nodes) {
+      if (node.state !== 'running') continue;
+
+      const otherStateVolume = await node.findStateVolume().catch(() => null);
+      if (isDeepStrictEqual(otherStateVolume, stateVolume)) {
+        throw new FaultError(`${node.name} runs on the state of ${this.name}`);
+      }
+    }
     return super.runInStateDirectory(script);
   }
 
+  /** The role (the name in the target file) of the port that clients use. */
   override get clientRole(): string {
-    const { port } = this.#cluster.target.clients;
-    return Object.hasOwn(this.ports, port) ? port : super.clientRole;
+    const configuredRole = this.#cluster.target.clients.port;
+    return Object.hasOwn(this.ports, configuredRole) ? configuredRole : super.clientRole;
   }
 
+  /** Returns the address of the lab's proxy for this port, or the port's own address if it has no proxy. */
   stableEndpoint(role = this.clientRole): Endpoint {
-    const found = this.#cluster.stableEndpoints.find((one) => one.node === this.name && one.role === role);
-    return found === undefined ? this.endpoint(role) : { host: '127.0.0.1', port: found.proxy.port };
+    const proxiedEndpoint = this.#cluster.stableEndpoints.find(
+      (endpoint) => endpoint.node === this.name && endpoint.role === role,
+    );
+    if (proxiedEndpoint === undefined) return this.endpoint(role);
+    return { host: '127.0.0.1', port: proxiedEndpoint.proxy.port };
   }
 
-  /** Only while it is frozen. Whether it gets ready after a fault is a finding about the target, not evidence. */
+  /**
+   * Sends the readiness probe to a frozen node, to verify that the freeze works. Returns null in every other state,
+   * because whether a node gets ready after a fault is a test result, and not evidence that the fault was healed.
+   */
   override async probe(limitMs: number): Promise<PortReaction | null> {
-    const { ready } = this.service;
-    if (ready === undefined || this.state !== 'frozen') return null;
-    return (await this.#cluster.trouble(this, ready, limitMs)) === null ? 'answered' : 'silent';
+    const readinessProbe = this.service.ready;
+    if (readinessProbe === undefined || this.state !== 'frozen') return null;
+
+    const problem = await this.#cluster.trouble(this, readinessProbe, limitMs);
+    return problem === null ? 'answered' : 'silent';
   }
 
-  /** @returns null if it is ready now, else why not */
+  /**
+   * Returns why the node is not ready, or null if it is ready. The service's readiness probe decides this. Without such
+   * a probe, the container's health check must pass and a port must be open.
+   */
   async whyNotReady(): Promise<string | null> {
     if (this.state !== 'running') return this.state;
-    if (await this.#hasLostNetwork())
+    if (await this.#hasLostNetwork()) {
       return `its network ended with ${this.networkOwner.name}; it must restart to join the new one`;
+    }
     if (this.service.ready !== undefined) return this.#cluster.trouble(this, this.service.ready);
-    const unhealthy = await this.#whyUnhealthy();
-    if (unhealthy !== null) return `health check: ${unhealthy}`;
+
+    const healthProblem = await this.#findHealthCheckProblem();
+    if (healthProblem !== null) return `health check: ${healthProblem}`;
+
+    const clientPort = this.ports[this.#cluster.target.clients.port];
+    const ports = clientPort === undefined ? Object.values(this.ports) : [clientPort];
+    if (ports.length === 0) return null;
+
     // An image may expose ports that nothing listens on, so one open port is enough.
-    const forClients = this.ports[this.#cluster.target.clients.port];
-    const ports = forClients === undefined ? Object.values(this.ports) : [forClients];
-    return ports.length === 0 || (await this.#isAnyOpen(ports))
-      ? null
-      : `nobody listens on ${ports.join(', ')}`;
+    const isListening = await this.#isAnyPortOpen(ports);
+    return isListening ? null : `nobody listens on ${ports.join(', ')}`;
   }
 
+  /** Checks whether the node accepts requests on the port with this role. */
   async listens(role = this.clientRole, signal?: AbortSignal): Promise<boolean> {
-    // The kernel of a frozen node still accepts connections.
-    return this.state !== 'frozen' && this.#isAnyOpen([this.ports[role] ?? 0], signal);
+    // The kernel still accepts connections for a frozen node, so its port would appear to be open.
+    if (this.state === 'frozen') return false;
+    return this.#isAnyPortOpen([this.ports[role] ?? 0], signal);
   }
 
   protected override extractExitMessage(log: string): string {
     return lastWordsIn(log);
   }
 
-  async #isAnyOpen(ports: readonly Service['ports'][string][], signal?: AbortSignal): Promise<boolean> {
-    const reaches = await this.sidecar.probe(
-      ports.filter(isTcp).map((port) => ({ host: this.address, port })),
-      signal,
-    );
-    for (const port of ports)
-      if (!isTcp(port) && (await this.sidecar.isBound(numberOf(port), signal))) return true;
-    return reaches.includes('open');
+  /** Returns the time that the node's programs see, or null if the script prints no time. */
+  async #readTimeMs(): Promise<number | null> {
+    const timeMs = Number(await this.runInside(READ_TIME_SCRIPT));
+    return Number.isNaN(timeMs) || timeMs === 0 ? null : timeMs;
   }
 
+  /** Checks the ports from the node's sidecar, which is a helper container that shares the node's network. */
+  async #isAnyPortOpen(ports: readonly Service['ports'][string][], signal?: AbortSignal): Promise<boolean> {
+    const tcpEndpoints = ports.filter(isTcp).map((port) => ({ host: this.address, port }));
+    const tcpResults = await this.sidecar.probe(tcpEndpoints, signal);
+
+    const udpPorts = ports.filter((port) => !isTcp(port));
+    for (const port of udpPorts) {
+      if (await this.sidecar.isBound(numberOf(port), signal)) return true;
+    }
+    return tcpResults.includes('open');
+  }
+
+  /** A node that uses the network of another container loses that network when the container stops or restarts. */
   async #hasLostNetwork(): Promise<boolean> {
     if (this.networkOwner === this) return false;
-    const [own, owner] = await Promise.all([this.status(), this.networkOwner.status()]);
-    return owner.life === null || Date.parse(owner.life) > Date.parse(own.life ?? '');
+
+    const [nodeStatus, ownerStatus] = await Promise.all([this.status(), this.networkOwner.status()]);
+    // The incarnation of a container is its start time, or null if it does not run.
+    if (ownerStatus.life === null) return true;
+    return Date.parse(ownerStatus.life) > Date.parse(nodeStatus.life ?? '');
   }
 
-  /** Runs the container's health check. The engine's own verdict may be older than the last fault. */
-  async #whyUnhealthy(): Promise<string | null> {
-    const { Test = [], Timeout = 0 } = (await this.inspect()).Config.Healthcheck ?? {};
-    const command = commandOf(Test);
+  /**
+   * Runs the container's health check now, because the health status that the engine reports may be older than the last
+   * fault.
+   *
+   * @returns Why the check failed, or null if it passed or the container has no health check.
+   */
+  async #findHealthCheckProblem(): Promise<string | null> {
+    const inspection = await this.inspect();
+    const { Test: test = [], Timeout: timeoutNs = 0 } = inspection.Config.Healthcheck ?? {};
+    const command = commandOf(test);
     if (command === null) return null;
-    const running = this.exec(command);
-    return untilAborted(running, AbortSignal.timeout(Math.ceil(Timeout / 1e6) || HEALTH_TIMEOUT_MS)).then(
-      ({ exitCode, output }) => (exitCode === 0 ? null : `${exitCode} ${output.slice(0, 200)}`.trim()),
-      errorMessage,
-    );
+
+    const execution = this.exec(command);
+    const timeoutMs = timeoutNs === 0 ? DEFAULT_HEALTH_TIMEOUT_MS : Math.ceil(timeoutNs / NANOSECONDS_PER_MS);
+    const timeout = AbortSignal.timeout(timeoutMs);
+    try {
+      const { exitCode, output } = await untilAborted(execution, timeout);
+      return exitCode === 0 ? null : `${exitCode} ${output.slice(0, MAX_QUOTED_OUTPUT_CHARS)}`.trim();
+    } catch (error) {
+      return errorMessage(error);
+    }
   }
 }

@@ -1,6 +1,12 @@
 /**
- * Starts a copy of a project once, and sees what the files cannot say: which services are jobs, which ports listen and
- * what they answer, and who talks to whom. It looks at the first replica of each service.
+ * Starts a copy of a compose project once, to learn what the compose files cannot show:
+ *
+ * - which services are jobs, meaning that they do one task and then exit;
+ * - which ports are open, and which protocol each port uses;
+ * - which services connect to which other services.
+ *
+ * The command `new` (./scaffold.ts) drafts a target file from the result. Only the first replica of each service is
+ * examined. Commands run in a node's sidecar, which is a helper container that shares the node's network.
  */
 import { once } from 'node:events';
 import { createServer, isIPv6 } from 'node:net';
@@ -8,13 +14,13 @@ import type { AddressInfo } from 'node:net';
 import { pipeline } from 'node:stream';
 import { setTimeout as delay } from 'node:timers/promises';
 import { connectEngine, PROJECT_LABEL, SERVICE_LABEL } from '../backends/docker/engine.ts';
+import type { ContainerInspection } from '../backends/docker/engine.ts';
 import { ensureFaultsImage } from '../backends/docker/image.ts';
 import { endOfLog } from '../core/cluster.ts';
 import { BadFileError } from '../core/util/files.ts';
 import { poll } from '../core/util/poll.ts';
 import { newRunId } from '../core/run/run-directory.ts';
 import { TargetCluster } from './cluster.ts';
-import { START_LIMIT_MS } from './cluster.ts';
 import type { TargetNode } from './node.ts';
 import { ask, Probe } from './probe.ts';
 import { commandOf } from './project.ts';
@@ -28,30 +34,95 @@ export interface Observing {
 }
 
 export interface Observation {
+  /** The services that keep running, with their observed ports and connections. */
   readonly services: readonly Surveyed[];
-  /** the services that keep exchanging packets with others while a client asks the front */
+  /** The names of the services that keep sending packets to other services while a client uses the project. */
   readonly busy: readonly string[];
-  /** from the start of the first container until the last service was ready */
+  /** The time from the start of the first container until the last service was ready. */
   readonly startMs: number;
 }
 
-/** How long a service without a port is watched, in case it opens one or turns out to be a job. A guess. */
-const PATIENCE_MS = 20_000;
-/** A service may open its ports one after the other. */
-const QUIET_MS = 1_500;
-/** A guess: generous, because a slow page must not pass for an unknown protocol. */
-const ANSWER_MS = 10_000;
-const LOOK_EVERY_MS = 500;
-/** Shorter than half the cut of the first scenario. */
-const SPAN_MS = 2_000;
-/** From here on, the kernel hands out ports at random. */
-const EPHEMERAL = 32_768;
-/** A service may end with 0 a few times until those that it needs are there. */
-const JOB_RESTARTS = 5;
-const PORTS_MAX = 12;
-const PATHS = ['/', '/health', '/healthz', '/readyz', '/ping'];
+/** What a starting service is still waiting for. */
+interface PendingCondition {
+  /**
+   * How long the lab waits for the condition:
+   *
+   * - `fatal`: until the target's start limit, and then the start fails.
+   * - `limit`: until the start limit, and then the lab continues without the condition.
+   * - `patience`: for `GRACE_PERIOD_MS`, and then the lab continues without the condition.
+   */
+  readonly waitPolicy: 'fatal' | 'limit' | 'patience';
+  readonly description: string;
+}
 
-/** @param target names the files; its services are ignored. @throws BadFileError, or the signal's reason */
+/** The state of a starting service at one moment. */
+interface ServiceSnapshot {
+  readonly service: Surveyed;
+  /** Null if the service is ready. */
+  readonly pending: PendingCondition | null;
+}
+
+/** What the lab has learned so far while it waits for the project to start. */
+interface StartupState {
+  /** The names of the services that have turned out to be jobs. */
+  readonly jobs: Set<string>;
+  /** The names of the services that have passed their readiness check. */
+  readonly healthyServices: Set<string>;
+  /** When the first container started, in milliseconds since the epoch. */
+  firstStartedAt: number;
+}
+
+/** A row of the socket table in a node's network. */
+interface SocketInfo {
+  /** The local port number. */
+  readonly number: number;
+  readonly isUdp: boolean;
+  readonly isListening: boolean;
+  readonly peerAddress: string;
+}
+
+/** Sends a probe to one particular port. Returns the response, or '' if there is none. */
+type ProbeSender = (probe: Question) => Promise<string>;
+
+/**
+ * How long the lab waits for something that may never happen, such as a service without ports opening a port or turning
+ * out to be a job. The value is an estimate.
+ */
+const GRACE_PERIOD_MS = 20_000;
+/** A service may open its ports one after the other, so the start is only over when nothing changes for this long. */
+const QUIET_PERIOD_MS = 1_500;
+/** A generous estimate, because a slow page must not be mistaken for an unknown protocol. */
+const RESPONSE_TIMEOUT_MS = 10_000;
+const POLL_INTERVAL_MS = 500;
+/** How long packets are counted at a time. This is less than half as long as the drafted scenario's partition. */
+const TRAFFIC_WINDOW_MS = 2_000;
+/** A service must send packets in this many windows in a row, which rules out leftover traffic from its start. */
+const TRAFFIC_WINDOW_COUNT = 2;
+/** The kernel assigns the ports from this number upwards at random. */
+const FIRST_EPHEMERAL_PORT = 32_768;
+/**
+ * A restarting service that exits with code 0 counts as a job only after this many restarts, because a service may exit
+ * a few times until the services that it depends on are running.
+ */
+const MIN_JOB_RESTARTS = 5;
+const MAX_PORTS_PER_SERVICE = 12;
+/** The paths that the lab tries on an HTTP port, in this order. */
+const CANDIDATE_PATHS = ['/', '/health', '/healthz', '/readyz', '/ping'];
+
+/**
+ * Matches a row of `ss -Htuan`, and captures the protocol, the state, the local address and port, and the peer's
+ * address and port.
+ */
+const SOCKET_ROW = /^(tcp|udp) +(\S+) +\d+ +\d+ +(\S+):(\d+) +\[?(?:::ffff:)?(\S+?)]?:(\S+)/gm;
+const LOOPBACK_ADDRESS = /^(\[::ffff:)?127\.|^\[::1]/;
+
+/**
+ * Starts a copy of the project, observes it, and removes it.
+ *
+ * @param target Names the compose files. Its `services` are ignored.
+ * @param guesses What the compose files and the images suggest about the services.
+ * @throws BadFileError if the project does not start, or the signal's reason if the signal is aborted.
+ */
 export async function observe(
   target: Description,
   guesses: readonly Surveyed[],
@@ -60,196 +131,371 @@ export async function observe(
   const { signal, progress } = options;
   const engine = await connectEngine();
   await ensureFaultsImage(engine, progress, signal);
-  const own = guesses.filter(({ service }) => service.network_mode === undefined);
-  const services = Object.fromEntries(own.map(({ name, replicas }) => [name, { replicas, ports: {} }]));
+
+  // Only a service with a network of its own becomes a node of the cluster.
+  const servicesWithNetwork = guesses.filter((guess) => guess.service.network_mode === undefined);
+  const services = Object.fromEntries(
+    servicesWithNetwork.map(({ name, replicas }) => [name, { replicas, ports: {} }]),
+  );
   const cluster = new TargetCluster(
     engine,
     { ...target, services },
     { ...options, runId: newRunId(), variables: target.variables, preparation: { faults: [] } },
   );
+
   try {
     await cluster.open();
-    const { services: started, startMs } = await settle(cluster, guesses, options);
+    const { runningServices, startupMs } = await waitForStartup(cluster, guesses, options);
+
     progress('asking each port for its protocol');
-    const asked = await Promise.all(started.map((one) => withProbes(nodeOf(cluster, one), one, options)));
-    const linked = await Promise.all(asked.map((one) => withCalls(cluster, one)));
-    const busy = await busyAmong(cluster, linked, options);
+    const servicesWithProbes = await Promise.all(
+      runningServices.map((service) => detectProtocols(findNode(cluster, service), service, options)),
+    );
+    const servicesWithConnections = await Promise.all(
+      servicesWithProbes.map((service) => detectConnections(cluster, service)),
+    );
+    const busyServices = await findBusyServices(cluster, servicesWithConnections, options);
+
     signal.throwIfAborted();
-    return { services: linked, busy, startMs };
+    return { services: servicesWithConnections, busy: busyServices, startMs: startupMs };
   } finally {
     progress('removing the copy');
-    for (const left of (await cluster.close()).leftovers) progress(`left behind: ${left}`);
+    const { leftovers } = await cluster.close();
+    for (const leftover of leftovers) progress(`left behind: ${leftover}`);
   }
 }
 
-/** What is missing, and how long to wait for it: `PATIENCE_MS`, or the start limit. Only `fatal` is then an error. */
-type Lack = readonly [wait: 'fatal' | 'limit' | 'patience', what: string];
-
-/** Waits until each service has ended well, or is healthy and listens. @returns those that keep running */
-async function settle(cluster: TargetCluster, guesses: readonly Surveyed[], { signal, progress }: Observing) {
+/** Waits until each service has either finished as a job, or is healthy and listens on its ports. */
+async function waitForStartup(
+  cluster: TargetCluster,
+  guesses: readonly Surveyed[],
+  options: Observing,
+): Promise<{ readonly runningServices: readonly Surveyed[]; readonly startupMs: number }> {
+  const { signal, progress } = options;
   const { dockerode } = cluster.engine.container;
   const filters = { label: [`${PROJECT_LABEL}=${cluster.project}`] };
   const containers = await dockerode.listContainers({ all: true, filters });
-  const [begunAt, limitMs] = [
-    Date.now(),
-    cluster.target['start-limit'] ?? START_LIMIT_MS + (await cluster.startPeriodMs()),
-  ];
-  const [jobs, healthy] = [new Set<string>(), new Set<string>()];
-  let firstAt = begunAt;
 
-  async function look(guess: Surveyed): Promise<{ seen: Surveyed; lack: Lack | null }> {
-    const { name, ports: declared } = guess;
-    const container = containers.find(({ Labels }) => Labels[SERVICE_LABEL] === name);
-    const { State, Config, RestartCount } = await dockerode.getContainer(container?.Id ?? '').inspect();
-    const node = nodeOf(cluster, guess);
-    firstAt = Math.min(firstAt, Date.parse(State.StartedAt));
-    if (!State.Running || State.Restarting) {
-      if (State.ExitCode === 0 && (!State.Restarting || RestartCount >= JOB_RESTARTS)) {
-        progress(`${name} is a job: it ended with 0`);
-        jobs.add(name);
-      }
-      const ended = `ended with ${State.ExitCode}: ${endOfLog((await node?.logs()) ?? '')}`;
-      if (State.ExitCode !== 0 && !State.Restarting) throw new BadFileError(`${name} ${ended}`);
-      return { seen: guess, lack: ['fatal', ended] };
-    }
-    const sockets = (await socketsOf(node)).filter(({ isListening }) => isListening);
-    const open = declared.filter((port) => sockets.some((socket) => isSame(socket, port)));
-    const fixed = sockets.filter(({ number }) => number < EPHEMERAL);
-    const others = open.length + fixed.length > 0 ? fixed : sockets.filter(({ isUdp }) => !isUdp);
-    const found = others.map(({ number, isUdp }): Port => ({ number, isUdp, source: 'found' }));
-    const ports = distinct([...open, ...found.toSorted((a, b) => a.number - b.number)]).slice(0, PORTS_MAX);
-    const seen = { ...guess, ports, health: commandOf(Config.Healthcheck?.Test) };
-    const unready = node === undefined || healthy.has(name) ? null : await cluster.whyNotReady(node);
-    if (unready !== null) return { seen, lack: ['fatal', unready] };
-    healthy.add(name);
-    return { seen, lack: lackOf(guess, seen) };
-  }
+  const waitStartedAt = Date.now();
+  const startLimitMs = await cluster.readStartLimitMs();
+  const maxWaitMsByPolicy = { fatal: Infinity, limit: startLimitMs, patience: GRACE_PERIOD_MS };
+  const state: StartupState = { jobs: new Set(), healthyServices: new Set(), firstStartedAt: waitStartedAt };
 
-  let last = { text: '', at: begunAt };
-  const services = await poll(
-    async () => {
-      const looks = await Promise.all(guesses.filter(({ name }) => !jobs.has(name)).map(look));
-      const lasting = looks.filter(({ seen }) => !jobs.has(seen.name));
-      const [now, text] = [
-        Date.now(),
-        JSON.stringify(lasting.map(({ seen, lack }) => [seen.ports, lack?.[0]])),
-      ];
-      const waits = { fatal: Infinity, limit: limitMs, patience: PATIENCE_MS };
-      const lacks = lasting.flatMap(({ seen, lack }) =>
-        lack !== null && now - begunAt < waits[lack[0]] ? `${seen.name} (${lack[1]})` : [],
-      );
-      const told = lacks.join(', ');
-      if (now - begunAt >= limitMs && told !== '')
-        throw new BadFileError(`not ready after ${limitMs / 1000} s; --start-limit allows more: ${told}`);
-      if (told !== '' && text !== last.text) progress(`waiting for ${told}`);
-      last = { text, at: text === last.text ? last.at : now };
-      const isQuiet = now - last.at >= QUIET_MS || now - begunAt >= limitMs;
-      return told === '' && isQuiet ? lasting.map(({ seen }) => seen) : null;
-    },
-    { everyMs: LOOK_EVERY_MS, budgetMs: Infinity, signal },
-  );
-  return { services: services ?? [], startMs: last.at - firstAt };
-}
-
-function lackOf(guess: Surveyed, { ports, health, service }: Surveyed): Lack | null {
-  if (looksLikeJob(guess) && ports.length === 0) return ['limit', 'it may be a job'];
-  if (service.network_mode !== undefined) return null;
-  const closed = guess.ports.filter(
-    (port) => port.source !== 'found' && !ports.some((one) => isSame(one, port)),
-  );
-  const what = `nothing listens on ${closed.map(({ number }) => number).join(', ')}, except perhaps for localhost`;
-  if (closed.length > 0 && ports.some(({ source }) => source !== 'found')) return ['patience', what];
-  if (closed.some(({ source }) => source === 'published')) return ['fatal', what];
-  if (closed.length > 0) return [ports.length === 0 ? 'limit' : 'patience', what];
-  return ports.length === 0 && health === null ? ['patience', 'it may open a port, or be a job'] : null;
-}
-
-/** Without those of the loopback, where Docker's DNS also is. */
-async function socketsOf(node: TargetNode | undefined) {
-  const table = await inside(node, 'ss -Htuan');
-  const rows = table.matchAll(/^(tcp|udp) +(\S+) +\d+ +\d+ +(\S+):(\d+) +\[?(?:::ffff:)?(\S+?)]?:(\S+)/gm);
-  return Array.from(rows)
-    .filter(([, , , local = '']) => !/^(\[::ffff:)?127\.|^\[::1]/.test(local))
-    .map(([, protocol, state, , number, peer = '']) => ({
-      number: Number(number),
-      isUdp: protocol === 'udp',
-      isListening: state === 'LISTEN' || state === 'UNCONN',
-      peer,
-    }));
-}
-
-async function withProbes(
-  node: TargetNode | undefined,
-  seen: Surveyed,
-  options: Observing,
-): Promise<Surveyed> {
-  if (node === undefined) return seen;
-  const withProbe = async (port: Port): Promise<Port> => {
-    const asking = (question: Question): Promise<string> => answerOf(node, port, question, options.signal);
-    const probe = port.isUdp
-      ? undefined
-      : await questionFor(asking, requestIn(seen.health, port.number), options);
-    const speaks = probe?.http ?? (probe?.tcp === undefined ? 'no known protocol' : 'Redis');
-    const tls = probe?.tls === undefined ? '' : ', over TLS';
-    options.progress(
-      `${seen.name}:${port.number}${port.isUdp ? '/udp is open' : ` answers ${speaks}${tls}`}`,
+  /** Takes a snapshot of each service that has not turned out to be a job. */
+  const takeSnapshots = async (): Promise<readonly ServiceSnapshot[]> => {
+    const candidates = guesses.filter(({ name }) => !state.jobs.has(name));
+    const snapshots = await Promise.all(
+      candidates.map(async (guess) => {
+        const container = containers.find(({ Labels }) => Labels[SERVICE_LABEL] === guess.name);
+        const inspection = await dockerode.getContainer(container?.Id ?? '').inspect();
+        return takeSnapshot(cluster, guess, inspection, state, options);
+      }),
     );
-    return { ...port, probe };
+    // Taking a snapshot may have revealed that a service is a job.
+    return snapshots.filter(({ service }) => !state.jobs.has(service.name));
   };
-  return { ...seen, ports: await Promise.all(seen.ports.map(withProbe)) };
-}
 
-async function questionFor(
-  asking: (question: Question) => Promise<string>,
-  ofHealth: Question | undefined,
-  { signal }: Observing,
-): Promise<Question | undefined> {
-  const tls = 'insecure';
-  const plain = await asking({ http: 'GET /' });
-  // Some servers answer plain HTTP on a port for TLS, with 400.
-  if (plain === '' || plain.startsWith('400')) {
-    const questions = [{ http: 'GET /', tls }, PING, { ...PING, tls }, { connect: true, tls }] as const;
-    const [https, ...answers] = await Promise.all(questions.map(asking));
-    if (https !== '') return pageFor({ tls });
-    const fits = (answer: string, i: number): boolean =>
-      i < 2 ? RegExp(PING.ok).test(answer) : answer !== '';
-    if (plain === '') return questions.slice(1)[answers.findIndex(fits)];
-  }
-  return pageFor({});
-
-  /** The page with the best status. A proxy answers 5xx until the service behind it is ready. */
-  async function pageFor(over: Question): Promise<Question | undefined> {
-    const best = async (): Promise<Question | null> => {
-      let [page, status]: [Question | null, string] = [null, '5'];
-      for (const http of new Set([ofHealth?.http ?? 'GET /', ...PATHS.map((path) => `GET ${path}`)])) {
-        const [got = '5'] = await asking({ http, ...over });
-        if (got === '2') return { http, ...over };
-        if (got < status) [page, status] = [{ http, ...over, ok: `^${got}` }, got];
+  /** Describes the conditions that are still worth waiting for. Returns '' if there are none. */
+  const describePendingConditions = (snapshots: readonly ServiceSnapshot[], elapsedMs: number): string => {
+    const descriptions: string[] = [];
+    for (const { service, pending } of snapshots) {
+      if (pending !== null && elapsedMs < maxWaitMsByPolicy[pending.waitPolicy]) {
+        descriptions.push(`${service.name} (${pending.description})`);
       }
-      return page;
-    };
-    return (await poll(best, { everyMs: LOOK_EVERY_MS, budgetMs: PATIENCE_MS, signal })) ?? undefined;
-  }
+    }
+    return descriptions.join(', ');
+  };
+
+  // The fingerprint changes whenever the ports or the wait policy of any service change.
+  let lastFingerprint = '';
+  let lastChangeAt = waitStartedAt;
+
+  /** Returns the running services once the start is over, and null before that. */
+  const checkStartup = async (): Promise<readonly Surveyed[] | null> => {
+    const snapshots = await takeSnapshots();
+    const now = Date.now();
+    const elapsedMs = now - waitStartedAt;
+    const isTimeOver = elapsedMs >= startLimitMs;
+
+    const pendingText = describePendingConditions(snapshots, elapsedMs);
+    const isWaiting = pendingText !== '';
+    if (isTimeOver && isWaiting) {
+      throw new BadFileError(
+        `not ready after ${startLimitMs / 1000} s; --start-limit allows more: ${pendingText}`,
+      );
+    }
+
+    const fingerprint = JSON.stringify(
+      snapshots.map(({ service, pending }) => [service.ports, pending?.waitPolicy]),
+    );
+    if (fingerprint !== lastFingerprint) {
+      if (isWaiting) progress(`waiting for ${pendingText}`);
+      lastFingerprint = fingerprint;
+      lastChangeAt = now;
+    }
+
+    const isQuiet = now - lastChangeAt >= QUIET_PERIOD_MS;
+    const hasStarted = !isWaiting && (isQuiet || isTimeOver);
+    return hasStarted ? snapshots.map(({ service }) => service) : null;
+  };
+
+  // The poll needs no time limit, because `checkStartup` enforces the start limit.
+  const runningServices = await poll(checkStartup, { everyMs: POLL_INTERVAL_MS, budgetMs: Infinity, signal });
+  return { runningServices: runningServices ?? [], startupMs: lastChangeAt - state.firstStartedAt };
 }
 
-/** Asks through the side container: the port is not published, and a Mac cannot reach containers. '': no answer */
-async function answerOf(node: TargetNode, { number }: Port, question: Question, stop: AbortSignal) {
+/**
+ * Examines one starting service, and records in `state` whether it is a job or has become healthy.
+ *
+ * @throws BadFileError if the service has failed and is not being restarted.
+ */
+async function takeSnapshot(
+  cluster: TargetCluster,
+  guess: Surveyed,
+  inspection: ContainerInspection,
+  state: StartupState,
+  { progress }: Observing,
+): Promise<ServiceSnapshot> {
+  const { name } = guess;
+  const { StartedAt: startedAt, Running: isRunning, Restarting: isRestarting } = inspection.State;
+  const node = findNode(cluster, guess);
+  state.firstStartedAt = Math.min(state.firstStartedAt, Date.parse(startedAt));
+
+  if (!isRunning || isRestarting) {
+    const exitCode = inspection.State.ExitCode;
+    const isJob = exitCode === 0 && (!isRestarting || inspection.RestartCount >= MIN_JOB_RESTARTS);
+    if (isJob) {
+      progress(`${name} is a job: it ended with 0`);
+      state.jobs.add(name);
+    }
+
+    const log = (await node?.logs()) ?? '';
+    const description = `ended with ${exitCode}: ${endOfLog(log)}`;
+    if (exitCode !== 0 && !isRestarting) throw new BadFileError(`${name} ${description}`);
+    return { service: guess, pending: { waitPolicy: 'fatal', description } };
+  }
+
+  const ports = await detectOpenPorts(node, guess.ports);
+  const service: Surveyed = { ...guess, ports, health: commandOf(inspection.Config.Healthcheck?.Test) };
+
+  if (node !== undefined && !state.healthyServices.has(name)) {
+    const notReadyReason = await cluster.whyNotReady(node);
+    if (notReadyReason !== null) {
+      return { service, pending: { waitPolicy: 'fatal', description: notReadyReason } };
+    }
+  }
+
+  state.healthyServices.add(name);
+  return { service, pending: findPendingCondition(guess, service) };
+}
+
+/** Lists the ports on which the node listens. The expected ports come first, and then the others by number. */
+async function detectOpenPorts(
+  node: TargetNode | undefined,
+  expectedPorts: readonly Port[],
+): Promise<readonly Port[]> {
+  const allSockets = await listSockets(node);
+  const sockets = allSockets.filter(({ isListening }) => isListening);
+  const openExpectedPorts = expectedPorts.filter((port) => sockets.some((socket) => isSame(socket, port)));
+
+  // A port in the ephemeral range may be random. Such a port counts only if it is TCP and no other port is open.
+  const fixedSockets = sockets.filter(({ number }) => number < FIRST_EPHEMERAL_PORT);
+  const hasReliablePort = openExpectedPorts.length > 0 || fixedSockets.length > 0;
+  const usableSockets = hasReliablePort ? fixedSockets : sockets.filter(({ isUdp }) => !isUdp);
+  const discoveredPorts = usableSockets
+    .map(({ number, isUdp }): Port => ({ number, isUdp, source: 'found' }))
+    .toSorted((a, b) => a.number - b.number);
+
+  return distinct([...openExpectedPorts, ...discoveredPorts]).slice(0, MAX_PORTS_PER_SERVICE);
+}
+
+/** Compares a healthy service with what the files suggested. Returns null if there is nothing more to wait for. */
+function findPendingCondition(guess: Surveyed, observed: Surveyed): PendingCondition | null {
+  const hasOpenPort = observed.ports.length > 0;
+  if (looksLikeJob(guess) && !hasOpenPort) return { waitPolicy: 'limit', description: 'it may be a job' };
+  if (observed.service.network_mode !== undefined) return null;
+
+  const isDeclaredInCompose = (port: Port): boolean => port.source !== 'found';
+  const isOpen = (port: Port): boolean => observed.ports.some((openPort) => isSame(openPort, port));
+  const closedPorts = guess.ports.filter((port) => isDeclaredInCompose(port) && !isOpen(port));
+
+  if (closedPorts.length > 0) {
+    const portList = closedPorts.map(({ number }) => number).join(', ');
+    const description = `nothing listens on ${portList}, except perhaps for localhost`;
+
+    const hasOpenDeclaredPort = observed.ports.some(isDeclaredInCompose);
+    if (hasOpenDeclaredPort) return { waitPolicy: 'patience', description };
+
+    const hasClosedPublishedPort = closedPorts.some(({ source }) => source === 'published');
+    if (hasClosedPublishedPort) return { waitPolicy: 'fatal', description };
+    return { waitPolicy: hasOpenPort ? 'patience' : 'limit', description };
+  }
+
+  const hasHealthCheck = observed.health !== null;
+  if (hasOpenPort || hasHealthCheck) return null;
+  return { waitPolicy: 'patience', description: 'it may open a port, or be a job' };
+}
+
+/** Lists the node's sockets, except those on the loopback interface, where Docker's DNS server also listens. */
+async function listSockets(node: TargetNode | undefined): Promise<readonly SocketInfo[]> {
+  const table = await runInSidecar(node, 'ss -Htuan');
+  const sockets: SocketInfo[] = [];
+
+  for (const row of table.matchAll(SOCKET_ROW)) {
+    const [, protocol, socketState, localAddress = '', localPort, peerAddress = ''] = row;
+    if (LOOPBACK_ADDRESS.test(localAddress)) continue;
+
+    sockets.push({
+      number: Number(localPort),
+      isUdp: protocol === 'udp',
+      // `ss` shows a bound UDP socket as UNCONN.
+      isListening: socketState === 'LISTEN' || socketState === 'UNCONN',
+      peerAddress,
+    });
+  }
+  return sockets;
+}
+
+/** Returns the service with a working probe for each port whose protocol the lab recognises. */
+async function detectProtocols(
+  node: TargetNode | undefined,
+  service: Surveyed,
+  { signal, progress }: Observing,
+): Promise<Surveyed> {
+  if (node === undefined) return service;
+
+  const addProbe = async (port: Port): Promise<Port> => {
+    const sendToPort: ProbeSender = (probe) => sendThroughSidecar(node, port, probe, signal);
+    const healthCheckProbe = requestIn(service.health, port.number);
+    const workingProbe = port.isUdp
+      ? undefined
+      : await findWorkingProbe(sendToPort, healthCheckProbe, signal);
+
+    progress(`${service.name}:${port.number}${describeProtocol(port, workingProbe)}`);
+    return { ...port, probe: workingProbe };
+  };
+
+  const ports = await Promise.all(service.ports.map(addProbe));
+  return { ...service, ports };
+}
+
+/** Returns the text that follows the port's number in a progress line. */
+function describeProtocol(port: Port, probe: Question | undefined): string {
+  if (port.isUdp) return '/udp is open';
+
+  // The only plain TCP probe that the lab tries is the PING of Redis.
+  const tcpProtocol = probe?.tcp === undefined ? 'no known protocol' : 'Redis';
+  const protocol = probe?.http ?? tcpProtocol;
+  const tlsSuffix = probe?.tls === undefined ? '' : ', over TLS';
+  return ` answers ${protocol}${tlsSuffix}`;
+}
+
+/**
+ * Tries HTTP, HTTPS, Redis, Redis over TLS and a bare TLS handshake on a port.
+ *
+ * @param healthCheckProbe The HTTP request that the service's health check sends to this port, if there is one.
+ * @returns A probe that succeeds on the port, or undefined if the protocol is unknown.
+ */
+async function findWorkingProbe(
+  sendToPort: ProbeSender,
+  healthCheckProbe: Question | undefined,
+  signal: AbortSignal,
+): Promise<Question | undefined> {
+  const findPage = (tlsSettings: Question) =>
+    waitForHttpPage(sendToPort, healthCheckProbe, tlsSettings, signal);
+
+  // Some servers respond with status 400 to plain HTTP on a TLS port, so that status does not decide the protocol.
+  const httpResponse = await sendToPort({ http: 'GET /' });
+  if (httpResponse !== '' && !httpResponse.startsWith('400')) return findPage({});
+
+  const tls = 'insecure';
+  const redisOverTlsProbe: Question = { ...PING, tls };
+  const handshakeProbe: Question = { connect: true, tls };
+  const [httpsResponse, redisResponse, redisOverTlsResponse, handshakeResponse] = await Promise.all([
+    sendToPort({ http: 'GET /', tls }),
+    sendToPort(PING),
+    sendToPort(redisOverTlsProbe),
+    sendToPort(handshakeProbe),
+  ]);
+  if (httpsResponse !== '') return findPage({ tls });
+  if (httpResponse !== '') return findPage({});
+
+  const redisResponsePattern = RegExp(PING.ok);
+  if (redisResponsePattern.test(redisResponse)) return PING;
+  if (redisResponsePattern.test(redisOverTlsResponse)) return redisOverTlsProbe;
+  return handshakeResponse === '' ? undefined : handshakeProbe;
+}
+
+/**
+ * Finds the page with the best status on an HTTP port. A reverse proxy responds with 5xx until the service behind it is
+ * ready, so the search is repeated while no page has a better status.
+ *
+ * @param tlsSettings The field `tls` for an HTTPS port, or an empty object for plain HTTP.
+ * @returns A probe for the page, or undefined if no page works within the grace period.
+ */
+async function waitForHttpPage(
+  sendToPort: ProbeSender,
+  healthCheckProbe: Question | undefined,
+  tlsSettings: Question,
+  signal: AbortSignal,
+): Promise<Question | undefined> {
+  const preferredRequest = healthCheckProbe?.http ?? 'GET /';
+  const commonRequests = CANDIDATE_PATHS.map((path) => `GET ${path}`);
+  const requests = new Set([preferredRequest, ...commonRequests]);
+
+  const findBestPage = async (): Promise<Question | null> => {
+    let bestProbe: Question | null = null;
+    // The class of a status is its first digit, and lower is better. No response is treated like a 5xx status.
+    let bestStatusClass = '5';
+
+    for (const http of requests) {
+      const response = await sendToPort({ http, ...tlsSettings });
+      const statusClass = response[0] ?? '5';
+      if (statusClass === '2') return { http, ...tlsSettings };
+
+      if (statusClass < bestStatusClass) {
+        // By default a probe accepts only 2xx, so this probe names the class that it expects.
+        bestProbe = { http, ...tlsSettings, ok: `^${statusClass}` };
+        bestStatusClass = statusClass;
+      }
+    }
+    return bestProbe;
+  };
+
+  const probe = await poll(findBestPage, { everyMs: POLL_INTERVAL_MS, budgetMs: GRACE_PERIOD_MS, signal });
+  return probe ?? undefined;
+}
+
+/**
+ * Sends a probe to a port of the node through a tunnel in its sidecar. The tunnel is needed because the port is not
+ * published, and macOS cannot reach the addresses of containers.
+ *
+ * @returns The response, or '' if there is none.
+ */
+async function sendThroughSidecar(
+  node: TargetNode,
+  port: Port,
+  probe: Question,
+  stopSignal: AbortSignal,
+): Promise<string> {
   if (node.state !== 'running') return '';
-  const tunnel = await node.sidecar.connect({ host: node.address, port: number });
+
+  // A probe needs an address to connect to, so a local server forwards its connection into the tunnel.
+  const tunnel = await node.sidecar.connect({ host: node.address, port: port.number });
   const server = createServer((socket) => {
     pipeline(tunnel.output, socket, () => undefined);
     socket.pipe(tunnel.input);
   });
   await once(server.listen(0, '127.0.0.1'), 'listening');
-  const endpoint = () => ({ host: '127.0.0.1', port: (server.address() as AddressInfo).port });
-  const signal = AbortSignal.any([stop, AbortSignal.timeout(ANSWER_MS)]);
-  const asked = {
+
+  const signal = AbortSignal.any([stopSignal, AbortSignal.timeout(RESPONSE_TIMEOUT_MS)]);
+  const tunnelledNode = {
     name: node.name,
-    endpoint,
+    endpoint: () => ({ host: '127.0.0.1', port: (server.address() as AddressInfo).port }),
     listens: () => node.listens(),
     exec: node.exec.bind(node),
   };
-  return ask(asked, Probe.parse(question), {}, signal)
+  return ask(tunnelledNode, Probe.parse(probe), {}, signal)
     .catch(() => '')
     .finally(() => {
       server.close();
@@ -257,57 +503,91 @@ async function answerOf(node: TargetNode, { number }: Port, question: Question, 
     });
 }
 
-/** A connection that has just been closed still shows. */
-async function withCalls(cluster: TargetCluster, seen: Surveyed): Promise<Surveyed> {
-  const sockets = await socketsOf(nodeOf(cluster, seen));
-  const outgoing = sockets.filter(
-    (one) => !sockets.some((own) => own.isListening && own.number === one.number),
+/**
+ * Returns the service with the services to which it has connections added to those that it calls. The socket table also
+ * shows connections that were closed recently.
+ */
+async function detectConnections(cluster: TargetCluster, service: Surveyed): Promise<Surveyed> {
+  const sockets = await listSockets(findNode(cluster, service));
+
+  // An incoming connection has the local port of a listening socket.
+  const listeningPorts = sockets.filter(({ isListening }) => isListening).map(({ number }) => number);
+  const outgoingSockets = sockets.filter(({ number }) => !listeningPorts.includes(number));
+
+  const calledNodes = cluster.nodes.filter((node) =>
+    outgoingSockets.some(({ peerAddress }) => listAddresses(node).includes(peerAddress)),
   );
-  const called = cluster.nodes.filter((node) =>
-    outgoing.some(({ peer }) => addressesOf(node).includes(peer)),
-  );
-  return { ...seen, calls: [...seen.calls, ...called.map(({ serviceName }) => serviceName)] };
+  const newlyCalledServices = calledNodes.map(({ serviceName }) => serviceName);
+  return { ...service, calls: [...service.calls, ...newlyCalledServices] };
 }
 
-/** A cut is proven only if it stops packets of the project. An idle connection has none. */
-async function busyAmong(
+/**
+ * Lists the services that keep sending packets to other services while a client uses the project. The lab can only
+ * verify a network partition that drops some of the project's packets, and an idle connection has no packets.
+ */
+async function findBusyServices(
   cluster: TargetCluster,
   services: readonly Surveyed[],
   { signal, progress }: Observing,
-) {
-  const front = frontOf(services);
-  const running = cluster.nodes.filter(({ state }) => state === 'running');
-  if (front === null || running.length < 2) return [];
+): Promise<readonly string[]> {
+  const entryPoint = frontOf(services);
+  const runningNodes = cluster.nodes.filter(({ state }) => state === 'running');
+  if (entryPoint === null || runningNodes.length < 2) return [];
+
   progress('watching who talks to whom');
-  let busy = running.filter((node) => services.some((one) => nodeOf(cluster, one) === node));
-  for (const node of busy) {
-    const peers = running.flatMap((other) => (other === node ? [] : addressesOf(other)));
-    const rules = peers.map(
-      (peer) => `${isIPv6(peer) ? 'ip6' : 'ip'} daddr ${peer} meta l4proto { tcp, udp } counter name sent;`,
-    );
-    const chain = `chain out { type filter hook output priority 0; ${rules.join(' ')} }`;
-    await inside(node, `nft 'table inet watch { counter sent {}; ${chain}; }'`);
+  const isFirstReplica = (node: TargetNode): boolean =>
+    services.some((service) => findNode(cluster, service) === node);
+  let busyNodes = runningNodes.filter(isFirstReplica);
+  for (const node of busyNodes) {
+    const peers = runningNodes.filter((peer) => peer !== node);
+    await installPacketCounter(node, peers);
   }
-  const [entry, { probe }] = [nodeOf(cluster, front.service), front.port];
-  // Packets in two spans are not just the last traces of the start.
-  for (let span = 0; span < 2; span += 1) {
-    const asking = entry && probe && answerOf(entry, front.port, probe, signal);
-    await Promise.all([asking, delay(SPAN_MS, null, { signal })]);
-    const counts = await Promise.all(busy.map((node) => inside(node, 'nft reset counter inet watch sent')));
-    busy = busy.filter((_, i) => /packets [1-9]/.test(counts[i] ?? ''));
+
+  const entryNode = findNode(cluster, entryPoint.service);
+  const entryPort = entryPoint.port;
+  const sendClientRequest = async (): Promise<void> => {
+    if (entryNode === undefined || entryPort.probe === undefined) return;
+    await sendThroughSidecar(entryNode, entryPort, entryPort.probe, signal);
+  };
+
+  for (let windowIndex = 0; windowIndex < TRAFFIC_WINDOW_COUNT; windowIndex += 1) {
+    await Promise.all([sendClientRequest(), delay(TRAFFIC_WINDOW_MS, null, { signal })]);
+    const hasSentPackets = await Promise.all(busyNodes.map((node) => readAndResetPacketCounter(node)));
+    busyNodes = busyNodes.filter((_node, index) => hasSentPackets[index]);
   }
-  return busy.map(({ serviceName }) => serviceName);
+  return busyNodes.map(({ serviceName }) => serviceName);
 }
 
-/** Runs a script in the node's network. The node may end at any time; then there is no output. */
-async function inside(node: TargetNode | undefined, script: string): Promise<string> {
-  return node?.state === 'running' ? node.sidecar.shell(script, '').catch(() => '') : '';
+/** Adds an nftables counter for the TCP and UDP packets that the node sends to the given peers. */
+async function installPacketCounter(node: TargetNode, peers: readonly TargetNode[]): Promise<void> {
+  const rules = peers.flatMap(listAddresses).map((address) => {
+    const family = isIPv6(address) ? 'ip6' : 'ip';
+    return `${family} daddr ${address} meta l4proto { tcp, udp } counter name sent;`;
+  });
+  const chain = `chain out { type filter hook output priority 0; ${rules.join(' ')} }`;
+  await runInSidecar(node, `nft 'table inet watch { counter sent {}; ${chain}; }'`);
 }
 
-function nodeOf(cluster: TargetCluster, { name }: Surveyed): TargetNode | undefined {
-  return cluster.nodes.find(({ serviceName }) => serviceName === name);
+/** Returns whether the node's counter has seen a packet since the last reset. */
+async function readAndResetPacketCounter(node: TargetNode): Promise<boolean> {
+  const output = await runInSidecar(node, 'nft reset counter inet watch sent');
+  return /packets [1-9]/.test(output);
 }
 
-function addressesOf(node: TargetNode): readonly string[] {
+/**
+ * Runs a script in the node's network, and returns its output. The node may exit at any time, so a failure is not an
+ * error and gives ''.
+ */
+async function runInSidecar(node: TargetNode | undefined, script: string): Promise<string> {
+  if (node?.state !== 'running') return '';
+  return node.sidecar.shell(script, '').catch(() => '');
+}
+
+/** Returns the first replica of the service, or undefined if the service has no network of its own. */
+function findNode(cluster: TargetCluster, service: Surveyed): TargetNode | undefined {
+  return cluster.nodes.find(({ serviceName }) => serviceName === service.name);
+}
+
+function listAddresses(node: TargetNode): readonly string[] {
   return [...node.networks.values()].flat();
 }

@@ -1,11 +1,15 @@
 /**
- * One question to one node: an HTTP request, some text over TCP, a bare connection, or a command in its container. Each
- * kind gives one text as its answer, and regular expressions say what that text means:
+ * Defines and sends probes. A probe is one request to one node, as a target file describes it. Target files use probes
+ * for readiness checks, for set-up steps and for the requests of the lab's clients.
  *
- *   http      the status, a blank, the body       `200 {"value":"7"}`
- *   tcp       all data received, up to `until`    `+OK\r\n`
- *   connect   a fixed word                        `open`
- *   command   the exit code, a blank, the output  `0 PONG`
+ * There are four kinds of probe. Each kind returns its response as one string, which regular expressions then
+ * interpret:
+ *
+ *   kind      request                     response                                example
+ *   http      an HTTP request             the status, a space and the body        `200 {"value":"7"}`
+ *   tcp       text over TCP               all received data, up to `until`        `+OK\r\n`
+ *   connect   only a connection           a fixed word                            `open`
+ *   command   a command in the container  the exit code, a space and the output   `0 PONG`
  */
 import { once } from 'node:events';
 import http from 'node:http';
@@ -21,7 +25,7 @@ import type { Variables } from './template.ts';
 
 const Text = z.string().max(20_000);
 
-/** `.` also matches line ends. */
+/** A regular expression in a target file. In these expressions, a dot also matches a line break. */
 export const Pattern = Text.transform((source, context) => {
   try {
     return new RegExp(source, 's');
@@ -31,6 +35,7 @@ export const Pattern = Text.transform((source, context) => {
   }
 });
 
+/** The fields of a probe. A port's role is the name that the target file gives to that port. */
 export const PROBE_FIELDS = {
   port: Name.optional().describe('the role of the port; default: that of the clients'),
   http: z
@@ -52,104 +57,159 @@ export const PROBE_FIELDS = {
   ok: Pattern.optional().describe('default: status 2xx, exit code 0, any answer over TCP'),
 };
 
-export const isOneKind = (probe: Pick<Probe, 'http' | 'tcp' | 'connect' | 'command'>): boolean =>
-  [probe.http, probe.tcp, probe.connect, probe.command].filter((way) => way !== undefined).length === 1;
+/** Checks that the probe sets exactly one of the four fields that determine its kind. */
+export function isOneKind(probe: Pick<Probe, 'http' | 'tcp' | 'connect' | 'command'>): boolean {
+  const kindFields = [probe.http, probe.tcp, probe.connect, probe.command];
+  return kindFields.filter((field) => field !== undefined).length === 1;
+}
+
+/** The validation message for a probe that has no kind or several kinds. */
 export const ONE_KIND = 'needs exactly one of http, tcp, connect and command';
 
-const Fields = z.strictObject(PROBE_FIELDS);
-export type Probe = z.infer<typeof Fields>;
-export const Probe = Fields.refine(isOneKind, ONE_KIND);
+const ProbeFields = z.strictObject(PROBE_FIELDS);
+export type Probe = z.infer<typeof ProbeFields>;
+export const Probe = ProbeFields.refine(isOneKind, ONE_KIND);
 
-/** A guess: enough for a listing of tens of thousands of keys. */
-const ANSWER_BYTES_MAX = 8_388_608;
+/** An estimate that is enough for a listing of tens of thousands of keys (8 MiB). */
+const MAX_RESPONSE_BYTES = 8_388_608;
+/** If the connection closes too early, the error quotes this much of the end of the response. */
+const QUOTED_END_CHARS = 100;
 
-/** @returns the answer. Rejects when none comes before the signal; `code` is ECONNREFUSED if nothing was sent */
+const SUCCESSFUL_HTTP_RESPONSE = /^2\d\d /;
+const SUCCESSFUL_COMMAND_RESPONSE = /^0 /;
+
+type HeaderEntries = readonly (readonly [name: string, value: string])[];
+
+/**
+ * Sends a probe to a node.
+ *
+ * @param variables The values for the probe's placeholders. This function adds `node` and `body`.
+ * @returns The response, in the form that the table at the top of this file shows.
+ * @throws If no response arrives before the signal is aborted. The error's `code` is ECONNREFUSED if nothing was sent.
+ */
 export async function ask(
   node: AdapterNode,
   probe: Probe,
-  given: Variables,
+  variables: Variables,
   signal: AbortSignal,
 ): Promise<string> {
-  const body = fill(probe.body ?? '', { ...given, node: node.name });
-  const filled = (text: string): string => fill(text, { ...given, node: node.name, body });
+  const body = fill(probe.body ?? '', { ...variables, node: node.name });
+  const fillPlaceholders = (text: string): string => fill(text, { ...variables, node: node.name, body });
+
   if (probe.command !== undefined) {
-    const { exitCode, output } = await untilAborted(node.exec(probe.command.map(filled)), signal);
+    const command = probe.command.map(fillPlaceholders);
+    const { exitCode, output } = await untilAborted(node.exec(command), signal);
     return `${exitCode} ${output}`;
   }
+
   if (probe.connect && !probe.tls) {
-    // From this machine, the engine's proxy accepts a connection even if nobody listens behind it.
-    if (await untilAborted(node.listens(probe.port, signal), signal)) return 'open';
+    // The port is checked from inside the node. From this machine, the container engine's proxy would accept the
+    // connection even if nothing listens behind it.
+    const isListening = await untilAborted(node.listens(probe.port, signal), signal);
+    if (isListening) return 'open';
     throw Object.assign(new Error('nobody listens'), { code: 'ECONNREFUSED' });
   }
+
   const endpoint = node.endpoint(probe.port);
-  const headers = Object.entries(probe.headers ?? {}).map(([name, text]) => [name, filled(text)] as const);
-  const open = (): Socket => {
+  const headers: HeaderEntries = Object.entries(probe.headers ?? {}).map(([name, template]) => [
+    name,
+    fillPlaceholders(template),
+  ]);
+  const openSocket = (): Socket => {
     const socket = connect({ ...endpoint, signal, noDelay: true });
     if (!probe.tls) return socket;
-    const [, host = 'localhost'] = headers.find(([name]) => name.toLowerCase() === 'host') ?? [];
-    const name = host.replace(/:\d+$/, '');
-    return tls.connect({
-      socket,
-      host: name,
-      ...(!isIP(name) && { servername: name }),
-      rejectUnauthorized: probe.tls === true,
-    });
+    return startTls(socket, headers, { verifiesCertificate: probe.tls === true });
   };
-  if (probe.http === undefined) {
-    const socket = open();
-    if (probe.tcp === undefined)
-      return once(socket, 'secureConnect')
-        .then(() => 'open')
-        .finally(() => socket.destroy());
-    socket.write(filled(probe.tcp));
-    return textOf(socket, probe.until);
-  }
-  const [method, path] = filled(probe.http).split(' ');
-  const response = await new Promise<http.IncomingMessage>((resolve, reject) => {
-    // No keep-alive: on a reused connection, an unsent request looks the same as a lost answer.
-    const options = {
+
+  if (probe.http !== undefined) {
+    const [method, path] = fillPlaceholders(probe.http).split(' ');
+    const requestOptions = {
       ...endpoint,
       method,
       path,
       headers: Object.fromEntries(headers),
-      createConnection: open,
+      // Each request gets a new connection. On a reused connection, a request that was never sent would look the same
+      // as a lost response.
+      createConnection: openSocket,
       signal,
     };
+    return sendHttpRequest(requestOptions, body);
+  }
+
+  const socket = openSocket();
+  if (probe.tcp !== undefined) {
+    socket.write(fillPlaceholders(probe.tcp));
+    return readResponse(socket, probe.until);
+  }
+
+  // The remaining kind is `connect` with TLS, which succeeds when the handshake is complete.
+  return once(socket, 'secureConnect')
+    .then(() => 'open')
+    .finally(() => socket.destroy());
+}
+
+/** Checks a response against the probe's `ok` pattern, or else against the default for the kind of probe. */
+export function isOk(probe: Probe, response: string): boolean {
+  if (probe.ok !== undefined) return probe.ok.test(response);
+  if (probe.tcp !== undefined || probe.connect) return response !== '';
+  if (probe.command !== undefined) return SUCCESSFUL_COMMAND_RESPONSE.test(response);
+  return SUCCESSFUL_HTTP_RESPONSE.test(response);
+}
+
+/** Lists the texts of a probe that may contain placeholders. */
+export function templatesOf(probe: Probe): readonly string[] {
+  const headerValues = Object.values(probe.headers ?? {});
+  const commandWords = probe.command ?? [];
+  const templates = [probe.http, probe.body, probe.tcp, ...headerValues, ...commandWords];
+  return templates.filter((template) => template !== undefined);
+}
+
+/** Starts TLS on the socket. The server's name is taken from the Host header, and is `localhost` by default. */
+function startTls(
+  socket: Socket,
+  headers: HeaderEntries,
+  { verifiesCertificate }: { readonly verifiesCertificate: boolean },
+): Socket {
+  const hostHeader = headers.find(([name]) => name.toLowerCase() === 'host');
+  const hostWithPort = hostHeader?.[1] ?? 'localhost';
+  const host = hostWithPort.replace(/:\d+$/, '');
+
+  // Server Name Indication does not allow an IP address.
+  const serverNameOption = isIP(host) ? {} : { servername: host };
+  return tls.connect({ socket, host, ...serverNameOption, rejectUnauthorized: verifiesCertificate });
+}
+
+/** Sends an HTTP request, and returns the status, a space and the body. */
+async function sendHttpRequest(options: http.RequestOptions, body: string): Promise<string> {
+  const response = await new Promise<http.IncomingMessage>((resolve, reject) => {
     const request = http.request(options, resolve).on('error', reject);
-    // Node adds no length to the body of a GET or a DELETE.
-    if (body !== '' && !request.headersSent && !request.hasHeader('transfer-encoding'))
-      request.setHeader('content-length', Buffer.byteLength(body));
+
+    // Node does not add a Content-Length header for the body of a GET or a DELETE.
+    const needsContentLength = body !== '' && !request.headersSent && !request.hasHeader('transfer-encoding');
+    if (needsContentLength) request.setHeader('content-length', Buffer.byteLength(body));
     request.end(body);
   });
-  return `${response.statusCode} ${await textOf(response)}`;
+  return `${response.statusCode} ${await readResponse(response)}`;
 }
 
-export function isOk(probe: Probe, answer: string): boolean {
-  if (probe.ok !== undefined) return probe.ok.test(answer);
-  if (probe.tcp !== undefined || probe.connect) return answer !== '';
-  return (probe.command === undefined ? /^2\d\d / : /^0 /).test(answer);
-}
-
-/** The texts of a probe that may contain placeholders. */
-export function templatesOf({
-  http: request,
-  headers = {},
-  body,
-  tcp,
-  command = [],
-}: Probe): readonly string[] {
-  return [request, body, tcp, ...Object.values(headers), ...command].filter((text) => text !== undefined);
-}
-
-/** Leaving the loop closes the stream. */
-async function textOf(stream: NodeJS.ReadableStream, until?: RegExp): Promise<string> {
+/**
+ * Reads the stream as text, and closes it.
+ *
+ * @param endPattern The response is complete as soon as it matches this pattern. Without a pattern, the response is
+ *   complete when the stream ends.
+ */
+async function readResponse(stream: NodeJS.ReadableStream, endPattern?: RegExp): Promise<string> {
   let text = '';
+  // Leaving a `for await` loop early closes the stream.
   for await (const chunk of stream.setEncoding('utf8')) {
     text += String(chunk);
-    if (until?.test(text) === true) return text;
-    if (text.length > ANSWER_BYTES_MAX)
-      throw new Error(`the answer is longer than ${ANSWER_BYTES_MAX} bytes`);
+    if (endPattern?.test(text) === true) return text;
+    if (text.length > MAX_RESPONSE_BYTES) {
+      throw new Error(`the answer is longer than ${MAX_RESPONSE_BYTES} bytes`);
+    }
   }
-  if (until !== undefined) throw new Error(`closed after ${JSON.stringify(text.slice(-100))}`);
+
+  if (endPattern !== undefined)
+    throw new Error(`closed after ${JSON.stringify(text.slice(-QUOTED_END_CHARS))}`);
   return text;
 }

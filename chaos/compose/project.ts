@@ -1,6 +1,9 @@
 /**
- * The lab never touches a running project. It starts a copy of its own, with other names for containers, networks,
- * volumes and ports, and with the labels by which `chaos clean` finds them.
+ * Reads the settings of a user's compose project, and derives the settings of the lab's copy from them.
+ *
+ * The lab never touches the user's running project. It starts a copy that has its own containers, networks, volumes and
+ * published ports. The copy carries the labels of the run, by which the command `chaos clean` finds what a killed run
+ * has left behind.
  */
 import path from 'node:path';
 import { z } from 'zod';
@@ -11,7 +14,9 @@ import { isTcp, numberOf } from '../core/util/port.ts';
 import type { Port } from '../core/util/port.ts';
 
 const Labels = z.record(z.string(), z.string()).optional();
-const Shared = z
+
+/** The top-level `networks` or `volumes` of a project. */
+const NetworksOrVolumes = z
   .record(
     z.string(),
     z.looseObject({
@@ -26,12 +31,15 @@ const Shared = z
   )
   .default({});
 
-const Files = z.record(z.string(), z.looseObject({ file: z.string().optional() })).optional();
+/** The top-level `secrets` or `configs` of a project. */
+const FileDefinitions = z.record(z.string(), z.looseObject({ file: z.string().optional() })).optional();
 
+/** The `secrets` or `configs` of a service, which refer to the top-level definitions by name. */
 const FileReferences = z
   .array(z.looseObject({ source: z.string(), target: z.string().optional() }))
   .optional();
 
+/** The settings of a service that the lab reads. All other settings are preserved. */
 const ComposeService = z.looseObject({
   image: z.string().optional(),
   build: z.looseObject({ context: z.string().optional(), dockerfile: z.string().optional() }).optional(),
@@ -75,50 +83,27 @@ const ComposeService = z.looseObject({
 });
 export type ComposeService = z.infer<typeof ComposeService>;
 
-/** What `docker compose config` prints, as far as the lab reads it. */
+/** The output of `docker compose config`. The schema lists the fields that the lab reads, and preserves all others. */
 export const Project = z.looseObject({
   name: z.string(),
   services: z.record(z.string(), ComposeService),
-  networks: Shared,
-  volumes: Shared,
-  secrets: Files,
-  configs: Files,
+  networks: NetworksOrVolumes,
+  volumes: NetworksOrVolumes,
+  secrets: FileDefinitions,
+  configs: FileDefinitions,
 });
 export type Project = z.infer<typeof Project>;
 
-/** What compose is told on its command line. */
+/** The inputs that compose gets on its command line. */
 export interface Sources {
+  /** The paths of the compose files. */
   readonly compose: readonly string[];
   readonly profiles?: readonly string[];
   readonly 'env-files'?: readonly string[];
 }
 
-/** @param name of the project; null: the one that compose would choose. @throws BadFileError */
-export async function readProject(
-  { compose: files, profiles = [], 'env-files': envFiles = [] }: Sources,
-  name: string | null,
-  options: ComposeOptions,
-): Promise<Project> {
-  const given = {
-    '-p': name === null ? [] : [name],
-    '-f': files,
-    '--profile': profiles,
-    '--env-file': envFiles,
-  };
-  const args = Object.entries(given).flatMap(([flag, values]) => values.flatMap((value) => [flag, value]));
-  return Project.parse(JSON.parse(await compose([...args, 'config', '--format', 'json'], options)));
-}
-
-/** The services that must complete before another one starts, such as migrations. */
-export function awaitedJobsOf({ services }: Project): ReadonlySet<string> {
-  const awaited = Object.values(services).flatMap(({ depends_on: all = {} }) => Object.entries(all));
-  return new Set(
-    awaited.flatMap(([name, { condition }]) => (condition === 'service_completed_successfully' ? name : [])),
-  );
-}
-
-/** The part of a target that shapes the copy. */
-interface Copied {
+/** The parts of a target file that determine the copy of its project. */
+interface CopySettings {
   readonly name: string;
   readonly services: Readonly<
     Record<string, { readonly replicas: number; readonly ports: Readonly<Record<string, Port>> }>
@@ -126,88 +111,185 @@ interface Copied {
 }
 
 /**
- * The result still has the host's mounts: pass it through `withCopiedMounts` before starting it.
- * @param project one that `refuseUnfit` has accepted
+ * Runs `docker compose config` and parses its output.
+ *
+ * @param projectName The name of the project, or null to let compose choose the name.
+ * @throws BadFileError if compose rejects the files.
  */
-export function copyOf(project: Project, target: Copied, labels: Readonly<Record<string, string>>): Project {
-  const renamed = (all: Project['networks']): Project['networks'] =>
-    mapValues(all, (one, name) => ({
-      ...one,
-      name: `${project.name}_${name}`,
-      labels: { ...one.labels, ...labels },
+export async function readProject(
+  sources: Sources,
+  projectName: string | null,
+  options: ComposeOptions,
+): Promise<Project> {
+  const valuesByFlag = {
+    '-p': projectName === null ? [] : [projectName],
+    '-f': sources.compose,
+    '--profile': sources.profiles ?? [],
+    '--env-file': sources['env-files'] ?? [],
+  };
+  const args: string[] = [];
+  for (const [flag, values] of Object.entries(valuesByFlag)) {
+    for (const value of values) args.push(flag, value);
+  }
+
+  const output = await compose([...args, 'config', '--format', 'json'], options);
+  return Project.parse(JSON.parse(output));
+}
+
+/** Returns the names of the services that must complete before another service starts, such as migrations. */
+export function awaitedJobsOf({ services }: Project): ReadonlySet<string> {
+  const jobs = new Set<string>();
+  for (const service of Object.values(services)) {
+    for (const [name, { condition }] of Object.entries(service.depends_on ?? {})) {
+      if (condition === 'service_completed_successfully') jobs.add(name);
+    }
+  }
+  return jobs;
+}
+
+/**
+ * Returns the settings for the lab's copy of a project. The result still has the mounts of host paths, so pass it
+ * through `replaceHostMountsWithCopies` before starting it.
+ *
+ * @param project A project that `requireIsolatableProject` has accepted.
+ * @param labels The labels of the run, which every container, network and volume of the copy gets.
+ */
+export function copyOf(
+  project: Project,
+  target: CopySettings,
+  labels: Readonly<Record<string, string>>,
+): Project {
+  const copyNetworksOrVolumes = (resources: Project['networks']): Project['networks'] =>
+    mapValues(resources, (resource, key) => ({
+      ...resource,
+      name: `${project.name}_${key}`,
+      labels: { ...resource.labels, ...labels },
     }));
-  // Other services may run the image that one builds.
-  const builders = Object.entries(project.services).filter(([, { build }]) => build !== undefined);
-  const services = mapValues(project.services, (service, name) => {
+
+  const services = mapValues(project.services, (service, serviceName) => {
+    // The copy leaves out the fixed container name, the published ports and the profiles.
     const {
-      container_name: fixed,
+      container_name: containerName,
       scale,
       deploy,
       build,
-      ports: _published,
-      profiles: _on,
-      ...rest
+      ports: _publishedPorts,
+      profiles: _profiles,
+      ...otherSettings
     } = service;
-    const { tags: _tags, cache_to: _cache, ...building } = build ?? {};
-    const isItsImage = ([, { image }]: (typeof builders)[number]): boolean =>
-      image !== undefined && image === service.image;
-    const builder = build === undefined ? builders.find(isItsImage)?.[0] : name;
-    const listed = Object.hasOwn(target.services, name) ? target.services[name] : undefined;
-    // Only the owner of a network can publish the ports in it.
-    const inNetwork = Object.entries(target.services).filter(
-      ([one]) => networkOwnerOf(one, project) === name,
-    );
+    const serviceCopy: ComposeService = otherSettings;
+
+    if (build !== undefined) {
+      // A build of the copy must not overwrite the user's tags or build cache.
+      const { tags: _tags, cache_to: _cacheDestinations, ...buildSettings } = build;
+      serviceCopy.build = buildSettings;
+    }
+
+    const builderName = build === undefined ? findImageBuilder(service.image, project) : serviceName;
+    if (builderName !== undefined) serviceCopy.image = builtImageOf(target, builderName);
+
+    // Other services may address the container by its fixed name, so that name becomes a network alias.
+    if (containerName !== undefined && service['networks'] !== undefined) {
+      serviceCopy['networks'] = addNetworkAlias(service['networks'], containerName);
+    }
+
+    const isListedInTarget = Object.hasOwn(target.services, serviceName);
+    const targetReplicas = isListedInTarget ? target.services[serviceName]?.replicas : undefined;
     return {
-      ...rest,
-      ...(build !== undefined && { build: building }),
-      ...(builder !== undefined && { image: builtImageOf(target, builder) }),
-      ...(fixed !== undefined && aliased(rest['networks'], fixed)),
-      // Drop the user's labels: with them, a proxy on this machine could send real requests to the copy.
+      ...serviceCopy,
+      // The user's labels are dropped, because they could make a reverse proxy send real requests to the copy.
       labels,
-      deploy: { ...deploy, replicas: listed?.replicas ?? scale ?? deploy?.replicas ?? 1 },
-      ports: [...new Set(inNetwork.flatMap(([, { ports }]) => Object.values(ports)))].map((port) => ({
-        target: numberOf(port),
-        ...(!isTcp(port) && { protocol: 'udp' }),
-        host_ip: '127.0.0.1',
-      })),
+      deploy: { ...deploy, replicas: targetReplicas ?? scale ?? deploy?.replicas ?? 1 },
+      ports: createPortMappings(serviceName, project, target),
     };
   });
-  return { ...project, services, networks: renamed(project.networks), volumes: renamed(project.volumes) };
+
+  return {
+    ...project,
+    services,
+    networks: copyNetworksOrVolumes(project.networks),
+    volumes: copyNetworksOrVolumes(project.volumes),
+  };
 }
 
-/** A build must not replace an image of the user's. */
-export function builtImageOf(target: Pick<Copied, 'name'>, service: string): string {
-  return `aethel-target/${target.name}-${service.toLowerCase()}`;
+/**
+ * Returns the name of the image that the copy builds for a service. The name has its own prefix, so that a build never
+ * replaces one of the user's images.
+ */
+export function builtImageOf(target: Pick<CopySettings, 'name'>, serviceName: string): string {
+  return `aethel-target/${target.name}-${serviceName.toLowerCase()}`;
 }
 
-/** Other services may know a container by its fixed name. */
-function aliased(networks: unknown, name: string): object {
-  if (networks === undefined) return {};
-  const joined = networks as Readonly<Record<string, { readonly aliases?: readonly string[] } | null>>;
-  return { networks: mapValues(joined, (one) => ({ ...one, aliases: [...(one?.aliases ?? []), name] })) };
-}
-
-/** @param test a health check as compose and the engine write it */
-export function commandOf([kind = 'NONE', ...words]: readonly string[] = []): readonly string[] | null {
+/**
+ * Converts the `test` of a health check into the command that it runs.
+ *
+ * @param test The health check as compose and the container engine write it, such as `['CMD', 'pg_isready']`.
+ * @returns The command, or null if there is no health check.
+ */
+export function commandOf(test: readonly string[] = []): readonly string[] | null {
+  const [kind = 'NONE', ...words] = test;
   if (kind === 'NONE') return null;
   return kind === 'CMD-SHELL' ? ['/bin/sh', '-c', ...words] : words;
 }
 
-/** @returns the host's directory, if the volume's options make it a bind mount */
-export function boundPathOf({
-  driver = 'local',
-  driver_opts: options,
-}: Project['volumes'][string]): string | null {
-  const { device, o: flags } = options ?? {};
-  const isBind = driver === 'local' && typeof flags === 'string' && /(^|,)r?bind(,|$)/.test(flags);
-  return isBind && typeof device === 'string' && path.isAbsolute(device) ? device : null;
+/** Returns the host directory of a volume whose driver options make it a bind mount, and null for other volumes. */
+export function boundPathOf(volume: Project['volumes'][string]): string | null {
+  const { driver = 'local', driver_opts: driverOptions } = volume;
+  const { device, o: mountOptions } = driverOptions ?? {};
+
+  const hasBindOption = typeof mountOptions === 'string' && /(^|,)r?bind(,|$)/.test(mountOptions);
+  if (driver !== 'local' || !hasBindOption) return null;
+  return typeof device === 'string' && path.isAbsolute(device) ? device : null;
 }
 
-/** Follows `network_mode`; compose refuses a cycle. @returns the service whose network it uses; null: it has none */
-export function networkOwnerOf(name: string, project: Project): string | null {
-  const mode = project.services[name]?.network_mode;
+/**
+ * Follows `network_mode: service:…` to the service that owns the network. The search ends because compose rejects
+ * cycles.
+ *
+ * @returns The name of the owner, which may be the service itself, or null if the service has no network.
+ */
+export function networkOwnerOf(serviceName: string, project: Project): string | null {
+  const mode = project.services[serviceName]?.network_mode;
   if (mode === 'none') return null;
-  return mode?.startsWith('service:') === true
-    ? networkOwnerOf(mode.slice('service:'.length), project)
-    : name;
+  if (mode === undefined || !mode.startsWith('service:')) return serviceName;
+
+  const joinedService = mode.slice('service:'.length);
+  return networkOwnerOf(joinedService, project);
+}
+
+/** Returns the name of the service that builds this image. A service may run an image that another service builds. */
+function findImageBuilder(image: string | undefined, project: Project): string | undefined {
+  if (image === undefined) return undefined;
+
+  for (const [serviceName, service] of Object.entries(project.services)) {
+    if (service.build !== undefined && service.image === image) return serviceName;
+  }
+  return undefined;
+}
+
+/** Returns the `networks` setting of a service, with the alias added in each network. */
+function addNetworkAlias(networks: unknown, alias: string): object {
+  const settingsByNetwork = networks as Readonly<
+    Record<string, { readonly aliases?: readonly string[] } | null>
+  >;
+  return mapValues(settingsByNetwork, (settings) => {
+    const existingAliases = settings?.aliases ?? [];
+    return { ...settings, aliases: [...existingAliases, alias] };
+  });
+}
+
+/**
+ * Returns the `ports` setting of a service in the copy, which publishes the target's ports on free ports of the
+ * loopback interface. Only the owner of a network can publish ports, so it also does that for services that join it.
+ */
+function createPortMappings(serviceName: string, project: Project, target: CopySettings) {
+  const servicesInNetwork = Object.entries(target.services).filter(
+    ([name]) => networkOwnerOf(name, project) === serviceName,
+  );
+  const ports = new Set(servicesInNetwork.flatMap(([, service]) => Object.values(service.ports)));
+
+  return Array.from(ports, (port) => {
+    const protocolSetting = isTcp(port) ? {} : { protocol: 'udp' };
+    return { target: numberOf(port), ...protocolSetting, host_ip: '127.0.0.1' };
+  });
 }

@@ -1,7 +1,10 @@
 /**
- * The first workload of a compose project. It has no clients: it waits until the project is ready and set up, and then
- * follows the calls of all other workloads. The project has recovered when all nodes are ready, and have served as
- * before the first fault for a while.
+ * The workload that prepares a compose project and measures its outages and recoveries. It is the first workload of
+ * every run, and has no clients of its own. It waits until the project is ready and set up, and then follows the calls
+ * of all other workloads.
+ *
+ * The project has recovered from a fault when all nodes are ready, and have been serving for some time as they did
+ * before the first fault (see ./serving-tracker.ts). The checkers in ./timing-checkers.ts evaluate the measured times.
  */
 import { CallTracker } from '../core/history/call.ts';
 import type { Call } from '../core/history/call.ts';
@@ -18,176 +21,296 @@ import { isService, operationOf } from '../workloads/adapter/adapter-lines.ts';
 import { isCustom } from '../workloads/custom/history.ts';
 import { RECOVERY_CHECKS } from './claims.ts';
 import type { TargetCluster } from './cluster.ts';
+import type { Probe } from './probe.ts';
 import { Serving } from './serving.ts';
 
-/** Guesses, all generous: a timeout should mean a broken target, not a slow machine. */
-const RECOVERY_LIMIT_MS = 60_000;
-const STABLE_MS = 5_000;
-/** How long clients continue after the last recovery, as a share of the stable time. */
-const AFTERMATH = 0.4;
-/** Below this stable time, a fault of a link is not followed by health checks, which take half a second. */
-const HASTY_MS = 1_000;
-const LOOK_EVERY_MS = 200;
+/**
+ * How long a recovery may take if no claim sets a limit. This is a generous estimate, because a timeout should indicate
+ * a broken target and not a slow machine.
+ */
+const DEFAULT_RECOVERY_LIMIT_MS = 60_000;
+/** How long the nodes must keep serving after a fault to count as recovered. This is also a generous estimate. */
+const DEFAULT_STABLE_MS = 5_000;
+/** How long the clients continue after the last recovery, as a fraction of the stable time. */
+const COOL_DOWN_FRACTION = 0.4;
+/**
+ * If the stable time is shorter than this, the lab skips the health checks after a fault of the kind `link`, because
+ * they take half a second.
+ */
+const MIN_STABLE_MS_FOR_HEALTH_CHECKS = 1_000;
+const MAX_POLL_INTERVAL_MS = 200;
+const MIN_POLLS_PER_STABLE_TIME = 4;
+const MAX_PROBLEM_CHARS = 500;
 
-/** @param stableMs how long the nodes must keep serving after a fault to count as recovered */
-export function recoveryWorkload(stableMs = STABLE_MS): TargetWorkload {
+/** Tracks the longest time without a successful write, probe or user-defined call. */
+interface OutageState {
+  /** When the latest such call ended. */
+  lastSuccessAt: number;
+  longestStartedAt: number;
+  longestMs: number;
+}
+
+/**
+ * Creates the workload.
+ *
+ * @param stableMs How long the nodes must keep serving after a fault to count as recovered.
+ */
+export function recoveryWorkload(stableMs = DEFAULT_STABLE_MS): TargetWorkload {
   return {
     ...RECOVERY_CHECKS,
-    open: (lab, { claims }) => new Recovery(lab, claims, stableMs),
+    open: (context, { claims }) => new RecoveryMonitor(context, claims, stableMs),
   };
 }
 
-class Recovery implements WorkloadClients {
-  /** Only the restart policy starts a node that has crashed, and probes need its ports open. */
+/** The running part of the workload. All times are on the clock of the run's history. */
+class RecoveryMonitor implements WorkloadClients {
+  /**
+   * The lab must verify that a fault is gone only after the recovery. That verification probes the nodes' ports, which
+   * stay closed after a crash until the restart policy has started the node again.
+   */
   readonly checksHealLate = true;
-  readonly #lab: RunContext;
+  readonly #context: RunContext;
   readonly #cluster: TargetCluster;
   readonly #claims: RunClaims;
   readonly #stableMs: number;
-  readonly #serving = new Serving();
-  /** the end of the last call that shows service, and the longest time without one */
-  #outage: { lastAt: number; from: number; ms: number } | null = null;
+  readonly #servingTracker = new Serving();
+  /** Null until the project has reached its steady state. */
+  #outage: OutageState | null = null;
   #lastFault = { id: 0, healedAt: -Infinity };
-  /** null: there has been no fault yet */
+  /** When the project last recovered, or null before the first recovery. */
   #recoveredAt: number | null = null;
   #isStopped = false;
-  /** whether a node may have become unready since all were last seen ready */
-  #mayBeUnready = true;
+  /** Whether a node may have stopped being ready since all nodes last passed their readiness checks. */
+  #needsReadinessCheck = true;
 
-  constructor(lab: RunContext, claims: RunClaims, stableMs: number) {
-    this.#lab = lab;
-    this.#cluster = lab.cluster as TargetCluster;
+  constructor(context: RunContext, claims: RunClaims, stableMs: number) {
+    this.#context = context;
+    this.#cluster = context.cluster as TargetCluster;
     this.#claims = claims;
     this.#stableMs = stableMs;
-    const calls = new CallTracker();
-    lab.history.listen((op) => {
-      this.#add(calls.add(op));
-      if (LAB_EVENTS.mark.is(op) && op.value === 'steady')
-        this.#outage = { lastAt: op.time, from: op.time, ms: 0 };
+
+    const callTracker = new CallTracker();
+    context.history.listen((op) => {
+      const completedCall = callTracker.add(op);
+      this.#recordCall(completedCall);
+
+      if (LAB_EVENTS.mark.is(op) && op.value === 'steady') {
+        this.#outage = { lastSuccessAt: op.time, longestStartedAt: op.time, longestMs: 0 };
+      }
     });
   }
 
+  /** Waits until all nodes are ready, runs the target's set-up probes, and flushes the nodes' disks. */
   async start(): Promise<void> {
     const cluster = this.#cluster;
-    this.#lab.progress('steady state');
-    await cluster.require('not ready', () => this.#whyNotReady());
-    for (const probe of cluster.target.setup)
-      await cluster.require('the set-up fails', async () => {
-        let trouble: string | null = null;
-        for (const node of cluster.servers)
-          if ((trouble = await cluster.trouble(node, probe)) === null) break;
-        return trouble;
-      });
+    this.#context.progress('steady state');
+    await cluster.require('not ready', () => this.#findNotReadyReason());
+
+    for (const probe of cluster.target.setup) {
+      await cluster.require('the set-up fails', () => this.#trySetupProbe(probe));
+    }
     await cluster.flushDisks();
   }
 
-  /** A target that has recovered may break again without a new fault. */
+  /** Makes sure that the project is healthy before a round, which is a group of faults followed by a recovery. */
   async beforeRound(): Promise<void> {
     if (!this.#cluster.hasFaults) await this.#cluster.requireRunning();
     this.#cluster.hasFaults = true;
-    this.#serving.fixBaseline();
-    if (this.#recoveredAt !== null) await this.#awaitRecovery(this.#recoveredAt);
+    this.#servingTracker.fixBaseline();
+
+    // A project that has recovered may break again without a new fault.
+    if (this.#recoveredAt !== null) await this.#waitForRecovery(this.#recoveredAt);
   }
 
   watch({ id, spec }: Injection): FaultWatch {
-    this.#mayBeUnready ||= spec.kind !== 'link';
-    return { onHealed: (healedAt) => void (this.#lastFault = { id, healedAt }) };
+    if (spec.kind !== 'link') this.#needsReadinessCheck = true;
+    return {
+      onHealed: (healedAt) => {
+        this.#lastFault = { id, healedAt };
+      },
+    };
   }
 
   async recover(healedAt: number): Promise<void> {
     this.#lastFault = { ...this.#lastFault, healedAt };
-    const recoveredAt = await this.#awaitRecovery(null);
-    this.#lab.history.add(LAB_EVENTS.mark.op('recovered'), recoveredAt);
-    this.#measureRecovery(recoveredAt);
+    const recoveredAt = await this.#waitForRecovery(null);
+    this.#context.history.add(LAB_EVENTS.mark.op('recovered'), recoveredAt);
+    this.#recordRecoveryTime(recoveredAt);
   }
 
+  /** Lets the clients run a little longer, and then checks once more that the project is still healthy. */
   async coolDown(): Promise<void> {
-    await this.#lab.time.wait(AFTERMATH * this.#stableMs, this.#lab.signal);
-    this.#mayBeUnready = true;
+    await this.#context.time.wait(COOL_DOWN_FRACTION * this.#stableMs, this.#context.signal);
+    this.#needsReadinessCheck = true;
     await this.beforeRound();
   }
 
   async stop(): Promise<void> {
-    this.#endOutage(this.#lab.history.now());
+    // An outage that lasts until the end of the run counts too.
+    this.#endOutage(this.#context.history.now());
     this.#isStopped = true;
   }
 
+  /** Records the longest outage of the run. It is infinite if the project never reached its steady state. */
   async readFinal(): Promise<void> {
-    const { from = 0, ms = Infinity } = this.#outage ?? {};
-    const budgetMs = findBudgetMs(this.#claims, 'availability');
-    this.#lab.recordMeasurement({ what: LONGEST_GAP, from, ms, budgetMs, round: 0 });
+    this.#context.recordMeasurement({
+      what: LONGEST_GAP,
+      from: this.#outage?.longestStartedAt ?? 0,
+      ms: this.#outage?.longestMs ?? Infinity,
+      budgetMs: findBudgetMs(this.#claims, 'availability'),
+      round: 0,
+    });
   }
 
-  /** @param readyAt since when all nodes are known to be ready. @returns since when they serve as before */
-  async #awaitRecovery(readyAt: number | null): Promise<number> {
-    const usualMs = RECOVERY_LIMIT_MS + (await this.#cluster.startPeriodMs());
-    // Beyond its budget, the claim is broken whatever follows.
-    const limitMs =
-      findBudgetMs(this.#claims, 'recovery') ?? Math.max(usualMs, this.#cluster.target['start-limit'] ?? 0);
-    let backAt = 0;
-    const whyNotBack = async (): Promise<string | null> => {
-      const isKnown =
-        !this.#mayBeUnready && this.#stableMs < HASTY_MS && this.#cluster.nodes.every(({ isUp }) => isUp);
-      const notReady = isKnown ? null : await this.#whyNotReady();
-      this.#mayBeUnready = notReady !== null;
-      readyAt = notReady === null ? (readyAt ?? this.#lab.history.now()) : null;
-      if (readyAt === null) return notReady;
-      const back = this.#serving.backSince(readyAt, this.#stableMs);
-      if ('missing' in back) return back.missing;
-      backAt = back.at;
+  /** Sends the probe to one server after another. Returns null after the first success, or else the last problem. */
+  async #trySetupProbe(probe: Probe): Promise<string | null> {
+    let problem: string | null = null;
+    for (const node of this.#cluster.servers) {
+      problem = await this.#cluster.trouble(node, probe);
+      if (problem === null) break;
+    }
+    return problem;
+  }
+
+  /**
+   * Waits until all nodes are ready and have been serving as before for the stable time.
+   *
+   * @param knownReadyAt The time since which all nodes are known to be ready, or null if that is not known.
+   * @returns The time since which the nodes have been serving as before.
+   * @throws LimitExceededError if the project does not recover in time.
+   */
+  async #waitForRecovery(knownReadyAt: number | null): Promise<number> {
+    const limitMs = await this.#readRecoveryLimitMs();
+    let readyAt = knownReadyAt;
+    let recoveredAt = 0;
+
+    /** Returns why the project has not recovered yet, or null if it has. Updates the two times above. */
+    const findRecoveryProblem = async (): Promise<string | null> => {
+      const notReadyReason = this.#canSkipReadinessCheck() ? null : await this.#findNotReadyReason();
+      this.#needsReadinessCheck = notReadyReason !== null;
+      if (notReadyReason !== null) {
+        readyAt = null;
+        return notReadyReason;
+      }
+
+      readyAt ??= this.#context.history.now();
+      const status = this.#servingTracker.backSince(readyAt, this.#stableMs);
+      if ('missing' in status) return status.missing;
+      recoveredAt = status.at;
       return null;
     };
-    const { signal } = this.#lab;
-    let problem = null as string | null;
-    const isOver = async (): Promise<true | null> =>
-      (problem = await whyNotBack()) === null || (await this.#hasLostNode()) || null;
-    await poll(isOver, {
-      everyMs: Math.min(LOOK_EVERY_MS, this.#stableMs / 4),
+
+    // The cast keeps TypeScript from narrowing the type to null, since it does not see the assignment in the callback.
+    let lastProblem = null as string | null;
+
+    /** Returns true to stop polling, and null to continue. */
+    const checkRecovery = async (): Promise<true | null> => {
+      lastProblem = await findRecoveryProblem();
+      if (lastProblem === null) return true;
+
+      const isWaitingPointless = await this.#hasExitedNode();
+      return isWaitingPointless ? true : null;
+    };
+
+    await poll(checkRecovery, {
+      everyMs: Math.min(MAX_POLL_INTERVAL_MS, this.#stableMs / MIN_POLLS_PER_STABLE_TIME),
       budgetMs: limitMs + this.#stableMs,
-      signal,
+      signal: this.#context.signal,
     });
-    if (problem === null) return (this.#recoveredAt = backAt);
-    this.#measureRecovery(Infinity);
-    const what = `the recovery from fault ${this.#lastFault.id}`;
-    throw new LimitExceededError(what, limitMs, problem.slice(0, 500));
+
+    if (lastProblem !== null) {
+      this.#recordRecoveryTime(Infinity);
+      const awaitedEvent = `the recovery from fault ${this.#lastFault.id}`;
+      throw new LimitExceededError(awaitedEvent, limitMs, lastProblem.slice(0, MAX_PROBLEM_CHARS));
+    }
+
+    this.#recoveredAt = recoveredAt;
+    return recoveredAt;
   }
 
-  /** No fault is in force, so only a restart policy could bring back a node that has exited. */
-  async #hasLostNode(): Promise<boolean> {
-    for (const node of this.#cluster.nodes)
-      if (!node.isUp && (await node.inspect()).State.Status === 'exited') return true;
+  async #readRecoveryLimitMs(): Promise<number> {
+    const defaultLimitMs = DEFAULT_RECOVERY_LIMIT_MS + (await this.#cluster.startPeriodMs());
+    const startLimitMs = this.#cluster.target['start-limit'] ?? 0;
+
+    // There is no point in waiting longer than the claim `recovery` allows, because the claim has failed by then.
+    return findBudgetMs(this.#claims, 'recovery') ?? Math.max(defaultLimitMs, startLimitMs);
+  }
+
+  #canSkipReadinessCheck(): boolean {
+    return (
+      !this.#needsReadinessCheck &&
+      this.#stableMs < MIN_STABLE_MS_FOR_HEALTH_CHECKS &&
+      this.#cluster.nodes.every(({ isUp }) => isUp)
+    );
+  }
+
+  /**
+   * Checks whether a node has exited and is not being restarted. No fault is active during a recovery, so nothing would
+   * start that node again.
+   */
+  async #hasExitedNode(): Promise<boolean> {
+    for (const node of this.#cluster.nodes) {
+      if (node.isUp) continue;
+
+      const inspection = await node.inspect();
+      if (inspection.State.Status === 'exited') return true;
+    }
     return false;
   }
 
-  #measureRecovery(recoveredAt: number): void {
-    const { id, healedAt: from } = this.#lastFault;
-    const [ms, budgetMs] = [Math.max(0, recoveredAt - from), findBudgetMs(this.#claims, 'recovery')];
-    this.#lab.recordMeasurement({ what: recoveryFrom(id), from, ms, budgetMs, round: id });
+  #recordRecoveryTime(recoveredAt: number): void {
+    const { id, healedAt } = this.#lastFault;
+    this.#context.recordMeasurement({
+      what: recoveryFrom(id),
+      from: healedAt,
+      ms: Math.max(0, recoveredAt - healedAt),
+      budgetMs: findBudgetMs(this.#claims, 'recovery'),
+      round: id,
+    });
   }
 
-  #add(call: Call | null): void {
+  /** Takes note of a completed call. The call is null for a history entry that completes no call. */
+  #recordCall(call: Call | null): void {
+    // This is null unless the call comes from the lab's built-in clients. The field `f` names the operation.
     const operation = operationOf(call);
-    // A swap fails by design, and an update may be one.
-    if (operation !== null && operation.f !== 'cas' && operation.f !== 'update') this.#serving.add(operation);
-    // So may a user's call be refused by design, such as an order of what is sold out.
-    if (isCustom(call) && call.outcome !== 'fail') this.#serving.add({ ...call, reason: call.error });
-    if (call?.outcome === 'ok' && (operation === null || isService(operation))) this.#endOutage(call.endedAt);
+
+    // A compare-and-swap may fail on a healthy system, and an update may be a compare-and-swap, so both are ignored.
+    if (operation !== null && operation.f !== 'cas' && operation.f !== 'update') {
+      this.#servingTracker.add(operation);
+    }
+
+    // A healthy system may also refuse a user-defined call, such as an order for a product that is sold out.
+    if (isCustom(call) && call.outcome !== 'fail') this.#servingTracker.add({ ...call, reason: call.error });
+
+    // Among the operations of the built-in clients, only writes and probes end an outage. Reads do not.
+    if (call?.outcome !== 'ok') return;
+    if (operation === null || isService(operation)) this.#endOutage(call.endedAt);
   }
 
-  #endOutage(at: number): void {
-    if (this.#outage === null || this.#isStopped) return;
-    const { lastAt: from, ms } = this.#outage;
-    this.#outage = { ...this.#outage, ...(at - from > ms && { from, ms: at - from }), lastAt: at };
+  /** Ends the period without a success that began at the previous success, and keeps it if it is the longest. */
+  #endOutage(endedAt: number): void {
+    const outage = this.#outage;
+    if (outage === null || this.#isStopped) return;
+
+    const durationMs = endedAt - outage.lastSuccessAt;
+    if (durationMs > outage.longestMs) {
+      outage.longestStartedAt = outage.lastSuccessAt;
+      outage.longestMs = durationMs;
+    }
+    outage.lastSuccessAt = endedAt;
   }
 
-  async #whyNotReady(): Promise<string | null> {
-    const troubles = await Promise.all(
+  /** Returns the reasons of all nodes that are not ready, or null if all nodes are ready. */
+  async #findNotReadyReason(): Promise<string | null> {
+    const reasonPerNode = await Promise.all(
       this.#cluster.nodes.map(async (node) => {
-        // The node may exit during the probe.
-        const trouble = await this.#cluster.whyNotReady(node).catch(errorMessage);
-        return trouble === null ? [] : `${node.name}: ${trouble}`;
+        // The check throws if the node exits meanwhile. The error's message then serves as the reason.
+        const reason = await this.#cluster.whyNotReady(node).catch(errorMessage);
+        return reason === null ? null : `${node.name}: ${reason}`;
       }),
     );
-    return troubles.flat().join('; ') || null;
+
+    const reasons = reasonPerNode.filter((reason) => reason !== null);
+    return reasons.length === 0 ? null : reasons.join('; ');
   }
 }

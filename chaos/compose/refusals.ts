@@ -1,176 +1,288 @@
 /**
- * Why the lab will not start a copy of a project: it would share something with the machine, or it cannot work. This
- * guards against accidents; it is not a sandbox. Each refusal names the line that causes it, and a remedy.
+ * Checks whether the lab may start a copy of a user's compose project. The lab refuses a project whose copy would share
+ * something with the host, and a project that does not match its target file (the file that describes the project to
+ * the lab). Each refusal names the line that causes it, and a remedy.
+ *
+ * These checks guard against accidents. They are not a sandbox.
  */
 import { BlockList, isIPv6 } from 'node:net';
 import { connectEngine } from '../backends/docker/engine.ts';
 import { BadFileError, placeOf } from '../core/util/files.ts';
 import { leadsIntoMachine, powersOf } from './powers.ts';
 import { awaitedJobsOf, boundPathOf, networkOwnerOf } from './project.ts';
-import type { Project } from './project.ts';
+import type { ComposeService, Project } from './project.ts';
 import type { Description } from './target.ts';
 
-type Checked = Pick<Description, 'file' | 'compose' | 'services'>;
-/** `place` leads to the setting: in the compose files, or with `isOfTarget` in the target's. */
-type Refusal = readonly [place: readonly string[], why: string, remedy: string, isOfTarget?: true];
+/** The parts of a target file that the checks need. */
+type TargetSummary = Pick<Description, 'file' | 'compose' | 'services'>;
 
-/** A network of the engine. */
-interface Taken {
+/** One reason to refuse a project. */
+interface Refusal {
+  /** The YAML keys that lead to the offending setting. */
+  readonly settingPath: readonly string[];
+  /** True if the setting is in the target file. Otherwise it is in the compose files. */
+  readonly isInTargetFile?: true;
+  readonly reason: string;
+  readonly remedy: string;
+}
+
+/** An existing network, as the container engine lists it. */
+interface EngineNetwork {
   readonly Name: string;
   readonly IPAM?:
     | { readonly Config?: readonly { readonly Subnet?: string | undefined }[] | undefined }
     | undefined;
 }
 
-const ELSEWHERE = 'in a second compose file';
-const PLAIN_VOLUME = `Mount a plain volume or a directory instead, ${ELSEWHERE}`;
+const IN_SECOND_FILE = 'in a second compose file';
+const VOLUME_REMEDY = `Mount a plain volume or a directory instead, ${IN_SECOND_FILE}`;
+const SUBNET_REMEDY =
+  // The overlapping network usually belongs to the user's own running project.
+  `Remove that network first (\`docker compose down\`), or change the subnet and its addresses ${IN_SECOND_FILE}`;
 
-/** @param networks of the engine. @throws BadFileError with all reasons to refuse the project */
+/** Matches the driver options of a network that affect only the copy's own bridge. */
+const HARMLESS_BRIDGE_OPTION =
+  /^com\.docker\.network\.(driver\.mtu|bridge\.(enable_icc|enable_ip_masquerade|host_binding_ipv4))$/;
+
+/**
+ * Checks that the lab can start an isolated copy of the project.
+ *
+ * @param listNetworks Lists the networks that exist in the container engine. Tests replace this function.
+ * @throws BadFileError with one line for each reason to refuse the project.
+ */
 export async function refuseUnfit(
   project: Project,
-  target: Checked,
-  networks = networksOfEngine,
+  target: TargetSummary,
+  listNetworks = listEngineNetworks,
 ): Promise<void> {
   const refusals = [
-    ...ofTarget(project, target),
-    ...ofServices(project),
-    ...ofShared(project),
-    ...(await ofSubnets(project, networks)),
+    ...checkTargetServices(project, target),
+    ...checkComposeServices(project),
+    ...checkSecretsAndConfigs(project),
+    ...checkNetworks(project),
+    ...checkVolumes(project),
   ];
-  const lines = refusals.map(
-    ([place, why, remedy, isOfTarget]) =>
-      `${placeOf(isOfTarget ? [target.file] : target.compose, place)}: ${why}. ${remedy}`,
-  );
+  refusals.push(...(await checkSubnets(project, listNetworks)));
+
+  const lines = refusals.map(({ settingPath, isInTargetFile, reason, remedy }) => {
+    const files = isInTargetFile ? [target.file] : target.compose;
+    return `${placeOf(files, settingPath)}: ${reason}. ${remedy}`;
+  });
   if (lines.length > 0) throw new BadFileError(lines.join('\n'));
 }
 
-function* ofTarget(project: Project, target: Checked): Generator<Refusal> {
-  const [{ services }, jobs] = [project, awaitedJobsOf(project)];
+/** Checks that the services in the target file match the compose project. */
+function* checkTargetServices(project: Project, target: TargetSummary): Generator<Refusal> {
+  const { services } = project;
+  const jobs = awaitedJobsOf(project);
+
   for (const [name, { ports, replicas }] of Object.entries(target.services)) {
-    const refusal = (why: string, remedy: string): Refusal => [['services', name], why, remedy, true];
+    const createRefusal = (reason: string, remedy: string): Refusal => ({
+      settingPath: ['services', name],
+      isInTargetFile: true,
+      reason,
+      remedy,
+    });
+
     if (!Object.hasOwn(services, name)) {
-      const why = `the compose project has no service ${name}, only ${Object.keys(services).join(', ')}`;
-      yield refusal(why, 'If it belongs to a profile, name that in `profiles`');
-    } else if (jobs.has(name))
-      yield refusal(`${name} is a job: others wait for its end`, 'Remove it from the target');
-    else if (networkOwnerOf(name, project) === null && Object.keys(ports).length > 0)
-      yield refusal(`${name} has no network, so nobody can reach its ports`, 'Remove them from the target');
-    else if (replicas > 1 && /"ipv[46]_address"/.test(JSON.stringify(services[name]?.['networks'] ?? {})))
-      yield refusal(
-        `${name} has a fixed address, which ${replicas} replicas cannot share`,
-        'Set `replicas: 1`',
+      const reason = `the compose project has no service ${name}, only ${Object.keys(services).join(', ')}`;
+      yield createRefusal(reason, 'If it belongs to a profile, name that in `profiles`');
+    } else if (jobs.has(name)) {
+      yield createRefusal(`${name} is a job: others wait for its end`, 'Remove it from the target');
+    } else if (networkOwnerOf(name, project) === null && Object.keys(ports).length > 0) {
+      yield createRefusal(
+        `${name} has no network, so nobody can reach its ports`,
+        'Remove them from the target',
       );
-  }
-}
-
-function* ofServices({ services }: Project): Generator<Refusal> {
-  for (const [name, service] of Object.entries(services)) {
-    const refusal = (why: string, setting: string, ...inside: string[]): Refusal => [
-      ['services', name, setting, ...inside],
-      `${name} ${why}`,
-      `Remove that ${ELSEWHERE} with \`${setting}: !reset null\` or \`!override\`, ` +
-        `or give ${name} a profile that is off`,
-    ];
-    const { network_mode: mode = 'none', pid = '', volumes_from: lent = [], volumes: mounts = [] } = service;
-    if (mode !== 'none' && !mode.startsWith('service:'))
-      yield refusal(`uses a network outside the project: ${mode}`, 'network_mode');
-    if (pid !== '' && !pid.startsWith('service:'))
-      yield refusal(`sees processes outside the project: ${pid}`, 'pid');
-    if (/^(host|container:)/.test(service.ipc ?? ''))
-      yield refusal('shares memory outside the project', 'ipc');
-    for (const power of powersOf(service)) {
-      const [setting = '', ...inside] = power.split(/[. ]/);
-      yield refusal(`has power over this machine: ${power}`, setting, ...inside);
+    } else if (replicas > 1 && hasFixedAddress(services[name])) {
+      const reason = `${name} has a fixed address, which ${replicas} replicas cannot share`;
+      yield createRefusal(reason, 'Set `replicas: 1`');
     }
-    for (const from of lent)
-      if (from.startsWith('container:')) yield refusal(`uses the volumes of ${from}`, 'volumes_from', from);
-    for (const { type, source = '', target = '' } of mounts)
-      if (type === 'npipe' || (type === 'bind' && leadsIntoMachine(source)))
-        yield refusal(reaches(source), 'volumes', target);
   }
 }
 
-function* ofShared({ networks, volumes, secrets = {}, configs = {} }: Project): Generator<Refusal> {
-  // Compose mounts these files.
-  for (const [kind, all] of Object.entries({ secret: secrets, config: configs }))
-    for (const [name, { file }] of Object.entries(all))
-      if (file !== undefined && leadsIntoMachine(file))
-        yield [
-          [`${kind}s`, name],
-          `the ${kind} ${name} ${reaches(file)}`,
-          `Name an ordinary file ${ELSEWHERE}`,
-        ];
+/** Checks that no service shares a namespace, a device, a socket or a volume with anything outside the project. */
+function* checkComposeServices({ services }: Project): Generator<Refusal> {
+  for (const [name, service] of Object.entries(services)) {
+    const createRefusal = (reason: string, setting: string, ...nestedKeys: string[]): Refusal => ({
+      settingPath: ['services', name, setting, ...nestedKeys],
+      reason: `${name} ${reason}`,
+      remedy:
+        `Remove that ${IN_SECOND_FILE} with \`${setting}: !reset null\` or \`!override\`, ` +
+        `or give ${name} a profile that is off`,
+    });
+
+    // An unset `network_mode` is as harmless as `none`.
+    const networkMode = service.network_mode ?? 'none';
+    if (networkMode !== 'none' && !networkMode.startsWith('service:')) {
+      yield createRefusal(`uses a network outside the project: ${networkMode}`, 'network_mode');
+    }
+
+    const pidMode = service.pid ?? '';
+    if (pidMode !== '' && !pidMode.startsWith('service:')) {
+      yield createRefusal(`sees processes outside the project: ${pidMode}`, 'pid');
+    }
+
+    if (/^(host|container:)/.test(service.ipc ?? '')) {
+      yield createRefusal('shares memory outside the project', 'ipc');
+    }
+
+    for (const unsafeSetting of powersOf(service)) {
+      // The text looks like `build.privileged` or `cap_add SYS_ADMIN`. Its parts lead to the line in the file.
+      const [setting = '', ...nestedKeys] = unsafeSetting.split(/[. ]/);
+      yield createRefusal(`has power over this machine: ${unsafeSetting}`, setting, ...nestedKeys);
+    }
+
+    for (const volumeSource of service.volumes_from ?? []) {
+      if (volumeSource.startsWith('container:')) {
+        yield createRefusal(`uses the volumes of ${volumeSource}`, 'volumes_from', volumeSource);
+      }
+    }
+
+    for (const { type, source = '', target = '' } of service.volumes ?? []) {
+      const givesHostAccess = type === 'npipe' || (type === 'bind' && leadsIntoMachine(source));
+      if (givesHostAccess) yield createRefusal(describeHostAccess(source), 'volumes', target);
+    }
+  }
+}
+
+/** Checks the files of secrets and configs, which compose mounts like any other host path. */
+function* checkSecretsAndConfigs({ secrets = {}, configs = {} }: Project): Generator<Refusal> {
+  for (const [kind, definitions] of Object.entries({ secret: secrets, config: configs })) {
+    for (const [name, { file }] of Object.entries(definitions)) {
+      if (file === undefined || !leadsIntoMachine(file)) continue;
+
+      yield {
+        settingPath: [`${kind}s`, name],
+        reason: `the ${kind} ${name} ${describeHostAccess(file)}`,
+        remedy: `Name an ordinary file ${IN_SECOND_FILE}`,
+      };
+    }
+  }
+}
+
+/** Checks that each network is a plain bridge that belongs to the project. */
+function* checkNetworks({ networks }: Project): Generator<Refusal> {
   for (const [name, network] of Object.entries(networks)) {
-    const { external = false, driver = 'bridge', driver_opts: options = {} } = network;
-    const refusal = (why: string, ...inside: string[]): Refusal => [
-      ['networks', name, ...inside],
-      `the network ${name} ${why}`,
-      `Make it a plain network ${ELSEWHERE}: \`networks: { ${name}: !override {} }\``,
-    ];
-    if (external !== false) yield refusal('is external', 'external');
-    else if (driver !== 'bridge') yield refusal(`reaches beyond this machine: ${driver}`, 'driver');
-    else
-      for (const option of Object.keys(options).filter((one) => !OWN_BRIDGE.test(one)))
-        yield refusal(`configures this machine's network: ${option}`, 'driver_opts', option);
+    const { external = false, driver = 'bridge', driver_opts: driverOptions = {} } = network;
+    const createRefusal = (reason: string, ...nestedKeys: string[]): Refusal => ({
+      settingPath: ['networks', name, ...nestedKeys],
+      reason: `the network ${name} ${reason}`,
+      remedy: `Make it a plain network ${IN_SECOND_FILE}: \`networks: { ${name}: !override {} }\``,
+    });
+
+    if (external !== false) {
+      yield createRefusal('is external', 'external');
+    } else if (driver !== 'bridge') {
+      yield createRefusal(`reaches beyond this machine: ${driver}`, 'driver');
+    } else {
+      const unsafeOptions = Object.keys(driverOptions).filter(
+        (option) => !HARMLESS_BRIDGE_OPTION.test(option),
+      );
+      for (const option of unsafeOptions) {
+        yield createRefusal(`configures this machine's network: ${option}`, 'driver_opts', option);
+      }
+    }
   }
+}
+
+/** Checks that each volume is a plain volume, a volume in memory, or a host directory that the lab can copy. */
+function* checkVolumes({ volumes }: Project): Generator<Refusal> {
   for (const [name, volume] of Object.entries(volumes)) {
-    const { external = false, driver = 'local', driver_opts: options } = volume;
-    const refusal = (why: string): Refusal => [['volumes', name], `the volume ${name} ${why}`, PLAIN_VOLUME];
-    const { device = 'tmpfs', type = 'tmpfs' } = options ?? {};
-    const isElsewhere = driver !== 'local' || device !== 'tmpfs' || type !== 'tmpfs';
-    if (external !== false) yield refusal('is external');
-    else if (typeof device === 'string' && leadsIntoMachine(device)) yield refusal(reaches(device));
-    else if (isElsewhere && boundPathOf(volume) === null)
-      yield refusal('stores its data outside the project, where the lab cannot copy it');
+    const createRefusal = (reason: string): Refusal => ({
+      settingPath: ['volumes', name],
+      reason: `the volume ${name} ${reason}`,
+      remedy: VOLUME_REMEDY,
+    });
+
+    const { external = false, driver = 'local', driver_opts: driverOptions } = volume;
+    // An unset device or type is as harmless as `tmpfs`.
+    const { device = 'tmpfs', type = 'tmpfs' } = driverOptions ?? {};
+    const hasExternalStorage = driver !== 'local' || device !== 'tmpfs' || type !== 'tmpfs';
+
+    if (external !== false) {
+      yield createRefusal('is external');
+    } else if (typeof device === 'string' && leadsIntoMachine(device)) {
+      yield createRefusal(describeHostAccess(device));
+    } else if (hasExternalStorage && boundPathOf(volume) === null) {
+      yield createRefusal('stores its data outside the project, where the lab cannot copy it');
+    }
   }
 }
 
-/** The options of a network that affect only the copy's own bridge. */
-const OWN_BRIDGE =
-  /^com\.docker\.network\.(driver\.mtu|bridge\.(enable_icc|enable_ip_masquerade|host_binding_ipv4))$/;
-
-/** The copy keeps fixed subnets, because its services may have the addresses in their settings. */
-async function ofSubnets(
+/**
+ * Checks that no fixed subnet of the project overlaps an existing network. The copy cannot move to another subnet,
+ * because the settings of its services may contain addresses from the original subnet.
+ */
+async function checkSubnets(
   project: Project,
-  networks: () => Promise<readonly Taken[]>,
+  listNetworks: () => Promise<readonly EngineNetwork[]>,
 ): Promise<readonly Refusal[]> {
-  const fixed = Object.entries(project.networks).flatMap(([name, { ipam }]) =>
-    (ipam?.config ?? []).flatMap(({ subnet }) => (subnet === undefined ? [] : { name, subnet })),
-  );
-  const taken = fixed.length === 0 ? [] : await networks();
-  return fixed.flatMap(({ name, subnet }) =>
-    taken
-      .filter(({ Name }) => Name !== `${project.name}_${name}`)
-      .filter(({ IPAM }) =>
-        IPAM?.Config?.some(({ Subnet = '' }) => contains(subnet, Subnet) || contains(Subnet, subnet)),
-      )
-      .map(({ Name }): Refusal => [
-        ['networks', name, 'ipam', 'config', 'subnet'],
-        `the subnet ${subnet} of the network ${name} overlaps that of the Docker network ${Name}`,
-        `Remove that network first (\`docker compose down\`), or change the subnet and its addresses ${ELSEWHERE}`,
-      ]),
-  );
+  const fixedSubnets = listFixedSubnets(project);
+  if (fixedSubnets.length === 0) return [];
+
+  const existingNetworks = await listNetworks();
+  const refusals: Refusal[] = [];
+  for (const { networkName: name, subnet } of fixedSubnets) {
+    for (const existing of existingNetworks) {
+      const belongsToCopy = existing.Name === `${project.name}_${name}`;
+      if (belongsToCopy || !hasOverlappingSubnet(existing, subnet)) continue;
+
+      refusals.push({
+        settingPath: ['networks', name, 'ipam', 'config', 'subnet'],
+        reason: `the subnet ${subnet} of the network ${name} overlaps that of the Docker network ${existing.Name}`,
+        remedy: SUBNET_REMEDY,
+      });
+    }
+  }
+  return refusals;
 }
 
-/** Without an engine, nothing can clash yet. */
-async function networksOfEngine(): Promise<readonly Taken[]> {
+function listFixedSubnets(project: Project) {
+  const fixedSubnets: { readonly networkName: string; readonly subnet: string }[] = [];
+  for (const [networkName, { ipam }] of Object.entries(project.networks)) {
+    for (const { subnet } of ipam?.config ?? []) {
+      if (subnet !== undefined) fixedSubnets.push({ networkName, subnet });
+    }
+  }
+  return fixedSubnets;
+}
+
+/** Returns an empty list if no container engine is reachable, because no network can conflict in that case. */
+async function listEngineNetworks(): Promise<readonly EngineNetwork[]> {
   const engine = await connectEngine().catch(() => null);
   return engine === null ? [] : engine.container.dockerode.listNetworks();
 }
 
-/** Whether the first subnet has the base address of the second. */
-function contains(outer: string, inner: string): boolean {
-  const [[base = '', bits], [address = '']] = [outer.split('/'), inner.split('/')];
-  const [list, family] = [new BlockList(), isIPv6(base) ? ('ipv6' as const) : ('ipv4' as const)];
+function hasOverlappingSubnet(network: EngineNetwork, subnet: string): boolean {
+  const configs = network.IPAM?.Config ?? [];
+  return configs.some(
+    ({ Subnet: otherSubnet = '' }) =>
+      containsBaseAddress(subnet, otherSubnet) || containsBaseAddress(otherSubnet, subnet),
+  );
+}
+
+/** Checks whether the first subnet contains the base address of the second. Both are in CIDR notation. */
+function containsBaseAddress(outerSubnet: string, innerSubnet: string): boolean {
+  const [outerAddress = '', prefixLength] = outerSubnet.split('/');
+  const [innerAddress = ''] = innerSubnet.split('/');
+  const family = isIPv6(outerAddress) ? 'ipv6' : 'ipv4';
+
+  const outerRange = new BlockList();
   try {
-    list.addSubnet(base, Number(bits), family);
-    return list.check(address, family);
+    outerRange.addSubnet(outerAddress, Number(prefixLength), family);
+    return outerRange.check(innerAddress, family);
   } catch {
-    // The engine explains a malformed subnet.
+    // The subnet is malformed. The container engine will report that when the project starts.
     return false;
   }
 }
 
-function reaches(source: string): string {
+function hasFixedAddress(service: ComposeService | undefined): boolean {
+  const networkSettings = JSON.stringify(service?.['networks'] ?? {});
+  return /"ipv[46]_address"/.test(networkSettings);
+}
+
+function describeHostAccess(source: string): string {
   return `can reach into this machine through ${source}: sockets, devices, the kernel or the engine's files`;
 }

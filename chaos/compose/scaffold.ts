@@ -1,4 +1,10 @@
-/** `chaos new`: writes a first target and a first scenario for a compose project. */
+/**
+ * Implements the command `chaos new`, which writes a first target file and a first scenario for a compose project. A
+ * target file describes the project to the lab, and a scenario lists the faults to inject.
+ *
+ * The draft starts from what the compose files suggest (./survey.ts). By default, the lab also starts a copy of the
+ * project once to correct those guesses (./observation.ts).
+ */
 import { existsSync, mkdirSync, writeFileSync } from 'node:fs';
 import path from 'node:path';
 import { isDeepStrictEqual } from 'node:util';
@@ -11,30 +17,38 @@ import { START_LIMIT_MS } from './cluster.ts';
 import { observe } from './observe.ts';
 import type { Observation, Observing } from './observe.ts';
 import { readProject } from './project.ts';
-import type { Project } from './project.ts';
+import type { Project, Sources } from './project.ts';
 import { refuseUnfit } from './refusals.ts';
 import { findSources, overrideOf } from './sources.ts';
 import { frontOf, looksLikeJob, reachedFrom, surveyOf } from './survey.ts';
-import type { Port, Surveyed } from './survey.ts';
+import type { EntryPoint, Port, Surveyed } from './survey.ts';
 import { environmentOf, readDescription } from './target.ts';
 
+/** The choices that the user makes on the command line. */
 export interface ScaffoldChoices {
-  /** false: draft from the files alone */
+  /** If false, the lab drafts the target from the files alone, without starting the project. Default: true. */
   readonly start?: boolean | undefined;
   readonly profiles?: readonly string[] | undefined;
   readonly envFiles?: readonly string[] | undefined;
+  /** How long the services may take to get ready. */
   readonly startLimitMs?: number | undefined;
-  /** For a sweep. It replaces the steady probe, and no service may restart. */
+  /**
+   * The user's own workload, which the command `sweep` passes. The target then has no `steady` probe (the request that
+   * the lab's own clients would repeat), and allows no service to restart.
+   */
   readonly workload?: { readonly module: string } | { readonly command: string } | undefined;
 }
 
-type ScaffoldOptions = ScaffoldChoices & Observing;
+export type ScaffoldOptions = ScaffoldChoices & Observing;
 
-/** The fields of a target that say how its project starts, not yet validated. */
-type Starting = Partial<Record<'profiles' | 'env-files' | 'env' | 'variables' | 'start-limit', unknown>>;
+/** The fields of a target file that determine how its project starts. They have not been validated yet. */
+type StartFields = Partial<Record<'profiles' | 'env-files' | 'env' | 'variables' | 'start-limit', unknown>>;
 
-/** Roles of well-known ports. */
-const ROLES: Readonly<Record<number, string>> = {
+/** What is known about a project. If the project was not started, only its services are known. */
+type ProjectKnowledge = Pick<Observation, 'services'> & Partial<Observation>;
+
+/** The roles (the names in a target file) of well-known ports. */
+const ROLE_BY_PORT: Readonly<Record<number, string>> = {
   1433: 'mssql',
   2181: 'zookeeper',
   3306: 'mysql',
@@ -47,74 +61,206 @@ const ROLES: Readonly<Record<number, string>> = {
   27_017: 'mongodb',
 };
 
+/** The drafted time limits allow this multiple of the time that the project took to start. */
+const STARTUP_SAFETY_FACTOR = 2;
+const MIN_RECOVERY_BUDGET_MS = 30_000;
+/** The drafted recovery budget is rounded up to a multiple of this time. */
+const RECOVERY_BUDGET_STEP_MS = 10_000;
+/** A duration in a target file may be at most ten minutes. */
+const MAX_DURATION_SECONDS = 600;
+const MAX_TARGET_NAME_CHARS = 40;
+
+/** Matches a duration as compose writes it, such as `1m30s`, and captures the hours, minutes and seconds. */
+const COMPOSE_DURATION = /^(?:(\d+)h)?(?:(\d+)m(?!s))?(?:([\d.]+)s)?/;
+
+const NO_PORT_MESSAGE = 'no service names a port; add `expose`, or leave out --no-start';
+
+// The following texts are the comments at the top of the generated files.
+const OBSERVED_TARGET_HEADER =
+  '# Drafted from one start. Unlisted services run undisturbed. Check one thing:\n';
+const GUESSED_TARGET_HEADER = `# A guess from the files alone. Do not list jobs. Check two things:
+#   ports    the lab proves a cut by probing these, so list all on which the services talk to each other
+`;
+const STEADY_PROBE_HEADER = `#   steady   should fail when your users would notice:
+#            a page that needs the database is better than /health, or the run is inconclusive
+#            after a fault, every node must answer with the same class of status (2xx, 3xx or 4xx) as before
+`;
+const SCENARIO_HEADER = `# Steps: kill, stop, crash, freeze, isolate, link, loss, latency or dns.
+# Each waits for the recovery from the one before. With \`at: 3s\`, it may overlap instead.
+# To limit outages, add: claims: { availability: 5s }
+`;
+
 /**
- * @param composeFiles none: those that compose would take in the current directory
- * @returns the files that it wrote, the target first. @throws BadFileError, also instead of overwriting a file
+ * Drafts a target file and a scenario, and writes both to the output directory.
+ *
+ * @param composeFiles If this list is empty, the lab uses the files that compose would use in the current directory.
+ * @returns The paths of the target file and of the scenario, in this order.
+ * @throws BadFileError if the project is unusable, or if one of the two files exists already.
  */
 export async function scaffold(
   composeFiles: readonly string[],
-  out: string,
+  outputDirectory: string,
   options: ScaffoldOptions,
 ): Promise<readonly string[]> {
-  const { profiles = [], envFiles = [], startLimitMs, workload, progress } = options;
-  const files = ['target.yml', 'first.yml'].map((name) => path.join(out, name));
-  const taken = files.find((file) => existsSync(file));
-  if (taken !== undefined) throw new BadFileError(`${taken} exists; choose another --out`);
+  const { profiles = [], envFiles = [], startLimitMs, workload } = options;
+  const targetFile = path.join(outputDirectory, 'target.yml');
+  const scenarioFile = path.join(outputDirectory, 'first.yml');
+  const existingFile = [targetFile, scenarioFile].find((file) => existsSync(file));
+  if (existingFile !== undefined) throw new BadFileError(`${existingFile} exists; choose another --out`);
+
   const sources = findSources({ compose: composeFiles, profiles, 'env-files': envFiles });
-  const below = (directory: string, all: readonly string[]) =>
-    all.map((file) => toPortablePath(directory, file));
-  progress(`reading ${below('.', sources.compose).join(', ')}`);
-  const override = overrideOf(sources.compose[0] ?? '');
-  if (override !== undefined && !sources.compose.includes(override))
-    progress(`not reading ${path.relative('.', override)}, like compose with -f; name it too if you use it`);
-  const limit = startLimitMs !== undefined && { 'start-limit': secondsOf(startLimitMs) };
-  const { target, scenario } = await draft({ ...sources, ...limit }, options);
-  const { name, ...fields } = target;
-  const recorded = {
-    compose: below(out, sources.compose),
-    ...(sources.profiles.length > 0 && { profiles: sources.profiles }),
-    ...(sources['env-files'].length > 0 && { 'env-files': below(out, sources['env-files']) }),
+  reportComposeFiles(sources.compose, options);
+
+  const startLimitField = startLimitMs === undefined ? {} : { 'start-limit': formatSeconds(startLimitMs) };
+  const { target, scenario } = await examineAndDraft({ ...sources, ...startLimitField }, options);
+
+  const { name, ...draftedFields } = target;
+  const workloadFields =
+    workload === undefined ? {} : createWorkloadFields(workload, target.services, outputDirectory);
+  const completeTarget = {
+    name,
+    ...createSourceFields(sources, outputDirectory),
+    ...draftedFields,
+    ...workloadFields,
+    ...startLimitField,
+    gate: [{ scenario: 'first.yml' }],
   };
-  const own = workload && {
-    services: mapValues(fields.services, (service) => ({ ...service, 'may-restart': undefined })),
-    steady: undefined,
-    ...('module' in workload ? { module: toPortablePath(out, workload.module) } : workload),
-  };
-  const whole = { name, ...recorded, ...fields, ...own, ...limit, gate: [{ scenario: 'first.yml' }] };
-  const head = options.start === false ? GUESSED_HEAD : OBSERVED_HEAD;
-  const texts = [(own ? '' : head + STEADY_HEAD) + stringify(whole), SCENARIO_HEAD + stringify(scenario)];
-  mkdirSync(out, { recursive: true });
-  for (const [i, file] of files.entries()) writeFileSync(file, texts[i] ?? '', { flag: 'wx' });
-  return files;
+
+  const targetText = getTargetHeader(options) + stringify(completeTarget);
+  const scenarioText = SCENARIO_HEADER + stringify(scenario);
+  mkdirSync(outputDirectory, { recursive: true });
+  writeFileSync(targetFile, targetText, { flag: 'wx' });
+  writeFileSync(scenarioFile, scenarioText, { flag: 'wx' });
+  return [targetFile, scenarioFile];
 }
 
-/** Starts the project once. @returns the fields of a target for it, without `gate`. @throws BadFileError */
+/**
+ * Starts the project once, and returns the fields of a target file for it, except `gate`. No file is written.
+ *
+ * @throws BadFileError if the project is unusable.
+ */
 export async function draftTarget(
-  compose: readonly string[],
+  composeFiles: readonly string[],
   options: Observing,
-  { profiles, 'env-files': envFiles, env, variables, 'start-limit': limit }: Starting = {},
+  fields: StartFields = {},
 ): Promise<object> {
-  const starting = { compose, profiles, 'env-files': envFiles, env, variables, 'start-limit': limit };
-  return { compose, ...(await draft(starting, options)).target };
+  const startFields = {
+    compose: composeFiles,
+    profiles: fields.profiles,
+    'env-files': fields['env-files'],
+    env: fields.env,
+    variables: fields.variables,
+    'start-limit': fields['start-limit'],
+  };
+  const { target } = await examineAndDraft(startFields, options);
+  return { compose: composeFiles, ...target };
 }
 
-async function draft(starting: object, options: ScaffoldOptions) {
-  const placeholders = { services: { none: { ports: { none: 1 } } }, clients: { port: 'none' } };
-  const text = JSON.stringify({ name: 'new', ...placeholders, steady: { connect: true }, ...starting });
-  const target = { ...(await readDescription('new', text)), services: {} };
+/**
+ * Drafts the fields of a target file and of a first scenario from what is known about a project.
+ *
+ * @throws BadFileError if no service has a port.
+ */
+export function draftOf(
+  project: Project,
+  knowledge: ProjectKnowledge,
+  reportProgress = (_line: string): void => {},
+) {
+  const entryPoint = frontOf(knowledge.services);
+  if (entryPoint === null) {
+    throw new BadFileError(wasProjectStarted(knowledge) ? 'no service keeps a port open' : NO_PORT_MESSAGE);
+  }
+
+  const listedServices = selectListedServices(entryPoint.service, knowledge.services);
+  reportProgress(`clients will ask ${entryPoint.service.name}:${entryPoint.port.number}`);
+
+  const serviceEntries = listedServices.map(
+    (service) => [service.name, draftServiceFields(service, entryPoint, listedServices)] as const,
+  );
+  const target = {
+    name: toTargetName(project),
+    services: Object.fromEntries(serviceEntries),
+    ...draftClientFields(entryPoint, project),
+    ...draftTimeLimitFields(knowledge),
+  };
+  const scenario = draftScenario(project, knowledge, entryPoint, listedServices, reportProgress);
+  return { target, scenario };
+}
+
+/** Reports which compose files the lab reads, and warns if it leaves out the override file next to them. */
+function reportComposeFiles(composeFiles: readonly string[], { progress }: Observing): void {
+  progress(`reading ${toRelativePaths('.', composeFiles).join(', ')}`);
+
+  const overrideFile = overrideOf(composeFiles[0] ?? '');
+  if (overrideFile !== undefined && !composeFiles.includes(overrideFile)) {
+    const relativePath = path.relative('.', overrideFile);
+    progress(`not reading ${relativePath}, like compose with -f; name it too if you use it`);
+  }
+}
+
+/** Returns the target's fields that name the compose files, the profiles and the env files. */
+function createSourceFields(sources: Required<Sources>, outputDirectory: string): object {
+  const fields: Record<string, readonly string[]> = {
+    compose: toRelativePaths(outputDirectory, sources.compose),
+  };
+  if (sources.profiles.length > 0) fields['profiles'] = sources.profiles;
+  if (sources['env-files'].length > 0)
+    fields['env-files'] = toRelativePaths(outputDirectory, sources['env-files']);
+  return fields;
+}
+
+/** Returns the target's fields that change if the user has a workload. The YAML output omits undefined fields. */
+function createWorkloadFields(
+  workload: NonNullable<ScaffoldChoices['workload']>,
+  services: Readonly<Record<string, object>>,
+  outputDirectory: string,
+): object {
+  const workloadField =
+    'module' in workload ? { module: toPortablePath(outputDirectory, workload.module) } : workload;
+  return {
+    services: mapValues(services, (service) => ({ ...service, 'may-restart': undefined })),
+    steady: undefined,
+    ...workloadField,
+  };
+}
+
+function getTargetHeader({ start, workload }: ScaffoldChoices): string {
+  if (workload !== undefined) return '';
+
+  const introduction = start === false ? GUESSED_TARGET_HEADER : OBSERVED_TARGET_HEADER;
+  return introduction + STEADY_PROBE_HEADER;
+}
+
+/** Reads the compose project, starts a copy unless the user has declined that, and drafts a target and a scenario. */
+async function examineAndDraft(startFields: object, options: ScaffoldOptions) {
+  // The start fields are validated as part of a target file, which gets placeholders for its other required fields.
+  const placeholderFields = {
+    name: 'new',
+    services: { none: { ports: { none: 1 } } },
+    clients: { port: 'none' },
+    steady: { connect: true },
+  };
+  const description = await readDescription('new', JSON.stringify({ ...placeholderFields, ...startFields }));
+  const target = { ...description, services: {} };
+
+  // A real run generates the variable `secret`. Any value will do for reading the compose files.
   const env = environmentOf(target, { ...target.variables, secret: 'secret' });
   const project = await readProject(target, null, { env, signal: options.signal });
-  // Under its own name, the user's running project would pass for the copy.
+  // The check uses another project name. Otherwise it would mistake the user's running project for the lab's copy.
   await refuseUnfit({ ...project, name: 'new' }, target);
+
   const guesses = await surveyOf(project);
-  if (options.start === false)
-    return draftOf(project, { services: guesses.filter((one) => !looksLikeJob(one)) });
-  // Logs and the output of health checks may repeat a secret.
-  const secrets = secretsOf(project);
-  const progress = (line: string): void => options.progress(secrets.redact(line));
+  if (options.start === false) {
+    return draftOf(project, { services: guesses.filter((service) => !looksLikeJob(service)) });
+  }
+
+  // Logs and the output of health checks may contain a secret, so all progress lines and errors are redacted.
+  const secrets = collectSecrets(project);
+  const reportRedactedProgress = (line: string): void => options.progress(secrets.redact(line));
   try {
-    const seen = await observe({ ...target, name: nameOf(project) }, guesses, { ...options, progress });
-    return draftOf(project, seen, options.progress);
+    const namedTarget = { ...target, name: toTargetName(project) };
+    const observation = await observe(namedTarget, guesses, { ...options, progress: reportRedactedProgress });
+    return draftOf(project, observation, options.progress);
   } catch (error) {
     options.signal.throwIfAborted();
     if (!(error instanceof BadFileError)) throw error;
@@ -124,140 +270,226 @@ async function draft(starting: object, options: ScaffoldOptions) {
   }
 }
 
-/** @param known without a start, only the services. @throws BadFileError */
-export function draftOf(
-  project: Project,
-  known: Pick<Observation, 'services'> & Partial<Observation>,
-  tell = (_line: string): void => {},
-) {
-  const { services, busy, startMs = startPeriodOf(services) / 2 } = known;
-  const front = frontOf(services);
-  if (front === null) throw new BadFileError(busy ? 'no service keeps a port open' : NO_PORT);
-  const listed = listedOf(front.service, services);
-  tell(`clients will ask ${front.service.name}:${front.port.number}`);
-  // Numbered services, such as etcd1 and etcd2, are replicas in all but name.
-  const stemOf = ({ name }: Surveyed): string => name.replace(/\d+$/, '');
-  const entryOf = (one: Surveyed, port: Port): [role: string, port: number | string] => {
-    const { number, isUdp, probe } = port;
-    const isFront =
-      stemOf(one) === stemOf(front.service) &&
-      isDeepStrictEqual(port, { ...front.port, source: port.source });
-    const role = isUdp ? `udp-${number}` : (ROLES[number] ?? `${probe?.http ? 'http' : 'port'}-${number}`);
-    return [isFront ? 'client' : role, isUdp ? `${number}/udp` : number];
-  };
-  const canBeDialled = (one: Surveyed): boolean => hasNetwork(one) && one.ports.some(({ isUdp }) => !isUdp);
-  const dialledBy = ({ name: own, calls }: Surveyed): readonly string[] =>
-    listed.flatMap((one) =>
-      one.name !== own && calls.includes(one.name) && canBeDialled(one) ? one.name : [],
-    );
-  const describe = (one: Surveyed): object => ({
-    replicas: one.replicas,
-    ports: Object.fromEntries(hasNetwork(one) ? one.ports.map((port) => entryOf(one, port)) : []),
-    ...(dialledBy(one).length > 0 && { 'depends-on': dialledBy(one) }),
-    ...(restarts(one) && { 'may-restart': true }),
-  });
-  const probe = isHarmless(front.port.probe?.http ?? '', project) ? front.port.probe : undefined;
-  const { health } = front.service;
-  const command = probe === undefined && isHarmless(health?.join(' ') ?? '', project) ? health : null;
-  const target = {
-    name: nameOf(project),
-    services: Object.fromEntries(listed.map((one) => [one.name, describe(one)])),
-    // A command costs the engine a tenth of a second.
-    clients: { port: 'client', ...(command !== null && { every: '500ms', timeout: '5s' }) },
-    steady: probe ?? (command === null ? { connect: true } : { command }),
-    ...(busy && 2 * startMs > START_LIMIT_MS && { 'start-limit': secondsOf(2 * startMs) }),
-    claims: { recovery: secondsOf(Math.max(30_000, Math.ceil(startMs / 5_000) * 10_000)) },
-  };
-  const nodeOf = ({ name, replicas }: Surveyed): string => (replicas > 1 ? `${name}-1` : name);
-  const kills = listed.map((one) =>
-    restarts(one) ? { crash: nodeOf(one) } : { kill: nodeOf(one), for: '3s' },
-  );
-  const hasPeers = services.filter(hasNetwork).length > 1 || front.service.replicas > 1;
-  const dependencies = listed.filter(
-    (one) =>
-      stemOf(one) !== stemOf(front.service) && listed.some((other) => dialledBy(other).includes(one.name)),
-  );
-  const hasIPv6 = Object.values(project.networks).some((network) => network['enable_ipv6'] === true);
-  const links = dependencies.map((one) =>
-    hasIPv6 ? { isolate: nodeOf(one), for: '3s' } : { link: one.name, 'black-hole': true, for: '3s' },
-  );
-  const cut = links.length > 0 ? undefined : listed.find((one) => busy?.includes(one.name) ?? hasPeers);
-  if (cut === undefined && hasPeers && links.length === 0)
-    tell('no cut: the services exchanged no packets while a client was asking');
-  const andCut = cut || links.length > 0 ? ', and after a cut' : '';
-  const scenario = {
-    name: 'first',
-    hypothesis: `The project serves again after each service was killed${andCut}.`,
-    steps: [
-      ...kills.toReversed(),
-      ...links.toReversed(),
-      ...(cut === undefined ? [] : [{ isolate: nodeOf(cut), for: '5s' }]),
-    ],
-  };
-  return { target, scenario };
-}
+/**
+ * Selects the services that the target file lists, within its limit on the number of nodes. The service that clients
+ * use comes first, then the services that it needs, and then all others.
+ */
+function selectListedServices(entryService: Surveyed, services: readonly Surveyed[]): readonly Surveyed[] {
+  const servicesByPriority = new Set([...reachedFrom(entryService, services), ...services]);
+  const listedServices: Surveyed[] = [];
+  let remainingNodes = NODES_MAX;
 
-const NO_PORT = 'no service names a port; add `expose`, or leave out --no-start';
-const OBSERVED_HEAD = '# Drafted from one start. Unlisted services run undisturbed. Check one thing:\n';
-const GUESSED_HEAD = `# A guess from the files alone. Do not list jobs. Check two things:
-#   ports    the lab proves a cut by probing these, so list all on which the services talk to each other
-`;
-const STEADY_HEAD = `#   steady   should fail when your users would notice:
-#            a page that needs the database is better than /health, or the run is inconclusive
-#            after a fault, every node must answer with the same class of status (2xx, 3xx or 4xx) as before
-`;
-const SCENARIO_HEAD = `# Steps: kill, stop, crash, freeze, isolate, link, loss, latency or dns.
-# Each waits for the recovery from the one before. With \`at: 3s\`, it may overlap instead.
-# To limit outages, add: claims: { availability: 5s }
-`;
+  for (const service of servicesByPriority) {
+    // The service that clients use must be listed, so it is scaled down if it has too many replicas.
+    const replicas = service === entryService ? Math.min(service.replicas, remainingNodes) : service.replicas;
+    if (replicas > remainingNodes) continue;
 
-/** As many as a target may have: the front, then those that it needs, then the others. */
-function listedOf(front: Surveyed, services: readonly Surveyed[]): readonly Surveyed[] {
-  const listed: Surveyed[] = [];
-  let room = NODES_MAX;
-  for (const one of new Set([...reachedFrom(front, services), ...services])) {
-    const replicas = one === front ? Math.min(one.replicas, room) : one.replicas;
-    if (replicas > room) continue;
-    listed.push({ ...one, replicas });
-    room -= replicas;
+    listedServices.push({ ...service, replicas });
+    remainingNodes -= replicas;
   }
-  return listed;
+  return listedServices;
 }
 
-/** A target is meant to be committed, so it takes no text with a password, or with what looks like a placeholder. */
-function isHarmless(text: string, project: Project): boolean {
-  return secretsOf(project).redact(text) === text && !text.includes('{{');
+/** Drafts the entry of one service in the target's `services`. */
+function draftServiceFields(
+  service: Surveyed,
+  entryPoint: EntryPoint,
+  listedServices: readonly Surveyed[],
+): object {
+  const ports = hasOwnNetwork(service) ? service.ports : [];
+  const portEntries = ports.map((port) => {
+    const role = isClientPort(service, port, entryPoint) ? 'client' : choosePortRole(port);
+    return [role, port.isUdp ? `${port.number}/udp` : port.number];
+  });
+  const fields: Record<string, unknown> = {
+    replicas: service.replicas,
+    ports: Object.fromEntries(portEntries),
+  };
+
+  const dependencyNames = listDependencyNames(service, listedServices);
+  if (dependencyNames.length > 0) fields['depends-on'] = dependencyNames;
+  if (hasRestartPolicy(service)) fields['may-restart'] = true;
+  return fields;
 }
 
-function secretsOf({ services }: Project): Secrets {
+/** Checks whether this is the entry point's port, or the same port on a replica of the entry point's service. */
+function isClientPort(service: Surveyed, port: Port, entryPoint: EntryPoint): boolean {
+  // The comparison ignores where the two ports were declared.
+  const isEqualPort = isDeepStrictEqual(port, { ...entryPoint.port, source: port.source });
+  return areReplicas(service, entryPoint.service) && isEqualPort;
+}
+
+/** Returns a name for a port that clients do not use, such as `postgres` or `http-8080`. */
+function choosePortRole({ number, isUdp, probe }: Port): string {
+  if (isUdp) return `udp-${number}`;
+
+  const prefix = probe?.http ? 'http' : 'port';
+  return ROLE_BY_PORT[number] ?? `${prefix}-${number}`;
+}
+
+/** Lists the other services in the target file to which this service can open TCP connections and which it calls. */
+function listDependencyNames(service: Surveyed, listedServices: readonly Surveyed[]): readonly string[] {
+  const dependencies = listedServices.filter((candidate) => {
+    const isCalled = candidate.name !== service.name && service.calls.includes(candidate.name);
+    const hasTcpPort = hasOwnNetwork(candidate) && candidate.ports.some(({ isUdp }) => !isUdp);
+    return isCalled && hasTcpPort;
+  });
+  return dependencies.map(({ name }) => name);
+}
+
+/**
+ * Drafts the fields `clients` and `steady`. The steady probe is the request that the lab's clients repeat. The first
+ * choice is the probe of the entry point's port, then the service's health check, and then a plain connection.
+ */
+function draftClientFields({ service, port }: EntryPoint, project: Project) {
+  if (port.probe !== undefined && isSafeToPublish(port.probe.http ?? '', project)) {
+    return { clients: { port: 'client' }, steady: port.probe };
+  }
+
+  const command = service.health;
+  if (command !== null && isSafeToPublish(command.join(' '), project)) {
+    // Running a command takes the container engine a tenth of a second, so the clients are slowed down.
+    return { clients: { port: 'client', every: '500ms', timeout: '5s' }, steady: { command } };
+  }
+
+  return { clients: { port: 'client' }, steady: { connect: true } };
+}
+
+/** Drafts the claim `recovery`, and also a `start-limit` if the project started too slowly for the default limit. */
+function draftTimeLimitFields(knowledge: ProjectKnowledge) {
+  // Without a measurement, the longest start period of a health check is taken to include the safety factor.
+  const allowedStartupMs =
+    knowledge.startMs === undefined
+      ? getLongestStartPeriodMs(knowledge.services)
+      : STARTUP_SAFETY_FACTOR * knowledge.startMs;
+
+  const needsLongerStartLimit = wasProjectStarted(knowledge) && allowedStartupMs > START_LIMIT_MS;
+  const startLimitField = needsLongerStartLimit ? { 'start-limit': formatSeconds(allowedStartupMs) } : {};
+
+  const roundedStartupMs = Math.ceil(allowedStartupMs / RECOVERY_BUDGET_STEP_MS) * RECOVERY_BUDGET_STEP_MS;
+  const recoveryBudgetMs = Math.max(MIN_RECOVERY_BUDGET_MS, roundedStartupMs);
+  return { ...startLimitField, claims: { recovery: formatSeconds(recoveryBudgetMs) } };
+}
+
+/** Drafts a scenario that kills each listed service, and then cuts off each dependency from the network. */
+function draftScenario(
+  project: Project,
+  knowledge: ProjectKnowledge,
+  entryPoint: EntryPoint,
+  listedServices: readonly Surveyed[],
+  reportProgress: (line: string) => void,
+) {
+  // After a `crash`, the restart policy starts the node again. After a `kill`, the lab starts it.
+  const killSteps = listedServices.map((service) => {
+    const node = getFirstNodeName(service);
+    return hasRestartPolicy(service) ? { crash: node } : { kill: node, for: '3s' };
+  });
+  const dependencySteps = draftDependencyCuts(project, entryPoint, listedServices);
+
+  // If there is no dependency to cut off, the scenario isolates one service instead.
+  const isolationSteps = [];
+  if (dependencySteps.length === 0) {
+    const networkedServices = knowledge.services.filter(hasOwnNetwork);
+    const hasSeveralNodes = networkedServices.length > 1 || entryPoint.service.replicas > 1;
+    // The lab can only verify the isolation of a service that has traffic. If the project was not started, every
+    // service is assumed to have traffic, provided that there is another node.
+    const hasTraffic = ({ name }: Surveyed): boolean => knowledge.busy?.includes(name) ?? hasSeveralNodes;
+
+    const serviceToIsolate = listedServices.find(hasTraffic);
+    if (serviceToIsolate !== undefined) {
+      isolationSteps.push({ isolate: getFirstNodeName(serviceToIsolate), for: '5s' });
+    } else if (hasSeveralNodes) {
+      reportProgress('no cut: the services exchanged no packets while a client was asking');
+    }
+  }
+
+  const hasNetworkFault = dependencySteps.length > 0 || isolationSteps.length > 0;
+  const networkFaultClause = hasNetworkFault ? ', and after a cut' : '';
+  return {
+    name: 'first',
+    hypothesis: `The project serves again after each service was killed${networkFaultClause}.`,
+    // The steps are reversed so that the service which clients use is hit last.
+    steps: [...killSteps.toReversed(), ...dependencySteps.toReversed(), ...isolationSteps],
+  };
+}
+
+/** Drafts a network fault for each service that another service depends on, except for the services of the clients. */
+function draftDependencyCuts(project: Project, entryPoint: EntryPoint, listedServices: readonly Surveyed[]) {
+  const dependencyNames = listedServices.flatMap((service) => listDependencyNames(service, listedServices));
+  const dependencies = listedServices.filter(
+    (service) => dependencyNames.includes(service.name) && !areReplicas(service, entryPoint.service),
+  );
+
+  // The fault `link` does not work in networks with IPv6.
+  const hasIPv6 = Object.values(project.networks).some((network) => network['enable_ipv6'] === true);
+  return dependencies.map((service) =>
+    hasIPv6
+      ? { isolate: getFirstNodeName(service), for: '3s' }
+      : { link: service.name, 'black-hole': true, for: '3s' },
+  );
+}
+
+/**
+ * Checks whether a text may go into the target file, which is meant to be committed. The text must contain no secret,
+ * and nothing that the lab would read as a placeholder.
+ */
+function isSafeToPublish(text: string, project: Project): boolean {
+  const containsSecret = collectSecrets(project).redact(text) !== text;
+  return !containsSecret && !text.includes('{{');
+}
+
+function collectSecrets({ services }: Project): Secrets {
   const secrets = new Secrets();
   secrets.learn(services);
   return secrets;
 }
 
-/** The longest one. Compose writes it like `1m30s`. */
-function startPeriodOf(services: readonly Surveyed[]): number {
-  const periods = services.map(({ service }) => {
-    const [, h = 0, m = 0, s = 0] =
-      /^(?:(\d+)h)?(?:(\d+)m(?!s))?(?:([\d.]+)s)?/.exec(service.healthcheck?.start_period ?? '') ?? [];
-    return (Number(h) * 3_600 + Number(m) * 60 + Number(s)) * 1_000;
+/** Returns the longest `start_period` among the services' health checks, or 0 if no service has one. */
+function getLongestStartPeriodMs(services: readonly Surveyed[]): number {
+  const periodsMs = services.map((surveyedService) => {
+    const startPeriod = surveyedService.service.healthcheck?.start_period ?? '';
+    const [, hours = 0, minutes = 0, seconds = 0] = COMPOSE_DURATION.exec(startPeriod) ?? [];
+    return (Number(hours) * 3_600 + Number(minutes) * 60 + Number(seconds)) * 1_000;
   });
-  return Math.max(0, ...periods);
+  return Math.max(0, ...periodsMs);
 }
 
-/** A duration in a target is at most ten minutes. */
-function secondsOf(ms: number): string {
-  return `${Math.min(600, Math.ceil(ms / 1_000))}s`;
+/** Formats a duration for a target file, such as `30s`. The result is rounded up, and capped at the maximum. */
+function formatSeconds(durationMs: number): string {
+  return `${Math.min(MAX_DURATION_SECONDS, Math.ceil(durationMs / 1_000))}s`;
 }
 
-function nameOf({ name }: Project): string {
-  return name.replaceAll('_', '-').slice(0, 40);
+function toRelativePaths(directory: string, files: readonly string[]): readonly string[] {
+  return files.map((file) => toPortablePath(directory, file));
 }
 
-function hasNetwork({ service }: Surveyed): boolean {
-  return service.network_mode === undefined;
+function toTargetName(project: Project): string {
+  return project.name.replaceAll('_', '-').slice(0, MAX_TARGET_NAME_CHARS);
 }
 
-function restarts({ service }: Surveyed): boolean {
-  return (service.restart ?? 'no') !== 'no';
+function getFirstNodeName({ name, replicas }: Surveyed): string {
+  return replicas > 1 ? `${name}-1` : name;
+}
+
+/**
+ * Checks whether two services have the same name apart from a trailing number. Services such as etcd1 and etcd2 are
+ * treated as replicas of each other.
+ */
+function areReplicas(first: Surveyed, second: Surveyed): boolean {
+  const getBaseName = ({ name }: Surveyed): string => name.replace(/\d+$/, '');
+  return getBaseName(first) === getBaseName(second);
+}
+
+/** Only a started project has a list of busy services. */
+function wasProjectStarted(knowledge: ProjectKnowledge): boolean {
+  return knowledge.busy !== undefined;
+}
+
+function hasOwnNetwork(surveyedService: Surveyed): boolean {
+  return surveyedService.service.network_mode === undefined;
+}
+
+function hasRestartPolicy(surveyedService: Surveyed): boolean {
+  const restartPolicy = surveyedService.service.restart ?? 'no';
+  return restartPolicy !== 'no';
 }

@@ -1,4 +1,8 @@
-/** The scenarios of a target file. Each makes all claims of its target, unless it names an exception. */
+/**
+ * Reads the scenarios that belong to a target file, and creates the target's random scenario. A scenario lists the
+ * faults to inject and the claims (the required properties) to check. Each scenario makes all claims of its target,
+ * unless it declares an exception.
+ */
 import { BadFileError } from '../core/util/files.ts';
 import type { GateEntry } from '../core/target.ts';
 import { drawRandomSteps } from '../core/search/random-steps.ts';
@@ -9,45 +13,66 @@ import { defineScenario } from '../core/scenario/scheduled.ts';
 import { schemaOf, whyNotClaimable } from './schema.ts';
 import type { Description, Entry } from './target.ts';
 
-/** @param entry what the target's gate changes. @throws BadFileError, also if it does not fit the target */
+/**
+ * Reads a scenario for a target.
+ *
+ * @param overrides The fields of the scenario's entry in the target's `gate`, which override those of the scenario.
+ * @param source The content of the scenario. By default, it is read from the file.
+ * @throws BadFileError if the scenario is invalid or does not fit the target.
+ */
 export function readScenario(
   file: string,
   description: Description,
-  entry: Partial<Entry> = {},
+  overrides: Partial<Entry> = {},
   source?: ScenarioSource,
 ): Scenario {
   const schema = schemaOf(description);
-  const read = readScenarioFile(file, schema, entry.nodes ?? null, source);
-  const properties = propertiesOf([defaultsOf(schema), description, read, entry]);
+  const scenarioFile = readScenarioFile(file, schema, overrides.nodes ?? null, source);
+
+  // This merges the claims and their exceptions. Later elements override earlier elements.
+  const properties = propertiesOf([defaultsOf(schema), description, scenarioFile, overrides]);
   for (const claim of Object.keys(properties.claims)) {
-    const problem = whyNotClaimable(claim, description);
-    if (problem !== null) throw new BadFileError(`${file}: ${claim} ${problem}`);
+    const unsupportedReason = whyNotClaimable(claim, description);
+    if (unsupportedReason !== null) throw new BadFileError(`${file}: ${claim} ${unsupportedReason}`);
   }
-  const settings = { variables: { ...(read.settings['variables'] as object), ...entry.variables } };
-  return toScenario({ ...read, name: entry.name ?? read.name, settings }, properties);
+
+  const scenarioVariables = scenarioFile.settings['variables'] as object;
+  const settings = { variables: { ...scenarioVariables, ...overrides.variables } };
+  return toScenario({ ...scenarioFile, name: overrides.name ?? scenarioFile.name, settings }, properties);
 }
 
-/** @throws BadFileError */
+/**
+ * Reads the target's gate, which is the list of scenarios that the target must pass.
+ *
+ * @throws BadFileError if a scenario is invalid, or if an entry expects the failure of a claim that is not made.
+ */
 export function readGate(description: Description): readonly GateEntry[] {
   return description.gate.map((entry) => {
-    const { scenario: file, nodes = null, breaks } = entry;
+    const { scenario: file, nodes = null, breaks: expectedFailures } = entry;
     const scenario = readScenario(file, description, entry);
-    const unclaimed = breaks.find((name) => !(name in scenario.claims));
-    if (unclaimed === undefined) return { scenario, nodes, breaks };
-    throw new BadFileError(
-      `${description.file}: ${scenario.name} cannot break ${unclaimed}, as it is not claimed`,
-    );
+
+    const unknownClaim = expectedFailures.find((claim) => !(claim in scenario.claims));
+    if (unknownClaim !== undefined) {
+      throw new BadFileError(
+        `${description.file}: ${scenario.name} cannot break ${unknownClaim}, as it is not claimed`,
+      );
+    }
+    return { scenario, nodes, breaks: expectedFailures };
   });
 }
 
+/**
+ * Creates the scenario `random`, which injects random faults and makes all of the target's claims except
+ * `availability`.
+ */
 export function randomScenario(description: Description): Scenario {
   const schema = schemaOf(description);
-  const except = { availability: 'random faults may hit more nodes than the system can spare' };
-  const properties = propertiesOf([
-    defaultsOf(schema),
-    description,
-    description.claims['availability'] ? { except } : {},
-  ]);
+  const availabilityException = {
+    except: { availability: 'random faults may hit more nodes than the system can spare' },
+  };
+  const overrides = description.claims['availability'] ? availabilityException : {};
+  const properties = propertiesOf([defaultsOf(schema), description, overrides]);
+
   return defineScenario({
     name: 'random',
     isRandom: true,

@@ -1,4 +1,8 @@
-/** What a target file adds to the scenario format: its services, its claims and its variables. */
+/**
+ * Builds the `TargetSchema` of a target file (the description of a user's compose project). The schema defines what the
+ * scenarios of that target may refer to: its services, faults, workloads, claims and variables. The lab uses the schema
+ * to validate scenarios and to plan their steps.
+ */
 import { findFaultsNeeding } from '../core/fault-kind.ts';
 import { OF_BANK, OF_DATA } from '../workloads/adapter/index.ts';
 import { getNamedNodes } from '../core/fault-spec.ts';
@@ -16,10 +20,10 @@ import { neededWorkload } from './needed.ts';
 import { dependenciesOf, nodeNamesOf, scaled, servesClients } from './target.ts';
 import type { Description } from './target.ts';
 
-/** How long a command may take to succeed. A guess. */
+/** How long the target's `command`, such as `npm test`, may take to succeed. The value is an estimate. */
 const COMMAND_LIMIT_MS = 120_000;
 
-/** The part that all target files share. */
+/** The part of the schema that all target files have in common. It has no nodes. */
 export const ANY_TARGET: TargetSchema = {
   createLayout: () => ({ nodes: [], servers: [], services: new Map(), ports: [] }),
   faults: BUILT_IN_FAULTS,
@@ -27,80 +31,107 @@ export const ANY_TARGET: TargetSchema = {
   settings: { variables: VariableValues },
 };
 
-/** @param stableMs see `recoveryWorkload`. @throws BadFileError */
+/**
+ * Creates the schema of one target, including the workloads, checks and faults that the user has defined.
+ *
+ * @param stableMs How long the nodes must keep serving after a fault to count as recovered.
+ * @throws BadFileError if the user's definitions are invalid.
+ */
 export function schemaOf(description: Description, stableMs?: number): TargetSchema {
-  const { name, services, variables } = description;
-  const hasDisk = Object.values(services).some(({ disk }) => disk !== undefined);
-  const schema: TargetSchema = {
+  const builtInSchema: TargetSchema = {
     ...ANY_TARGET,
-    createLayout: (nodes) => layoutOf(scaled(description, nodes)),
+    createLayout: (nodeCount) => computeLayout(scaled(description, nodeCount)),
     workloads: [
       recoveryWorkload(stableMs),
       neededWorkload(description),
       adapterWorkload((claim) => whyNotClaimable(claim, description)),
     ],
-    settings: {
-      variables: VariableValues.superRefine((given, context) => {
-        for (const key of Object.keys(given).filter((one) => !Object.hasOwn(variables, one)))
-          context.addIssue({ code: 'custom', path: [key], message: `${name} has no such variable` });
-      }),
-    },
-    findProblem: (steps) => {
-      const [specs, networks] = [specsOf({ steps }), networksOf(description)];
-      if (!hasDisk && findFaultsNeeding('disk', BUILT_IN_FAULTS, specs).length > 0)
-        return `no service of ${name} names its disk`;
-      const [reason] = specs.flatMap(
-        (spec) => whyNotOnNetworks(spec, networks) ?? whyLacking(spec, description) ?? [],
-      );
-      return reason ?? null;
-    },
+    settings: { variables: createVariablesSchema(description) },
+    findProblem: (steps) => findUnsupportedFaultReason(specsOf({ steps }), description),
   };
-  return {
-    ...schema,
-    ...extend(
-      schema,
-      description.extensions,
-      description.command === undefined ? undefined : COMMAND_LIMIT_MS,
-    ),
-  };
+
+  const callLimitMs = description.command === undefined ? undefined : COMMAND_LIMIT_MS;
+  const extendedFields = extend(builtInSchema, description.extensions, callLimitMs);
+  return { ...builtInSchema, ...extendedFields };
 }
 
-/** @returns null if the target's adapter can test this claim */
+/**
+ * Returns why the target cannot test a claim, or null if it can. Claims about data need an adapter, which tells the lab
+ * how to read and write the target's keys.
+ */
 export function whyNotClaimable(claim: string, { adapter }: Description): string | null {
-  if (adapter === null && OF_DATA.some(({ name }) => name === claim)) return 'needs an adapter';
-  const hasBank = adapter?.transfer !== undefined && adapter.balances !== undefined;
-  return !hasBank && OF_BANK.some(({ name }) => name === claim)
-    ? 'needs an adapter with transfer and balances'
-    : null;
-}
+  const isDataClaim = OF_DATA.some(({ name }) => name === claim);
+  if (isDataClaim && adapter === null) return 'needs an adapter';
 
-function whyLacking(spec: FaultSpec, description: Description): string | null {
-  const needs = BUILT_IN_FAULTS.find(({ name }) => name === spec.kind)?.needs;
-  for (const [service, lacks] of Object.entries(description.lacks ?? {}))
-    if (
-      needs &&
-      lacks[needs] &&
-      nodeNamesOf(service, description).some((node) => getNamedNodes(spec).includes(node))
-    )
-      return `${service} takes no ${spec.kind}: ${lacks[needs]}`;
+  const isBankClaim = OF_BANK.some(({ name }) => name === claim);
+  const hasBankOperations = adapter?.transfer !== undefined && adapter.balances !== undefined;
+  if (isBankClaim && !hasBankOperations) return 'needs an adapter with transfer and balances';
   return null;
 }
 
-function layoutOf(description: Description): Layout {
+/** Creates the schema of a scenario's `variables`, which may only set variables that the target declares. */
+function createVariablesSchema({ name: targetName, variables: declaredVariables }: Description) {
+  return VariableValues.superRefine((variables, context) => {
+    const unknownNames = Object.keys(variables).filter((name) => !Object.hasOwn(declaredVariables, name));
+    for (const name of unknownNames) {
+      context.addIssue({ code: 'custom', path: [name], message: `${targetName} has no such variable` });
+    }
+  });
+}
+
+/** Returns why the target does not support one of these faults, or null if it supports all of them. */
+function findUnsupportedFaultReason(specs: readonly FaultSpec[], description: Description): string | null {
+  const hasDisk = Object.values(description.services).some(({ disk }) => disk !== undefined);
+  if (!hasDisk && findFaultsNeeding('disk', BUILT_IN_FAULTS, specs).length > 0) {
+    return `no service of ${description.name} names its disk`;
+  }
+
+  const networks = networksOf(description);
+  for (const spec of specs) {
+    const reason = whyNotOnNetworks(spec, networks) ?? findMissingCapabilityReason(spec, description);
+    if (reason !== null) return reason;
+  }
+  return null;
+}
+
+/** Returns why a service that the fault names lacks the capability that the fault needs, or null if none lacks it. */
+function findMissingCapabilityReason(spec: FaultSpec, description: Description): string | null {
+  const neededCapability = BUILT_IN_FAULTS.find(({ name }) => name === spec.kind)?.needs;
+  if (neededCapability === undefined) return null;
+
+  const namedNodes = getNamedNodes(spec);
+  for (const [serviceName, reasonByCapability] of Object.entries(description.lacks ?? {})) {
+    const reason = reasonByCapability[neededCapability];
+    if (reason === undefined) continue;
+
+    const isAffected = nodeNamesOf(serviceName, description).some((node) => namedNodes.includes(node));
+    if (isAffected) return `${serviceName} takes no ${spec.kind}: ${reason}`;
+  }
+  return null;
+}
+
+/** Computes the names of the nodes, services and ports that the steps of a scenario can refer to. */
+function computeLayout(description: Description): Layout {
+  const servicePairs = dependenciesOf(description);
   const services = Object.entries(description.services).map(([name, service]) => ({
     name,
-    service,
     nodes: nodeNamesOf(name, description),
-    dialledBy: dependenciesOf(description).filter(([, to]) => to === name).length,
+    portRoles: Object.keys(service.ports),
+    isServer: servesClients(service, description),
+    dependentCount: servicePairs.filter(([, toService]) => toService === name).length,
   }));
+
+  const servers = services.filter(({ isServer }) => isServer);
+  // The services on which the most other services depend come first.
+  const dependencies = services
+    .filter(({ isServer, dependentCount }) => dependentCount > 0 && !isServer)
+    .toSorted((a, b) => b.dependentCount - a.dependentCount);
+
   return {
     nodes: services.flatMap(({ nodes }) => nodes),
-    servers: services.flatMap(({ service, nodes }) => (servesClients(service, description) ? nodes : [])),
+    servers: servers.flatMap(({ nodes }) => nodes),
     services: new Map(services.map(({ name, nodes }) => [name, nodes])),
-    dependencies: services
-      .filter(({ service, dialledBy }) => dialledBy > 0 && !servesClients(service, description))
-      .toSorted((a, b) => b.dialledBy - a.dialledBy)
-      .flatMap(({ nodes }) => nodes),
-    ports: [...new Set(services.flatMap(({ service }) => Object.keys(service.ports)))],
+    dependencies: dependencies.flatMap(({ nodes }) => nodes),
+    ports: [...new Set(services.flatMap(({ portRoles }) => portRoles))],
   };
 }

@@ -1,27 +1,31 @@
-/** Runs a line of the system's shell, and ends it together with the processes that it has started. */
+/**
+ * Runs a command line in the system's shell, and makes sure that the processes which it starts end with it. The lab
+ * uses this to run the `command` of a target file, such as `npm test`.
+ */
 import { spawn, spawnSync } from 'node:child_process';
 import type { ChildProcess } from 'node:child_process';
 import { addAbortListener, once } from 'node:events';
 
-const OUTPUT_CHARS_MAX = 2_000;
+const MAX_OUTPUT_CHARS = 2_000;
 const IS_WINDOWS = process.platform === 'win32';
-/** How long Windows gets to deliver the last output of a shell that has ended. */
+/** How long the lab waits on Windows for the last output of a shell that has exited. */
 const WINDOWS_OUTPUT_WAIT_MS = 500;
 
 interface ShellCommandOptions {
   readonly cwd: string;
   readonly env: NodeJS.ProcessEnv;
-  /** Kills the command and its children. */
+  /** Aborting this signal kills the command and its child processes. */
   readonly signal: AbortSignal;
 }
 
 interface ShellCommandResult {
-  /** null if a signal ended the shell */
+  /** The shell's exit code, or null if a signal ended the shell. */
   readonly exitCode: number | null;
-  /** The last 2,000 characters of both streams. */
+  /** The last 2,000 characters of the combined standard output and standard error. */
   readonly output: string;
 }
 
+/** Runs the command, and resolves when it has ended and its output is closed. */
 export async function runShellCommand(
   command: string,
   { cwd, env, signal }: ShellCommandOptions,
@@ -30,48 +34,61 @@ export async function runShellCommand(
     cwd,
     env,
     shell: true,
-    // The shell leads a process group of its own. On Windows, this option would open a window instead.
+    // This makes the shell the leader of a new process group, which can be killed as a whole. On Windows, the option
+    // would open a window instead.
     detached: !IS_WINDOWS,
     windowsHide: true,
     stdio: ['ignore', 'pipe', 'pipe'],
   });
 
   let output = '';
-  for (const stream of [shell.stdout, shell.stderr]) {
-    stream.on('data', (chunk: Buffer) => (output = (output + String(chunk)).slice(-OUTPUT_CHARS_MAX)));
-  }
+  const appendOutput = (chunk: Buffer): void => {
+    output = (output + String(chunk)).slice(-MAX_OUTPUT_CHARS);
+  };
+  for (const stream of [shell.stdout, shell.stderr]) stream.on('data', appendOutput);
 
-  shell.on('exit', () => (IS_WINDOWS ? closeOutputSoon(shell) : killProcessGroup(shell)));
-  const listener = addAbortListener(signal, () =>
-    IS_WINDOWS ? killProcessTree(shell) : killProcessGroup(shell),
-  );
+  // Processes that outlive the shell would keep its output open, so that the event `close` would never come.
+  shell.on('exit', () => {
+    if (IS_WINDOWS) closeOutputSoon(shell);
+    else killProcessGroup(shell);
+  });
+  const abortListener = addAbortListener(signal, () => {
+    if (IS_WINDOWS) killProcessTree(shell);
+    else killProcessGroup(shell);
+  });
+
   try {
     await once(shell, 'close');
   } finally {
-    listener[Symbol.dispose]();
+    abortListener[Symbol.dispose]();
   }
   return { exitCode: shell.exitCode, output };
 }
 
 function killProcessGroup({ pid }: ChildProcess): void {
   try {
+    // A negative id addresses the whole process group.
     if (pid !== undefined) process.kill(-pid, 'SIGKILL');
   } catch {
-    // All its processes have ended.
+    // All processes of the group have already ended.
   }
 }
 
-/** Windows has no process groups. The id of a shell that has ended may already belong to another process. */
+/** Kills the shell and its descendants on Windows, which has no process groups. */
 function killProcessTree({ pid, exitCode }: ChildProcess): void {
+  // The id of a shell that has exited may already belong to another process.
   if (pid === undefined || exitCode !== null) return;
   spawnSync('taskkill', ['/pid', String(pid), '/t', '/f'], { stdio: 'ignore', windowsHide: true });
 }
 
-/** Windows cannot find the processes that an ended shell has left behind, and they may keep its output open. */
+/**
+ * Closes the output of an exited shell on Windows. There the lab cannot find and kill the processes that the shell has
+ * left behind, and they may keep the output open.
+ */
 function closeOutputSoon({ stdout, stderr }: ChildProcess): void {
-  const close = (): void => {
+  const closeOutput = (): void => {
     stdout?.destroy();
     stderr?.destroy();
   };
-  setTimeout(close, WINDOWS_OUTPUT_WAIT_MS).unref();
+  setTimeout(closeOutput, WINDOWS_OUTPUT_WAIT_MS).unref();
 }

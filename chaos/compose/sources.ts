@@ -1,6 +1,7 @@
 /**
- * Finds the files and profiles that `docker compose` would use here. Compose cannot print them, and a target must name
- * them, so that a run from another directory or shell starts the same project.
+ * Finds the compose files, profiles and env files that `docker compose` would use in a directory. Compose has no
+ * command that prints them. A target file must name them explicitly, so that a run from another directory or shell
+ * starts the same project.
  *
  * @see compose-go, cli/options.go
  */
@@ -10,55 +11,100 @@ import { parseEnv } from 'node:util';
 import { BadFileError, readText } from '../core/util/files.ts';
 import type { Sources } from './project.ts';
 
-/** In compose's order of preference. */
-const FILES = ['compose.yaml', 'compose.yml', 'docker-compose.yml', 'docker-compose.yaml'];
-const OVERRIDES = ['compose', 'docker-compose'].flatMap((name) =>
-  ['yml', 'yaml'].map((ending) => `${name}.override.${ending}`),
+/** The default names of a compose file, in compose's order of preference. */
+const DEFAULT_FILE_NAMES = ['compose.yaml', 'compose.yml', 'docker-compose.yml', 'docker-compose.yaml'];
+
+/** The names of the override file that compose adds to a default file, in the same kind of order. */
+const OVERRIDE_FILE_NAMES = ['compose', 'docker-compose'].flatMap((baseName) =>
+  ['yml', 'yaml'].map((extension) => `${baseName}.override.${extension}`),
 );
 
 /**
- * @param given as on compose's command line. A directory in place of the files means "as if run there"
- * @returns absolute paths. @throws BadFileError
+ * Completes the user's arguments with what compose would take from its environment and its defaults.
+ *
+ * @param args The arguments as on compose's command line. If `args.compose` is a single directory, the result is what
+ *   compose would use if it ran in that directory. An empty list stands for the current directory.
+ * @returns The sources, with absolute paths.
+ * @throws BadFileError if there is no compose file.
  */
-export function findSources(given: Sources, shell = process.env): Required<Sources> {
-  const [first = '.'] = given.compose;
-  const isDirectory = given.compose.length <= 1 && statSync(first, { throwIfNoEntry: false })?.isDirectory();
-  const here = path.resolve(isDirectory === true ? first : path.dirname(first));
-  const named = orElse(given['env-files'], shell['COMPOSE_ENV_FILES']).map((file) => path.resolve(file));
-  const dotEnv = path.join(here, '.env');
-  const envFiles = named.length > 0 ? named : [dotEnv].filter((file) => existsSync(file));
-  const env = { ...parseEnv(envFiles.map(readText).join('\n')), ...shell };
-  const listed = orElse([], env['COMPOSE_FILE'], env['COMPOSE_PATH_SEPARATOR'] || path.delimiter);
-  const chosen = (): readonly string[] =>
-    listed.length > 0 ? listed.map((file) => path.resolve(here, file)) : defaultsFrom(here);
-  const compose = isDirectory === true ? chosen() : given.compose.map((file) => path.resolve(file));
-  // Compose reads the .env beside the first file by itself, unless other files are named.
-  const own = path.join(path.dirname(compose[0] ?? ''), '.env');
-  const unnamed =
-    own === dotEnv || envFiles.length === 0 ? [] : [own, dotEnv].filter((file) => existsSync(file));
+export function findSources(args: Sources, shellEnv = process.env): Required<Sources> {
+  const [firstPath = '.'] = args.compose;
+  const isDirectoryGiven = args.compose.length <= 1 && isDirectory(firstPath);
+  const workingDirectory = path.resolve(isDirectoryGiven ? firstPath : path.dirname(firstPath));
+
+  // Env files may set compose's own variables, such as COMPOSE_FILE. The shell's variables take precedence.
+  const explicitEnvFiles = chooseList(args['env-files'], shellEnv['COMPOSE_ENV_FILES']).map((file) =>
+    path.resolve(file),
+  );
+  const hasExplicitEnvFiles = explicitEnvFiles.length > 0;
+  const workingDotEnv = path.join(workingDirectory, '.env');
+  const envFiles = hasExplicitEnvFiles ? explicitEnvFiles : filterExisting([workingDotEnv]);
+  const envFileVariables = parseEnv(envFiles.map(readText).join('\n'));
+  const env = { ...envFileVariables, ...shellEnv };
+
+  const composeFiles = isDirectoryGiven
+    ? findComposeFiles(workingDirectory, env)
+    : args.compose.map((file) => path.resolve(file));
+
+  // Unless env files are named, compose reads the .env file next to the first compose file by itself. If the working
+  // directory has a different .env file, the result must name both.
+  const projectDotEnv = path.join(path.dirname(composeFiles[0] ?? ''), '.env');
+  const hasSeparateDotEnv = projectDotEnv !== workingDotEnv && envFiles.length > 0;
+  const implicitEnvFiles = hasSeparateDotEnv ? filterExisting([projectDotEnv, workingDotEnv]) : [];
+
   return {
-    compose,
-    profiles: orElse(given.profiles, env['COMPOSE_PROFILES']),
-    'env-files': named.length > 0 ? named : unnamed,
+    compose: composeFiles,
+    profiles: chooseList(args.profiles, env['COMPOSE_PROFILES']),
+    'env-files': hasExplicitEnvFiles ? explicitEnvFiles : implicitEnvFiles,
   };
 }
 
-/** The override file that compose would add to this file, had it found the file by itself. */
-export function overrideOf(file: string): string | undefined {
-  return FILES.includes(path.basename(file)) ? firstIn(path.dirname(file), OVERRIDES) : undefined;
+/** Returns the override file that compose would add if it had found this compose file by its default name. */
+export function overrideOf(composeFile: string): string | undefined {
+  if (!DEFAULT_FILE_NAMES.includes(path.basename(composeFile))) return undefined;
+  return findFirstExisting(path.dirname(composeFile), OVERRIDE_FILE_NAMES);
 }
 
-function orElse(given: readonly string[] = [], list = '', separator = ','): string[] {
-  return (given.length > 0 ? given : list.split(separator)).map((one) => one.trim()).filter(Boolean);
+/** Returns the files that the variable COMPOSE_FILE lists, or else the default files. */
+function findComposeFiles(workingDirectory: string, env: NodeJS.ProcessEnv): readonly string[] {
+  const customSeparator = env['COMPOSE_PATH_SEPARATOR'] ?? '';
+  const separator = customSeparator === '' ? path.delimiter : customSeparator;
+  const listedFiles = chooseList([], env['COMPOSE_FILE'], separator);
+
+  if (listedFiles.length === 0) return findDefaultFiles(workingDirectory);
+  return listedFiles.map((file) => path.resolve(workingDirectory, file));
 }
 
-function defaultsFrom(directory: string): readonly string[] {
-  const file = firstIn(directory, FILES);
-  if (file !== undefined) return [file, overrideOf(file)].filter((one) => one !== undefined);
-  if (directory !== path.dirname(directory)) return defaultsFrom(path.dirname(directory));
-  throw new BadFileError(`found no ${FILES.join(', ')} here or above; name the compose file`);
+/** Searches the directory and then its ancestors for a compose file. Returns that file and its override file. */
+function findDefaultFiles(directory: string): readonly string[] {
+  const composeFile = findFirstExisting(directory, DEFAULT_FILE_NAMES);
+  if (composeFile !== undefined) {
+    const overrideFile = overrideOf(composeFile);
+    return overrideFile === undefined ? [composeFile] : [composeFile, overrideFile];
+  }
+
+  const parent = path.dirname(directory);
+  if (parent !== directory) return findDefaultFiles(parent);
+  throw new BadFileError(`found no ${DEFAULT_FILE_NAMES.join(', ')} here or above; name the compose file`);
 }
 
-function firstIn(directory: string, names: readonly string[]): string | undefined {
-  return names.map((name) => path.join(directory, name)).find((file) => existsSync(file));
+/**
+ * Returns the values from the command line if there are any, and otherwise the items of an environment variable. Blank
+ * items are dropped.
+ */
+function chooseList(argumentValues: readonly string[] = [], variableValue = '', separator = ','): string[] {
+  const items = argumentValues.length > 0 ? argumentValues : variableValue.split(separator);
+  return items.map((item) => item.trim()).filter((item) => item !== '');
+}
+
+function findFirstExisting(directory: string, fileNames: readonly string[]): string | undefined {
+  return fileNames.map((fileName) => path.join(directory, fileName)).find((file) => existsSync(file));
+}
+
+function filterExisting(files: readonly string[]): readonly string[] {
+  return files.filter((file) => existsSync(file));
+}
+
+function isDirectory(file: string): boolean {
+  return statSync(file, { throwIfNoEntry: false })?.isDirectory() === true;
 }

@@ -1,6 +1,9 @@
 /**
- * What `new` knows about the services of a project, and which of them users talk to. This file guesses it from the
- * compose files and the images; ./observe.ts corrects the guess on a running copy.
+ * Guesses the ports and dependencies of a compose project's services from its files and images, and chooses the port to
+ * which users most likely send their requests. The command `chaos new` (./scaffold.ts) drafts a target file from the
+ * result, after ./observation.ts has corrected the guesses on a running copy of the project.
+ *
+ * Jobs (services that do one task and then exit, such as migrations) are left out where they can be recognised.
  */
 import { existsSync, readFileSync } from 'node:fs';
 import path from 'node:path';
@@ -10,144 +13,269 @@ import type { Probe } from './probe.ts';
 import { awaitedJobsOf, commandOf } from './project.ts';
 import type { ComposeService, Project } from './project.ts';
 
-/** A service that keeps running. */
+/** What is known about a service that is expected to keep running. */
 export interface Surveyed {
   readonly name: string;
   readonly replicas: number;
+  /** The service's settings in the compose files. */
   readonly service: ComposeService;
   readonly ports: readonly Port[];
-  /** the services that it depends on or connects to */
+  /** The names of the services that this service depends on or connects to. */
   readonly calls: readonly string[];
-  /** its health check as a command; null: it has none */
+  /** The command of the service's health check, or null if it has no health check. */
   readonly health: readonly string[] | null;
 }
 
 export interface Port {
   readonly number: number;
   readonly isUdp: boolean;
-  /** `published`: in `ports`. `exposed`: in `expose`. `found`: in the image, or in the running container */
+  /**
+   * How the lab learned of the port:
+   *
+   * - `published`: the compose file lists it in `ports`.
+   * - `exposed`: the compose file lists it in `expose`.
+   * - `found`: the image exposes it, or the running container listens on it.
+   */
   readonly source: 'published' | 'exposed' | 'found';
-  /** a question that it answers; absent: the protocol is unknown */
+  /** A request to which the port responds. Undefined if the port's protocol is unknown. */
   readonly probe?: Question | undefined;
 }
 
-/** A probe as it is written in a file. */
+/** A probe (a request to a node) as it is written in a target file, with its regular expressions still as strings. */
 export type Question = Pick<Probe, 'http' | 'tcp' | 'tls' | 'connect'> & { until?: string; ok?: string };
 
+/** The port to which the project's users send their requests, and the service that has this port. */
+export interface EntryPoint {
+  readonly service: Surveyed;
+  readonly port: Port;
+}
+
+/** The probe for Redis. A server that demands a password counts as responding. */
 export const PING = { tcp: 'PING\r\n', until: '\\n', ok: '^(\\+PONG|-NOAUTH)' };
 
-/** Other ports, such as 5000 and 9000, are too often something else. */
-const HTTP = [80, 8080, 8000, 3000, 4200, 5173, 5601, 8008, 8081, 8888, 9090, 9200, 15_672];
-const HTTPS = [443, 8443];
-const JOB = /(^|[-_.])(init|setup|seed(er)?|migrat(e|or|ions?)|bootstrap)($|[-_.])/i;
-/** Services that only look at the others. */
-const TOOL =
-  /adminer|admin4|pgadmin|myadmin|mongo-express|commander|insight|mailhog|mailpit|exporter|flower|-ui\b/;
+const REDIS_PORT = 6379;
+/** The ports that are assumed to use HTTP. Others, such as 5000 and 9000, too often use a different protocol. */
+const COMMON_HTTP_PORTS = [80, 8080, 8000, 3000, 4200, 5173, 5601, 8008, 8081, 8888, 9090, 9200, 15_672];
+const COMMON_HTTPS_PORTS = [443, 8443];
+const DEFAULT_HTTP_PORT = 80;
+const DEFAULT_HTTPS_PORT = 443;
 
-/** @returns the services that are not known to be jobs, and have a network */
-export async function surveyOf(project: Project, exposedBy = portsOfImage): Promise<readonly Surveyed[]> {
-  const [all, jobs] = [Object.entries(project.services), awaitedJobsOf(project)];
-  const imageOf = ({ image, build }: ComposeService): string => JSON.stringify(build ?? image);
-  const surveyed = all.map(async ([name, service]): Promise<Surveyed> => {
-    const { ports = [], expose = [], depends_on: needed = {}, healthcheck } = service;
-    const declared = [
-      ...ports.flatMap(({ target, protocol }) => portsIn(`${target}/${protocol}`, 'published')),
-      ...expose.flatMap((port) => portsIn(String(port), 'exposed')),
-    ];
-    // A worker often runs the image of the web server, with another command.
+// A port earns these points towards being chosen as the entry point.
+const PUBLISHED_PORT_POINTS = 3;
+const HTTP_PORT_POINTS = 2;
+const HAS_DEPENDENCIES_POINTS = 2;
+
+/** Matches the typical names of jobs. */
+const JOB_NAME = /(^|[-_.])(init|setup|seed(er)?|migrat(e|or|ions?)|bootstrap)($|[-_.])/i;
+/** Matches the names and images of administration and monitoring tools, which only inspect the other services. */
+const TOOL_NAME =
+  /adminer|admin4|pgadmin|myadmin|mongo-express|commander|insight|mailhog|mailpit|exporter|flower|-ui\b/;
+/** Matches a URL or a local address in a command, and captures its scheme, its port and its path. */
+const URL_IN_COMMAND = /(?:(https?):\/\/[\w.-]+|localhost|127\.0\.0\.1)(?::(\d+))?(\/[\w./-]*)?/;
+
+/**
+ * Surveys the services that have a network and at least one replica, and that are not known to be jobs.
+ *
+ * @param listImagePorts Lists the ports that a service's image exposes. Tests replace this function.
+ */
+export async function surveyOf(
+  project: Project,
+  listImagePorts = readExposedPorts,
+): Promise<readonly Surveyed[]> {
+  const jobs = awaitedJobsOf(project);
+
+  const surveyService = async (name: string, settings: ComposeService): Promise<Surveyed> => {
+    const declaredPorts = listDeclaredPorts(settings);
+
+    // A background worker often runs the web server's image with another command, and does not use its ports.
     const isWorker =
-      declared.length === 0 &&
-      Boolean(service['command']) &&
-      all.some(([other, one]) => other !== name && imageOf(one) === imageOf(service));
-    const found = isWorker ? [] : (await exposedBy(service)).flatMap((port) => portsIn(port, 'found'));
-    const test = healthcheck?.disable === true ? [] : (healthcheck?.test ?? []);
-    const health = commandOf(test.map((word) => word.replaceAll('$$', '$')));
+      declaredPorts.length === 0 && Boolean(settings['command']) && isImageShared(name, settings, project);
+    const imagePortTexts = isWorker ? [] : await listImagePorts(settings);
+    const imagePorts = imagePortTexts.flatMap((text) => parsePort(text, 'found'));
+
+    const healthCheckCommand = findHealthCheckCommand(settings);
+    const ports = distinct([...declaredPorts, ...imagePorts]);
     return {
       name,
-      service,
-      health,
-      replicas: service.scale ?? service.deploy?.replicas ?? 1,
-      ports: distinct([...declared, ...found]).map((port) => ({ ...port, probe: guessFor(port, health) })),
-      calls: Object.keys(needed),
+      service: settings,
+      health: healthCheckCommand,
+      replicas: settings.scale ?? settings.deploy?.replicas ?? 1,
+      ports: ports.map((port) => ({ ...port, probe: guessProbe(port, healthCheckCommand) })),
+      calls: Object.keys(settings.depends_on ?? {}),
     };
-  });
-  return (await Promise.all(surveyed)).filter(
-    ({ name, replicas, service }) => !jobs.has(name) && replicas > 0 && service.network_mode !== 'none',
+  };
+
+  const services = await Promise.all(
+    Object.entries(project.services).map(([name, settings]) => surveyService(name, settings)),
   );
-}
-
-/** Only its name says so. */
-export function looksLikeJob({ name, ports, service }: Surveyed): boolean {
-  const isKeptRunning = service.restart === 'always' || service.restart === 'unless-stopped';
-  return JOB.test(name) && !isKeptRunning && ports.every(({ source }) => source === 'found');
-}
-
-/** The port that users most likely talk to. null: no service has a port */
-export function frontOf(services: readonly Surveyed[]): { service: Surveyed; port: Port } | null {
-  const ranked = services.flatMap((service) => {
-    const behind = reachedFrom(service, services).length - 1;
-    const isTool = TOOL.test(`${service.name} ${service.service.image}`);
-    return (service.service.network_mode === undefined ? service.ports : []).map((port) => {
-      const { http, ok } = port.probe ?? {};
-      const points = (port.source === 'published' ? 3 : 0) + (http ? 2 : 0) + (behind > 0 ? 2 : 0);
-      const usual = [...HTTP, ...HTTPS, port.number].indexOf(port.number);
-      // The first difference decides, and less is better.
-      const rank = [port.isUdp, isTool, -points, -behind, port.probe === undefined, ok === '^4', usual];
-      return { service, port, rank: rank.map(Number) };
-    });
+  return services.filter((candidate) => {
+    const hasNetwork = candidate.service.network_mode !== 'none';
+    return hasNetwork && candidate.replicas > 0 && !jobs.has(candidate.name);
   });
-  const order = (a: readonly number[], b: readonly number[]): number =>
-    a.map((one, i) => one - (b[i] ?? 0)).find(Boolean) ?? 0;
-  return ranked.toSorted((a, b) => order(a.rank, b.rank))[0] ?? null;
 }
 
-/** @returns the service and all that it calls, directly or not; the nearest first */
+/** Checks whether the service has the typical name of a job, and no setting suggests that it keeps running. */
+export function looksLikeJob(candidate: Surveyed): boolean {
+  const restartPolicy = candidate.service.restart;
+  const isKeptRunning = restartPolicy === 'always' || restartPolicy === 'unless-stopped';
+  const hasDeclaredPort = candidate.ports.some(({ source }) => source !== 'found');
+  return JOB_NAME.test(candidate.name) && !isKeptRunning && !hasDeclaredPort;
+}
+
+/** Returns the port to which users most likely send their requests, or null if no service has a port. */
+export function frontOf(services: readonly Surveyed[]): EntryPoint | null {
+  const servicesWithOwnNetwork = services.filter((candidate) => candidate.service.network_mode === undefined);
+  const candidates = servicesWithOwnNetwork.flatMap((service) =>
+    service.ports.map((port) => ({ service, port, rank: computeRank(service, port, services) })),
+  );
+  const bestFirst = candidates.toSorted((a, b) => compareRanks(a.rank, b.rank));
+  return bestFirst[0] ?? null;
+}
+
+/** Lists the given service and all services that it calls, directly or indirectly. The nearest come first. */
 export function reachedFrom(start: Surveyed, services: readonly Surveyed[]): readonly Surveyed[] {
-  const reached = new Set([start]);
-  for (const { calls } of reached) for (const one of services) if (calls.includes(one.name)) reached.add(one);
-  return [...reached];
+  // This is a breadth-first search, because iterating over a set also visits the elements that are added meanwhile.
+  const reachedServices = new Set([start]);
+  for (const caller of reachedServices) {
+    for (const service of services) {
+      if (caller.calls.includes(service.name)) reachedServices.add(service);
+    }
+  }
+  return [...reachedServices];
 }
 
-/** The request that a health check sends to this port over HTTP, if any. */
-export function requestIn(health: Surveyed['health'], port: number): Question | undefined {
-  const text = health?.join(' ') ?? '';
-  const url = /(?:(https?):\/\/[\w.-]+|localhost|127\.0\.0\.1)(?::(\d+))?(\/[\w./-]*)?/.exec(text) ?? [];
-  const [, scheme, number = scheme === 'https' ? 443 : 80, where = '/'] = url;
-  const isHttp = url.length > 0 && (scheme !== undefined || /curl|wget/.test(text));
-  if (!isHttp || Number(number) !== port) return undefined;
-  return { http: `GET ${where}`, ...(scheme === 'https' && { tls: 'insecure' }) };
+/** Returns the HTTP request that a health check sends to this port, or undefined if it sends none. */
+export function requestIn(healthCheckCommand: Surveyed['health'], portNumber: number): Question | undefined {
+  const commandLine = healthCheckCommand?.join(' ') ?? '';
+  const urlMatch = URL_IN_COMMAND.exec(commandLine);
+  if (urlMatch === null) return undefined;
+
+  const [, scheme, explicitPort, urlPath = '/'] = urlMatch;
+  const isHttp = scheme !== undefined || /curl|wget/.test(commandLine);
+  const isHttps = scheme === 'https';
+  const defaultPort = isHttps ? DEFAULT_HTTPS_PORT : DEFAULT_HTTP_PORT;
+  if (!isHttp || Number(explicitPort ?? defaultPort) !== portNumber) return undefined;
+
+  const http = `GET ${urlPath}`;
+  return isHttps ? { http, tls: 'insecure' } : { http };
 }
 
-/** Keeps the first of each. */
+/** Keeps only the first occurrence of each port. */
 export function distinct(ports: readonly Port[]): readonly Port[] {
-  return ports.filter((port, i) => ports.findIndex((other) => isSame(port, other)) === i);
+  return ports.filter((port, index) => {
+    const firstIndex = ports.findIndex((otherPort) => isSame(port, otherPort));
+    return firstIndex === index;
+  });
 }
 
 export function isSame(a: Pick<Port, 'number' | 'isUdp'>, b: Port): boolean {
   return a.number === b.number && a.isUdp === b.isUdp;
 }
 
-/** @param text `80`, `53/udp`, or a range, of which the first port counts */
-function portsIn(text: string, source: Port['source']): readonly Port[] {
+/**
+ * Ranks a port as a candidate for the entry point. The rank is a list of criteria, the most important first. For each
+ * criterion, a lower number is better, and false (0) is better than true (1).
+ */
+function computeRank(candidate: Surveyed, port: Port, services: readonly Surveyed[]): readonly number[] {
+  const dependencyCount = reachedFrom(candidate, services).length - 1;
+  const isTool = TOOL_NAME.test(`${candidate.name} ${candidate.service.image}`);
+
+  let points = 0;
+  if (port.source === 'published') points += PUBLISHED_PORT_POINTS;
+  if (port.probe?.http) points += HTTP_PORT_POINTS;
+  if (dependencyCount > 0) points += HAS_DEPENDENCIES_POINTS;
+
+  const hasUnknownProtocol = port.probe === undefined;
+  const respondsWith4xx = port.probe?.ok === '^4';
+
+  // Among the common ports, those that are listed earlier win. All other ports come after them.
+  const commonPorts = [...COMMON_HTTP_PORTS, ...COMMON_HTTPS_PORTS];
+  const portOrder = commonPorts.includes(port.number) ? commonPorts.indexOf(port.number) : commonPorts.length;
+
+  const criteria = [
+    port.isUdp,
+    isTool,
+    -points,
+    -dependencyCount,
+    hasUnknownProtocol,
+    respondsWith4xx,
+    portOrder,
+  ];
+  return criteria.map(Number);
+}
+
+/** Compares two ranks by the first criterion in which they differ. */
+function compareRanks(a: readonly number[], b: readonly number[]): number {
+  const differences = a.map((value, index) => value - (b[index] ?? 0));
+  return differences.find((difference) => difference !== 0) ?? 0;
+}
+
+/** Lists the ports in the service's `ports` and `expose` settings. */
+function listDeclaredPorts({ ports = [], expose = [] }: ComposeService): readonly Port[] {
+  const publishedPorts = ports.flatMap(({ target, protocol }) =>
+    parsePort(`${target}/${protocol}`, 'published'),
+  );
+  const exposedPorts = expose.flatMap((port) => parsePort(String(port), 'exposed'));
+  return [...publishedPorts, ...exposedPorts];
+}
+
+/** Checks whether another service of the project has the same image or the same build settings. */
+function isImageShared(name: string, settings: ComposeService, project: Project): boolean {
+  const getImageKey = ({ image, build }: ComposeService): string => JSON.stringify(build ?? image);
+  return Object.entries(project.services).some(
+    ([otherName, otherSettings]) =>
+      otherName !== name && getImageKey(otherSettings) === getImageKey(settings),
+  );
+}
+
+/** Returns the command of the health check in the compose files, or null if there is none or it is disabled. */
+function findHealthCheckCommand({ healthcheck }: ComposeService): readonly string[] | null {
+  const test = healthcheck?.disable === true ? [] : (healthcheck?.test ?? []);
+  // Compose prints a literal dollar sign as `$$`.
+  return commandOf(test.map((word) => word.replaceAll('$$', '$')));
+}
+
+/**
+ * Parses a port such as `80` or `53/udp`. Of a range of ports, only the first counts.
+ *
+ * @returns A list with the port, or an empty list if the text does not begin with a port number.
+ */
+function parsePort(text: string, source: Port['source']): readonly Port[] {
   const number = Number.parseInt(text, 10);
   return number > 0 ? [{ number, isUdp: text.endsWith('/udp'), source }] : [];
 }
 
-function guessFor({ number, isUdp }: Port, health: Surveyed['health']): Question | undefined {
+/** Guesses a probe from the port's number and the service's health check. Returns undefined if nothing fits. */
+function guessProbe({ number, isUdp }: Port, healthCheckCommand: Surveyed['health']): Question | undefined {
   if (isUdp) return undefined;
-  const page = { http: 'GET /', ok: '^[234]' };
-  if (number === 6379) return PING;
-  const usual = HTTPS.includes(number) ? ({ ...page, tls: 'insecure' } as const) : undefined;
-  return requestIn(health, number) ?? (HTTP.includes(number) ? page : usual);
+  if (number === REDIS_PORT) return PING;
+
+  const healthCheckProbe = requestIn(healthCheckCommand, number);
+  if (healthCheckProbe !== undefined) return healthCheckProbe;
+
+  // The status of the root page is unknown, so the probe accepts 2xx, 3xx and 4xx.
+  const rootPageProbe = { http: 'GET /', ok: '^[234]' };
+  if (COMMON_HTTP_PORTS.includes(number)) return rootPageProbe;
+  if (COMMON_HTTPS_PORTS.includes(number)) return { ...rootPageProbe, tls: 'insecure' };
+  return undefined;
 }
 
-/** Pulls and builds nothing, and works without an engine. */
-async function portsOfImage({ image = '', build }: ComposeService): Promise<readonly string[]> {
+/**
+ * Lists the ports that a service's image or Dockerfile exposes. This function never pulls or builds an image. If the
+ * image or the container engine is not available, it returns an empty list.
+ */
+async function readExposedPorts({ image = '', build }: ComposeService): Promise<readonly string[]> {
   if (build === undefined) {
     const engine = await connectEngine().catch(() => null);
-    return (engine && (await inspectImage(engine, image))?.ports) ?? [];
+    if (engine === null) return [];
+
+    const imageInfo = await inspectImage(engine, image);
+    return imageInfo?.ports ?? [];
   }
-  const file = path.resolve(build.context ?? '.', build.dockerfile ?? 'Dockerfile');
-  const lines = existsSync(file) ? readFileSync(file, 'utf8').matchAll(/^EXPOSE +(.*)$/gim) : [];
-  return Array.from(lines, ([, ports = '']) => ports.trim().split(/ +/)).flat();
+
+  const dockerfile = path.resolve(build.context ?? '.', build.dockerfile ?? 'Dockerfile');
+  if (!existsSync(dockerfile)) return [];
+
+  const exposeInstructions = [...readFileSync(dockerfile, 'utf8').matchAll(/^EXPOSE +(.*)$/gim)];
+  return exposeInstructions.flatMap(([, portList = '']) => portList.trim().split(/ +/));
 }

@@ -1,6 +1,15 @@
 /**
- * A target is a file that describes somebody's compose project to the lab: which services may get faults, their ports,
- * how to ask them, what they claim, and which scenarios make up their gate.
+ * Defines, reads and validates target files. A target file describes a user's compose project to the lab. It lists the
+ * services that may get faults, their ports, the probes (requests) that the lab sends to them, the claims (properties)
+ * that must hold, and the gate, which is the list of scenarios that the project must pass.
+ *
+ * This folder lets the lab test any compose project that has such a file. Read these files next:
+ *
+ * - ./compose-target.ts turns a target file into the lab's `Target` interface.
+ * - ./cluster.ts starts a private copy of the project for each run.
+ * - ./probe.ts sends probes.
+ * - ./recovery-workload.ts decides when the project has recovered from a fault.
+ * - ./scaffold.ts drafts a target file for a new project.
  *
  * @see docs/reference/targets.md
  */
@@ -22,13 +31,18 @@ import type { Project } from './project.ts';
 import { fill, problemsOf } from './template.ts';
 import type { Variables } from './template.ts';
 
-const File = z.string().min(1).max(1_000);
+const FilePath = z.string().min(1).max(1_000);
 
-const NO_PORT = 'must be a port from 1 to 65535, like 8080 or 7946/udp';
-const Port = z
-  .union([z.int(), z.templateLiteral([z.int(), '/udp'])], NO_PORT)
-  .refine((port) => /^[1-9]/.test(String(port)) && numberOf(port) <= 65_535, NO_PORT);
+const MAX_PORT = 65_535;
+const INVALID_PORT_MESSAGE = 'must be a port from 1 to 65535, like 8080 or 7946/udp';
 
+/** A TCP port such as 8080, or a UDP port such as `7946/udp`. */
+const Port = z.union([z.int(), z.templateLiteral([z.int(), '/udp'])], INVALID_PORT_MESSAGE).refine((port) => {
+  const isPositive = /^[1-9]/.test(String(port));
+  return isPositive && numberOf(port) <= MAX_PORT;
+}, INVALID_PORT_MESSAGE);
+
+/** One entry of `services`. Each of its ports has a role, which is a name that the user chooses, such as `http`. */
 const Service = z.strictObject({
   replicas: z.int().min(1).max(NODES_MAX).default(1),
   ports: z.record(Name, Port).default({}).describe('all ports, by role; a bare number is TCP'),
@@ -46,8 +60,9 @@ const Service = z.strictObject({
 });
 export type Service = z.infer<typeof Service>;
 
+/** One entry of `gate`. It names a scenario file, and may override some fields of that scenario. */
 const Entry = z.strictObject({
-  scenario: File,
+  scenario: FilePath,
   name: Name.optional(),
   nodes: z.int().min(1).max(NODES_MAX).optional().describe('replicas of the services that clients use'),
   claims: Claims,
@@ -60,11 +75,12 @@ const Entry = z.strictObject({
 });
 export type Entry = z.infer<typeof Entry>;
 
-const Fields = z.strictObject({
+/** The fields of a target file, without the rules that involve several fields. */
+const TargetFields = z.strictObject({
   name: Name,
-  compose: z.array(File).min(1).max(10),
+  compose: z.array(FilePath).min(1).max(10),
   profiles: z.array(z.string().min(1).max(100)).max(50).default([]).describe("as compose's --profile"),
-  'env-files': z.array(File).max(10).default([]).describe("as compose's --env-file"),
+  'env-files': z.array(FilePath).max(10).default([]).describe("as compose's --env-file"),
   'start-limit': Duration.optional().describe('how long the nodes may take to get ready'),
   env: z.record(z.string().regex(/^\w{1,100}$/), z.string().max(2_000)).default({}),
   'copy-limit-mib': z.int().min(1).default(2_048).describe('how much the lab may copy from host mounts'),
@@ -79,194 +95,303 @@ const Fields = z.strictObject({
   setup: z.array(Probe).max(20).default([]).describe('each is repeated until it is ok on one node'),
   steady: Probe.optional().describe('what clients ask of a target without an adapter'),
   adapter: Operations.optional(),
-  module: File.optional().describe('exports your own workloads, checks, faults or adapter'),
+  module: FilePath.optional().describe('exports your own workloads, checks, faults or adapter'),
   command: z.string().min(1).max(2_000).optional().describe('a workload: one client runs it again and again'),
   claims: Claims,
   gate: z.array(Entry).max(100).default([]),
 });
-type Fields = z.infer<typeof Fields>;
+type TargetFields = z.infer<typeof TargetFields>;
 
-/** Whether a `module` exports an adapter is not known here. `readDescription` checks that once it has loaded it. */
-export const TargetFile = createTargetSchema(null);
+/**
+ * The schema of a target file. It cannot know whether the file's `module` exports an adapter, so
+ * `readTargetDescription` validates the file again after it has loaded that module.
+ */
+export const TargetFile = createTargetFileSchema(null);
 
-/** @param hasModuleAdapter null: the module has not been loaded */
-function createTargetSchema(hasModuleAdapter: boolean | null) {
-  return Fields.superRefine(
+/** A target file after it has been read. The lab adds further fields as it learns more about the project. */
+export interface Description extends Omit<TargetFields, 'adapter' | 'module'> {
+  /** The workloads, checks and faults that the user has defined in `module`, in `command` or in a test. */
+  readonly extensions: readonly Hosted[];
+  /** The probes in the file's `adapter` section. Undefined if the file has no such section. */
+  readonly operations?: Operations | undefined;
+  /** The absolute path of the target file. The paths in `compose` are absolute too. */
+  readonly file: string;
+  /** Reads and writes the keys of the system. It comes from the file or from its module. Null if there is none. */
+  readonly adapter: Adapter | null;
+  /** The settings of the compose project. Undefined until the compose files have been read. */
+  readonly project?: Project | undefined;
+  /**
+   * True if a test chooses the faults while the project is already running. The services to which other services
+   * connect then get a proxy from the start.
+   */
+  readonly isOpenEnded?: boolean;
+  /** The capabilities that each service lacks because of its image or its settings, by service name. */
+  readonly lacks?: Readonly<Record<string, Lacks>>;
+  /** The ids of running containers, by service name. If set, the lab uses them instead of starting the project. */
+  readonly containers?: Readonly<Record<string, readonly string[]>>;
+}
+
+/** The keys and indexes that lead to a value in the target file. */
+type FieldPath = readonly (string | number)[];
+
+/** A validation error, and the field that causes it. */
+type Problem = readonly [fieldPath: FieldPath, message: string];
+
+/**
+ * Reads a target file, and imports the module that it names.
+ *
+ * @param source The text of the file. By default, it is read from the disk.
+ * @param testExtensions The workloads, checks and faults that a test has defined.
+ * @throws BadFileError if the file or its module is invalid.
+ */
+export async function readDescription(
+  file: string,
+  source = readText(file),
+  testExtensions: readonly Hosted[] = [],
+): Promise<Description> {
+  const { adapter: adapterProbes, module: moduleFile, gate, ...fields } = parseText(source, TargetFile, file);
+
+  // Relative paths in a target file are relative to the directory of that file.
+  const locate = (name: string): string => path.join(path.isAbsolute(name) ? '' : path.dirname(file), name);
+  const toAbsolutePath = (name: string): string => path.resolve(locate(name));
+
+  // The file is validated twice. The first validation must come before the module's code runs, and only the second can
+  // check the rules that depend on whether the module exports an adapter.
+  const userModule = moduleFile === undefined ? null : await importUserModule(toAbsolutePath(moduleFile));
+  if (userModule !== null) parseText(source, createTargetFileSchema(userModule.adapter !== null), file);
+
+  const moduleAdapter = userModule?.adapter ?? null;
+  const adapter = adapterProbes === undefined ? moduleAdapter : adapterOf(adapterProbes);
+
+  const extensions: Hosted[] = [];
+  if (userModule?.extensions) extensions.push(userModule.extensions);
+  if (fields.command !== undefined) {
+    const composeDirectory = path.dirname(locate(fields.compose[0] ?? ''));
+    extensions.push(commandWorkload(fields.command, composeDirectory));
+  }
+  extensions.push(...testExtensions);
+
+  const hasWorkload = extensions.some(({ outline }) => Object.keys(outline.workloads).length > 0);
+  if (!hasWorkload && adapter === null && fields.steady === undefined) {
+    throw new BadFileError(`${file}:1: needs an adapter, a steady probe or a workload`);
+  }
+
+  return {
+    ...fields,
+    extensions,
+    file: path.resolve(file),
+    compose: fields.compose.map(toAbsolutePath),
+    'env-files': fields['env-files'].map(toAbsolutePath),
+    adapter,
+    operations: adapterProbes,
+    gate: gate.map((entry) => ({ ...entry, scenario: locate(entry.scenario) })),
+  };
+}
+
+/** Returns the target with this many replicas of each service that clients use. Null keeps the file's numbers. */
+export function scaled(target: Description, replicas: number | null): Description {
+  const serviceEntries = Object.entries(target.services).map(([name, service]) => {
+    const isScaled = replicas !== null && servesClients(service, target);
+    return [name, isScaled ? { ...service, replicas } : service] as const;
+  });
+  return { ...target, services: Object.fromEntries(serviceEntries) };
+}
+
+/**
+ * Returns the environment variables for the compose files. These are the target's `env` with its placeholders filled
+ * in, and `LAB_REPLICAS`, which is the number of replicas of the first service that clients use.
+ */
+export function environmentOf(target: Description, variables: Variables): Variables {
+  const firstClientService = Object.values(target.services).find((service) => servesClients(service, target));
+  const labVariables: Variables =
+    firstClientService === undefined ? {} : { LAB_REPLICAS: String(firstClientService.replicas) };
+
+  const targetEntries = Object.entries(target.env).map(([name, template]) => [
+    name,
+    fill(template, variables),
+  ]);
+  return { ...labVariables, ...Object.fromEntries(targetEntries) };
+}
+
+/** Checks whether the service has a port with the role that clients use. */
+export function servesClients(service: Service, target: Pick<TargetFields, 'clients'>): boolean {
+  return Object.hasOwn(service.ports, target.clients.port);
+}
+
+/** Lists the node names of a service. The list is empty if the target file does not list the service. */
+export function nodeNamesOf(serviceName: string, target: Pick<Description, 'services'>): readonly string[] {
+  const service = target.services[serviceName];
+  if (service === undefined) return [];
+  return Array.from({ length: service.replicas }, (_, index) => nodeNameOf(serviceName, service, index + 1));
+}
+
+/**
+ * Lists the pairs of the target's services in which the first connects to a TCP port of the second. A service's
+ * dependencies come from `depends-on` in the target file, or else from `depends_on` in the compose files, if those have
+ * been read.
+ */
+export function dependenciesOf(target: Description): readonly (readonly [from: string, to: string])[] {
+  const { services, project } = target;
+  const hasTcpPort = (serviceName: string): boolean =>
+    Object.values(services[serviceName]?.ports ?? {}).some(isTcp);
+
+  return Object.entries(services).flatMap(([serviceName, service]) => {
+    const composeDependencies = Object.keys(project?.services[serviceName]?.depends_on ?? {});
+    const dependencies = service['depends-on'] ?? composeDependencies;
+    return dependencies.filter(hasTcpPort).map((dependency) => [serviceName, dependency] as const);
+  });
+}
+
+/** Returns a name such as `db` for a service's only container, and `web-1` or `web-2` for one of several replicas. */
+export function nodeNameOf(serviceName: string, { replicas }: Service, replicaNumber: number): string {
+  return replicas === 1 ? serviceName : `${serviceName}-${replicaNumber}`;
+}
+
+/**
+ * Creates the schema of a target file, including the rules that involve several fields.
+ *
+ * @param hasModuleAdapter Whether the file's `module` exports an adapter, or null if no module has been loaded.
+ */
+function createTargetFileSchema(hasModuleAdapter: boolean | null) {
+  return TargetFields.superRefine(
     (target, context) => {
-      for (const [place, message] of findContradictions(target, hasModuleAdapter))
-        context.addIssue({ code: 'custom', path: [...place], message });
+      for (const [fieldPath, message] of findContradictions(target, hasModuleAdapter)) {
+        context.addIssue({ code: 'custom', path: [...fieldPath], message });
+      }
     },
+    // The rules assume that each field is valid by itself.
     { when: ({ issues }) => issues.length === 0 },
   );
 }
 
-/** A target file as it was read. */
-export interface Description extends Omit<Fields, 'adapter' | 'module'> {
-  /** the user's own functions: those of `module`, and those of a test */
-  readonly extensions: readonly Hosted[];
-  /** the probes that `adapter` is made of, unless it is a module */
-  readonly operations?: Operations | undefined;
-  /** absolute, like the files in `compose` */
-  readonly file: string;
-  readonly adapter: Adapter | null;
-  /** the compose project, once it has been read */
-  readonly project?: Project | undefined;
-  /** A test chooses its faults later, so the services that others dial get a proxy from the start. */
-  readonly isOpenEnded?: boolean;
-  /** by service: the capabilities that its image rules out, and why */
-  readonly lacks?: Readonly<Record<string, Lacks>>;
-  /** Containers that run already take the place of the compose project. Their ids, by service. */
-  readonly containers?: Readonly<Record<string, readonly string[]>>;
+/** Finds the fields of a target file that contradict each other. */
+function* findContradictions(target: TargetFields, hasModuleAdapter: boolean | null): Generator<Problem> {
+  yield* checkServices(target);
+  yield* checkAdapterUsage(target, hasModuleAdapter);
+  yield* checkVariables(target);
+  yield* checkAllProbes(target);
 }
 
-/** Reads the file, and its modules. @param own the functions of a test. @throws BadFileError */
-export async function readDescription(
-  given: string,
-  source = readText(given),
-  own: readonly Hosted[] = [],
-): Promise<Description> {
-  const { adapter: operations, module, gate, ...fields } = parseText(source, TargetFile, given);
-  const beside = (name: string): string => path.join(path.isAbsolute(name) ? '' : path.dirname(given), name);
+function* checkServices(target: TargetFields): Generator<Problem> {
+  const { services, clients } = target;
+  if (listClientServices(target).length === 0) {
+    yield [['clients', 'port'], `no service has a port ${clients.port}`];
+  }
 
-  const exported = module === undefined ? null : await importUserModule(path.resolve(beside(module)));
-  // The first parse must come before the module's code runs. Only this one can check what depends on its adapter.
-  if (exported !== null) parseText(source, createTargetSchema(exported.adapter !== null), given);
+  const containerCount = Object.values(services).reduce((sum, { replicas }) => sum + replicas, 0);
+  if (containerCount > NODES_MAX) yield [['services'], `more than ${NODES_MAX} containers`];
 
-  const adapter = operations === undefined ? (exported?.adapter ?? null) : adapterOf(operations);
-  const extensions = [
-    ...(exported?.extensions ? [exported.extensions] : []),
-    ...(fields.command === undefined
-      ? []
-      : [commandWorkload(fields.command, path.dirname(beside(fields.compose[0] ?? '')))]),
-    ...own,
-  ];
-  const hasWorkload = extensions.some(({ outline }) => Object.keys(outline.workloads).length > 0);
-  if (!hasWorkload && adapter === null && fields.steady === undefined)
-    throw new BadFileError(`${given}:1: needs an adapter, a steady probe or a workload`);
-  return {
-    ...fields,
-    extensions,
-    file: path.resolve(given),
-    compose: fields.compose.map((name) => path.resolve(beside(name))),
-    'env-files': fields['env-files'].map((name) => path.resolve(beside(name))),
-    adapter,
-    operations,
-    gate: gate.map((entry) => ({ ...entry, scenario: beside(entry.scenario) })),
-  };
+  for (const [name, service] of Object.entries(services)) {
+    for (const dependency of service['depends-on'] ?? []) {
+      if (!Object.hasOwn(services, dependency)) {
+        yield [['services', name, 'depends-on'], `there is no service ${dependency}`];
+      }
+    }
+  }
 }
 
-/** The target, with this many replicas of each service that clients use. */
-export function scaled(target: Description, replicas: number | null): Description {
-  const services = Object.entries(target.services).map(
-    ([name, service]) =>
-      [
-        name,
-        replicas !== null && servesClients(service, target) ? { ...service, replicas } : service,
-      ] as const,
-  );
-  return { ...target, services: Object.fromEntries(services) };
-}
-
-/** The environment variables for the compose files. */
-export function environmentOf(target: Description, variables: Variables): Variables {
-  const { services, env } = target;
-  const serving = Object.values(services).find((service) => servesClients(service, target));
-  return {
-    ...(serving !== undefined && { LAB_REPLICAS: String(serving.replicas) }),
-    ...Object.fromEntries(Object.entries(env).map(([name, text]) => [name, fill(text, variables)])),
-  };
-}
-
-export function servesClients({ ports }: Service, { clients }: Pick<Fields, 'clients'>): boolean {
-  return Object.hasOwn(ports, clients.port);
-}
-
-/** The nodes of a service; none if the target does not list it. */
-export function nodeNamesOf(name: string, { services }: Pick<Description, 'services'>): readonly string[] {
-  const service = services[name];
-  return service ? Array.from({ length: service.replicas }, (_, i) => nodeNameOf(name, service, i + 1)) : [];
-}
-
-/** Who dials whom among the listed services: as the target says, or else as the compose files do once they are read. */
-export function dependenciesOf({
-  services,
-  project,
-}: Description): readonly (readonly [from: string, to: string])[] {
-  return Object.entries(services).flatMap(([from, service]) =>
-    (service['depends-on'] ?? Object.keys(project?.services[from]?.depends_on ?? {}))
-      .filter((to) => Object.values(services[to]?.ports ?? {}).some(isTcp))
-      .map((to) => [from, to] as const),
-  );
-}
-
-/** `db` for a single container; `web-1`, `web-2` for replicas. */
-export function nodeNameOf(name: string, { replicas }: Service, number: number): string {
-  return replicas === 1 ? name : `${name}-${number}`;
-}
-
-type Problem = readonly [place: readonly (string | number)[], message: string];
-
-function* findContradictions(target: Fields, hasModuleAdapter: boolean | null): Generator<Problem> {
-  const { services, clients, adapter, leader, steady, setup, claims, gate } = target;
-  const serving = Object.values(services).filter((service) => servesClients(service, target));
-  if (serving.length === 0) yield [['clients', 'port'], `no service has a port ${clients.port}`];
-  if (Object.values(services).reduce((sum, { replicas }) => sum + replicas, 0) > NODES_MAX)
-    yield [['services'], `more than ${NODES_MAX} containers`];
-  for (const [name, service] of Object.entries(services))
-    for (const other of service['depends-on'] ?? [])
-      if (!Object.hasOwn(services, other))
-        yield [['services', name, 'depends-on'], `there is no service ${other}`];
-  const hasAdapter = adapter !== undefined || hasModuleAdapter === true;
-  const mayGetAdapter = target.module !== undefined && hasModuleAdapter === null;
-  if (adapter !== undefined && hasModuleAdapter === true)
+/** Checks that the clients' requests are defined only once, and that claims about data come with an adapter. */
+function* checkAdapterUsage(target: TargetFields, hasModuleAdapter: boolean | null): Generator<Problem> {
+  const hasFileAdapter = target.adapter !== undefined;
+  if (hasFileAdapter && hasModuleAdapter === true) {
     yield [['adapter'], 'remove this: the module exports an adapter'];
-  if (steady !== undefined && hasAdapter) yield [['steady'], 'remove this: the adapter says what clients do'];
-  if (!hasAdapter && !mayGetAdapter) {
-    yield* dataClaimsOf(claims, ['claims']);
-    for (const [i, entry] of gate.entries()) yield* dataClaimsOf(entry.claims, ['gate', i, 'claims']);
   }
-  const always = ['secret', ...Object.keys(target.variables)];
-  for (const [name, text] of Object.entries(target.env))
-    for (const problem of problemsOf(text, always)) yield [['env', name], problem];
-  for (const [i, entry] of gate.entries()) yield* strangeVariablesOf(entry, target, ['gate', i]);
-  function* of(place: Problem[0], probe: Probe | undefined, more: readonly string[] = [], at = serving) {
-    if (probe === undefined) return;
-    const role = probe.port ?? clients.port;
-    if (probe.command === undefined && at.some(({ ports }) => !Object.hasOwn(ports, role)))
-      yield [place, `there is no port ${role} here`] as const;
-    const needsTcp = probe.command === undefined && (probe.connect === undefined || Boolean(probe.tls));
-    if (needsTcp && at.some(({ ports }) => !isTcp(ports[role] ?? 0)))
-      yield [
-        place,
-        `the port ${role} is UDP; use a command or connect, or name a TCP port in \`port\``,
-      ] as const;
-    for (const text of templatesOf(probe))
-      for (const problem of problemsOf(text, [...more, 'node', 'body', ...always]))
-        yield [place, problem] as const;
+
+  const hasAdapter = hasFileAdapter || hasModuleAdapter === true;
+  if (target.steady !== undefined && hasAdapter) {
+    yield [['steady'], 'remove this: the adapter says what clients do'];
   }
-  for (const [name, service] of Object.entries(services))
-    yield* of(['services', name, 'ready'], service.ready, [], [service]);
-  yield* of(['leader'], leader);
-  yield* of(['steady'], steady);
-  for (const [i, probe] of setup.entries()) yield* of(['setup', i], probe);
-  yield* of(['adapter', 'read'], adapter?.read, ['key', 'id']);
-  yield* of(['adapter', 'write'], adapter?.write, ['key', 'value', 'id']);
-  yield* of(['adapter', 'cas'], adapter?.cas, ['key', 'from', 'value', 'id']);
-  yield* of(['adapter', 'list'], adapter?.list, ['id']);
-  yield* of(['adapter', 'transfer'], adapter?.transfer, ['from', 'to', 'id']);
-  yield* of(['adapter', 'balances'], adapter?.balances, ['id']);
+
+  // A module that has not been loaded yet may still turn out to export an adapter.
+  const hasUnloadedModule = target.module !== undefined && hasModuleAdapter === null;
+  if (hasAdapter || hasUnloadedModule) return;
+
+  yield* rejectDataClaims(target.claims, ['claims']);
+  for (const [index, entry] of target.gate.entries()) {
+    yield* rejectDataClaims(entry.claims, ['gate', index, 'claims']);
+  }
 }
 
-function* dataClaimsOf(claims: Fields['claims'], place: Problem[0]): Generator<Problem> {
-  for (const { name } of OF_DATA) if (claims[name] === true) yield [[...place, name], 'needs an adapter'];
+/** Reports each claim that needs an adapter. */
+function* rejectDataClaims(claims: TargetFields['claims'], claimsPath: FieldPath): Generator<Problem> {
+  for (const { name } of OF_DATA) {
+    if (claims[name] === true) yield [[...claimsPath, name], 'needs an adapter'];
+  }
 }
 
-function* strangeVariablesOf(
-  { variables }: Entry,
-  target: Pick<Fields, 'name' | 'variables'>,
-  place: Problem[0],
+/** Checks that `env` and the entries of `gate` refer only to variables that exist. */
+function* checkVariables(target: TargetFields): Generator<Problem> {
+  const variableNames = listVariableNames(target);
+  for (const [name, template] of Object.entries(target.env)) {
+    for (const message of problemsOf(template, variableNames)) yield [['env', name], message];
+  }
+
+  for (const [index, entry] of target.gate.entries()) {
+    for (const name of Object.keys(entry.variables)) {
+      if (!Object.hasOwn(target.variables, name)) {
+        yield [['gate', index, 'variables', name], `${target.name} has no such variable`];
+      }
+    }
+  }
+}
+
+function* checkAllProbes(target: TargetFields): Generator<Problem> {
+  for (const [name, service] of Object.entries(target.services)) {
+    yield* checkProbe(target, ['services', name, 'ready'], service.ready, [], [service]);
+  }
+
+  yield* checkProbe(target, ['leader'], target.leader);
+  yield* checkProbe(target, ['steady'], target.steady);
+  for (const [index, probe] of target.setup.entries()) yield* checkProbe(target, ['setup', index], probe);
+
+  const { adapter } = target;
+  yield* checkProbe(target, ['adapter', 'read'], adapter?.read, ['key', 'id']);
+  yield* checkProbe(target, ['adapter', 'write'], adapter?.write, ['key', 'value', 'id']);
+  yield* checkProbe(target, ['adapter', 'cas'], adapter?.cas, ['key', 'from', 'value', 'id']);
+  yield* checkProbe(target, ['adapter', 'list'], adapter?.list, ['id']);
+  yield* checkProbe(target, ['adapter', 'transfer'], adapter?.transfer, ['from', 'to', 'id']);
+  yield* checkProbe(target, ['adapter', 'balances'], adapter?.balances, ['id']);
+}
+
+/**
+ * Checks that a probe uses a suitable port and only known placeholders.
+ *
+ * @param probe Undefined if the file does not define this probe.
+ * @param extraVariables The placeholders that only this probe may use.
+ * @param recipients The services to which the probe is sent.
+ */
+function* checkProbe(
+  target: TargetFields,
+  probePath: FieldPath,
+  probe: Probe | undefined,
+  extraVariables: readonly string[] = [],
+  recipients = listClientServices(target),
 ): Generator<Problem> {
-  for (const name of Object.keys(variables))
-    if (!Object.hasOwn(target.variables, name))
-      yield [[...place, 'variables', name], `${target.name} has no such variable`];
+  if (probe === undefined) return;
+
+  const role = probe.port ?? target.clients.port;
+  const needsPort = probe.command === undefined;
+  if (needsPort && recipients.some(({ ports }) => !Object.hasOwn(ports, role))) {
+    yield [probePath, `there is no port ${role} here`];
+  }
+
+  // Only a `connect` probe without TLS also works on a UDP port.
+  const needsTcp = needsPort && (probe.connect === undefined || Boolean(probe.tls));
+  if (needsTcp && recipients.some(({ ports }) => !isTcp(ports[role] ?? 0))) {
+    yield [probePath, `the port ${role} is UDP; use a command or connect, or name a TCP port in \`port\``];
+  }
+
+  const variableNames = [...extraVariables, 'node', 'body', ...listVariableNames(target)];
+  for (const template of templatesOf(probe)) {
+    for (const message of problemsOf(template, variableNames)) yield [probePath, message];
+  }
+}
+
+function listClientServices(target: TargetFields): readonly Service[] {
+  return Object.values(target.services).filter((service) => servesClients(service, target));
+}
+
+/** Lists the variables that every template may use. The lab generates the variable `secret` for each run. */
+function listVariableNames(target: TargetFields): readonly string[] {
+  return ['secret', ...Object.keys(target.variables)];
 }

@@ -1,26 +1,43 @@
-/** Judges how long a target did not serve, and how long it took to recover. Its own budgets apply exactly. */
+/**
+ * The checkers for the claims `availability` and `recovery` of a compose project. They read the outages and recovery
+ * times that ./recovery-workload.ts has recorded, and compare them with the budgets (time limits) in the target file.
+ * The budgets apply exactly, without any tolerance.
+ */
 import { LONGEST_GAP, recoveryFrom, getSeriesName } from '../core/history/measures.ts';
 import { createFinding, requireCoverage } from '../core/checker.ts';
-import type { Checker, Finding } from '../core/checker.ts';
+import type { Checker, Finding, Violation } from '../core/checker.ts';
 import { succeededLate } from '../workloads/adapter/conditions.ts';
 import { observing } from '../workloads/adapter/observed.ts';
 import type { Observed } from '../workloads/adapter/observed.ts';
 
+/** Creates the checker that fails if the longest time without a successful write or probe exceeds the budget. */
 export function availability(budgetMs: number): Checker {
-  const begin = observing((observed) => withinBudget(observed, LONGEST_GAP, budgetMs));
+  const begin = observing((observed) => checkBudget(observed, LONGEST_GAP, budgetMs));
   return { name: 'availability', category: 'timing', claim: 'no outage is longer than its budget', begin };
 }
 
-/** After each fault, all nodes serve as before. @param budgetMs null: within the lab's limit */
+/**
+ * Creates the checker that fails unless all nodes serve as before after each fault.
+ *
+ * @param budgetMs How long a recovery may take. If this is null, only the lab's own limit on waiting applies.
+ */
 export function recovery(budgetMs: number | null): Checker {
   const begin = observing((observed) => {
-    const finding = withinBudget(observed, recoveryFrom(0), budgetMs ?? Infinity);
-    const has4xx = observed.operations.some(({ f, value }) => f === 'probe' && value === '4xx');
-    const detail = has4xx
+    // The recoveries from all faults form one series, so any fault id selects them all.
+    const finding = checkBudget(observed, recoveryFrom(0), budgetMs ?? Infinity);
+
+    // The steady probe is the request that the lab's clients repeat. A page that responds with 4xx tests little.
+    const has4xxProbe = observed.operations.some(
+      (operation) => operation.f === 'probe' && operation.value === '4xx',
+    );
+    const detail = has4xxProbe
       ? `${finding.detail}; warning: the steady probe got 4xx even before the faults; ask for a page that works`
       : finding.detail;
+
+    // A pass counts only if each kind of operation has succeeded after the last fault.
     return requireCoverage({ ...finding, detail }, ...succeededLate(observed));
   });
+
   return {
     name: 'recovery',
     category: 'timing',
@@ -29,14 +46,25 @@ export function recovery(budgetMs: number | null): Checker {
   };
 }
 
-function withinBudget({ measured }: Observed, name: string, budgetMs: number): Finding {
-  const times = measured.filter(({ what }) => getSeriesName(what) === getSeriesName(name));
-  const violations = times.flatMap(({ what, from: at, ms }) => {
-    if (ms === null) return { what: `${what}: never`, at, node: null };
-    return ms > budgetMs
-      ? { what: `${what}: ${Math.round(ms)} ms, budget ${budgetMs} ms`, at, node: null }
-      : [];
-  });
-  const detail = `${times.length - violations.length} of ${times.length} in time`;
-  return requireCoverage(createFinding(violations, detail), [times.length > 0, 'nothing was measured']);
+/** Compares the budget with all measurements that belong to the same series as the named measurement. */
+function checkBudget(observed: Observed, measurementName: string, budgetMs: number): Finding {
+  const seriesName = getSeriesName(measurementName);
+  const measurements = observed.measured.filter(({ what }) => getSeriesName(what) === seriesName);
+
+  const violations: Violation[] = [];
+  for (const { what: name, from: startedAt, ms: durationMs } of measurements) {
+    // The duration is null if the awaited event never happened.
+    if (durationMs === null) {
+      violations.push({ what: `${name}: never`, at: startedAt, node: null });
+    } else if (durationMs > budgetMs) {
+      const message = `${name}: ${Math.round(durationMs)} ms, budget ${budgetMs} ms`;
+      violations.push({ what: message, at: startedAt, node: null });
+    }
+  }
+
+  const detail = `${measurements.length - violations.length} of ${measurements.length} in time`;
+  return requireCoverage(createFinding(violations, detail), [
+    measurements.length > 0,
+    'nothing was measured',
+  ]);
 }

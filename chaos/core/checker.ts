@@ -1,175 +1,237 @@
 /**
- * A checker judges one claim from a history alone. It reads one operation at a time, so it can follow a running lab or
- * read a file of any size. Its verdict is `unknown` when it has seen too little: a run without writes has lost nothing
- * and proves nothing.
+ * Defines checkers, and runs a set of them. A checker evaluates one claim about the system under test, such as "no
+ * acknowledged write is lost". Its only input is the history, which is the recorded list of a run's operations, faults
+ * and observations.
+ *
+ * A checker reads one operation at a time, so it can follow a running test or read a file of any size. Its verdict is
+ * `unknown` if it has seen too little. For example, a run without writes has lost nothing, but it also proves nothing.
  */
 
 import type { Op, InferOp } from './history/op.ts';
 import { LAB_EVENTS } from './history/events.ts';
 
 export interface Checker {
-  /** kebab-case, for files and tables */
+  /** The name that appears in files and tables, in kebab-case. */
   readonly name: string;
+  /** The property that the checker evaluates, as a short statement for reports. */
   readonly claim: string;
-  /** Default: `safety`. */
+  /** What a failure of this checker means. Default: `safety`. */
   readonly category?: CheckerCategory;
-  /** the ids of the target's promises that a pass supports, and a failure breaks */
+  /** The ids of the target's promises (its documented guarantees) that a pass supports and a failure refutes. */
   readonly promises?: readonly string[];
-  /** it judges what simulated nodes do not have, and gives no result there */
+  /** True if the checker evaluates something that simulated nodes lack. It then gives no result in the simulator. */
   readonly needsRealNodes?: boolean;
-  begin(nodes: readonly string[], share: SharedStateProvider): CheckerState;
+  /** Creates the state with which the checker reads one history. */
+  begin(nodeNames: readonly string[], getSharedState: SharedStateProvider): CheckerState;
 }
 
 /**
- * What a failure of a checker means. `explore` and `sweep` examine failures in this order.
+ * What a failure of a checker means. The commands `explore` and `sweep` examine failures in this order:
  *
  * - `safety`: the system has lost data or given a wrong response. One failure proves a bug.
- * - `calls`: clients' calls hung or failed. That ranks with `safety`, but a busy machine can cause it too.
- * - `crash`: a process has ended. One failure proves a bug, but may hide a failure of safety.
+ * - `calls`: calls of clients hung or failed. This is as important as `safety`, but a busy machine can cause it too.
+ * - `crash`: a process has ended. One failure proves a bug, but it may hide a failure of safety.
  * - `timing`: something took too long. A busy machine can cause that, so the failure must be reproduced.
  */
 export type CheckerCategory = 'safety' | 'calls' | 'crash' | 'timing';
 
-/** Returns the one object of this class that all checkers of a run use. It gets every operation before they do. */
-type SharedStateProvider = <T extends Pick<CheckerState, 'add'>>(
-  kind: new (nodes: readonly string[]) => T,
+/** An object that receives the operations of a history. */
+type HistoryReader = Pick<CheckerState, 'add'>;
+
+/**
+ * Returns the single instance of a class that all checkers of a run share, so that they need not each build the same
+ * model of the history. The instance receives every operation before the checkers do.
+ */
+type SharedStateProvider = <T extends HistoryReader>(
+  stateClass: new (nodeNames: readonly string[]) => T,
 ) => T;
 
+/** The state of a checker while it reads one history. */
 export interface CheckerState {
+  /** Receives the next operation of the history. */
   add(op: Op): void;
-  /** Called once, after the last operation, unless the checker says that it may be asked earlier. */
+  /**
+   * Returns the result. It is called once, after the last operation, unless the checker documents that it may be called
+   * earlier.
+   */
   evaluate(): Finding;
-  /** false: the history has no occasion for the claim, so the checker gives no result instead of an empty pass */
+  /**
+   * Returns false if the claim does not apply to this history. The checker then gives no result, instead of a
+   * meaningless pass.
+   */
   isApplicable?(): boolean;
 }
 
+/** The result of a checker. */
 export interface Finding {
   readonly verdict: 'pass' | 'fail' | 'unknown';
-  /** what the checker saw, in one line */
+  /** A summary of what the checker saw, in one line. */
   readonly detail: string;
-  /** the first few */
+  /** The first few violations of the claim. */
   readonly violations: readonly Violation[];
-  /** counts and times by name; the name ends in the unit */
+  /** Counts and times that the checker has measured. Each name ends in its unit. */
   readonly numbers?: Readonly<Record<string, number>>;
-  /** replaces the checker's promises, if this run has tested fewer or more */
+  /** Replaces the checker's `promises`, if this run has tested fewer or more promises than usual. */
   readonly promises?: readonly string[];
 }
 
-/** Something that contradicts the claim, with the time and the node to look at. */
+/** An observation that contradicts the claim, with the time and the node to investigate. */
 export interface Violation {
+  /** Describes the violation. */
   readonly what: string;
-  /** on the history's clock; null: no particular time */
+  /** The time on the history's clock, or null if the violation has no particular time. */
   readonly at: number | null;
+  /** The name of the node, or null if the violation concerns no particular node. */
   readonly node: string | null;
 }
 
+/** A finding, together with the name and the claim of its checker. */
 export interface CheckerResult extends Finding {
   readonly checker: string;
   readonly claim: string;
 }
 
-const VIOLATIONS_SHOWN = 10;
+const MAX_REPORTED_VIOLATIONS = 10;
 
+/** Creates a finding that passes if there are no violations, and fails otherwise. */
 export function createFinding(
   violations: readonly Violation[],
   detail: string,
   numbers: Readonly<Record<string, number>> = {},
 ): Finding {
+  const hasPassed = violations.length === 0;
   return {
-    verdict: violations.length === 0 ? 'pass' : 'fail',
-    detail: violations.length === 0 ? detail : `violations: ${violations.length}; ${detail}`,
-    violations: violations.slice(0, VIOLATIONS_SHOWN),
+    verdict: hasPassed ? 'pass' : 'fail',
+    detail: hasPassed ? detail : `violations: ${violations.length}; ${detail}`,
+    violations: violations.slice(0, MAX_REPORTED_VIOLATIONS),
     numbers,
   };
 }
 
+/** Creates the finding of a checker that cannot decide whether its claim is true. */
 export function createUnknownFinding(reason: string): Finding {
   return { verdict: 'unknown', detail: reason, violations: [] };
 }
 
-/** Whether something has happened, and what to say if it has not. */
-export type CoverageCondition = readonly [hasHappened: boolean, missing: string];
+/** Whether a required event has happened, and the message to report if it has not. */
+export type CoverageCondition = readonly [hasHappened: boolean, messageIfMissing: string];
 
 /**
- * States what must have happened at least once for a pass to mean anything. A failure stands in any case.
+ * Changes a pass to `unknown` unless each of the given events has happened at least once, because the pass would be
+ * meaningless without them. A failure is never changed.
  *
  * @see https://antithesis.com/docs/best_practices/sometimes_assertions/
  */
 export function requireCoverage(finding: Finding, ...conditions: readonly CoverageCondition[]): Finding {
-  const missing = conditions.flatMap(([hasHappened, what]) => (hasHappened ? [] : [what]));
-  if (finding.verdict !== 'pass' || missing.length === 0) return finding;
-  return { ...finding, verdict: 'unknown', detail: `too little was tested: ${missing.join('; ')}` };
+  const unmetConditions = conditions.filter(([hasHappened]) => !hasHappened);
+  if (finding.verdict !== 'pass' || unmetConditions.length === 0) return finding;
+
+  const messages = unmetConditions.map(([, message]) => message);
+  return { ...finding, verdict: 'unknown', detail: `too little was tested: ${messages.join('; ')}` };
 }
 
-interface Running {
+interface ActiveChecker {
   readonly checker: Checker;
-  readonly checking: CheckerState;
-  /** the only one that it judges; absent: the whole history */
+  readonly state: CheckerState;
+  /** The only chapter that the checker evaluates. If this is undefined, it evaluates the whole history. */
   readonly chapter?: string;
 }
 
-/** Gives every operation to several checkers, and collects their findings. */
+/**
+ * Passes every operation to several checkers, and collects their findings. If several scenarios share one history, the
+ * part that belongs to one scenario is a chapter, and each chapter can have additional checkers.
+ */
 export class CheckerSet {
-  readonly #nodes: readonly string[];
-  readonly #running: Running[];
-  readonly #shared = new Map<unknown, Pick<CheckerState, 'add'>>();
-  #run: InferOp<typeof LAB_EVENTS.run> | null = null;
-  #chapter = '';
+  readonly #nodeNames: readonly string[];
+  readonly #activeCheckers: ActiveChecker[];
+  readonly #sharedStateByClass = new Map<unknown, HistoryReader>();
+  /** The first operation of the history, which describes the run. Null until it has been added. */
+  #runEvent: InferOp<typeof LAB_EVENTS.run> | null = null;
+  /** The name of the current chapter, or '' outside any chapter. */
+  #currentChapter = '';
 
-  constructor(checkers: readonly Checker[], nodes: readonly string[]) {
-    this.#nodes = nodes;
-    this.#running = checkers.map((checker) => this.#begin(checker));
+  constructor(checkers: readonly Checker[], nodeNames: readonly string[]) {
+    this.#nodeNames = nodeNames;
+    this.#activeCheckers = checkers.map((checker) => this.#activate(checker));
   }
 
-  /** Until the chapter ends, these checkers judge too. They get the run's first operation, and those from now on. */
+  /**
+   * Adds checkers that evaluate only the chapter which begins now. They receive the run's first operation, and all
+   * operations until the chapter ends. A checker that already evaluates the whole history is not added again.
+   */
   beginChapter(chapter: string, checkers: readonly Checker[]): void {
-    this.#chapter = chapter;
-    const isNew = ({ name }: Checker): boolean =>
-      !this.#running.some((one) => one.chapter === undefined && one.checker.name === name);
-    this.#running.push(...checkers.filter(isNew).map((checker) => ({ ...this.#begin(checker), chapter })));
+    this.#currentChapter = chapter;
+
+    const evaluatesWholeHistory = ({ name }: Checker): boolean =>
+      this.#activeCheckers.some((active) => active.chapter === undefined && active.checker.name === name);
+    const newCheckers = checkers.filter((checker) => !evaluatesWholeHistory(checker));
+    const chapterCheckers = newCheckers.map((checker) => ({ ...this.#activate(checker), chapter }));
+    this.#activeCheckers.push(...chapterCheckers);
   }
 
   add(op: Op): void {
-    if (LAB_EVENTS.run.is(op)) this.#run = op;
-    if (LAB_EVENTS.chapterEnd.is(op)) this.#chapter = '';
-    for (const shared of this.#shared.values()) shared.add(op);
-    for (const { checking, chapter = this.#chapter } of this.#running)
-      if (chapter === this.#chapter) checking.add(op);
+    if (LAB_EVENTS.run.is(op)) this.#runEvent = op;
+    if (LAB_EVENTS.chapterEnd.is(op)) this.#currentChapter = '';
+
+    for (const sharedState of this.#sharedStateByClass.values()) sharedState.add(op);
+    for (const { state, chapter } of this.#activeCheckers) {
+      if (chapter === undefined || chapter === this.#currentChapter) state.add(op);
+    }
   }
 
-  /** One for each checker, also if it has judged several chapters. */
+  /** Returns one result for each applicable checker. If a checker evaluated several chapters, these are merged. */
   evaluate(): readonly CheckerResult[] {
-    const isSimulated = this.#run?.value.backend === 'simulated';
-    const able = this.#running
+    const isSimulated = this.#runEvent?.value.backend === 'simulated';
+    const applicableCheckers = this.#activeCheckers
       .filter(({ checker }) => !isSimulated || checker.needsRealNodes !== true)
-      .filter(({ checking }) => checking.isApplicable?.() ?? true);
-    return Array.from(Map.groupBy(able, ({ checker }) => checker.name).values(), (all) =>
-      all.map(resultOf).reduce(together),
+      .filter(({ state }) => state.isApplicable?.() ?? true);
+
+    const instancesByName = Map.groupBy(applicableCheckers, ({ checker }) => checker.name);
+    return Array.from(instancesByName.values(), (instances) =>
+      instances.map(evaluateChecker).reduce(mergeResults),
     );
   }
 
-  #begin(checker: Checker): Running {
-    const told = <T extends Pick<CheckerState, 'add'>>(reader: T): T => {
-      if (this.#run !== null) reader.add(this.#run);
-      return reader;
+  #activate(checker: Checker): ActiveChecker {
+    const getSharedState: SharedStateProvider = (stateClass) => {
+      if (!this.#sharedStateByClass.has(stateClass)) {
+        const sharedState = new stateClass(this.#nodeNames);
+        this.#replayRunEvent(sharedState);
+        this.#sharedStateByClass.set(stateClass, sharedState);
+      }
+      return this.#sharedStateByClass.get(stateClass) as InstanceType<typeof stateClass>;
     };
-    const share: SharedStateProvider = (kind) => {
-      if (!this.#shared.has(kind)) this.#shared.set(kind, told(new kind(this.#nodes)));
-      return this.#shared.get(kind) as InstanceType<typeof kind>;
-    };
-    return { checker, checking: told(checker.begin(this.#nodes, share)) };
+
+    const state = checker.begin(this.#nodeNames, getSharedState);
+    this.#replayRunEvent(state);
+    return { checker, state };
+  }
+
+  /** Passes the run's first operation to a reader that was created after that operation. */
+  #replayRunEvent(reader: HistoryReader): void {
+    if (this.#runEvent !== null) reader.add(this.#runEvent);
   }
 }
 
-function resultOf({ checker: { name, claim, promises }, checking, chapter }: Running): CheckerResult {
-  const finding = checking.evaluate();
+function evaluateChecker({ checker, state, chapter }: ActiveChecker): CheckerResult {
+  const finding = state.evaluate();
   const detail = chapter === undefined ? finding.detail : `${chapter}: ${finding.detail}`;
-  return { checker: name, claim, ...(promises !== undefined && { promises }), ...finding, detail };
+
+  // The finding may override the checker's promises.
+  const defaultPromises = checker.promises === undefined ? {} : { promises: checker.promises };
+  return { checker: checker.name, claim: checker.claim, ...defaultPromises, ...finding, detail };
 }
 
-/** The worse of two results. Of two equal ones, both details count. */
-function together(one: CheckerResult, other: CheckerResult): CheckerResult {
-  if (one.verdict !== other.verdict) return one.verdict === 'fail' || other.verdict === 'pass' ? one : other;
-  const violations = [...one.violations, ...other.violations].slice(0, VIOLATIONS_SHOWN);
-  return { ...one, detail: `${one.detail}; ${other.detail}`, violations };
+/**
+ * Returns the worse of two results, where `fail` is worse than `unknown`, and `unknown` is worse than `pass`. If the
+ * verdicts are equal, the details and the violations of both results are combined.
+ */
+function mergeResults(first: CheckerResult, second: CheckerResult): CheckerResult {
+  if (first.verdict !== second.verdict) {
+    const isFirstWorse = first.verdict === 'fail' || second.verdict === 'pass';
+    return isFirstWorse ? first : second;
+  }
+
+  const violations = [...first.violations, ...second.violations].slice(0, MAX_REPORTED_VIOLATIONS);
+  return { ...first, detail: `${first.detail}; ${second.detail}`, violations };
 }

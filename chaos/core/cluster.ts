@@ -1,48 +1,72 @@
 /**
- * The nodes that the lab breaks, and the capabilities that their backend offers for it. Every node takes signals. All
- * else is optional: a fault names the capability that it needs, and is unsupported where that is missing.
+ * The interfaces of a cluster, which is the set of nodes into which the lab injects faults. A backend (containers,
+ * processes or the simulator) implements these interfaces, and the faults are written against them.
+ *
+ * Every node can be started, stopped, killed and frozen. Everything else is an optional capability. A kind of fault
+ * names the capability that it needs, and is unsupported on a cluster that lacks it.
+ *
+ * A port is identified by its role, which is a name such as `http` that the target gives to that port.
  */
 import type { FaultSpec, Grudges, NodesSpec } from './fault-spec.ts';
 import type { Fault } from './fault.ts';
 import type { LinkConditionSelector } from './link.ts';
 import type { Time } from './util/time.ts';
-/** Backends that run real nodes. */
+
+/** The backends that run real nodes. */
 export type Backend = 'containers' | 'processes';
 
-/** Where a scenario can be played; `simulated`: the protocol's own code, in virtual time. */
+/** All backends in which a scenario can run. `simulated` runs the real code of the protocol in virtual time. */
 export type LabBackend = Backend | 'simulated';
 
 export type NodeState = 'running' | 'frozen' | 'stopped';
 
-/** By a signal, or by the freezer of its control group. */
+/** How a node is frozen: with the signal SIGSTOP, or with the freezer of its Linux control group. */
 export type FreezeMethod = 'sigstop' | 'cgroup';
 
 export interface Cluster {
   readonly backend: LabBackend;
-  /** names this run in labels and directories */
+  /** Identifies this run in container labels and directory names. */
   readonly runId: string;
   readonly nodes: readonly ClusterNode[];
-  /** the roles of the nodes' ports */
+  /** The roles of all ports that the nodes have. */
   readonly portRoles: readonly string[];
-  /** the clock of a backend with its own time; absent: the machine's clock */
+  /** The clock of a backend that has its own time, such as the simulator. Default: the machine's clock. */
   readonly time?: Time;
   readonly network?: Network;
-  /** who dials whom, by the names of nodes, as far as it is known */
+  /** The known pairs of node names in which the first node opens connections to the second. */
   readonly dependencies?: readonly (readonly [from: string, to: string])[];
-  /** @returns null if the system has no leaders; then the seed chooses. @throws FaultError without a single one */
+
+  /**
+   * Finds the current leader, for a fault that is aimed at the leader.
+   *
+   * @returns The leader's name, or null if the system has no leaders. The run's seed then chooses a node instead.
+   * @throws FaultError if there is not exactly one leader.
+   */
   findLeader?(): Promise<string | null>;
-  /** @returns why this machine, this run or these nodes lack a capability that the backend offers; null: it is there */
-  explainMissingCapability?(capability: Capability, names: readonly string[]): string | null;
-  /** @throws FaultError if something besides these nodes uses their disks */
-  refuseOtherDiskUsers?(names: readonly string[]): Promise<void>;
-  /** Ends every node, removes everything the cluster made, and checks that it is gone. Idempotent; never throws. */
+  /**
+   * Returns why a capability that the backend normally offers is unavailable on this machine, in this run or for these
+   * nodes. Returns null if the capability is available.
+   */
+  explainMissingCapability?(capability: Capability, nodeNames: readonly string[]): string | null;
+  /**
+   * Checks that only these nodes use their disks.
+   *
+   * @throws FaultError if anything else uses one of the disks.
+   */
+  refuseOtherDiskUsers?(nodeNames: readonly string[]): Promise<void>;
+  /**
+   * Stops every node, removes everything that the cluster has created, and checks that it is gone. This method is
+   * idempotent and never throws.
+   */
   close(): Promise<CloseReport>;
 }
 
-/** The name of an optional member of `Network` or of `ClusterNode`. */
+/** The name of a member of `Network` or `ClusterNode` that a fault may need. */
 export type Capability = NetworkCapability | NodeCapability;
+
 const NETWORK_CAPABILITIES = ['cut', 'loss', 'delay', 'link', 'dns'] as const;
 type NetworkCapability = (typeof NETWORK_CAPABILITIES)[number];
+
 type NodeCapability =
   | 'exec'
   | 'crash'
@@ -59,79 +83,135 @@ export function isNetworkCapability(capability: Capability | undefined): boolean
   return NETWORK_CAPABILITIES.some((name) => name === capability);
 }
 
-/** Times are ms since the epoch. */
+/** One node of a cluster. All points in time are in milliseconds since the epoch. */
 export interface ClusterNode {
   readonly name: string;
   readonly state: NodeState;
   /**
-   * Where a port is, as seen from this machine. A restart may change it: do not cache it.
-   * @param role default: the port that clients use. @throws RangeError if there is no such port
+   * Returns the address at which this machine can reach a port of the node. Do not cache the address, because a restart
+   * may change it.
+   *
+   * @param role The role of the port. Default: the port that clients use.
+   * @throws RangeError if the node has no such port.
    */
   endpoint(role?: string): Endpoint;
-  /** As `endpoint`, but it stays the same across restarts, and faults hit those who dial it. For a user's clients. */
+  /**
+   * Returns an address of the port for a user's own clients. Unlike the result of `endpoint`, this address stays the
+   * same across restarts, and network faults affect the connections to it.
+   */
   stableEndpoint?(role?: string): Endpoint;
-  /** everything the node has written so far, over all its starts */
+  /** Returns everything that the node has logged so far, including the time before any restarts. */
   logs(): Promise<string>;
 
-  /** Starts a stopped node on the state it had. @returns when its process was created. @throws NodeStartError */
+  /**
+   * Starts a stopped node with the stored state that it had.
+   *
+   * @returns The time at which the node's process was created.
+   * @throws NodeStartError if the node does not start.
+   */
   start(): Promise<{ readonly launchedAt: number }>;
-  /** SIGKILL. Resolves when the process is gone. Idempotent. @returns when the signal was sent */
+  /**
+   * Sends SIGKILL, and waits until the process is gone. This method is idempotent.
+   *
+   * @returns The time at which the signal was sent.
+   */
   kill(): Promise<number>;
-  /** SIGTERM, and SIGKILL if that does not end it in time. Idempotent. */
+  /** Sends SIGTERM, and then SIGKILL if the node does not exit in time. This method is idempotent. */
   stop(): Promise<StopReport>;
-  /** Stops its processes without ending them: sockets stay open and nothing answers. @returns when */
-  freeze(how?: FreezeMethod): Promise<number>;
-  /** the default first; none if it cannot be frozen */
+  /**
+   * Suspends the node's processes without ending them. Its sockets stay open, but nothing responds.
+   *
+   * @returns The time at which the node was frozen.
+   */
+  freeze(method?: FreezeMethod): Promise<number>;
+  /** The methods that `freeze` supports, with the default first. The list is empty if the node cannot be frozen. */
   readonly freezeMethods: readonly FreezeMethod[];
-  /** @returns since when it runs again */
+  /** Resumes a frozen node, and returns the time at which it resumed. */
   thaw(): Promise<number>;
-  /** As the engine or the operating system reports it. */
+  /** Returns the status of the node's process, as the container engine or the operating system reports it. */
   status(): Promise<ProcessStatus>;
-  /** How its port reacts to a request; null: the lab has no request for it now. */
+  /**
+   * Sends a request to the node, and returns how its port reacted. Returns null if the lab has no suitable request for
+   * the node in its current state.
+   */
   probe?(limitMs: number): Promise<PortReaction | null>;
-  /** Waits while a restart policy is bringing it back. */
+  /** Waits for as long as a restart policy is restarting the node. */
   awaitRestart?(): Promise<void>;
 
-  /** Runs a command where the node runs, as its user. `output` has both streams. */
+  /** Runs a command in the node's environment, as the node's user. `output` contains both stdout and stderr. */
   exec?(command: readonly string[]): Promise<{ readonly exitCode: number; readonly output: string }>;
-  /** Kills it the way the OOM killer would, so that its restart policy applies. @returns when */
+  /**
+   * Kills the node as the kernel's out-of-memory killer would, so that its restart policy applies.
+   *
+   * @returns The time at which the node was killed.
+   */
   crash?(): Promise<number>;
-  /** Kills it and starts it again at another address. @returns both addresses */
+  /** Kills the node and starts it again at another address. Returns the old address and the new address. */
   startElsewhere?(): Promise<{ readonly from: string; readonly to: string }>;
-  /** Starts this many busy processes where the node runs. */
+  /** Starts this many processes in the node's environment that do nothing but use the CPU. */
   startCpuHogs?(count: number): Promise<CpuHogs>;
   readonly syscalls?: Syscalls;
   readonly clock?: NodeClock;
-  /** the disk that holds its state; replicas may share one. null: this node has none */
+  /** The disk that holds the node's state, or null if this node has none. Replicas may share a disk. */
   readonly disk?: NodeDisk | null;
   /**
-   * Writes a value of this length as a client would, to prove that a disk is full. `answer` is for the report.
+   * Writes a value of the given length as a client would. The lab uses this to verify that a disk is full.
    *
-   * @returns null if the node states that it refuses writes for a reason other than its disk
+   * @returns The result, or null if the node reports that it refuses writes for a reason other than its disk.
    */
-  tryWrite?(characters: number): Promise<{ readonly isAccepted: boolean; readonly answer: string } | null>;
-  /** Runs a bash script in the state directory of the stopped node. @returns its output. Throws if it fails. */
+  tryWrite?(characterCount: number): Promise<TrialWriteResult | null>;
+  /** Runs a bash script in the state directory of the stopped node. Returns its output, or throws if it fails. */
   runInStateDirectory?(script: string): Promise<string>;
-  /** Changes the whole state of the stopped or frozen node. */
+  /** Deletes, backs up or restores the whole stored state of the node, which must be stopped or frozen. */
   changeState?(change: StateChange): Promise<StateChecksums>;
 }
 
-/** Faults between nodes. Each backend proves them in its own way, so each method returns a whole `Fault`. */
+interface TrialWriteResult {
+  readonly isAccepted: boolean;
+  /** A short description of the node's response, for the report. */
+  readonly answer: string;
+}
+
+/**
+ * Creates faults in the network between nodes. Each backend verifies such faults differently, so each method returns a
+ * complete `Fault`.
+ */
 export interface Network {
+  /** Creates a partition. */
   cut?(spec: CutSpec): Fault;
+  /** Creates a fault that drops a percentage of the packets. */
   loss?(spec: LossSpec): Fault;
+  /** Creates a fault that adds latency. */
   delay?(spec: DelaySpec): Fault;
-  /** Imposes a condition on each link. It is proven once they have had an effect. */
-  link?(about: LinkFault, selectCondition: LinkConditionSelector): Fault;
+  /**
+   * Creates a fault that disturbs links (the TCP traffic from one node to another) with the conditions that
+   * `selectCondition` chooses. The fault counts as verified once these conditions have affected some traffic.
+   */
+  link?(description: LinkFault, selectCondition: LinkConditionSelector): Fault;
+  /** Creates a fault that makes the nodes' DNS lookups fail. */
   dns?(spec: NodesSpec): Fault;
-  /** @returns why it offers the capability, but not for this spec; null: it does */
+  /** Returns why the network cannot create this particular fault although it has the capability, or null if it can. */
   findUnsupportedReason?(spec: FaultSpec): string | null;
 }
 
-/** `hitsMin`: how many effects prove it; default 1 */
-export type LinkFault = { readonly kind: string; readonly means: string; readonly hitsMin?: number };
+/** Describes a fault of links. */
+export type LinkFault = {
+  readonly kind: string;
+  /** Describes what the fault does, for the report. */
+  readonly means: string;
+  /** How often the fault must affect traffic to count as verified. Default: 1. */
+  readonly hitsMin?: number;
+};
+
+/**
+ * A partition. `grudges` lists, for each node, the nodes whose packets it drops. `how` selects whether the packets are
+ * dropped silently or the connections are reset.
+ */
 export type CutSpec = FaultSpec & { readonly grudges: Grudges; readonly how: 'drop' | 'reset' };
+
 export type LossSpec = NodesSpec & { readonly percent: number };
+
+/** An added latency of `ms` milliseconds, which varies by up to `jitterMs` in either direction. */
 export type DelaySpec = NodesSpec & { readonly ms: number; readonly jitterMs: number };
 
 export interface Endpoint {
@@ -141,14 +221,20 @@ export interface Endpoint {
 
 export interface ProcessStatus {
   readonly state: NodeState;
-  /** differs for each start; null: it does not run */
+  /** Identifies the current process, and so changes with each restart. Null if the node does not run. */
   readonly life: string | null;
 }
 
-/** `silent`: the connection was accepted and nothing came. `refused`: there was no connection. */
+/**
+ * How a port reacted to a request:
+ *
+ * - `answered`: a response arrived.
+ * - `silent`: the connection was accepted, but no response arrived.
+ * - `refused`: no connection was established.
+ */
 export type PortReaction = 'answered' | 'silent' | 'refused';
 
-/** A healthy node may take this long to answer if the machine is busy. */
+/** A healthy node may take this long to respond if the machine is busy. */
 export const ANSWER_LIMIT_MS = 5_000;
 
 /** The system calls with which a node changes its files. */
@@ -164,122 +250,143 @@ export const FILE_CALLS = [
   'renameat2',
 ] as const;
 
+/** A system call on a particular file. */
 export interface FileCall {
   readonly call: (typeof FILE_CALLS)[number];
-  /** its path in the node; `*` stands for any part of a name */
+  /** The file's path inside the node. A `*` stands for any part of a name. */
   readonly file: string;
 }
 
-/** Both throw FaultError where ptrace is not allowed. */
+/** Traces and disturbs a node's system calls. Both methods throw a FaultError if ptrace is not allowed. */
 export interface Syscalls {
-  /** The node's calls during this time, each once. */
-  record(ms: number): Promise<readonly FileCall[]>;
+  /** Returns the distinct calls that the node makes during the given time. */
+  record(durationMs: number): Promise<readonly FileCall[]>;
   /**
-   * Waits some seconds for the call. `kill` holds it and kills the node. An error fails it, and the node may then end
-   * without a crash being counted. @returns whether the call came
+   * Waits a few seconds for the node to make the given call, and injects a failure at that call.
+   *
+   * @param failure `kill` suspends the call and kills the node. An error code makes the call fail with that code, and
+   *   if the node then exits, the exit does not count as a crash.
+   * @returns Whether the node made the call.
    */
-  hit(call: FileCall, how: 'kill' | 'EIO' | 'ENOSPC'): Promise<boolean>;
+  hit(call: FileCall, failure: 'kill' | 'EIO' | 'ENOSPC'): Promise<boolean>;
 }
 
+/** A group of running processes that do nothing but use the CPU. */
 export interface CpuHogs {
-  /** how many are still running */
+  /** Returns how many of the processes are still running. */
   countAlive(): Promise<number>;
-  /** processor time in ms that they have used */
+  /** Returns the CPU time that the processes have used so far. */
   cpuMs(): Promise<number>;
   stop(): Promise<void>;
 }
 
-/** A hog exits by itself after this time, in case the lab has died. */
+/** A CPU hog exits by itself after this time, in case the lab has died and cannot stop it. */
 export const HOG_SECONDS_MAX = 600;
 
-/** A node's wall clock. Its monotonic clock stays right, as on a real machine. */
+/** Controls a node's wall clock. The node's monotonic clock stays correct, as it would on a real machine. */
 export interface NodeClock {
-  /** From now on it is `jumpMs` ahead, and gains `drift` ms per ms. (0, 0) sets it right. */
+  /**
+   * Sets the clock `jumpMs` ahead of the real time, and makes it gain `drift` milliseconds per millisecond from now on.
+   * `shift(0, 0)` restores the correct time.
+   */
   shift(jumpMs: number, drift: number): Promise<void>;
-  /** @returns how far it is ahead of the lab's; NaN: the node does not say */
+  /** Returns how far the node's clock is ahead of the lab's clock, or NaN if the node does not report its time. */
   offsetMs(): Promise<number>;
-  /** the error of `offsetMs` */
+  /** The uncertainty of a measured offset. */
   readonly errorMs: number;
-  /** how long the node may take to notice a shift */
+  /** How long the node may take to notice a shift. */
   readonly lagMs: number;
   readonly canDrift: boolean;
 }
 
 export interface NodeDisk {
-  /** @returns the bytes that are free right afterwards */
+  /** Fills the disk, and returns the number of bytes that are free immediately afterwards. */
   fill?(): Promise<number>;
-  /** Undoes `fill`. @returns the free bytes */
+  /** Undoes `fill`, and returns the number of free bytes. */
   empty?(): Promise<number>;
-  /** Writes a file without a flush. Call it before the nodes are killed, so that any later flush shows. */
+  /**
+   * Writes a file without flushing it, which a power loss must then destroy. Call this before the nodes are killed, so
+   * that the file's survival reveals any later flush.
+   */
   writeUnflushed?(): Promise<void>;
-  /** Drops all that is not flushed. No node may use the disk. @returns whether unflushed writes are gone */
+  /**
+   * Simulates a power loss by discarding all writes that were not flushed. No node may be using the disk.
+   *
+   * @returns Whether the unflushed writes are really gone.
+   */
   losePower(): Promise<boolean>;
 }
 
-/** `wipe` deletes the state, `backup` copies it, and `restore` goes back to the last copy. */
+/** `wipe` deletes a node's stored state, `backup` copies it, and `restore` replaces it with the last copy. */
 export type StateChange = 'wipe' | 'backup' | 'restore';
 
-/** Of a node's state before and after a change, and of its backup; '' if there is none. */
+/**
+ * The checksums of a node's state before and after a change, and of its backup. A checksum is '' if the state or the
+ * backup does not exist.
+ */
 export type StateChecksums = Readonly<Record<'before' | 'after' | 'backup', string>>;
 
 export interface StopReport {
+  /** How long the node took to stop. */
   readonly tookMs: number;
-  /** null when a signal ended it */
+  /** The exit code, or null if a signal ended the process. */
   readonly exitCode: number | null;
-  /** true when SIGTERM was enough */
+  /** True if the node exited after SIGTERM, without a SIGKILL. */
   readonly graceful: boolean;
 }
 
 export interface CloseReport {
-  /** what could not be removed; empty: nothing is left */
+  /** Describes each resource that could not be removed. The list is empty if the clean-up was complete. */
   readonly leftovers: readonly string[];
+  /** The number of resources that were removed. */
   readonly removed: number;
 }
 
-/** A serving node exited unexpectedly. */
+/** Reports that a running node has exited although the lab did not stop it. */
 export interface Death {
   readonly node: string;
-  /** null: a signal ended it */
+  /** The exit code, or null if a signal ended the process. */
   readonly exitCode: number | null;
-  /** the end of its log */
+  /** The last lines of the node's log. Stored histories use this field name. */
   readonly said: string;
-  /** its target allows it to end and restart */
+  /** True if the target allows this node to exit and restart, so that the exit is not a failure. */
   readonly isExcused?: true;
 }
 
-/** What a cluster must be ready for. Disks, clocks and proxies cannot be added to nodes that run already. */
+/** What a cluster must set up before it starts. Disks, clocks and proxies cannot be added to running nodes. */
 export interface Preparation {
   /** The faults that the run may inject. */
   readonly faults: readonly FaultSpec[];
-  /** Whether all TCP traffic between nodes passes through proxies, also if no fault needs that. Default: false. */
+  /** Whether all TCP traffic between nodes passes through proxies, even if no fault needs that. Default: false. */
   readonly hasAllProxies?: boolean;
 }
 
 export interface ClusterOptions {
   readonly runId: string;
-  /** called with one line for each slow step */
+  /** Receives one line of text for each slow step. */
   readonly progress?: (line: string) => void;
-  /** Aborting it during the start cleans up, and the start rejects with the signal's reason. */
+  /** If this signal is aborted during the start, the cluster cleans up, and the start rejects with its reason. */
   readonly signal?: AbortSignal;
-  /** called for every node that exits unexpectedly */
+  /** Called for every node that exits unexpectedly. */
   readonly onDeath?: (death: Death) => void;
-  /** called with the result of the clean-up if the start fails */
+  /** Called with the result of the clean-up if the start fails. */
   readonly onCleanUp?: (report: CloseReport) => void;
 }
 
-/** Lines of a log that tell why a node did not start. */
-const LOG_LINES = 15;
-const LOG_CHARS = 8_000;
+const LOG_TAIL_LINES = 15;
+const MAX_LOG_TAIL_CHARS = 8_000;
 
-/** The end of a log: it usually says why a node did not start. */
+/** Returns the last lines of a log, which usually explain why a node did not start. */
 export function endOfLog(log: string): string {
-  return log.trimEnd().split('\n').slice(-LOG_LINES).join('\n').slice(-LOG_CHARS);
+  const lastLines = log.trimEnd().split('\n').slice(-LOG_TAIL_LINES);
+  return lastLines.join('\n').slice(-MAX_LOG_TAIL_CHARS);
 }
 
-/** A node did not come up; `detail` is the end of its log. */
+/** Thrown if a node does not start. */
 export class NodeStartError extends Error {
   readonly code = 'node_start_failed';
   readonly node: string;
+  /** The last lines of the node's log. */
   readonly detail: string;
 
   constructor(node: string, reason: string, log: string) {
@@ -290,13 +397,14 @@ export class NodeStartError extends Error {
   }
 }
 
-/** The machine lacks something that this backend needs; `remedy` says what to do. */
+/** Thrown if the machine lacks something that the backend needs. */
 export class BackendUnavailableError extends Error {
   readonly code = 'backend_unavailable';
+  /** What the user can do to solve the problem. */
   readonly remedy: string;
 
-  constructor(what: string, remedy: string) {
-    super(`${what}: ${remedy}`);
+  constructor(problem: string, remedy: string) {
+    super(`${problem}: ${remedy}`);
     this.name = 'BackendUnavailableError';
     this.remedy = remedy;
   }

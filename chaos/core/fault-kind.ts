@@ -1,6 +1,11 @@
 /**
- * A kind of fault, written once against the capabilities of a cluster. A target lists its kinds. Scenario verbs,
- * validation, the preparation of the cluster, the doctor and docs/reference/faults.md all come from that list.
+ * Defines kinds of faults, such as `kill` or `partition`, and creates faults from their specs. A spec is the JSON
+ * description of one fault (see ./fault-spec.ts).
+ *
+ * Each kind is written once against the capabilities of a cluster (see ./cluster.ts), so it works with every backend
+ * that has those capabilities. A target lists the kinds that it supports. That list determines the verbs (step names)
+ * of its scenarios, the validation of specs, the preparation of the cluster, the checks of the command `doctor`, and
+ * the page docs/reference/faults.md.
  */
 import { z } from 'zod';
 import type { Capability, Cluster } from './cluster.ts';
@@ -12,107 +17,135 @@ import type { Layout } from './scenario/scenario.ts';
 import type { Verb } from './scenario/verb.ts';
 import type { ExploreVariant, SweepVariant } from './search/variants.ts';
 
-/** Only `name` and `create` are required. */
+/** A kind of fault. Only `name` and `create` are required. */
 export interface FaultKind<Spec extends FaultSpec = FaultSpec, C extends Cluster = Cluster> {
-  /** the `kind` of its specs, and its verb in a scenario: 1 to 40 of a-z, 0-9 and - */
+  /**
+   * The value of `kind` in the specs of this kind, and its verb in a scenario. The name has 1 to 40 characters, which
+   * may be a-z, 0-9 and `-`.
+   */
   readonly name: string;
-  /** Changes nothing yet. It gets only specs that are valid and supported. */
+  /** Creates a fault without injecting it. The lab passes only specs that are valid and supported. */
   create(spec: Spec, cluster: C): Fault;
-  /** the fields of a spec beside `kind`, nothing but JSON. Default: `nodes` alone */
+  /** The schemas of a spec's fields other than `kind`. All values must be JSON. Default: only the field `nodes`. */
   readonly fields?: z.ZodRawShape;
-  /** it is unsupported on a cluster without this capability */
+  /** The capability that the fault needs. The kind is unsupported on a cluster without that capability. */
   readonly needs?: Capability;
-  /** @returns any other reason why the cluster does not support this spec; null: it does */
+  /** Returns any other reason why the cluster does not support this spec, or null if there is none. */
   findUnsupportedReason?(spec: Spec, cluster: C): string | null;
-  /** default: `blurred` */
+  /** What the fault does to the affected nodes. Default: `blurred`, which means that they respond unreliably. */
   readonly effect?: FaultEffect;
-  /** the nodes that it affects may lose data that they had flushed */
+  /** True if the affected nodes may lose data that they had already flushed to disk. */
   readonly destroysState?: boolean;
-  /** The nodes whose own process, disk or clock it affects. Default: `nodes` of the spec. */
-  listAffectedNodes?(spec: Spec, names: readonly string[]): readonly string[];
-  /** what proofs and timelines call it. Default: its name */
+  /** Lists the nodes whose own process, disk or clock the fault affects. Default: the spec's `nodes`. */
+  listAffectedNodes?(spec: Spec, allNodeNames: readonly string[]): readonly string[];
+  /** The name of the fault in evidence and timelines. Default: the name of the kind. */
   readonly label?: string | ((spec: FaultSpec) => string);
-  /** it is over at once, so a step's `for` does not apply */
+  /** True if the fault is over immediately, so that the duration (`for`) of a scenario's step does not apply. */
   readonly isInstant?: boolean;
-  /** Its verbs in a scenario. Default: one, with its name and its fields. */
+  /** The verbs with which a scenario can use this kind. Default: one verb with the kind's name and fields. */
   readonly verbs?: Readonly<Record<string, Verb>>;
-  /** What `explore` and the scenario `random` draw, by names that no other kind uses. Default: they leave it out. */
+  /**
+   * The variants from which the command `explore` and the scenario `random` pick at random. No other kind may use the
+   * same names. By default, they never pick this kind.
+   */
   readonly exploreVariants?: Readonly<Record<string, ExploreVariant>>;
-  /** What `sweep` tries, by names that no other kind uses. Default: it leaves the kind out. */
+  /**
+   * The variants that the command `sweep` tries. No other kind may use the same names. By default, `sweep` does not try
+   * this kind.
+   */
   readonly sweepVariants?: Readonly<Record<string, SweepVariant>>;
-  /** for the reference, as sentences: what it does, and what proves that it took effect */
-  readonly docs?: { readonly does: string; readonly proof: string };
-  /** Every variant that must take effect and heal on at least three nodes, by name, without `kind`. */
+  /** The text for the reference page, in complete sentences. */
+  readonly docs?: {
+    /** What the fault does. */
+    readonly does: string;
+    /** Which observation proves that the fault took effect. */
+    readonly proof: string;
+  };
+  /**
+   * Returns example specs by name, without their field `kind`. The examples cover every variant of the kind, and each
+   * must take effect and heal on a cluster of at least three nodes.
+   */
   createExamples?(layout: Pick<Layout, 'nodes' | 'ports'>): Readonly<Record<string, object>>;
 }
 
-/** The kinds of a target on one of its clusters: all that the nemesis needs. */
+/**
+ * Creates the faults of a target on one cluster. The nemesis, which is the part of the lab that injects and heals
+ * faults, needs nothing else.
+ */
 export interface Injector {
-  /** @returns null if the spec is valid and the cluster supports it on this machine, else why not */
+  /** Returns why the spec is invalid or unsupported on this cluster and machine, or null if it can be injected. */
   readonly findUnsupportedReason: (spec: FaultSpec) => string | null;
-  /** Nothing happens before `inject`. @throws FaultUnsupportedError if the cluster does not support the spec */
+  /**
+   * Creates a fault. Nothing happens to the cluster until the fault's `inject` is called.
+   *
+   * @throws FaultUnsupportedError if the cluster does not support the spec.
+   */
   createFault(spec: FaultSpec): Fault;
   describe(spec: FaultSpec): FaultFacts;
 }
 
-/** What the history records of a fault, so that checkers and reports need no list of kinds. */
+/** What the history of a run records about a fault, so that checkers and reports do not need the list of kinds. */
 export interface FaultFacts {
   readonly spec: FaultSpec;
   readonly label: string;
   readonly effect: FaultEffect;
   readonly destroysState: boolean;
-  /** the nodes whose process, disk or clock it affects; empty for a partition, which affects only links */
+  /** The nodes whose process, disk or clock the fault affects. A partition affects only links, so it has none. */
   readonly nodes: readonly string[];
 }
 
 export function createInjector(kinds: readonly FaultKind[], cluster: Cluster): Injector {
-  const names = (): readonly string[] => cluster.nodes.map(({ name }) => name);
-  const findUnsupportedReason = (given: FaultSpec): string | null => {
-    const spec = validate(kinds, given);
-    if (typeof spec === 'string') return spec;
-    const missing = getNamedNodes(spec).filter((name) => !names().includes(name));
-    if (missing.length > 0) return `there is no ${missing.join(', ')}; the nodes are ${names().join(', ')}`;
-    const role = spec.ports?.find((one) => !cluster.portRoles.includes(one));
-    if (role !== undefined) return `there is no port ${role}; the ports are ${cluster.portRoles.join(', ')}`;
-    const kind = kindOf(kinds, spec);
-    return (
-      (kind.needs && explainMissingCapability(kind.needs, spec, cluster)) ??
-      kind.findUnsupportedReason?.(spec, cluster) ??
-      null
-    );
+  const findUnsupportedReason = (spec: FaultSpec): string | null => {
+    const specOrError = validateSpec(kinds, spec);
+    if (typeof specOrError === 'string') return specOrError;
+    return findUnknownNameProblem(specOrError, cluster) ?? findSupportProblem(kinds, specOrError, cluster);
   };
+
   return {
     findUnsupportedReason,
     createFault: (spec) => {
       const reason = findUnsupportedReason(spec);
       if (reason !== null) throw new FaultUnsupportedError(`${spec.kind} is not supported here: ${reason}`);
-      return kindOf(kinds, spec).create(parseSpec(kinds, spec), cluster);
+      return getKind(kinds, spec).create(parseSpec(kinds, spec), cluster);
     },
-    describe: (spec) => factsOf(kinds, parseSpec(kinds, spec), names()),
+    describe: (spec) => factsOf(kinds, parseSpec(kinds, spec), listNodeNames(cluster)),
   };
 }
 
-/** @param names of all nodes. @throws RangeError if there is no such kind */
-export function factsOf(kinds: readonly FaultKind[], spec: FaultSpec, names: readonly string[]): FaultFacts {
-  const kind = kindOf(kinds, spec);
+/**
+ * Computes what the history records about a fault.
+ *
+ * @throws RangeError if the spec's kind does not exist.
+ */
+export function factsOf(
+  kinds: readonly FaultKind[],
+  spec: FaultSpec,
+  allNodeNames: readonly string[],
+): FaultFacts {
+  const kind = getKind(kinds, spec);
   const { label = kind.name, effect = 'blurred', destroysState = false } = kind;
-  const affected = kind.listAffectedNodes?.(spec, names) ?? spec.nodes ?? [];
+  const affectedNodes = kind.listAffectedNodes?.(spec, allNodeNames) ?? spec.nodes ?? [];
   return {
     spec,
     label: typeof label === 'string' ? label : label(spec),
     effect,
     destroysState,
-    nodes: affected,
+    nodes: affectedNodes,
   };
 }
 
-/** @returns the spec with its defaults. @throws TypeError with what is wrong */
-export function parseSpec(kinds: readonly FaultKind[], given: unknown): FaultSpec {
-  const spec = validate(kinds, given);
-  if (typeof spec === 'string') throw new TypeError(spec);
-  return spec;
+/**
+ * Validates a spec, and returns it with the default values of its fields filled in.
+ *
+ * @throws TypeError if the spec is invalid.
+ */
+export function parseSpec(kinds: readonly FaultKind[], input: unknown): FaultSpec {
+  const specOrError = validateSpec(kinds, input);
+  if (typeof specOrError === 'string') throw new TypeError(specOrError);
+  return specOrError;
 }
 
+/** Returns the schemas of the fields that a spec of this kind has besides `kind`. */
 export function fieldsOf(kind: FaultKind): z.ZodRawShape {
   return kind.fields ?? { nodes };
 }
@@ -123,45 +156,90 @@ export function findFaultsNeeding(
   kinds: readonly FaultKind[],
   specs: readonly FaultSpec[],
 ): readonly FaultSpec[] {
-  return specs.filter(({ kind }) => kinds.findLast(({ name }) => name === kind)?.needs === capability);
+  return specs.filter((spec) => findKind(kinds, spec.kind)?.needs === capability);
 }
 
-/** The examples of all kinds, by a name such as `restart: killed`. */
+/** Lists the examples of all kinds. Each is named after its kind and its variant, as in `restart: killed`. */
 export function examplesOf(
   kinds: readonly FaultKind[],
   layout: Pick<Layout, 'nodes' | 'ports'>,
 ): readonly { readonly name: string; readonly spec: FaultSpec }[] {
-  return kinds.flatMap((kind) =>
-    Object.entries(kind.createExamples?.(layout) ?? {}).map(([variant, fields]) => ({
+  return kinds.flatMap((kind) => {
+    const fieldsByVariant = kind.createExamples?.(layout) ?? {};
+    return Object.entries(fieldsByVariant).map(([variant, fields]) => ({
       name: `${kind.name}: ${variant}`,
       spec: parseSpec(kinds, { kind: kind.name, ...fields }),
-    })),
-  );
+    }));
+  });
 }
 
-/** Of two kinds with the same name, the later one counts. */
-function kindOf(kinds: readonly FaultKind[], spec: FaultSpec): FaultKind {
-  const found = kinds.findLast(({ name }) => name === spec.kind);
-  if (found === undefined) throw new RangeError(`there is no fault ${spec.kind}`);
-  return found;
+/** If two kinds have the same name, the later kind overrides the earlier kind. */
+function findKind(kinds: readonly FaultKind[], name: string): FaultKind | undefined {
+  return kinds.findLast((kind) => kind.name === name);
 }
 
-/** @returns the spec with its defaults, or what is wrong with it */
-function validate(kinds: readonly FaultKind[], given: unknown): FaultSpec | string {
-  const general = FaultSpec.safeParse(given);
-  if (!general.success) return z.prettifyError(general.error);
-  const { kind, ...fields } = general.data;
-  if (!kinds.some(({ name }) => name === kind)) return `there is no fault ${kind}`;
-  const own = z.strictObject(fieldsOf(kindOf(kinds, general.data))).safeParse(fields);
-  return own.success ? { kind, ...own.data } : z.prettifyError(own.error);
+function getKind(kinds: readonly FaultKind[], spec: FaultSpec): FaultKind {
+  const kind = findKind(kinds, spec.kind);
+  if (kind === undefined) throw new RangeError(`there is no fault ${spec.kind}`);
+  return kind;
 }
 
+/** Returns the spec with the default values of its fields, or an error message if the spec is invalid. */
+function validateSpec(kinds: readonly FaultKind[], input: unknown): FaultSpec | string {
+  const commonResult = FaultSpec.safeParse(input);
+  if (!commonResult.success) return z.prettifyError(commonResult.error);
+
+  const { kind: kindName, ...fields } = commonResult.data;
+  const kind = findKind(kinds, kindName);
+  if (kind === undefined) return `there is no fault ${kindName}`;
+
+  const kindResult = z.strictObject(fieldsOf(kind)).safeParse(fields);
+  if (!kindResult.success) return z.prettifyError(kindResult.error);
+  return { kind: kindName, ...kindResult.data };
+}
+
+/** Returns a message if the spec names a node or a port that the cluster does not have, and null otherwise. */
+function findUnknownNameProblem(spec: FaultSpec, cluster: Cluster): string | null {
+  const nodeNames = listNodeNames(cluster);
+  const unknownNodes = getNamedNodes(spec).filter((name) => !nodeNames.includes(name));
+  if (unknownNodes.length > 0) {
+    return `there is no ${unknownNodes.join(', ')}; the nodes are ${nodeNames.join(', ')}`;
+  }
+
+  const unknownRole = spec.ports?.find((role) => !cluster.portRoles.includes(role));
+  if (unknownRole !== undefined) {
+    return `there is no port ${unknownRole}; the ports are ${cluster.portRoles.join(', ')}`;
+  }
+  return null;
+}
+
+/** Returns why the cluster does not support a valid spec, or null if it does. */
+function findSupportProblem(kinds: readonly FaultKind[], spec: FaultSpec, cluster: Cluster): string | null {
+  const kind = getKind(kinds, spec);
+  if (kind.needs !== undefined) {
+    const capabilityProblem = explainMissingCapability(kind.needs, spec, cluster);
+    if (capabilityProblem !== null) return capabilityProblem;
+  }
+  return kind.findUnsupportedReason?.(spec, cluster) ?? null;
+}
+
+/** Returns why the cluster cannot provide the capability for this spec, or null if it can. */
 function explainMissingCapability(capability: Capability, spec: FaultSpec, cluster: Cluster): string | null {
-  const lack = cluster.explainMissingCapability?.(capability, getNamedNodes(spec)) ?? null;
-  if (lack !== null) return lack;
-  const isOfNetwork = isNetworkCapability(capability);
-  const offering = isOfNetwork ? [cluster.network ?? {}] : cluster.nodes;
-  if (!offering.every((one) => Reflect.get(one, capability) !== undefined))
+  const clusterReason = cluster.explainMissingCapability?.(capability, getNamedNodes(spec)) ?? null;
+  if (clusterReason !== null) return clusterReason;
+
+  // A capability is the name of a member, which either the network or every node must have.
+  const belongsToNetwork = isNetworkCapability(capability);
+  const providers = belongsToNetwork ? [cluster.network ?? {}] : cluster.nodes;
+  const isOffered = providers.every((provider) => Reflect.get(provider, capability) !== undefined);
+  if (!isOffered) {
     return `it needs the capability ${capability}, which this cluster (${cluster.backend}) does not offer`;
-  return isOfNetwork ? (cluster.network?.findUnsupportedReason?.(spec) ?? null) : null;
+  }
+
+  if (!belongsToNetwork) return null;
+  return cluster.network?.findUnsupportedReason?.(spec) ?? null;
+}
+
+function listNodeNames(cluster: Cluster): readonly string[] {
+  return cluster.nodes.map(({ name }) => name);
 }

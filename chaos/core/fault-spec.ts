@@ -1,22 +1,31 @@
 /**
- * A fault as data: plain JSON that says what happens to whom, so that a schedule can be written down, replayed and
- * shrunk. Its kind (./fault-kind.ts) validates the rest of its fields.
+ * Defines fault specs. A spec is plain JSON that describes one fault and the nodes that it affects. Because specs are
+ * only data, the lab can store the schedule of a run, replay it, and shrink it to fewer faults.
+ *
+ * This file defines the fields that all specs share. The kind of the fault (see ./fault-kind.ts) validates the
+ * remaining fields.
  */
 import { z } from 'zod';
 import { Name } from './util/files.ts';
+
+/** The maximum number of nodes that a fault can name, which is also the maximum size of a target. */
 export const NODES_MAX = 20;
 
-const nodeName = z.string().regex(/^[a-zA-Z0-9][\w.-]{0,69}$/, 'is not a valid node name');
+const nodeNameSchema = z.string().regex(/^[a-zA-Z0-9][\w.-]{0,69}$/, 'is not a valid node name');
 
+/** The schema of a spec's field `nodes`. */
 export const nodes = z
-  .array(nodeName)
+  .array(nodeNameSchema)
   .min(1)
   .max(NODES_MAX)
   .refine((names) => new Set(names).size === names.length, 'names a node twice')
   .readonly()
   .describe('the nodes that it affects');
 
-/** A port is matched at both ends, because either end may have dialled. */
+/**
+ * The schema of a spec's field `ports`, which selects ports by their role (their name in the target). A fault matches
+ * the port at both ends of a connection, because either node may have opened that connection.
+ */
 export const ports = z
   .array(Name)
   .min(1)
@@ -25,35 +34,46 @@ export const ports = z
   .optional()
   .describe('only the ports with these roles; default: all');
 
-/** For each node, the nodes whose packets it drops. ./grudges.ts builds these. */
-export const grudges = z.record(nodeName, z.array(nodeName).max(NODES_MAX).readonly()).readonly();
+/**
+ * The schema of a partition's drop rules, which map each node to the nodes whose packets it drops. The functions in
+ * ./partitions.ts build such rules.
+ */
+export const grudges = z.record(nodeNameSchema, z.array(nodeNameSchema).max(NODES_MAX).readonly()).readonly();
 export type Grudges = z.infer<typeof grudges>;
 
-/** Fields with these names mean the same in every kind, so the nemesis can aim any fault at the leader. */
+/**
+ * The fields that have the same meaning in every kind of fault. This lets the lab aim any fault at the current leader,
+ * by replacing the node names in these fields.
+ */
 export const FaultSpec = z
   .looseObject({
     kind: Name,
     nodes: nodes.optional(),
     ports,
+    // These are the drop rules of a partition. The field's name is Jepsen's term, and stored schedules use it.
     grudges: grudges.optional(),
+    // These nodes are cut off from all others, including containers that the target does not list as nodes.
     isolated: nodes.optional(),
   })
   .readonly();
 export type FaultSpec = z.infer<typeof FaultSpec>;
 
-/** The spec of a kind with these fields. */
+/** The type of the specs of a kind that has the given fields. */
 export type InferSpec<Fields extends z.ZodRawShape> = FaultSpec & Readonly<z.output<z.ZodObject<Fields>>>;
+
+/** A spec in which the field `nodes` is required. */
 export type NodesSpec = FaultSpec & { readonly nodes: readonly string[] };
 
 /**
- * What a fault does to the nodes that it affects, so that checkers know what to excuse.
- * `none`: nothing, every node must go on as before.
- * `links`: it cuts links, and the grudges of the spec tell which.
- * `blurred`: they answer, but it is unknown how fast, or over which port.
- * `no-writes`: they answer and may refuse writes.
- * `stopped`: they are down until it is lifted, and start then.
- * `frozen`: they are down until it is lifted, and then resume.
- * `restarted`: they are down for a while, and start by themselves.
+ * What a fault does to the nodes that it affects. Checkers use this to decide which misbehaviour is expected.
+ *
+ * - `none`: the fault has no visible effect, so every node must continue as before.
+ * - `links`: the fault cuts the links that the spec's drop rules name.
+ * - `blurred`: the nodes respond, but it is unknown how quickly, or on which ports.
+ * - `no-writes`: the nodes respond, but may refuse writes.
+ * - `stopped`: the nodes are down until the fault is lifted, and are then started again.
+ * - `frozen`: the nodes are suspended until the fault is lifted, and then resume.
+ * - `restarted`: the nodes are down for a while, and start again by themselves.
  */
 export const FaultEffect = z.enum([
   'none',
@@ -66,20 +86,29 @@ export const FaultEffect = z.enum([
 ]);
 export type FaultEffect = z.infer<typeof FaultEffect>;
 
-/** All nodes that the fault names, in its order. */
+/** Returns every node that the spec mentions in any field, in the order of the first mention. */
 export function getNamedNodes(spec: FaultSpec): readonly string[] {
-  const cut = [...Object.entries(spec.grudges ?? {}).flat(2), ...(spec.isolated ?? [])];
-  return [...new Set([...(spec.nodes ?? []), ...cut])];
+  const directlyNamedNodes = spec.nodes ?? [];
+  // Flattening the entries by two levels gives both the keys and the nodes in their lists.
+  const nodesInDropRules = Object.entries(spec.grudges ?? {}).flat(2);
+  const isolatedNodes = spec.isolated ?? [];
+
+  const uniqueNodes = new Set([...directlyNamedNodes, ...nodesInDropRules, ...isolatedNodes]);
+  return [...uniqueNodes];
 }
 
+/** The part of a spec that selects ports. */
 export interface PortSelection {
+  /** The roles of the selected ports. If this is undefined, all ports are selected. */
   readonly ports?: readonly string[] | undefined;
 }
 
+/** Checks whether the fault applies to the port with this role. */
 export function coversPort(spec: PortSelection, role: string): boolean {
   return spec.ports?.includes(role) ?? true;
 }
 
+/** Describes the selected ports for a message, as in "the ports http and p2p". */
 export function portsInWords(spec: PortSelection): string {
   return spec.ports === undefined ? 'all ports' : `the ports ${spec.ports.join(' and ')}`;
 }

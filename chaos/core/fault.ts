@@ -1,50 +1,64 @@
 /**
- * A fault proves that it takes effect and that it is gone afterwards. Without that proof a scenario is inconclusive,
- * never green.
+ * The interface of a fault, which is a failure that the lab injects into a system, verifies and then heals.
+ *
+ * Every fault provides evidence that it took effect, and that it is gone afterwards. Without that evidence, a run is
+ * inconclusive and never passes.
  */
 
 export interface EvidenceOptions {
-  /** false: skip the matrix of probes, which takes a second of processor time. Default true. */
+  /** Whether to probe the connections between all pairs of nodes, which takes a second of CPU time. Default: true. */
   readonly probes?: boolean;
 }
 
 export interface Fault {
-  /** its kind */
+  /** The name of the fault's kind, such as `kill`. */
   readonly name: string;
-  /** how this backend does it, for the report: the mechanism, the node, the port */
+  /** Describes for the report how this backend causes the fault, including the affected nodes and ports. */
   readonly means: string;
-  /** Resolves when the fault is in force everywhere. Throws FaultError. */
+  /**
+   * Injects the fault, and resolves when it is in effect on all affected nodes.
+   *
+   * @throws FaultError if the fault cannot be injected.
+   */
   inject(options?: EvidenceOptions): Promise<InjectionTimes>;
-  /** What shows that it is in effect now. May be called several times. */
+  /** Collects evidence that the fault is in effect now. This method may be called several times. */
   evidence(options?: EvidenceOptions): Promise<Evidence>;
   /**
-   * Lifts the fault, without checking. Idempotent. @returns since when it is lifted, or the node runs again, ms since
-   * the epoch. Throws FaultError.
+   * Removes the fault without checking that it is gone. This method is idempotent.
+   *
+   * @returns The time at which the fault ended or the node ran again, in milliseconds since the epoch.
+   * @throws FaultError if the fault cannot be removed.
    */
   lift(): Promise<number>;
-  /** Lifts the fault if it is still in force, and checks that it is gone. Idempotent. */
+  /** Removes the fault if it is still in effect, and collects evidence that it is gone. This method is idempotent. */
   heal(options?: EvidenceOptions): Promise<Evidence>;
 }
 
-/** Milliseconds since the epoch. A fault that concerns several nodes takes effect on one after the other. */
+/**
+ * When a fault took effect, in milliseconds since the epoch. There are two times, because a fault of several nodes
+ * takes effect on one node after another.
+ */
 export interface InjectionTimes {
-  /** in effect on the first node: detection times count from here */
+  /** When the fault took effect on the first node. The time that the system takes to detect it counts from here. */
   readonly beganAt: number;
-  /** in effect everywhere: anything that arrives after this took another path */
+  /** When the fault was in effect on all nodes. Any data that arrives later must have taken another path. */
   readonly completeAt: number;
 }
 
+/** The observations that show that a fault is in effect, or that it is gone. */
 export interface Evidence {
-  /** true: every check below holds */
+  /** True if all checks have passed. */
   readonly ok: boolean;
   readonly checks: readonly EvidenceCheck[];
-  /** packets dropped since the fault was injected; stream chunks in backends that cannot see packets */
+  /** The number of packets dropped since the injection. A backend that cannot see packets counts stream chunks. */
   readonly dropped: number;
   readonly droppedBytes: number;
 }
 
 export interface EvidenceCheck {
+  /** A statement that should be true, such as "node1 is stopped". */
   readonly claim: string;
+  /** Whether the statement turned out to be true. */
   readonly holds: boolean;
 }
 
@@ -60,11 +74,15 @@ export function createEvidence(
   };
 }
 
-/** This backend or this machine cannot do it. `Injector.findUnsupportedReason` reports that beforehand. */
+/**
+ * Thrown if the backend or the machine cannot inject a fault. `Injector.findUnsupportedReason` reports the same reason
+ * in advance.
+ */
 export class FaultUnsupportedError extends Error {
   readonly code = 'fault_unsupported';
 }
 
+/** Thrown if the lab fails to inject, verify or remove a fault. */
 export class FaultError extends Error {
   readonly code = 'fault_failed';
 

@@ -1,90 +1,121 @@
 /**
- * Partitions as pure functions from node names to grudges: for each node, the nodes whose packets it drops. Both ends
- * hold a grudge unless the partition is one-way. Every node has an entry, in the order of the names.
+ * Pure functions that build and query network partitions.
+ *
+ * A partition is a set of drop rules, which map each node to the nodes whose packets it drops. Two separated nodes drop
+ * each other's packets, unless the partition works in only one direction. Every node has an entry in the rules, in the
+ * order in which the nodes were given.
  */
 import type { Grudges } from './fault-spec.ts';
 
-/** One node against all others, both ways. */
-export function isolate(nodes: readonly string[], victim: string): Grudges {
-  known(nodes, victim);
-  return grudgesOf(nodes, (node, other) => node === victim || other === victim);
+/** With three nodes, every node on a ring is a neighbour of both others, so nothing could be cut. */
+const MIN_RING_NODES = 4;
+
+/** Separates one node from all others, in both directions. */
+export function isolate(nodes: readonly string[], isolatedNode: string): Grudges {
+  requireKnownNode(nodes, isolatedNode);
+  return createDropRules(nodes, (receiver, sender) => receiver === isolatedNode || sender === isolatedNode);
 }
 
-/** These nodes receive nothing from the others; their own packets still arrive. */
-export function oneWay(nodes: readonly string[], ...victims: readonly string[]): Grudges {
-  for (const victim of victims) known(nodes, victim);
-  return grudgesOf(nodes, (node, other) => victims.includes(node) && !victims.includes(other));
+/** Makes the affected nodes drop the packets of all other nodes. The packets that they send still arrive. */
+export function oneWay(nodes: readonly string[], ...affectedNodes: readonly string[]): Grudges {
+  for (const node of affectedNodes) requireKnownNode(nodes, node);
+  return createDropRules(
+    nodes,
+    (receiver, sender) => affectedNodes.includes(receiver) && !affectedNodes.includes(sender),
+  );
 }
 
-/** Cuts the cluster into groups. A node in no group is isolated. */
+/** Separates the given groups from each other. A node that is in no group is isolated. */
 export function splitNodes(nodes: readonly string[], groups: readonly (readonly string[])[]): Grudges {
-  const groupOf = new Map(groups.flatMap((group, i) => group.map((node) => [node, i] as const)));
-  for (const node of groupOf.keys()) known(nodes, node);
-  return grudgesOf(nodes, (node, other) => {
-    const group = groupOf.get(node);
-    return group === undefined || group !== groupOf.get(other);
+  const groupIndexByNode = new Map<string, number>();
+  for (const [groupIndex, group] of groups.entries()) {
+    for (const node of group) {
+      requireKnownNode(nodes, node);
+      groupIndexByNode.set(node, groupIndex);
+    }
+  }
+
+  return createDropRules(nodes, (receiver, sender) => {
+    const receiverGroup = groupIndexByNode.get(receiver);
+    return receiverGroup === undefined || receiverGroup !== groupIndexByNode.get(sender);
   });
 }
 
-/** Two halves in the given order; with an odd number of nodes, the second half is larger. */
+/** Separates the first half of the nodes from the second half. With an odd number, the second half is larger. */
 export function halves(nodes: readonly string[]): Grudges {
   const middle = Math.floor(nodes.length / 2);
   return splitNodes(nodes, [nodes.slice(0, middle), nodes.slice(middle)]);
 }
 
-/** The first third (rounded down, at least one node) against all others. */
+/** Separates the first third of the nodes from all others. The third is rounded down, but has at least one node. */
 export function minorityThird(nodes: readonly string[]): Grudges {
-  const third = Math.max(1, Math.floor(nodes.length / 3));
-  return splitNodes(nodes, [nodes.slice(0, third), nodes.slice(third)]);
+  const minoritySize = Math.max(1, Math.floor(nodes.length / 3));
+  return splitNodes(nodes, [nodes.slice(0, minoritySize), nodes.slice(minoritySize)]);
 }
 
 /**
- * Every node reaches a majority, each a different one: its nearest neighbours on a ring in the given order (Jepsen's
- * majorities-ring). Needs four nodes; with three, every node is a neighbour of both others.
+ * Creates a partition in which every node reaches a majority, but no two nodes reach the same majority. The nodes form
+ * a ring in the given order, and each node reaches only its nearest neighbours. This is Jepsen's `majorities-ring`.
+ *
+ * @throws RangeError if there are fewer than four nodes.
  */
 export function majoritiesRing(nodes: readonly string[]): Grudges {
-  if (nodes.length < 4) throw new RangeError(`a ring of majorities needs 4 nodes, not ${nodes.length}`);
-  const reach = Math.ceil(Math.floor(nodes.length / 2) / 2);
-  return grudgesOf(nodes, (node, other) => {
-    const steps = Math.abs(nodes.indexOf(node) - nodes.indexOf(other));
-    return Math.min(steps, nodes.length - steps) > reach;
+  if (nodes.length < MIN_RING_NODES) {
+    throw new RangeError(`a ring of majorities needs 4 nodes, not ${nodes.length}`);
+  }
+
+  // A node forms a majority together with this many other nodes.
+  const neighboursNeeded = Math.floor(nodes.length / 2);
+  const neighboursPerSide = Math.ceil(neighboursNeeded / 2);
+
+  return createDropRules(nodes, (receiver, sender) => {
+    const indexDistance = Math.abs(nodes.indexOf(receiver) - nodes.indexOf(sender));
+    const ringDistance = Math.min(indexDistance, nodes.length - indexDistance);
+    return ringDistance > neighboursPerSide;
   });
 }
 
-/** Two halves that do not hear each other, and one node between them that hears and is heard by all. */
-export function bridge(nodes: readonly string[], between: string): Grudges {
-  known(nodes, between);
-  const rest = nodes.filter((node) => node !== between);
-  const left = new Set(rest.slice(0, Math.floor(rest.length / 2)));
-  return grudgesOf(
-    nodes,
-    (node, other) => node !== between && other !== between && left.has(node) !== left.has(other),
+/** Separates two halves of the nodes from each other, while the bridge node can still communicate with all nodes. */
+export function bridge(nodes: readonly string[], bridgeNode: string): Grudges {
+  requireKnownNode(nodes, bridgeNode);
+  const otherNodes = nodes.filter((node) => node !== bridgeNode);
+  const firstHalf = new Set(otherNodes.slice(0, Math.floor(otherNodes.length / 2)));
+
+  return createDropRules(nodes, (receiver, sender) => {
+    if (receiver === bridgeNode || sender === bridgeNode) return false;
+    return firstHalf.has(receiver) !== firstHalf.has(sender);
+  });
+}
+
+/** Checks whether `receiver` drops all packets from `sender`. */
+export function dropsPacketsFrom(dropRules: Grudges, receiver: string, sender: string): boolean {
+  return Object.hasOwn(dropRules, receiver) && dropRules[receiver]?.includes(sender) === true;
+}
+
+/** Checks whether the traffic between two nodes is dropped in at least one direction. */
+export function isCut(dropRules: Grudges, a: string, b: string): boolean {
+  return dropsPacketsFrom(dropRules, a, b) || dropsPacketsFrom(dropRules, b, a);
+}
+
+/** Checks whether all traffic that is dropped in one direction is also dropped in the opposite direction. */
+export function isMutual(dropRules: Grudges): boolean {
+  return Object.entries(dropRules).every(([node, droppedPeers]) =>
+    droppedPeers.every((peer) => dropsPacketsFrom(dropRules, peer, node)),
   );
 }
 
-/** true when `node` drops all packets from `other` */
-export function dropsPacketsFrom(grudges: Grudges, node: string, other: string): boolean {
-  return Object.hasOwn(grudges, node) && grudges[node]?.includes(other) === true;
-}
-
-/** true if at least one end receives no packet of the other */
-export function isCut(grudges: Grudges, a: string, b: string): boolean {
-  return dropsPacketsFrom(grudges, a, b) || dropsPacketsFrom(grudges, b, a);
-}
-
-/** true if every grudge is mutual */
-export function isMutual(grudges: Grudges): boolean {
-  return Object.entries(grudges).every(([node, others]) =>
-    others.every((other) => dropsPacketsFrom(grudges, other, node)),
-  );
-}
-
-function known(nodes: readonly string[], name: string): void {
+function requireKnownNode(nodes: readonly string[], name: string): void {
   if (!nodes.includes(name)) throw new RangeError(`${name} is not among the nodes`);
 }
 
-function grudgesOf(nodes: readonly string[], drops: (node: string, other: string) => boolean): Grudges {
-  return Object.fromEntries(
-    nodes.map((node) => [node, nodes.filter((other) => other !== node && drops(node, other))]),
-  );
+/** Builds drop rules by calling `shouldDrop` for each ordered pair of different nodes. */
+function createDropRules(
+  nodes: readonly string[],
+  shouldDrop: (receiver: string, sender: string) => boolean,
+): Grudges {
+  const entries = nodes.map((receiver) => {
+    const droppedSenders = nodes.filter((sender) => sender !== receiver && shouldDrop(receiver, sender));
+    return [receiver, droppedSenders] as const;
+  });
+  return Object.fromEntries(entries);
 }

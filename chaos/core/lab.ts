@@ -1,4 +1,7 @@
-/** What the nemesis and the workloads work with, and what they report. */
+/**
+ * Defines the context of a run, and the errors that end a run early. The context is shared by the workloads, which are
+ * the clients of the system under test, and by the nemesis, which injects and heals faults.
+ */
 import type { Cluster } from './cluster.ts';
 import type { Injector } from './fault-kind.ts';
 import type { Secrets } from './util/secrets.ts';
@@ -8,60 +11,78 @@ import type { History } from './history/history.ts';
 
 export interface RunContext {
   readonly cluster: Cluster;
+  /** Creates faults for the cluster. */
   readonly faults: Injector;
+  /** Records the operations, faults and observations of the run. */
   readonly history: History;
   readonly time: Time;
-  /** 0 ≤ x < 1, from the run's seed; decides what clients do */
+  /** Returns a number x with 0 ≤ x < 1, derived from the run's seed. Clients use it to decide what to do. */
   readonly random: () => number;
-  /** aborted when the run is interrupted */
+  /** This signal is aborted when the run is interrupted. */
   readonly signal: AbortSignal;
-  /** what the files of the run must not show */
+  /** The values that must be redacted in the files of the run. */
   readonly secrets: Secrets;
+  /** Shows one line of progress to the user. */
   readonly progress: (line: string) => void;
   readonly recordMeasurement: (measurement: Measurement) => void;
-  readonly recordProof: (what: string, evidence: Evidence) => void;
+  /** Records the evidence for a statement about a fault, such as "fault 1, kill: in effect". */
+  readonly recordProof: (statement: string, evidence: Evidence) => void;
 }
 
+/** A measured duration, such as the time of a recovery. Stored histories use these field names. */
 export interface Measurement {
+  /** The name of the measurement. */
   readonly what: string;
-  /** when it began, on the history's clock */
+  /** When the measured period began, on the history's clock. */
   readonly from: number;
-  /** Infinity: it never happened */
+  /** The duration, or Infinity if the awaited event never happened. */
   readonly ms: number;
-  /** DESIGN section 8; null where there is none */
+  /** The longest acceptable duration (see "Budgets" in docs/DESIGN.md), or null if there is no limit. */
   readonly budgetMs: number | null;
+  /** The number of the repetition to which the measurement belongs, if a run measures the same thing repeatedly. */
   readonly round: number;
 }
 
-/** This scenario cannot be played in this backend, or on this machine. It proves nothing, and is no failure either. */
+/**
+ * Thrown if a scenario cannot run in this backend or on this machine. Such a run proves nothing, but it is not a
+ * failure either.
+ */
 export class ScenarioUnsupportedError extends Error {
   readonly code = 'scenario_unsupported';
   readonly why: string;
 
-  constructor(why: string) {
-    super(why);
+  constructor(reason: string) {
+    super(reason);
     this.name = 'ScenarioUnsupportedError';
-    this.why = why;
+    this.why = reason;
   }
 }
 
-/** A step exceeded its hard time limit, so the scenario cannot go on. This counts as a failure of the product. */
+/**
+ * Thrown if a step exceeds its hard time limit, so that the scenario cannot continue. This counts as a failure of the
+ * system under test. The history stores the three fields under the same names.
+ */
 export class LimitExceededError extends Error {
   readonly code = 'limit_exceeded';
+  /** The event for which the lab was waiting. */
   readonly what: string;
   readonly limitMs: number;
+  /** What the lab last observed instead of that event. */
   readonly seen: string;
 
-  constructor(what: string, limitMs: number, seen: string) {
-    super(`timed out after ${limitMs / 1000} s waiting for ${what}; ${seen}`);
+  constructor(awaitedEvent: string, limitMs: number, lastObservation: string) {
+    super(`timed out after ${limitMs / 1000} s waiting for ${awaitedEvent}; ${lastObservation}`);
     this.name = 'LimitExceededError';
-    this.what = what;
+    this.what = awaitedEvent;
     this.limitMs = limitMs;
-    this.seen = seen;
+    this.seen = lastObservation;
   }
 }
 
-/** The system or its machine was not fit for a test, so the run says nothing about faults. */
+/**
+ * Thrown if the system under test or its machine is not healthy enough for a test even without faults. Such a run shows
+ * nothing about how the system handles faults.
+ */
 export class NotSteadyError extends Error {
   readonly code = 'not_steady';
 }

@@ -1,42 +1,62 @@
-/** What a workload adds to the timeline of a report. These are data and functions of operations; the report draws. */
+/**
+ * Defines what a workload (the clients of a run) can add to the HTML report: lanes in the timeline, and a chart of how
+ * quickly writes become visible. A workload only supplies data and functions that interpret the operations of the
+ * history. The report does the drawing.
+ */
 import type { Call } from './history/call.ts';
 import type { Op } from './history/op.ts';
 
-/** A strip beside each node, which shows a state of that node over time. A node without any state has no strip. */
+/**
+ * A coloured strip next to each node in the timeline, which shows how some state of that node changes over time. A node
+ * that never has a state gets no strip.
+ */
 export interface Lane {
   readonly name: string;
-  /** by state. Any other state gets a colour of its own, so that equal states look equal */
-  readonly legend: Readonly<Record<string, { readonly colour: Colour; readonly means: string }>>;
-  /** explains the lane to the reader */
+  /**
+   * The colour and the meaning of each known state. Every other state gets a generated colour, which is the same
+   * wherever that state occurs.
+   */
+  readonly legend: Readonly<Record<string, LegendEntry>>;
+  /** Explains the lane to the reader of the report. */
   readonly says?: string;
   /**
-   * @param call the one that this operation completes
-   * @returns the state of the operation's node from now on; '': it has none; null: no change
+   * Determines whether an operation changes the state of its node.
+   *
+   * @param call The client call that this operation completes, or null if it completes none.
+   * @returns The node's new state, '' if the node no longer has a state, or null if the state does not change.
    */
   findState(op: Op, call: Call | null): string | null;
 }
 
-type Colour = 'green' | 'amber' | 'red' | 'grey';
+interface LegendEntry {
+  readonly colour: 'green' | 'amber' | 'red' | 'grey';
+  readonly means: string;
+}
 
-/** For a chart of how long each acknowledged write took to be readable on all other nodes. */
+/** Defines a chart of how long each acknowledged write took to become readable on all other nodes. */
 export interface Visibility {
-  /** for the 99th percentile */
+  /** The longest acceptable time for the 99th percentile. */
   readonly budgetMs: number;
-  /** @returns the key that this call has written, if clients look for it on all nodes */
+  /** Returns the key that this call has written, if the clients look for that key on all nodes. Otherwise null. */
   findWrittenKey(call: Call): string | null;
-  /** @returns the key that has become readable on the operation's node */
+  /** Returns the key that this operation has found to be readable on its node, or null for any other operation. */
   findSeenKey(op: Op): string | null;
 }
 
-/** The outcome of each node's last call of this `f`. */
-export function createOutcomeLane(f: string): Lane {
+/**
+ * Creates a lane that shows the outcome of each node's latest call of one type.
+ *
+ * @param callName The name of the call in the history (its field `f`), such as `adapter.read`. The lane is named after
+ *   the part that follows the first dot.
+ */
+export function createOutcomeLane(callName: string): Lane {
   return {
-    name: f.slice(f.indexOf('.') + 1),
+    name: callName.slice(callName.indexOf('.') + 1),
     legend: {
       ok: { colour: 'green', means: 'succeeded' },
       info: { colour: 'red', means: 'outcome unknown' },
       fail: { colour: 'grey', means: 'refused or unanswered' },
     },
-    findState: (_op, call) => (call?.f === f ? call.outcome : null),
+    findState: (_op, call) => (call?.f === callName ? call.outcome : null),
   };
 }

@@ -1,9 +1,10 @@
 /**
- * No step of a scenario exceeds its hard time limit. A timeout is recorded and ends the scenario. Limits are generous,
- * so that a timeout means a broken node and not a slow machine.
+ * The checker `limits`, which fails a run if a step of its scenario exceeded a hard time limit. Such a timeout ends the
+ * scenario and is recorded in the history, where this checker finds it. The limits are generous, so that a timeout
+ * indicates a broken node and not a slow machine.
  */
 import { createFinding, requireCoverage } from './checker.ts';
-import type { Checker, Finding, CheckerState } from './checker.ts';
+import type { Checker, CoverageCondition, Finding, CheckerState } from './checker.ts';
 import type { Op, InferOp } from './history/op.ts';
 import { LAB_EVENTS } from './history/events.ts';
 import { LimitExceededError } from './lab.ts';
@@ -12,28 +13,32 @@ export const limits: Checker = {
   name: 'limits',
   category: 'timing',
   claim: 'no step exceeds its hard time limit',
-  begin: () => new Limits(),
+  begin: () => new LimitsCheckerState(),
 };
 
-class Limits implements CheckerState {
-  readonly #exceeded: InferOp<typeof LAB_EVENTS.limit>[] = [];
-  #isSteady = false;
+class LimitsCheckerState implements CheckerState {
+  readonly #timeoutEvents: InferOp<typeof LAB_EVENTS.limit>[] = [];
+  /** Whether the system was serving its clients before the first fault. */
+  #hasReachedSteadyState = false;
 
   add(op: Op): void {
-    if (LAB_EVENTS.mark.is(op) && op.value === 'steady') this.#isSteady = true;
-    if (LAB_EVENTS.limit.is(op)) this.#exceeded.push(op);
+    if (LAB_EVENTS.mark.is(op) && op.value === 'steady') this.#hasReachedSteadyState = true;
+    if (LAB_EVENTS.limit.is(op)) this.#timeoutEvents.push(op);
   }
 
   evaluate(): Finding {
-    const violations = this.#exceeded.map(({ value: { what, limitMs, seen }, time: at }) => ({
-      what: new LimitExceededError(what, limitMs, seen).message,
-      at,
-      node: null,
-    }));
+    const violations = this.#timeoutEvents.map((event) => {
+      // The error is created again only to get the same message as during the run.
+      const { what: awaitedEvent, limitMs, seen: lastObservation } = event.value;
+      const error = new LimitExceededError(awaitedEvent, limitMs, lastObservation);
+      return { what: error.message, at: event.time, node: null };
+    });
     const detail = violations.length === 0 ? 'every step finished in time' : 'the scenario ended there';
-    return requireCoverage(createFinding(violations, detail), [
-      this.#isSteady,
+
+    const steadyStateCondition: CoverageCondition = [
+      this.#hasReachedSteadyState,
       'the cluster never reached a steady state',
-    ]);
+    ];
+    return requireCoverage(createFinding(violations, detail), steadyStateCondition);
   }
 }

@@ -1,78 +1,101 @@
-/** A link is the TCP traffic from one node, or from the test's process, to another node. A proxy can disturb it. */
+/**
+ * The types with which faults describe how a proxy should disturb a link. A link is the TCP traffic from one node, or
+ * from the test's own process, to another node. The side that opens a connection is the dialler, and the side that
+ * accepts it is the target.
+ *
+ * The proxy may run as a separate program, so most of these types are sent as JSON.
+ */
 
-/** As the source of a link: the functions of a test or a module, which dial the nodes' stable endpoints. */
+/** The name of a link's source if the connections come from the code of a test or of a user's module. */
 export const TEST = 'test';
 
-/** A latency that outlasts every run. JSON has no Infinity. */
+/** A latency that is longer than any run. It stands in for Infinity, which JSON cannot represent. */
 export const FOR_EVER_MS = 1e9;
 
 /** The direction in which data travels. */
 export type Direction = 'toTarget' | 'toDialler';
 
-/** Which side receives nothing: the one that dialled, the other one, or both. */
+/** The side of a connection that receives no data. */
 export type Silence = 'both' | 'dialler' | 'target';
 
 /**
- * What a fault does to all data of a link, as JSON. All fields are optional, and all given ones apply.
+ * Describes what a fault does to all data of a link. "Toxic" is Toxiproxy's term for such a disturbance. All fields are
+ * optional, and the effects of all given fields are combined.
  *
  * @see https://github.com/Shopify/toxiproxy#toxics
  */
 export interface Toxic {
-  /** default: both */
+  /** Restricts the effects to one direction. Default: both directions. */
   readonly only?: Direction | undefined;
   readonly latencyMs?: number | undefined;
-  /** maximum deviation from the latency; data stays in order */
+  /** The maximum random deviation from the latency. The data stays in order. */
   readonly jitterMs?: number | undefined;
-  /** bytes a second, for each connection */
+  /** Limits the bandwidth of each connection to this many bytes per second. */
   readonly rate?: number | undefined;
-  /** data arrives in pieces of this many bytes */
+  /** Delivers the data in pieces of this many bytes. */
   readonly slice?: number | undefined;
-  /** a connection is closed when this many more bytes have passed in one direction */
+  /** Closes a connection once this many more bytes have passed in one direction. */
   readonly closeAfter?: number | undefined;
-  /** the other side learns of a close this much later */
+  /** When one side closes a connection, the other side sees the close this much later. */
   readonly slowCloseMs?: number | undefined;
-  /** every connection is broken with a reset, and so is every new one */
+  /** If true, every open connection and every new connection is broken with a TCP reset. */
   readonly reset?: boolean | undefined;
-  /** the connections that are open at its start are closed, so that their handshakes recur */
+  /** If true, the connections that are open when the fault begins are closed, so that their handshakes are repeated. */
   readonly fresh?: boolean | undefined;
-  /** imitates a firewall that drops packets; see backends/proxy/proxy.ts */
+  /** Imitates a firewall that drops the packets to this side. See ../backends/proxy/proxy.ts for the details. */
   readonly silence?: Silence;
 }
 
-/** A toxic in force. */
+/** A toxic that is applied to a link, together with the callbacks of its fault. */
 export interface LinkCondition extends Toxic {
-  /** Called whenever it has had an effect. */
+  /** Called whenever the condition has affected some traffic. */
   readonly hit?: () => void;
-  /** Gets each request, which waits meanwhile. It must not reject. @returns null: the request passes */
+  /**
+   * Decides what happens to a request. The proxy calls this function for each request, and holds the request back until
+   * the promise resolves. The promise must not reject.
+   *
+   * @returns The action to take, or null to forward the request unchanged.
+   */
   readonly decide?: (request: Request) => Promise<Action | null>;
 }
 
-/** What a client has sent in one piece. The proxy knows no protocol, so a long message may be several requests. */
+/**
+ * The data that a client has sent in one piece. The proxy knows no protocols, so a long message may appear as several
+ * requests.
+ */
 export interface Request {
-  /** its first 8 KiB, as UTF-8 */
+  /** The first 8 KiB of the request, decoded as UTF-8. */
   readonly text: string;
+  /** The size of the request. */
   readonly bytes: number;
-  /** how many came before it on its connection */
+  /** The number of earlier requests on the same connection. */
   readonly index: number;
 }
 
 /**
- * What happens to one request (`toTarget`), or to the next data that comes back (`toDialler`). A stream with a gap
- * would be garbage, so all but `delay` close the connection.
+ * What the proxy does to a single message. If `at` is `toTarget`, the message is the request itself. If `at` is
+ * `toDialler`, the message is the next data that comes back.
+ *
+ * Every action except `delay` closes the connection, because a stream with a gap would be unreadable.
  */
-export type Action = { readonly at: Direction } & (
-  | { readonly do: 'lose' | 'halve' }
-  | { readonly do: 'delay'; readonly ms: number }
-  /** the client gets this status of HTTP instead */
-  | { readonly do: 'replace'; readonly status: number }
-);
+export type Action = { readonly at: Direction } &
+  /** `lose` drops the whole message, and `halve` delivers only its first half. */
+  (
+    | { readonly do: 'lose' | 'halve' }
+    | { readonly do: 'delay'; readonly ms: number }
+    /** The client receives an HTTP response with this status instead. */
+    | { readonly do: 'replace'; readonly status: number }
+  );
 
-/** The names of its ends, and the role of the port. */
+/** Identifies a link. */
 export interface LinkEnds {
+  /** The name of the node that opens the connections, or `TEST_PROCESS`. */
   readonly from: string;
+  /** The name of the node that accepts the connections. */
   readonly to: string;
+  /** The name of the accepting port, such as `http`. */
   readonly role: string;
 }
 
-/** @returns null if the fault spares this link */
+/** Returns the condition that a fault applies to a link, or null if the fault does not affect that link. */
 export type LinkConditionSelector = (link: LinkEnds) => LinkCondition | null;

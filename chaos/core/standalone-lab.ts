@@ -1,11 +1,19 @@
-/** A lab for a caller of the nemesis outside a run, such as a benchmark. It gives no verdict. */
+/**
+ * Creates a `RunContext` for code that injects faults outside a normal run, such as a benchmark. The context discards
+ * progress lines, measurements and evidence, and no checker evaluates the result.
+ */
 import type { Injector } from './fault-kind.ts';
 import { History } from './history/history.ts';
 import type { RunContext } from './lab.ts';
 import { Secrets } from './util/secrets.ts';
 import { MACHINE_TIME } from './util/time.ts';
 
-/** @param cluster of real nodes, with its faults. @param history default: one that keeps nothing */
+/**
+ * Creates the context for a cluster.
+ *
+ * @param cluster A cluster of real nodes, which can also create its own faults.
+ * @param history Records what happens. By default, nothing is stored.
+ */
 export function standaloneLab(
   cluster: RunContext['cluster'] & Injector,
   history = new History(null),

@@ -1,4 +1,18 @@
-/** A target is a system that the lab can break. A target file describes one, and a plug-in implements one. */
+/**
+ * Defines `Target`, the interface through which the lab knows a system under test. A target file describes a target in
+ * YAML (see ../compose), and a plug-in implements a target in code.
+ *
+ * The folder chaos/core is the lowest layer of the lab, and is independent of any particular system. To run a scenario
+ * (a description of faults and of the claims to check), the lab opens the target's cluster, starts the workloads,
+ * injects the faults and records a history. Checkers then evaluate that history. A target's gate is the list of
+ * scenarios that it must pass. Read these files next:
+ *
+ * - ./cluster.ts defines the nodes and their capabilities.
+ * - ./fault-kind.ts and ./fault.ts define faults.
+ * - ./workload.ts defines the clients.
+ * - ./checker.ts defines checkers.
+ * - ./run/run.ts combines these parts into a run.
+ */
 import type { Cluster, ClusterOptions, LabBackend, Preparation } from './cluster.ts';
 import type { Op } from './history/op.ts';
 import type { Secrets } from './util/secrets.ts';
@@ -9,103 +23,149 @@ import type { Scenario } from './scenario/scenario.ts';
 import type { TargetSchema } from './scenario/target-schema.ts';
 
 export interface Target extends TargetSchema, TargetTexts {
-  /** Names the target in its results. Anybody can choose any name, so see `hasFixedGate` for what `verify` trusts. */
+  /**
+   * The name of the target in its results. Anybody can choose any name, so the name alone proves nothing. See
+   * `hasFixedGate` for what the command `verify` trusts.
+   */
   readonly name: string;
-  /** the columns of the gate's table: promises, or the names of checkers */
+  /**
+   * The columns of the table in the gate's report. Each is the name of a checker, or the id of a promise (a documented
+   * guarantee of the target).
+   */
   readonly properties: readonly string[];
 
-  /** the scenarios that must pass, in their order */
+  /** The scenarios that the target must pass, in the order in which they run. */
   readonly gate: readonly GateEntry[];
-  /** those that `run` finds by name and `list` prints; default: those of the gate */
+  /** The scenarios that the command `run` finds by name and `list` prints. Default: the scenarios of the gate. */
   readonly scenarios?: ReadonlyMap<string, Scenario>;
   /**
-   * Whether `verify` compares a pack under this target's name with these scenarios: their checkers, their steps, and
-   * whether any is missing. The gate must then run each scenario once, all with one seed and one number of nodes.
-   * Default: false, and `verify` takes the claims of each run from the pack.
+   * Whether the command `verify` compares an evidence pack (a signed archive of results) that has this target's name
+   * with this target's gate. The comparison covers the checkers and the steps of each scenario, and detects missing
+   * scenarios. It requires that the gate runs each scenario once, with the same seed and the same number of nodes.
+   *
+   * Default: false, and `verify` then takes the claims of each run from the pack itself.
    */
   readonly hasFixedGate?: boolean;
   /** Whether results leave out the diagnosis, which looks for errors in the nodes' logs. Default: false. */
   readonly omitsDiagnosis?: boolean;
-  /** default: only containers */
+  /** The backends in which the target can run. Default: only `containers`. */
   readonly backends?: readonly LabBackend[];
-  /** the least that a user may ask for; default 1 */
+  /** The smallest number of nodes that a user may request. Default: 1. */
   readonly nodesMin?: number;
-  /** roles of ports that `explore` may cut alone; default: it cuts all at once */
+  /**
+   * The roles (names) of the ports that the command `explore` may cut individually. By default, it cuts all ports
+   * together.
+   */
   readonly peerPorts?: readonly string[];
-  /** How many rounds give enough samples for --strict-timing. Absent: the target has no time budgets. */
+  /**
+   * Returns how many rounds of the scenario give enough samples for the option `--strict-timing`. A target without time
+   * budgets omits this method.
+   */
   countStrictRounds?(scenario: Scenario, backend: LabBackend): number;
-  /** Gives the gate's line for each scenario of one run. Default: the line has only a verdict and a duration. */
-  createSummarizer?(nodes: readonly string[]): ScenarioSummarizer;
-  /** The code that names it in a test that `explore` writes, such as `Lab.target('t.yml')`. null: no test. */
-  formatBuilder?(nodes: number | null, backend: LabBackend): string | null;
-  /** The names that the code of `formatBuilder` needs besides `Lab`, with the package that exports each. */
+  /**
+   * Creates the object that writes the gate's output line for each scenario of one run. Without this method, each line
+   * has only a verdict and a duration.
+   */
+  createSummarizer?(nodeNames: readonly string[]): ScenarioSummarizer;
+  /**
+   * Returns the code that selects this target in a test that `explore` generates, such as `Lab.target('t.yml')`.
+   * Returns null if no test can be generated.
+   */
+  formatBuilder?(nodeCount: number | null, backend: LabBackend): string | null;
+  /** Maps each name that the code from `formatBuilder` needs, other than `Lab`, to the package that exports it. */
   readonly builderImports?: Readonly<Record<string, string>>;
-  /** the claims that its file states, without the defaults of its workloads */
+  /** The names of the claims that the target file states explicitly, without the defaults of its workloads. */
   readonly stated?: readonly string[];
-  /** a command of the user's is among its workloads, and may run the tests that the lab writes */
+  /**
+   * True if one workload is a shell command of the user, such as `npm test`. That command may in turn run the tests
+   * that the lab generates.
+   */
   readonly hasCommand?: boolean;
-  /** Reads a scenario. @param about `file` names the source in messages. @throws BadFileError */
-  parse(source: ScenarioSource, about: { readonly file: string; readonly nodes: number | null }): Scenario;
-  /** Cleans up if it fails. @throws BackendUnavailableError, NodeStartError, BadFileError, or the signal's reason */
+
+  /**
+   * Parses a scenario for this target.
+   *
+   * @param options `file` is the name of the source in error messages. `nodes` is the number of nodes that serve
+   *   clients, or null for the default.
+   * @throws BadFileError if the scenario is invalid.
+   */
+  parse(source: ScenarioSource, options: { readonly file: string; readonly nodes: number | null }): Scenario;
+  /**
+   * Starts a cluster of the target. If the start fails, this method removes everything that it has created.
+   *
+   * @throws BackendUnavailableError, NodeStartError, BadFileError, or the reason of the aborted signal.
+   */
   open(options: OpenOptions): Promise<OpenedTarget>;
-  /** Where it runs. Never throws: `engine` is null if none answers. @param images those that the nodes run */
+  /**
+   * Describes the machine and the software on which the target runs. This method never throws. If no container engine
+   * responds, the result's `engine` is null.
+   *
+   * @param images The container images that the nodes run.
+   */
   describeEnvironment(backend: LabBackend, images?: readonly string[]): Promise<Environment>;
 }
 
-/** Reads the history of a run while it grows, and describes a scenario as soon as the scenario has ended. */
+/** Reads the history of a run while it grows, and describes each scenario as soon as that scenario has ended. */
 export interface ScenarioSummarizer {
   add(op: Op): void;
-  /** The times are on the history's clock. `to` is Infinity for a scenario that lasts until the end of its run. */
-  summarize(from: number, to: number): ScenarioSummary;
+  /**
+   * Summarises the scenario that ran between two times on the history's clock. `endedAt` is Infinity for a scenario
+   * that lasts until the end of its run.
+   */
+  summarize(startedAt: number, endedAt: number): ScenarioSummary;
 }
 
 export interface ScenarioSummary {
   /** What the system did in the scenario, with measured times, in one line. */
   readonly text: string;
-  /** Whether the text describes a sound system. This chooses the sign of the line, and never changes a verdict. */
+  /** Whether the text describes correct behaviour. This only selects the line's symbol, and never changes a verdict. */
   readonly isAsExpected: boolean;
 }
 
+/** One scenario of a target's gate, together with the settings for running it. */
 export interface GateEntry {
   readonly scenario: Scenario;
-  /** how many nodes serve clients; default: as in every other run */
+  /** The number of nodes that serve clients. Default: the same number as in any other run. */
   readonly nodes?: number | null;
-  /** checkers that are known to fail here */
+  /** The names of the checkers that are expected to fail in this scenario. */
   readonly breaks?: readonly string[];
-  /** Entries that name the same cluster are played on it as chapters of one history. Default: a cluster of its own */
+  /**
+   * Entries with the same value here run one after another on a shared cluster, as chapters of one history. By default,
+   * each entry gets its own cluster.
+   */
   readonly cluster?: string;
-  /** only this backend's gate has it; default: all */
+  /** Restricts the entry to one backend. By default, the entry runs in every backend. */
   readonly backend?: LabBackend;
-  /** The quick gate has this entry too. It is the gate that runs for a `--default-target`. */
+  /** True if the entry also belongs to the quick gate, which is the short gate that runs for a `--default-target`. */
   readonly quick?: boolean;
 }
 
-/** The entries of a target's gate on this backend. */
+/** Lists the entries of a target's gate that run in this backend. */
 export function gateOn({ gate }: Pick<Target, 'gate'>, backend: string): readonly GateEntry[] {
-  return gate.filter((entry) => (entry.backend ?? backend) === backend);
+  return gate.filter((entry) => entry.backend === undefined || entry.backend === backend);
 }
 
-export interface OpenOptions
-  extends Pick<ClusterOptions, 'runId'>, Required<Pick<ClusterOptions, ReportingOption>> {
+/** The options of a cluster that `Target.open` always receives. */
+type RequiredClusterOptions = Required<Pick<ClusterOptions, 'signal' | 'progress' | 'onDeath' | 'onCleanUp'>>;
+
+export interface OpenOptions extends Pick<ClusterOptions, 'runId'>, RequiredClusterOptions {
   readonly backend: LabBackend;
-  /** how many serve clients; null: the target's default */
+  /** The number of nodes that serve clients, or null for the target's default. */
   readonly nodes: number | null;
-  /** The plan of the run. A random scenario may still replace the faults that the cluster does not support. */
+  /** The planned steps of the run. A random scenario may still replace faults that the cluster does not support. */
   readonly schedule: Schedule;
-  /** It has all faults of the schedule, and those that the caller of the run may inject. */
+  /** Lists all faults of the schedule, and any further faults that the caller of the run may inject. */
   readonly preparation: Preparation;
-  /** learns what the files of the run must not show */
+  /** The target registers its secrets here, so that they are redacted in the files of the run. */
   readonly secrets: Secrets;
-  /** for the nodes of a cluster that did not start */
+  /** Saves the nodes' logs with the results. The target calls this if its cluster fails to start. */
   readonly keepLogs: (nodes: Cluster['nodes']) => Promise<void>;
 }
 
-type ReportingOption = 'signal' | 'progress' | 'onDeath' | 'onCleanUp';
-
 export interface OpenedTarget {
   readonly cluster: Cluster;
-  /** the images that the nodes run */
+  /** The container images that the nodes run. */
   readonly images: readonly string[];
-  /** for a cluster that outlives the run: called in place of its `close` */
+  /** Set for a cluster that outlives the run. The run then calls this function instead of the cluster's `close`. */
   readonly release?: () => void;
 }

@@ -1,7 +1,10 @@
 /**
- * A workload is what clients do to a system, together with the checkers that judge it. Its clients act and record in
- * the history; its checkers read only the history. A run starts its workloads in their order, and reads their final
- * states in the reverse order.
+ * Defines workloads, and runs their clients. A workload consists of clients that use the system under test, and of
+ * checkers that evaluate what those clients saw. The clients record their operations in the history of the run, and the
+ * checkers read only that history.
+ *
+ * A run starts its workloads in their order, and reads their final states in the reverse order. In between, it injects
+ * faults in rounds. A round is a group of steps, followed by a wait for the system to recover.
  *
  * @see Maelstrom, src/maelstrom/workload/g_set.clj
  */
@@ -18,110 +21,160 @@ import type { Op } from './history/op.ts';
 
 export interface TargetWorkload {
   readonly name: string;
-  /** what a scenario may state under `claims`: `true` or a budget makes a claim, and `false` withdraws it */
+  /**
+   * The schemas of the claims (required properties) that a scenario may list under `claims`, by name. The value `true`
+   * or a number such as a time limit makes a claim, and `false` withdraws it.
+   */
   readonly claims?: Readonly<Record<string, z.ZodType<boolean | number | undefined>>>;
-  /** the claims that it makes unless a scenario withdraws them */
+  /** The claims that apply unless a scenario withdraws them. */
   readonly defaultClaims?: RunClaims;
-  /** verbs of a scenario that are no faults, such as a command of an operator; its clients perform them */
+  /** The kinds of scenario steps that are not faults, such as an operator's command. The clients perform them. */
   readonly actions?: Readonly<Record<string, { readonly fields: z.ZodRawShape }>>;
-  /** strips beside each node in the report's timeline */
+  /** The coloured strips that the report's timeline shows next to each node. */
   readonly lanes?: readonly Lane[];
+  /** Defines the report's chart of how long writes take to become readable on all nodes. */
   readonly visibility?: Visibility;
-  /** @returns a label, if the timeline should mark the moment of this operation */
+  /** Returns a label if the report's timeline should mark the moment of this operation, and null otherwise. */
   findMark?(op: Op): string | null;
-  /** The checkers of a run with these claims. It needs no cluster, so that a history can be judged again offline. */
+  /**
+   * Creates the checkers for a run with these claims. This method needs no cluster, so that a stored history can be
+   * checked again later.
+   */
   createCheckers(claims: RunClaims): readonly Checker[];
-  /** Sends no request yet. @returns null if it has nothing to do in this run */
-  open(lab: RunContext, schedule: Schedule): WorkloadClients | null;
+  /** Creates the clients, which send no request yet. Returns null if the workload has nothing to do in this run. */
+  open(context: RunContext, schedule: Schedule): WorkloadClients | null;
 }
 
-/** A running workload. Any wait may throw LimitExceededError, which ends the run and counts against the system. */
+/**
+ * The clients of a workload during one run. Any method that waits may throw a LimitExceededError, which ends the run
+ * and counts as a failure of the system.
+ */
 export interface WorkloadClients {
-  /** Resolves when the system serves them. They work until `stop`. @throws NotSteadyError */
+  /**
+   * Starts the clients, and resolves once the system serves them. They keep working until `stop` is called.
+   *
+   * @throws NotSteadyError if the system does not serve the clients even without faults.
+   */
   start?(): Promise<void>;
-  /** From now on the chapter's claims and settings apply. */
+  /** Switches to the claims and settings of a chapter. If several scenarios share a cluster, each is one chapter. */
   beginChapter?(chapter: Chapter): Promise<void> | void;
-  /** After the chapter's last recovery. Called in the reverse order of the workloads. */
+  /** Called after the chapter's last recovery, in the reverse order of the workloads. */
   endChapter?(): Promise<void>;
-  /** The first step of each round waits for this. */
+  /** Called before each round. The first step of the round waits for this method. */
   beforeRound?(): Promise<void>;
-  /** Called just before a fault is injected. */
+  /** Called just before a fault is injected. Returns the callbacks for the later phases of that fault. */
   watch?(fault: Injection): FaultWatch | Promise<FaultWatch>;
-  /** Waits until the system serves as before. @param healedAt when the last step of the round ended */
+  /**
+   * Waits until the system serves the clients as it did before the round.
+   *
+   * @param healedAt When the last step of the round ended.
+   */
   recover?(healedAt: number): Promise<void>;
-  /** true: the check that a round's last fault is gone waits for the recovery, and then probes the network */
+  /**
+   * If true, the lab waits for the recovery before it verifies that the last fault of a round is gone. That
+   * verification then includes probes of the network.
+   */
   readonly checksHealLate?: boolean;
-  /** After the last recovery, while all clients still work: waits long enough for a relapse to show. */
+  /**
+   * Called after the last recovery, while all clients are still working. It waits long enough to reveal whether the
+   * system fails again.
+   */
   coolDown?(): Promise<void>;
-  /** Resolves when no call is open. Idempotent, and also called after a failure. */
+  /**
+   * Stops the clients, and resolves when all their calls have ended. This method must be idempotent, and is also called
+   * after a failure.
+   */
   stop?(): Promise<void>;
-  /** Reads the final state. @param isWhole false: a limit was exceeded, so read only what can still be read */
-  readFinal?(isWhole: boolean): Promise<void>;
-  /** Releases what it holds. */
+  /**
+   * Reads the final state of the system.
+   *
+   * @param isRunComplete False if the run ended early because a time limit was exceeded. The clients should then read
+   *   only what is still available.
+   */
+  readFinal?(isRunComplete: boolean): Promise<void>;
+  /** Releases the clients' resources. */
   close?(): Promise<void>;
-  /** What the node says about itself now, as JSON; null: it does not answer. */
+  /** Returns the status that the node currently reports about itself, as JSON, or null if it does not respond. */
   status?(node: string): Promise<unknown>;
-  /** @returns null if this step is none of its actions */
+  /** Returns the action for a step of the scenario, or null if the step is not one of this workload's actions. */
   findAction?(step: ScheduledAction): Action | null;
 }
 
+/** A step of a scenario that is not a fault, and that the clients of a workload perform. */
 export interface Action {
   /** Why this cluster cannot perform the action, or null if it can. */
   readonly unsupportedReason: string | null;
-  /** Resolves when the action is over. */
+  /** Performs the action, and resolves when it is over. */
   perform(hold: FaultHold): Promise<void>;
 }
 
+/** Describes a fault that is about to be injected. */
 export interface Injection {
   readonly id: number;
   readonly spec: FaultSpec;
-  /** the nodes whose process, disk or clock it affects; empty for a partition */
+  /** The nodes whose process, disk or clock the fault affects. The list is empty for a partition. */
   readonly nodes: readonly string[];
-  /** how long it is planned to last */
+  /** How long the fault is planned to last. */
   readonly holdMs: number;
-  /** no other fault is near in time, so what is measured belongs to this one; a test may add one later */
+  /**
+   * Returns true if no other fault is close in time, so that measurements can be attributed to this fault. The result
+   * can change, because a test may add another fault later.
+   */
   readonly isAlone: () => boolean;
 }
 
-/** Times are on the history's clock. */
+/** The callbacks with which clients follow one fault. All times are on the history's clock. */
 export interface FaultWatch {
-  /** The fault is neither proven nor lifted before this resolves. */
-  onActive?(fault: FaultTimes): Promise<void>;
-  onHealed?(at: number): Promise<void> | void;
+  /** Called once the fault is in effect. The lab neither verifies nor removes the fault until this resolves. */
+  onActive?(fault: ActiveFaultTiming): Promise<void>;
+  onHealed?(healedAt: number): Promise<void> | void;
 }
 
-interface FaultTimes {
-  /** in force somewhere */
+interface ActiveFaultTiming {
+  /** When the fault took effect on the first node. */
   readonly begunAt: number;
-  /** in force everywhere */
+  /** When the fault was in effect on all affected nodes. */
   readonly completeAt: number;
   readonly hold: FaultHold;
 }
 
-/** Resolves when this share of a step's time has passed (default 1), and the steps within it have ended. */
-export type FaultHold = (share?: number) => Promise<void>;
+/**
+ * Waits until a part of a step's planned duration has passed, and the steps that are nested in that time have ended.
+ *
+ * @param fraction The part of the duration to wait for. Default: 1, which is the whole duration.
+ */
+export type FaultHold = (fraction?: number) => Promise<void>;
 
-/** Runs the workloads around `act`, which injects the faults. Stops them in any case. */
+/**
+ * Starts the clients of all workloads, calls `injectFaults`, and then reads the final state. The clients are stopped
+ * even if a step fails.
+ */
 export async function runClients(
-  lab: RunContext,
-  all: readonly WorkloadClients[],
-  act: () => Promise<void>,
+  context: RunContext,
+  workloads: readonly WorkloadClients[],
+  injectFaults: () => Promise<void>,
 ): Promise<void> {
-  const stop = async (): Promise<void> => void (await Promise.all(all.map(async (one) => one.stop?.())));
-  const read = async (isWhole: boolean): Promise<void> => {
-    await stop();
-    for (const clients of all.toReversed()) await clients.readFinal?.(isWhole);
+  const stopAll = async (): Promise<void> => {
+    await Promise.all(workloads.map(async (clients) => clients.stop?.()));
   };
+
+  const readFinalStates = async ({ isRunComplete }: { readonly isRunComplete: boolean }): Promise<void> => {
+    await stopAll();
+    for (const clients of workloads.toReversed()) await clients.readFinal?.(isRunComplete);
+  };
+
   try {
-    for (const clients of all) await clients.start?.();
-    lab.history.add(LAB_EVENTS.mark.op('steady'));
-    await act();
-    for (const clients of all) await clients.coolDown?.();
-    await read(true);
+    for (const clients of workloads) await clients.start?.();
+    context.history.add(LAB_EVENTS.mark.op('steady'));
+
+    await injectFaults();
+
+    for (const clients of workloads) await clients.coolDown?.();
+    await readFinalStates({ isRunComplete: true });
   } catch (error) {
-    if (error instanceof LimitExceededError) await read(false);
+    if (error instanceof LimitExceededError) await readFinalStates({ isRunComplete: false });
     throw error;
   } finally {
-    await stop();
+    await stopAll();
   }
 }

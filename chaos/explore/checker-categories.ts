@@ -1,44 +1,57 @@
-/** Tells `explore` and `sweep` how serious a failure is. Results name a checker, but not its category. */
+/**
+ * Ranks the failures of checkers by how serious they are, for the searches `explore` and `sweep`. A checker tests one
+ * claim about a run, and its category, such as `safety` or `timing`, determines how a search treats its failure. The
+ * results of a run contain only the names of checkers, so this file looks up the category by name.
+ */
 import type { Checker, CheckerCategory } from '../core/checker.ts';
 
-interface Policy {
-  /** Failures with a lower rank are examined first. */
+interface FailurePolicy {
+  /** A lower rank means a more serious failure, which a search examines first. */
   readonly rank: number;
-  /** Whether a failure counts only if it can be reproduced. */
+  /** Whether a busy machine can cause the failure, so that the failure counts only if it can be reproduced. */
   readonly mayBeNoise: boolean;
 }
 
-const POLICIES: Readonly<Record<CheckerCategory, Policy>> = {
-  safety: { rank: 0, mayBeNoise: false },
-  calls: { rank: 0, mayBeNoise: true },
+const MOST_SERIOUS_RANK = 0;
+
+const POLICIES_BY_CATEGORY: Readonly<Record<CheckerCategory, FailurePolicy>> = {
+  safety: { rank: MOST_SERIOUS_RANK, mayBeNoise: false },
+  calls: { rank: MOST_SERIOUS_RANK, mayBeNoise: true },
   crash: { rank: 1, mayBeNoise: false },
   timing: { rank: 2, mayBeNoise: true },
 };
 
 export class CheckerCategories {
-  readonly #policies: ReadonlyMap<string, Policy>;
+  readonly #policiesByChecker: ReadonlyMap<string, FailurePolicy>;
 
   constructor(checkers: readonly Pick<Checker, 'name' | 'category'>[]) {
-    this.#policies = new Map(checkers.map(({ name, category = 'safety' }) => [name, POLICIES[category]]));
+    this.#policiesByChecker = new Map(
+      checkers.map(({ name, category = 'safety' }) => [name, POLICIES_BY_CATEGORY[category]]),
+    );
   }
 
-  /** Whether a failure of this checker may hide the failure of a checker of the first rank. */
-  mayHideWorse(checker: string): boolean {
-    const hasFirstRank = [...this.#policies.values()].some(({ rank }) => rank === 0);
-    return hasFirstRank && this.#getPolicy(checker).rank > 0;
+  /**
+   * Returns whether a failure of this checker may hide a more serious failure. For example, a crash can end a run
+   * before the loss of data becomes visible.
+   */
+  mayHideWorse(checkerName: string): boolean {
+    const hasMostSeriousChecker = [...this.#policiesByChecker.values()].some(
+      ({ rank }) => rank === MOST_SERIOUS_RANK,
+    );
+    return hasMostSeriousChecker && this.#getPolicy(checkerName).rank > MOST_SERIOUS_RANK;
   }
 
-  /** Whether a busy machine can make this checker fail. */
-  mayBeNoise(checker: string): boolean {
-    return this.#getPolicy(checker).mayBeNoise;
+  /** Returns whether a busy machine can make this checker fail even though the system has no bug. */
+  mayBeNoise(checkerName: string): boolean {
+    return this.#getPolicy(checkerName).mayBeNoise;
   }
 
-  /** Compares the names of two checkers for `sort`, which then puts the more serious failure first. */
-  readonly compare = (one: string, other: string): number =>
-    this.#getPolicy(one).rank - this.#getPolicy(other).rank;
+  /** A comparison function for sorting the names of checkers, which puts the more serious failure first. */
+  readonly compare = (checkerA: string, checkerB: string): number =>
+    this.#getPolicy(checkerA).rank - this.#getPolicy(checkerB).rank;
 
   /** An unknown checker counts as `safety`, so that its failure is never dismissed as noise. */
-  #getPolicy(checker: string): Policy {
-    return this.#policies.get(checker) ?? POLICIES.safety;
+  #getPolicy(checkerName: string): FailurePolicy {
+    return this.#policiesByChecker.get(checkerName) ?? POLICIES_BY_CATEGORY.safety;
   }
 }

@@ -1,6 +1,11 @@
-/** `explore`: searches a target for a schedule that breaks a claim, and writes it as a scenario and as a jest test. */
+/**
+ * Implements the `explore` command. The command runs random combinations of faults against a target (the system under
+ * test) until one of the target's claims is violated. It then writes the failure as a scenario file and as a jest test,
+ * and prints which faults it has covered.
+ *
+ * In this folder, read ./search.ts next for the search itself, and ./failure-files.ts for the generated files.
+ */
 import path from 'node:path';
-import type { Checker } from '../core/checker.ts';
 import { UsageError } from '../core/util/usage-error.ts';
 import { findBudgetMs } from '../core/history/properties.ts';
 import { readHistory } from '../core/history/read.ts';
@@ -18,65 +23,79 @@ import type { Target } from '../core/target.ts';
 import type { Scenario } from '../core/scenario/scenario.ts';
 import { CheckerCategories } from './checker-categories.ts';
 import { describeFaults, FaultGenerator, findSparedServices, MOMENTS } from '../core/search/generator.ts';
-import type { DrawnFault } from '../core/search/generator.ts';
+import type { DrawnFault, FaultChoice } from '../core/search/generator.ts';
 import { Search } from './search.ts';
 import type { Attempt, Failure } from './search.ts';
 import { createEmptyScenario, toScenarioFields, writeFailure } from './written.ts';
 import type { Frame, Script, Subject } from './written.ts';
 import { LAB_EVENTS, FAULT_EVENT } from '../core/history/events.ts';
 
+/** The options that come from the command line. */
 export interface ExploreOptions extends Pick<RunOptions, 'backend' | 'nodes' | 'seed'> {
-  /** the target's file; absent: the command drafts one */
+  /** The path of the file that describes the target. If it is absent, the command drafts such a file. */
   readonly target?: string | undefined;
+  /** How long the search may keep starting new runs. */
   readonly budgetMs: number;
-  /** The names of the variants to try. Default: all. */
+  /** The names of the fault variants to try. Default: all variants. */
   readonly kinds?: readonly string[] | undefined;
+  /** The values of the `--var` flags, which override variables of the target. */
   readonly variables: Readonly<Record<string, string>>;
+  /** How often a failure is run again to measure how reliably it repeats. */
   readonly repeats: number;
-  /** the directory for what it writes */
+  /** The directory for the generated scenario and test. */
   readonly out: string;
 }
 
-type Options = ExploreOptions & Pick<RunOptions, 'resultsIn' | 'signal' | 'progress'>;
+type ExploreRunOptions = ExploreOptions & Pick<RunOptions, 'resultsIn' | 'signal' | 'progress'>;
 
+/** A failure, with the paths of the files that were written for it. */
+interface ReportedFailure extends Omit<Failure, 'attempt'> {
+  /** The HTML report of the latest run that failed. */
+  readonly report: string;
+  readonly scenario: string;
+  /** The jest test, or null if no test can be generated for this target. */
+  readonly test: string | null;
+}
+
+/** The result of the command, which `--json` prints. */
 export interface Explored {
   readonly verdict: Verdict;
   readonly seed: number;
   readonly runs: readonly Pick<Attempt, 'verdict' | 'directory'>[];
-  /** the faults that are proven */
+  /** The faults that provably took effect in one of the runs. */
   readonly covered: readonly DrawnFault[];
-  readonly failure:
-    | (Omit<Failure, 'attempt'> & { report: string; scenario: string; test: string | null })
-    | null;
+  readonly failure: ReportedFailure | null;
 }
 
-/** The budgets of a target are meant for one fault at a time. */
-const RECOVERY_MS_MIN = 60_000;
+/** A target's time budget for a recovery assumes a single fault. Faults overlap here, so a lower budget is raised. */
+const MIN_RECOVERY_BUDGET_MS = 60_000;
+/** Matches the progress messages of a run that are worth showing: the start of a fault, and the build of an image. */
+const NOTABLE_PROGRESS_LINE = /^(#\d+ [\w-]+:|building )/;
+const MAX_REASONS_SHOWN = 4;
 
-/** Prints what it has covered and found, also after an interruption. @returns the exit code, and the same as data */
+/** Runs the search and prints a summary. The summary is printed even if the user interrupts the search. */
 export async function explore(
   target: Target,
-  options: Options,
+  options: ExploreRunOptions,
 ): Promise<{ readonly exitCode: number; readonly explored: Explored }> {
   const { nodes, seed, signal, progress } = options;
-  const { frame, checkers } = frameOf(target, options);
+  const commonFields = createCommonFields(target, options);
+  const checkers = listCheckers(target, parseEmptyScenario(target, commonFields, nodes));
   const generator = new FaultGenerator(target.faults, { purpose: 'explore', peerPorts: target.peerPorts });
   checkVariantNames(options.kinds, generator.variantNames);
 
-  const parse = (steps: readonly DrawnFault[], own: number): Scenario =>
-    target.parse(toScenarioFields('explored', toScript(steps, own, generator), frame), {
-      file: 'explore',
-      nodes,
-    });
-  const choices = generator
-    .listChoices(target.createLayout(nodes), options.kinds)
-    .filter((choice) =>
-      fits(() => parse([{ ...choice, moment: 'calm', round: 1, at: 0, holdMs: 1_000 }], 0)),
-    );
+  const createScenario = (faults: readonly DrawnFault[], runSeed: number): Scenario => {
+    const fields = toScenarioFields('explored', toScript(faults, runSeed, generator), commonFields);
+    return target.parse(fields, { file: 'explore', nodes });
+  };
+  const allChoices = generator.listChoices(target.createLayout(nodes), options.kinds);
+  const choices = allChoices.filter((choice) => isValidChoice(choice, createScenario));
   if (choices.length === 0) throw new UsageError('none of these faults fits this target');
-  const resultsIn = path.join(options.resultsIn, `explore-${newRunId()}`);
+
+  const reportsDirectory = path.join(options.resultsIn, `explore-${newRunId()}`);
   const startedAt = performance.now();
   progress(`seed ${seed}; ${choices.length} combinations of a fault and its victims`);
+
   const categories = new CheckerCategories(checkers);
   const search = new Search({
     ...options,
@@ -84,78 +103,96 @@ export async function explore(
     categories,
     generator,
     now: () => performance.now() - startedAt,
-    attempt: (steps, own) =>
-      attempt(steps, categories, { ...options, target, resultsIn, seed: own, scenario: parse(steps, own) }),
+    attempt: (faults, runSeed) => {
+      const scenario = createScenario(faults, runSeed);
+      return runFaults(faults, categories, {
+        ...options,
+        target,
+        resultsIn: reportsDirectory,
+        seed: runSeed,
+        scenario,
+      });
+    },
   });
   await search.run().catch((error: unknown) => {
+    // An interruption makes the search throw, but its results so far are still reported.
     if (!signal.aborted) throw error;
   });
+
   const { attempts, failure } = search;
-  const covered = attempts.flatMap(({ proven }) => proven);
-  const subject = subjectOf(target, options);
-  const spared = findSparedServices(covered, target.createLayout(nodes));
-  const verdict = search.verdict === 'pass' && spared.length > 0 ? 'inconclusive' : search.verdict;
-  const explored: Explored = {
-    verdict: signal.aborted ? 'interrupted' : verdict,
+  const coveredFaults = attempts.flatMap((attempt) => attempt.proven);
+  const testTarget = describeTargetForTest(target, options);
+  const untargetedServices = findSparedServices(coveredFaults, target.createLayout(nodes));
+  const result: Explored = {
+    verdict: chooseVerdict(search, untargetedServices, signal),
     seed,
-    runs: attempts.map((one) => ({ verdict: one.verdict, directory: one.directory })),
-    covered,
-    failure: failure && write(failure, generator, frame, subject, options.out),
+    runs: attempts.map(({ verdict, directory }) => ({ verdict, directory })),
+    covered: coveredFaults,
+    failure: failure === null ? null : saveFailure(failure, generator, commonFields, testTarget, options.out),
   };
-  const untried = choices.filter(
-    ({ kind, who }) => !covered.some((one) => one.kind === kind && one.who === who),
-  );
-  const lines = [
+
+  const summaryLines = [
     '',
-    ...coverageOf(explored, [...new Set(choices.map(({ kind }) => kind))]),
-    ...(untried.length > 0
-      ? [`not covered: ${untried.map(({ kind, who }) => `${kind} ${who}`).join(', ')}`]
-      : []),
-    ...(spared.length > 0
-      ? [`never the victim: ${spared.join(', ')}; a pass needs a longer --duration`]
-      : []),
+    ...formatCoverage(result, choices),
+    ...formatCoverageGaps(coveredFaults, choices, untargetedServices),
     `checked: ${checkers.map(({ name }) => name).join(', ')}`,
-    `reports: ${resultsIn}`,
-    ...findingOf(explored, search, subject.flags),
-    `verdict: ${explored.verdict.toUpperCase()}`,
+    `reports: ${reportsDirectory}`,
+    ...(result.failure === null
+      ? formatNoFailure(result.verdict, search)
+      : formatFailure(result.failure, search, options)),
+    `verdict: ${result.verdict.toUpperCase()}`,
   ];
-  console.log(lines.join('\n'));
-  return { exitCode: EXIT_CODES[explored.verdict], explored };
+  console.log(summaryLines.join('\n'));
+  return { exitCode: EXIT_CODES[result.verdict], explored: result };
 }
 
-/** @throws UsageError if one of the names is not among the variants */
-export function checkVariantNames(names: ExploreOptions['kinds'], variantNames: readonly string[]): void {
-  const unknownName = names?.find((name) => !variantNames.includes(name));
+/** @throws UsageError if one of the requested names is not the name of a fault variant */
+export function checkVariantNames(
+  requestedNames: ExploreOptions['kinds'],
+  variantNames: readonly string[],
+): void {
+  const unknownName = requestedNames?.find((name) => !variantNames.includes(name));
   if (unknownName !== undefined)
     throw new UsageError(`--faults takes ${variantNames.join(', ')}, but not ${unknownName}`);
 }
 
-/** @throws BadFileError for a variable that the target does not have */
-function frameOf(
-  target: Target,
-  { variables, nodes }: Options,
-): { frame: Frame; checkers: readonly Checker[] } {
-  const parse = (fields: Frame): Scenario => createEmptyScenario(target, fields, { file: '--var', nodes });
-  const { claims } = parse({});
-  const frame = {
-    ...(Object.keys(variables).length > 0 && { variables }),
-    ...((findBudgetMs(claims, 'recovery') ?? Infinity) < RECOVERY_MS_MIN && {
-      claims: { recovery: `${RECOVERY_MS_MIN / 1000}s` },
-    }),
-    ...('availability' in claims && {
+/** Returns the fields that all generated scenarios share: the user's variables, and claims relaxed for harsh faults. */
+function createCommonFields(target: Target, { variables, nodes }: ExploreRunOptions): Frame {
+  const targetClaims = parseEmptyScenario(target, {}, nodes).claims;
+  let fields: Frame = {};
+
+  if (Object.keys(variables).length > 0) fields = { variables };
+
+  const recoveryBudgetMs = findBudgetMs(targetClaims, 'recovery');
+  if (recoveryBudgetMs !== null && recoveryBudgetMs < MIN_RECOVERY_BUDGET_MS)
+    fields = { ...fields, claims: { recovery: `${MIN_RECOVERY_BUDGET_MS / 1000}s` } };
+
+  if ('availability' in targetClaims)
+    fields = {
+      ...fields,
       except: { availability: 'the faults may hit more nodes than the system can spare' },
-    }),
-  };
-  return { frame, checkers: listCheckers(target, parse(frame)) };
+    };
+  return fields;
+}
+
+/** @throws BadFileError if the fields set a variable that the target does not have */
+function parseEmptyScenario(target: Target, fields: Frame, nodeCount: number | null): Scenario {
+  // Only the user's variables can be invalid here, so an error message names the flag `--var` as the source.
+  return createEmptyScenario(target, fields, { file: '--var', nodes: nodeCount });
 }
 
 function toScript(faults: readonly DrawnFault[], seed: number, generator: FaultGenerator): Script {
   return { steps: generator.toSteps(faults), words: describeFaults(faults), seed };
 }
 
-function fits(parse: () => Scenario): boolean {
+/** Returns whether the target accepts a scenario that consists of just this fault. */
+function isValidChoice(
+  choice: FaultChoice,
+  createScenario: (faults: readonly DrawnFault[], seed: number) => Scenario,
+): boolean {
+  const sampleFault: DrawnFault = { ...choice, moment: 'calm', round: 1, at: 0, holdMs: 1_000 };
   try {
-    parse();
+    createScenario([sampleFault], 0);
     return true;
   } catch (error) {
     if (error instanceof BadFileError) return false;
@@ -163,116 +200,194 @@ function fits(parse: () => Scenario): boolean {
   }
 }
 
-/** Step i of the schedule is the drawn step i. */
-async function attempt(
-  steps: readonly DrawnFault[],
+/**
+ * Runs the scenario in `options` once, and returns what the search needs to know about the run.
+ *
+ * @param faults the faults of that scenario. The index of a fault in this list is the id of its step in the schedule.
+ */
+async function runFaults(
+  faults: readonly DrawnFault[],
   categories: CheckerCategories,
   options: Omit<RunOptions, 'rounds' | 'durationMs'>,
 ): Promise<Attempt> {
-  const unsupported = new Set<number>();
-  const schedule: Scenario['schedule'] = (given) => {
-    const made = options.scenario.schedule(given);
-    for (const step of made.steps)
-      if (step.do === 'fault' && given.findUnsupportedReason(step.spec) !== null) unsupported.add(step.id);
-    return made;
+  // Only the started cluster knows which faults it supports. The run passes that knowledge to the function that creates
+  // the schedule, so that function is wrapped to record the unsupported steps.
+  const unsupportedStepIds = new Set<number>();
+  const createAndInspectSchedule: Scenario['schedule'] = (scheduleOptions) => {
+    const schedule = options.scenario.schedule(scheduleOptions);
+    for (const step of schedule.steps) {
+      const isUnsupported = step.do === 'fault' && scheduleOptions.findUnsupportedReason(step.spec) !== null;
+      if (isUnsupported) unsupportedStepIds.add(step.id);
+    }
+    return schedule;
   };
+
   const { results, directory } = await runAndReport({
     ...options,
-    scenario: { ...options.scenario, schedule },
+    scenario: { ...options.scenario, schedule: createAndInspectSchedule },
     rounds: 1,
     durationMs: null,
-    progress: (line) =>
-      /^(#\d+ [\w-]+:|building )/.test(line) && options.progress(`  ${line.split(': ')[0]}`),
+    progress: (line) => {
+      if (!NOTABLE_PROGRESS_LINE.test(line)) return;
+      const [headline] = line.split(': ');
+      options.progress(`  ${headline}`);
+    },
   });
   options.signal.throwIfAborted();
-  const proven = new Set<number>();
-  let rounds = 0;
-  for await (const op of readHistory(path.join(directory, FILES.history))) {
-    if (LAB_EVENTS.mark.is(op) && op.value === 'steady') rounds = 1;
-    if (FAULT_EVENT.is(op)) rounds = Math.max(rounds, steps[op.value.id]?.round ?? 0);
-    if (FAULT_EVENT.is(op) && op.value.phase === 'begun') proven.add(op.value.id);
-    if (FAULT_EVENT.is(op) && op.value.phase === 'unproven') proven.delete(op.value.id);
-  }
-  const failed = results.verdict === 'fail' ? failedIn(results) : [];
+
+  const { provenStepIds, lastStartedRound } = await readRunProgress(directory, faults);
+  const hasEndedEarly = results.aborts.length > 0;
+  // If the run ended because the next round could not begin, for example without a leader, that round counts as tried.
+  const wasNextRoundBlocked = hasEndedEarly && lastStartedRound > 0;
+  const failedCheckerNames = results.verdict === 'fail' ? failedIn(results) : [];
   return {
-    ...results,
-    failed: failed.toSorted(categories.compare),
-    // A run that ended early has not checked the claims.
-    proven: results.aborts.length > 0 ? [] : steps.filter((_, id) => proven.has(id)),
-    unsupported: steps.filter((_, id) => unsupported.has(id)),
-    // A round that could not begin, for example without a leader, counts as tried.
-    rounds: rounds + Number(rounds > 0 && results.aborts.length > 0),
+    verdict: results.verdict,
+    reasons: results.reasons,
+    failed: failedCheckerNames.toSorted(categories.compare),
+    // A run that ended early has not checked the claims, so none of its faults count as covered.
+    proven: hasEndedEarly ? [] : faults.filter((_, id) => provenStepIds.has(id)),
+    unsupported: faults.filter((_, id) => unsupportedStepIds.has(id)),
+    rounds: wasNextRoundBlocked ? lastStartedRound + 1 : lastStartedRound,
     directory,
   };
 }
 
-/** How a scenario file and a test name the system. `builder` is null if the API cannot start it. */
-function subjectOf(target: Target, { target: file, nodes, backend }: Options) {
-  const flags = Object.entries({
-    target: file ?? null,
-    nodes,
-    cluster: backend === 'containers' ? null : backend,
-  });
+/**
+ * Reads from the history of a run which faults provably took effect, and the number of the last round that began. That
+ * number is 0 if the system never became healthy.
+ */
+async function readRunProgress(
+  runDirectory: string,
+  faults: readonly DrawnFault[],
+): Promise<{ readonly provenStepIds: ReadonlySet<number>; readonly lastStartedRound: number }> {
+  const provenStepIds = new Set<number>();
+  let lastStartedRound = 0;
+
+  for await (const op of readHistory(path.join(runDirectory, FILES.history))) {
+    if (LAB_EVENTS.mark.is(op) && op.value === 'steady') lastStartedRound = 1;
+    if (!FAULT_EVENT.is(op)) continue;
+
+    const { id, phase } = op.value;
+    lastStartedRound = Math.max(lastStartedRound, faults[id]?.round ?? 0);
+    if (phase === 'begun') provenStepIds.add(id);
+    if (phase === 'unproven') provenStepIds.delete(id);
+  }
+  return { provenStepIds, lastStartedRound };
+}
+
+/** The search passes only if it has injected a fault into every service. */
+function chooseVerdict(search: Search, untargetedServices: readonly string[], signal: AbortSignal): Verdict {
+  if (signal.aborted) return 'interrupted';
+  const { verdict } = search;
+  return verdict === 'pass' && untargetedServices.length > 0 ? 'inconclusive' : verdict;
+}
+
+/** Returns what a generated test needs in order to start the target. */
+function describeTargetForTest(target: Target, { nodes, backend }: ExploreRunOptions): Subject {
   return {
     name: target.name,
-    flags: flags.flatMap(([name, value]) => (value === null ? [] : `--${name} ${value}`)),
     builder: target.formatBuilder?.(nodes, backend) ?? null,
     builderImports: target.builderImports,
     hasCommand: target.hasCommand,
   };
 }
 
-function write(
-  { attempt: last, ...failure }: Failure,
+/** Writes the failure as a scenario file and a test. */
+function saveFailure(
+  failure: Failure,
   generator: FaultGenerator,
-  frame: Frame,
-  subject: Subject,
-  out: string,
-): Explored['failure'] {
+  commonFields: Frame,
+  testTarget: Subject,
+  outputDirectory: string,
+): ReportedFailure {
+  const { attempt: latestAttempt, ...details } = failure;
   const script = toScript(failure.steps, failure.seed, generator);
-  const files = writeFailure({ ...failure, ...script }, frame, subject, out);
-  return { ...failure, report: path.join(last.directory, FILES.report), ...files };
-}
-
-function coverageOf({ covered, runs }: Explored, kinds: readonly string[]): readonly string[] {
-  const count = (kind: string, moment: string): string =>
-    String(covered.filter((one) => one.kind === kind && one.moment === moment).length || '-');
-  const verdicts = Array.from(
-    Map.groupBy(runs, ({ verdict }) => verdict),
-    ([verdict, all]) => `${all.length} ${verdict}`,
+  const { scenario, test } = writeFailure(
+    { ...details, ...script },
+    commonFields,
+    testTarget,
+    outputDirectory,
   );
-  return [
-    ...table(
-      ['proven faults', ...MOMENTS],
-      kinds.map((kind) => [kind, ...MOMENTS.map((moment) => count(kind, moment))]),
-    ),
-    `runs: ${verdicts.join(', ') || 'none'}`,
-  ];
+  return { ...details, report: path.join(latestAttempt.directory, FILES.report), scenario, test };
 }
 
-function findingOf(
-  { failure, verdict }: Explored,
-  search: Search,
-  flags: readonly string[],
+/**
+ * Formats a table that counts the proven faults by variant and by moment, and a line that counts the runs by verdict.
+ */
+function formatCoverage(result: Explored, choices: readonly FaultChoice[]): readonly string[] {
+  const formatCount = (variantName: string, moment: string): string => {
+    const faults = result.covered.filter((fault) => fault.kind === variantName && fault.moment === moment);
+    return faults.length === 0 ? '-' : String(faults.length);
+  };
+  const variantNames = [...new Set(choices.map(({ kind }) => kind))];
+  const rows = variantNames.map((name) => [name, ...MOMENTS.map((moment) => formatCount(name, moment))]);
+
+  const runsByVerdict = Map.groupBy(result.runs, ({ verdict }) => verdict);
+  const verdictCounts = Array.from(runsByVerdict, ([verdict, runs]) => `${runs.length} ${verdict}`);
+  const runSummary = verdictCounts.length === 0 ? 'none' : verdictCounts.join(', ');
+
+  return [...table(['proven faults', ...MOMENTS], rows), `runs: ${runSummary}`];
+}
+
+/** Lists the choices of faults and the services that the search has not covered. */
+function formatCoverageGaps(
+  coveredFaults: readonly DrawnFault[],
+  choices: readonly FaultChoice[],
+  untargetedServices: readonly string[],
 ): readonly string[] {
-  const reasonsOf = (one?: Attempt): readonly string[] =>
-    (one?.reasons ?? []).slice(0, 4).map((line) => prefixed('  ', line));
-  if (failure === null)
-    return [
-      'no failure found',
-      ...(verdict === 'pass' ? [] : reasonsOf(search.attempts.findLast((one) => one.verdict !== 'pass'))),
-    ];
+  const isCovered = (choice: FaultChoice): boolean =>
+    coveredFaults.some((fault) => fault.kind === choice.kind && fault.who === choice.who);
+  const uncoveredChoices = choices.filter((choice) => !isCovered(choice));
+  const uncoveredNames = uncoveredChoices.map((choice) => `${choice.kind} ${choice.who}`);
+
+  const lines: string[] = [];
+  if (uncoveredNames.length > 0) lines.push(`not covered: ${uncoveredNames.join(', ')}`);
+  if (untargetedServices.length > 0)
+    lines.push(`never the victim: ${untargetedServices.join(', ')}; a pass needs a longer --duration`);
+  return lines;
+}
+
+/** If the search found no failure but did not pass either, the latest run that did not pass explains why. */
+function formatNoFailure(verdict: Verdict, search: Search): readonly string[] {
+  const lines = ['no failure found'];
+  if (verdict !== 'pass') {
+    const latestUnsuccessfulAttempt = search.attempts.findLast((attempt) => attempt.verdict !== 'pass');
+    lines.push(...formatReasons(latestUnsuccessfulAttempt));
+  }
+  return lines;
+}
+
+function formatFailure(failure: ReportedFailure, search: Search, options: ExploreOptions): readonly string[] {
   const { checker, steps, repeated, foundAtMs, report, scenario, test } = failure;
-  return [
-    ...search.attempts.flatMap(({ failed, directory }) =>
-      failed.length === 0 ? [] : `${failed.join(', ')} failed in ${directory}`,
-    ),
+  const failedAttempts = search.attempts.filter((attempt) => attempt.failed.length > 0);
+  const runArguments = [scenario, ...formatTargetFlags(options)];
+
+  const lines = [
+    ...failedAttempts.map((attempt) => `${attempt.failed.join(', ')} failed in ${attempt.directory}`),
     '',
     `${checker} breaks under: ${describeFaults(steps)}`,
-    ...reasonsOf(search.failure?.attempt),
+    ...formatReasons(search.failure?.attempt),
     `found after ${Math.round(foundAtMs / 1000)} s; failed again in ${repeated.failed} of ${repeated.of} runs`,
     `report: ${report}`,
-    `scenario: ${PROGRAM} run ${[scenario, ...flags].join(' ')}`,
-    ...(test === null ? [] : [`test: ${test}`]),
+    `scenario: ${PROGRAM} run ${runArguments.join(' ')}`,
   ];
+  if (test !== null) lines.push(`test: ${test}`);
+  return lines;
+}
+
+/** Returns the first few reasons why the run did not pass, as indented lines. */
+function formatReasons(attempt: Attempt | undefined): readonly string[] {
+  const reasons = attempt?.reasons ?? [];
+  return reasons.slice(0, MAX_REASONS_SHOWN).map((reason) => prefixed('  ', reason));
+}
+
+/** Returns the flags with which the `run` command uses the same target and cluster. Default values need no flag. */
+function formatTargetFlags(options: ExploreOptions): readonly string[] {
+  const valuesByFlag = {
+    target: options.target ?? null,
+    nodes: options.nodes,
+    cluster: options.backend === 'containers' ? null : options.backend,
+  };
+  const flagsWithValues = Object.entries(valuesByFlag).filter(([, value]) => value !== null);
+  return flagsWithValues.map(([flag, value]) => `--${flag} ${value}`);
 }

@@ -1,7 +1,10 @@
 /**
- * Plays drawn schedules until one breaks a claim about data, or the time is over. It then leaves out as many faults as
- * it can, and counts how often the rest fails again. If that is rare, the search goes on for a better failure.
- * A crash or a missed recovery is examined last, because it would hide the worse failures.
+ * The search loop of the `explore` command. The search runs randomly generated faults until a run violates a claim
+ * about data, or until the time is up. It then removes as many faults from the failed run as it can, and counts how
+ * often the remaining faults cause the failure again. If they rarely do, it keeps looking for a more reliable failure.
+ *
+ * Less serious failures, such as a crash or a slow recovery, are set aside and examined only at the end. Stopping at
+ * one of them would hide the more serious failures.
  */
 import { seeded } from '../core/util/seeded.ts';
 import type { Verdict } from '../core/verdict.ts';
@@ -11,45 +14,55 @@ import type { DrawnFault, FaultChoice, FaultGenerator } from '../core/search/gen
 import { FailureReproducer, RELIABLE_SHARE, shareOf } from '../core/search/reproducer.ts';
 import type { Failure as ReproducedFailure, Judged } from '../core/search/reproducer.ts';
 
-/** What the search needs to know of one run. */
+/** What the search needs to know about one run. */
 export interface Attempt extends Judged {
+  /** Why the run did not pass. */
   readonly reasons: readonly string[];
-  /** steps whose faults are proven */
+  /** The faults that provably took effect. */
   readonly proven: readonly DrawnFault[];
-  /** steps that this cluster cannot play */
+  /** The faults that this cluster cannot inject. */
   readonly unsupported: readonly DrawnFault[];
-  /** how many it has begun; 0: the system never reached its steady state */
+  /**
+   * How many rounds the run has begun. A round is one or two faults followed by a recovery. The count is 0 if the
+   * system never became healthy.
+   */
   readonly rounds: number;
+  /** The directory that contains the files of the run. */
   readonly directory: string;
 }
 
 export interface SearchOptions {
+  /** The combinations of a fault and its victims that the search may try. */
   readonly choices: readonly FaultChoice[];
   readonly generator: FaultGenerator;
   readonly seed: number;
-  /** no new schedule begins after this time; shrinking and repeats come on top */
+  /** After this time, the search generates no new faults. Shrinking and repeating a failure may take longer. */
   readonly budgetMs: number;
+  /** How often a failure is run again to measure how reliably it repeats. */
   readonly repeats: number;
   readonly categories: CheckerCategories;
-  /** ms since the start */
+  /** Returns the time in ms since the search began. */
   readonly now: () => number;
-  /** Throws when the search is interrupted. */
-  readonly attempt: (steps: readonly DrawnFault[], seed: number) => Promise<Attempt>;
+  /** Runs the faults once. Throws if the search is interrupted. */
+  readonly attempt: (faults: readonly DrawnFault[], seed: number) => Promise<Attempt>;
   readonly progress: (line: string) => void;
 }
 
 export interface Failure extends ReproducedFailure<DrawnFault, Attempt> {
+  /** How long the search had been running when it found the failure. */
   readonly foundAtMs: number;
 }
 
-const DEFERRED_EXAMINED_MAX = 3;
-const ERRORS_MAX = 3;
+const MAX_DEFERRED_FAILURES_EXAMINED = 3;
+/** The search gives up after this many runs have ended with an error of the lab. */
+const MAX_LAB_ERRORS = 3;
 
 export class Search {
-  /** of the drawn schedules */
+  /** The runs with newly generated faults. The runs that shrink or repeat a failure are not included. */
   readonly attempts: Attempt[] = [];
-  readonly #deferred: Failure[] = [];
-  #best: Failure | null = null;
+  /** The less serious failures, which are examined only if the search finds no serious failure. */
+  readonly #deferredFailures: Failure[] = [];
+  #mostReliableFailure: Failure | null = null;
   readonly #options: SearchOptions;
   readonly #reproducer: FailureReproducer<DrawnFault, Attempt>;
 
@@ -58,75 +71,143 @@ export class Search {
     this.#reproducer = new FailureReproducer({ ...options, describe: describeFaults });
   }
 
-  /** The best one so far, also after an interruption. */
+  /** The failure to report, or null if there is none so far. It is also available after an interruption. */
   get failure(): Failure | null {
-    return this.#best ?? this.#deferred[0] ?? null;
+    return this.#mostReliableFailure ?? this.#deferredFailures[0] ?? null;
   }
 
-  /** As in a gate, at least half of the runs must pass. */
+  /**
+   * The verdict of the whole search. A failure that a busy machine can cause counts only if it has been reproduced. For
+   * a pass, no run may fail, and at least half of the runs must pass. Runs with unsupported faults do not count.
+   */
   get verdict(): Verdict {
-    const attempts = this.attempts.filter(({ unsupported }) => unsupported.length === 0);
-    const count = (wanted: Verdict): number => attempts.filter(({ verdict }) => verdict === wanted).length;
-    const failedCheckers = attempts.flatMap(({ failed }) => failed);
-    const isCertain = failedCheckers.some((checker) => !this.#options.categories.mayBeNoise(checker));
-    if (isCertain || (this.failure?.repeated.failed ?? 0) > 0) return 'fail';
-    if (count('error') > 0) return 'error';
-    return count('fail') === 0 && 2 * count('pass') >= Math.max(1, attempts.length) ? 'pass' : 'inconclusive';
+    const attempts = this.attempts.filter((attempt) => attempt.unsupported.length === 0);
+    const countRuns = (verdict: Verdict): number =>
+      attempts.filter((attempt) => attempt.verdict === verdict).length;
+
+    const failedCheckerNames = attempts.flatMap((attempt) => attempt.failed);
+    const hasDefiniteFailure = failedCheckerNames.some(
+      (checker) => !this.#options.categories.mayBeNoise(checker),
+    );
+    const hasReproducedFailure = (this.failure?.repeated.failed ?? 0) > 0;
+    if (hasDefiniteFailure || hasReproducedFailure) return 'fail';
+    if (countRuns('error') > 0) return 'error';
+
+    const passCount = countRuns('pass');
+    const haveEnoughRunsPassed = passCount > 0 && passCount >= attempts.length / 2;
+    return countRuns('fail') === 0 && haveEnoughRunsPassed ? 'pass' : 'inconclusive';
   }
 
   async run(): Promise<void> {
-    const { generator, budgetMs, now, progress, categories } = this.#options;
+    const { generator, budgetMs, now, categories } = this.#options;
     const random = seeded(this.#options.seed);
-    const tried: DrawnFault[] = [];
+    const triedFaults: DrawnFault[] = [];
     let { choices } = this.#options;
-    while (choices.length > 0 && now() < budgetMs && !this.#isHopeless) {
-      const drawn = generator.drawRounds(choices, tried, random);
+
+    while (choices.length > 0 && now() < budgetMs && !this.#shouldGiveUp()) {
+      const faults = generator.drawRounds(choices, triedFaults, random);
       const seed = Math.floor(random() * 2 ** 32);
-      const label = `run ${this.attempts.length + 1}`;
-      progress(`${label}: ${describeFaults(drawn)}`);
-      const attempt = await this.#options.attempt(drawn, seed);
-      this.attempts.push(attempt);
-      const proven = `${this.attempts.flatMap((one) => one.proven).length} faults proven so far`;
-      progress([`${label}: ${attempt.verdict}`, proven, ...attempt.reasons.slice(0, 1)].join('; '));
-      choices = choices.filter((choice) => !attempt.unsupported.some((step) => isOf(choice, step)));
-      const steps = drawn.filter(({ round }) => round <= attempt.rounds);
-      // What keeps a run from starting must not be drawn first for ever.
-      tried.push(...(steps.length === 0 && attempt.unsupported.length === 0 ? drawn : steps));
+      const attempt = await this.#runNewFaults(faults, seed);
+      choices = choices.filter(
+        (choice) => !attempt.unsupported.some((fault) => mayComeFromChoice(fault, choice)),
+      );
+
+      // If a run could not start, all its faults count as tried. Otherwise, the generator would pick them forever.
+      const reachedFaults = faults.filter(({ round }) => round <= attempt.rounds);
+      const hasFailedToStart = reachedFaults.length === 0 && attempt.unsupported.length === 0;
+      triedFaults.push(...(hasFailedToStart ? faults : reachedFaults));
+
       const [checker] = attempt.failed;
-      if (checker === undefined || steps.length === 0) continue;
-      const found = { checker, steps, seed, attempt, foundAtMs: now(), repeated: { failed: 0, of: 0 } };
-      if (categories.mayHideWorse(checker)) this.#deferred.push(found);
-      else if (await this.#examine(found)) return;
+      if (checker === undefined || reachedFaults.length === 0) continue;
+
+      const failure = {
+        checker,
+        steps: reachedFaults,
+        seed,
+        attempt,
+        foundAtMs: now(),
+        repeated: { failed: 0, of: 0 },
+      };
+      if (categories.mayHideWorse(checker)) {
+        this.#deferredFailures.push(failure);
+        continue;
+      }
+      const isReliable = await this.#examine(failure);
+      if (isReliable) return;
     }
-    if (this.#best !== null) return;
-    this.#deferred.sort((a, b) => categories.compare(a.checker, b.checker));
-    for (const found of this.#deferred.slice(0, DEFERRED_EXAMINED_MAX))
-      if (await this.#examine(found)) return;
+
+    if (this.#mostReliableFailure === null) await this.#examineDeferredFailures();
   }
 
-  get #isHopeless(): boolean {
-    const [first] = this.attempts;
-    const hasNotStarted = first?.rounds === 0 && first.unsupported.length === 0;
-    return hasNotStarted || this.attempts.filter(({ verdict }) => verdict === 'error').length >= ERRORS_MAX;
+  /** Further runs are pointless if the system did not even start in the first run, or if the lab keeps failing. */
+  #shouldGiveUp(): boolean {
+    const [firstAttempt] = this.attempts;
+    const hasFailedToStart = firstAttempt?.rounds === 0 && firstAttempt.unsupported.length === 0;
+    const labErrorCount = this.attempts.filter(({ verdict }) => verdict === 'error').length;
+    return hasFailedToStart || labErrorCount >= MAX_LAB_ERRORS;
   }
 
-  /** @returns whether it repeats reliably */
-  async #examine(found: Failure): Promise<boolean> {
-    this.#best ??= found;
-    const reproducer = this.#reproducer;
-    // Most failures need one fault, and such runs are the shortest.
-    const singles = found.steps.filter(({ moment }) => moment === 'calm');
-    const mayBeNoise = this.#options.categories.mayBeNoise(found.checker);
-    const isOnce = mayBeNoise && (await reproducer.failing(found, 'once more')) === null;
-    const failure = isOnce
-      ? { ...found, repeated: { failed: 0, of: 1 } }
-      : await reproducer.repeat(await reproducer.shrink(found, { singles }));
-    if (this.#best === found || shareOf(failure) > shareOf(this.#best)) this.#best = failure;
-    return shareOf(failure) >= RELIABLE_SHARE;
+  /** Runs newly generated faults, records the attempt, and reports the progress. */
+  async #runNewFaults(faults: readonly DrawnFault[], seed: number): Promise<Attempt> {
+    const { progress } = this.#options;
+    const label = `run ${this.attempts.length + 1}`;
+    progress(`${label}: ${describeFaults(faults)}`);
+
+    const attempt = await this.#options.attempt(faults, seed);
+    this.attempts.push(attempt);
+
+    const provenCount = this.attempts.flatMap((earlierAttempt) => earlierAttempt.proven).length;
+    const summaryParts = [`${label}: ${attempt.verdict}`, `${provenCount} faults proven so far`];
+    const [firstReason] = attempt.reasons;
+    if (firstReason !== undefined) summaryParts.push(firstReason);
+    progress(summaryParts.join('; '));
+    return attempt;
+  }
+
+  /** Examines the most serious of the deferred failures, until one of them repeats reliably. */
+  async #examineDeferredFailures(): Promise<void> {
+    const { categories } = this.#options;
+    this.#deferredFailures.sort((a, b) => categories.compare(a.checker, b.checker));
+
+    for (const failure of this.#deferredFailures.slice(0, MAX_DEFERRED_FAILURES_EXAMINED)) {
+      const isReliable = await this.#examine(failure);
+      if (isReliable) return;
+    }
+  }
+
+  /** Shrinks and repeats a failure, and keeps it if it is the most reliable so far. Returns whether it is reliable. */
+  async #examine(failure: Failure): Promise<boolean> {
+    // The failure is stored at once, so that it is still reported if the examination is interrupted.
+    this.#mostReliableFailure ??= failure;
+    const examinedFailure = await this.#shrinkAndRepeat(failure);
+
+    const failureRate = shareOf(examinedFailure);
+    const isFirstFailure = this.#mostReliableFailure === failure;
+    if (isFirstFailure || failureRate > shareOf(this.#mostReliableFailure))
+      this.#mostReliableFailure = examinedFailure;
+    return failureRate >= RELIABLE_SHARE;
+  }
+
+  async #shrinkAndRepeat(failure: Failure): Promise<Failure> {
+    // A failure that a busy machine can cause is worth shrinking only if it happens a second time.
+    if (this.#options.categories.mayBeNoise(failure.checker)) {
+      const secondFailedAttempt = await this.#reproducer.failing(failure, 'once more');
+      if (secondFailedAttempt === null) return { ...failure, repeated: { failed: 0, of: 1 } };
+    }
+
+    // Most failures need only one fault, and such runs are the shortest. So the first fault of each round, which begins
+    // while the system is calm, is tried alone.
+    const firstFaults = failure.steps.filter(({ moment }) => moment === 'calm');
+    const smallestFailure = await this.#reproducer.shrink(failure, { singles: firstFaults });
+    return await this.#reproducer.repeat(smallestFailure);
   }
 }
 
-/** A second fault may name its node by its place, instead of the role of its choice. */
-function isOf({ kind, who }: FaultChoice, step: DrawnFault): boolean {
-  return step.kind === kind && (step.who === who || step.moment !== 'calm');
+/**
+ * Returns whether the generator may have created the fault from this choice. For the second fault of a round, only the
+ * variant is compared, because the generator may replace a victim such as `leader` with a position such as `first`.
+ */
+function mayComeFromChoice(fault: DrawnFault, choice: FaultChoice): boolean {
+  const isSecondFault = fault.moment !== 'calm';
+  return fault.kind === choice.kind && (fault.who === choice.who || isSecondFault);
 }

@@ -1,4 +1,7 @@
-/** Steps as a scenario file, and a failure as a scenario and a jest test. */
+/**
+ * Writes a failure that `explore` or `sweep` has found as two files that the user can commit: a scenario file, and a
+ * jest test that runs the same steps. The searches also use this file to build the scenarios that they run.
+ */
 import { existsSync, mkdirSync, writeFileSync } from 'node:fs';
 import path from 'node:path';
 import { inspect } from 'node:util';
@@ -12,111 +15,183 @@ import type { Failure } from '../core/search/reproducer.ts';
 
 /** The fields of a scenario file that are the same in all runs of a search. */
 export interface Frame {
+  /** Overrides variables of the target (the system under test). */
   readonly variables?: Readonly<Record<string, string>>;
+  /** Overrides the time budgets of the target's claims. */
   readonly claims?: Readonly<Record<string, string>>;
+  /** Maps the name of each checker that is switched off to the reason. */
   readonly except?: Readonly<Record<string, string>>;
 }
 
+/** The part of a scenario that differs between the runs of a search. */
 export interface Script {
   readonly steps: readonly StepFields[];
-  /** what they do */
+  /** Describes the steps in one line. */
   readonly words: string;
   readonly seed: number;
 }
 
-type Found = Script & Pick<Failure<unknown, unknown>, 'checker' | 'repeated'>;
+/** Steps that cause a failure, with the name of the failing checker and how often the failure has repeated. */
+type FailingScript = Script & Pick<Failure<unknown, unknown>, 'checker' | 'repeated'>;
 
+/** What a generated test needs to know about its target. */
 export interface Subject {
   readonly name: string;
-  /** the code that names the system, such as `Lab.target('target.yml')`; null: the API cannot start it */
+  /**
+   * The code that selects the target, such as `Lab.target('target.yml')`, or null if a test cannot start the target.
+   */
   readonly builder: string | null;
-  /** see `Target` */
+  /** Whether the target runs a command of the user's as a workload. Such a command may run the generated test too. */
   readonly hasCommand?: boolean | undefined;
-  /** see `Target` */
+  /** The names other than `Lab` that the code uses to select the target, each with the package that exports it. */
   readonly builderImports?: Target['builderImports'] | undefined;
 }
 
+/** The `hypothesis` of a scenario has at most 1,000 characters, so the description within it is cut to this length. */
+const MAX_DESCRIPTION_CHARS = 900;
+/**
+ * A scenario's name has at most 40 characters. It consists of these two parts, two hyphens and 8 digits of the seed.
+ */
+const MAX_TARGET_NAME_CHARS = 12;
+const MAX_CHECKER_NAME_CHARS = 18;
+
 /** Returns the fields of a scenario file with these steps. */
-export function toScenarioFields(name: string, { steps, words, seed }: Script, frame: Frame) {
-  const hypothesis = `The claims hold under: ${words.slice(0, 900)}.`;
-  return { name, hypothesis, seed, ...frame, steps };
+export function toScenarioFields(name: string, script: Script, commonFields: Frame) {
+  const hypothesis = `The claims hold under: ${script.words.slice(0, MAX_DESCRIPTION_CHARS)}.`;
+  return { name, hypothesis, seed: script.seed, ...commonFields, steps: script.steps };
 }
 
-export function formatScenario(name: string, script: Script, frame: Frame): string {
-  const document = new Document(toScenarioFields(name, script, frame), { aliasDuplicateObjects: false });
-  visit(document, { Seq: (_, list) => list.items.forEach((item) => isMap(item) && (item.flow = true)) });
+/** Returns the YAML text of a scenario file with these steps. */
+export function formatScenario(name: string, script: Script, commonFields: Frame): string {
+  const document = new Document(toScenarioFields(name, script, commonFields), {
+    aliasDuplicateObjects: false,
+  });
+
+  // Mappings in lists use YAML's flow style, `{ key: value }`, so that each step takes one line.
+  visit(document, {
+    Seq: (_key, list) => {
+      for (const item of list.items) {
+        if (isMap(item)) item.flow = true;
+      }
+    },
+  });
   return document.toString({ lineWidth: 120 });
 }
 
-/** Returns a scenario without steps, which has the claims of the target with this frame. @throws BadFileError */
+/**
+ * Creates a scenario without steps. A search uses it to find out which claims apply to the target with these fields.
+ *
+ * @throws BadFileError if the fields are invalid for this target
+ */
 export function createEmptyScenario(
   target: Target,
-  frame: Frame,
-  about: Parameters<Target['parse']>[1],
+  commonFields: Frame,
+  parseOptions: Parameters<Target['parse']>[1],
 ): Scenario {
-  return target.parse({ name: 'empty', steps: [], ...frame }, about);
+  return target.parse({ name: 'empty', steps: [], ...commonFields }, parseOptions);
 }
 
-/** @param out a directory. @returns the files that it has written there */
+/**
+ * Writes the failure as a scenario file and as a jest test.
+ *
+ * @returns the paths of the two files. `test` is null if a test cannot start this target.
+ */
 export function writeFailure(
-  found: Found,
-  given: Frame,
-  subject: Subject,
-  out: string,
+  failure: FailingScript,
+  commonFields: Frame,
+  target: Subject,
+  outputDirectory: string,
 ): { readonly scenario: string; readonly test: string | null } {
-  const { name, builder } = subject;
-  // These files are meant to be committed. A redacted variable gets its value from the target.
+  // The user will commit these files, so secrets are redacted. When the scenario runs, a redacted variable gets its
+  // value from the target.
   const secrets = new Secrets();
-  secrets.learn(given);
-  const frame = secrets.redactAll(given, true);
-  const stem = `${name.slice(0, 12)}-${found.checker.slice(0, 18)}-${found.seed.toString(16)}`;
-  const isModule = existsSync('package.json') && /"type":\s*"module"/.test(readText('package.json'));
-  const ending = existsSync('tsconfig.json') ? 'ts' : isModule ? 'cjs' : 'js';
-  const [scenario, test] = [path.join(out, `${stem}.yml`), path.join(out, `${stem}.test.${ending}`)];
-  mkdirSync(out, { recursive: true });
-  writeFileSync(scenario, formatScenario(stem, found, frame));
-  if (builder !== null) writeFileSync(test, testText(found, frame, { ...subject, builder }, ending === 'ts'));
-  return { scenario, test: builder && test };
+  secrets.learn(commonFields);
+  const redactedFields = secrets.redactAll(commonFields, true);
+
+  const shortTargetName = target.name.slice(0, MAX_TARGET_NAME_CHARS);
+  const shortCheckerName = failure.checker.slice(0, MAX_CHECKER_NAME_CHARS);
+  const scenarioName = `${shortTargetName}-${shortCheckerName}-${failure.seed.toString(16)}`;
+  const testExtension = chooseTestExtension();
+  const scenarioPath = path.join(outputDirectory, `${scenarioName}.yml`);
+  const testPath = path.join(outputDirectory, `${scenarioName}.test.${testExtension}`);
+
+  mkdirSync(outputDirectory, { recursive: true });
+  writeFileSync(scenarioPath, formatScenario(scenarioName, failure, redactedFields));
+
+  const { builder } = target;
+  if (builder === null) return { scenario: scenarioPath, test: null };
+  const isTypeScript = testExtension === 'ts';
+  writeFileSync(testPath, formatTest(failure, redactedFields, { ...target, builder }, isTypeScript));
+  return { scenario: scenarioPath, test: testPath };
 }
 
+/** Formats a value as JavaScript source code on one line. */
 export function code(value: unknown): string {
   return inspect(value, { breakLength: Infinity, depth: null });
 }
 
-/** @param isTypeScript false: CommonJS, which jest runs without any configuration */
-function testText(
-  found: Found,
-  frame: Frame,
-  { builder, builderImports = {}, hasCommand }: Subject & { builder: string },
+/**
+ * Chooses the file extension of the test for the project in the current directory. A project without TypeScript gets a
+ * CommonJS test, which jest runs without any configuration. In an ES module package, that requires the extension `cjs`.
+ */
+function chooseTestExtension(): string {
+  const isEsModulePackage = existsSync('package.json') && /"type":\s*"module"/.test(readText('package.json'));
+  if (existsSync('tsconfig.json')) return 'ts';
+  return isEsModulePackage ? 'cjs' : 'js';
+}
+
+/** Returns the source code of a jest test that runs the failing steps, in TypeScript or in CommonJS. */
+function formatTest(
+  failure: FailingScript,
+  commonFields: Frame,
+  target: Subject & { builder: string },
   isTypeScript: boolean,
 ): string {
-  const { checker: claim, steps, words, seed, repeated } = found;
-  const calls = [
-    ...(frame.variables === undefined ? [] : [`variables(${code(frame.variables)})`]),
-    ...(frame.claims === undefined ? [] : [`claims(${code(frame.claims)})`]),
-    'prepareFor(...steps)',
-    `seed(${seed})`,
-    'start()',
-  ];
-  const importOf = (name: string, from: string): string =>
-    isTypeScript ? `import { ${name} } from '${from}';` : `const { ${name} } = require('${from}');`;
-  const imports = [
-    importOf(isTypeScript ? 'Lab, type Step' : 'Lab', 'aethel-chaos'),
-    ...Object.entries(builderImports).map(([name, from]) => importOf(name, from)),
-    isTypeScript ? "import 'aethel-chaos/jest';" : "require('aethel-chaos/jest');",
-  ];
-  const skipping = `// The target's command may run this file too.\n(process.env.LAB_ID ? test.skip : test)`;
-  return `// Written by aethel-chaos. It failed again in ${repeated.failed} of ${repeated.of} runs.
-${imports.join('\n')}
+  const { checker, steps, seed, repeated } = failure;
+  const importLines = formatImports(target, isTypeScript);
+  const stepLines = steps.map((step) => `    ${code(step)},`);
+  const builderLines = listBuilderCalls(commonFields, seed).map((call) => `    .${call}`);
 
-${hasCommand === true ? skipping : 'test'}(${code(`${claim} holds under: ${words}`)}, async () => {
-  const steps${isTypeScript ? ': Step[]' : ''} = [
-${steps.map((step) => `    ${code(step)},`).join('\n')}
+  // The lab sets LAB_ID for the user's command. If that command runs this test, the test must not start another lab.
+  const testUnlessInsideLab = `// The target's command may run this file too.\n(process.env.LAB_ID ? test.skip : test)`;
+  const testFunction = target.hasCommand === true ? testUnlessInsideLab : 'test';
+  const title = `${checker} holds under: ${failure.words}`;
+  const stepsTypeAnnotation = isTypeScript ? ': Step[]' : '';
+
+  return `// Written by aethel-chaos. It failed again in ${repeated.failed} of ${repeated.of} runs.
+${importLines.join('\n')}
+
+${testFunction}(${code(title)}, async () => {
+  const steps${stepsTypeAnnotation} = [
+${stepLines.join('\n')}
   ];
-  const lab = await ${builder}
-${calls.map((call) => `    .${call}`).join('\n')};
+  const lab = await ${target.builder}
+${builderLines.join('\n')};
   await lab.run(steps);
-  await expect(lab).toHold(${code(claim)});
+  await expect(lab).toHold(${code(checker)});
 }, 600_000);
 `;
+}
+
+function formatImports(target: Subject, isTypeScript: boolean): readonly string[] {
+  const formatImport = (names: string, packageName: string): string =>
+    isTypeScript
+      ? `import { ${names} } from '${packageName}';`
+      : `const { ${names} } = require('${packageName}');`;
+  const targetImports = Object.entries(target.builderImports ?? {});
+
+  return [
+    formatImport(isTypeScript ? 'Lab, type Step' : 'Lab', 'aethel-chaos'),
+    ...targetImports.map(([name, packageName]) => formatImport(name, packageName)),
+    isTypeScript ? "import 'aethel-chaos/jest';" : "require('aethel-chaos/jest');",
+  ];
+}
+
+/** Returns the source code of the chained method calls with which the test configures and starts the lab. */
+function listBuilderCalls({ variables, claims }: Frame, seed: number): readonly string[] {
+  const calls: string[] = [];
+  if (variables !== undefined) calls.push(`variables(${code(variables)})`);
+  if (claims !== undefined) calls.push(`claims(${code(claims)})`);
+  calls.push('prepareFor(...steps)', `seed(${seed})`, 'start()');
+  return calls;
 }

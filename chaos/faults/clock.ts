@@ -1,4 +1,4 @@
-/** Changes the wall clock of running nodes: it jumps, or runs too fast or too slow. */
+/** Defines the fault `clock`, which makes the wall clock of running nodes jump, or run too fast or too slow. */
 import { z } from 'zod';
 import type { ClusterNode } from '../core/cluster.ts';
 import type { FaultKind } from '../core/fault-kind.ts';
@@ -12,72 +12,102 @@ import { StepFault } from './parts/steps.ts';
 import type { FaultSteps } from './parts/steps.ts';
 import { createFaultPerNode } from './parts/together.ts';
 
+/** The schemas of the fault's options. */
 const fields = {
   nodes,
   jumpMs: z.int().min(-86_400_000).max(86_400_000).describe('the wall clock jumps by this much'),
   driftPpm: z.int().min(-500_000).max(500_000).describe('how much too fast it runs, in ppm'),
 };
+type ClockSpec = InferSpec<typeof fields>;
 
-export const clock: FaultKind<InferSpec<typeof fields>> = {
+/** The number of parts per million (ppm) in a whole. */
+const PPM_PER_WHOLE = 1e6;
+
+export const clock: FaultKind<ClockSpec> = {
   name: 'clock',
   label: 'wrong clock',
   fields,
   needs: 'clock',
   effect: 'no-writes',
   docs: { does: 'Changes the time that the node reads.', proof: 'The node reports the shifted time.' },
-  createExamples: ({ nodes: [first] }) => ({
-    jump: { nodes: [first], jumpMs: 20_000, driftPpm: 0 },
-    drift: { nodes: [first], jumpMs: 0, driftPpm: 50_000 },
+  createExamples: (layout) => ({
+    jump: { nodes: [layout.nodes[0]], jumpMs: 20_000, driftPpm: 0 },
+    drift: { nodes: [layout.nodes[0]], jumpMs: 0, driftPpm: 50_000 },
   }),
-  findUnsupportedReason: ({ driftPpm }, cluster) =>
-    driftPpm === 0 || cluster.nodes.every((node) => node.clock?.canDrift)
-      ? null
-      : 'these clocks cannot start to drift during a run',
+  findUnsupportedReason: ({ driftPpm }, cluster) => {
+    if (driftPpm === 0) return null;
+
+    const canAllClocksDrift = cluster.nodes.every((node) => node.clock?.canDrift);
+    return canAllClocksDrift ? null : 'these clocks cannot start to drift during a run';
+  },
   create: (spec, cluster) =>
     createFaultPerNode(spec.nodes, cluster.nodes, (node) =>
-      wrongClock(spec, node, cluster.time ?? MACHINE_TIME),
+      createClockFault(spec, node, cluster.time ?? MACHINE_TIME),
     ),
 };
 
-function wrongClock(
-  { jumpMs, driftPpm }: InferSpec<typeof fields>,
-  node: ClusterNode,
-  time: Time,
-): StepFault {
-  const [own, drift] = [offered(node.clock), driftPpm / 1e6];
-  let since = 0;
-  /** The engine may run on another machine, whose clock differs from the lab's. */
-  let baselineMs = 0;
-  const offMs = async (): Promise<number> => (await own.offsetMs()) - baselineMs;
+/** Creates the fault that shifts the clock of a single node. `labTime` is the lab's own, correct clock. */
+function createClockFault(spec: ClockSpec, node: ClusterNode, labTime: Time): StepFault {
+  const { jumpMs, driftPpm } = spec;
+  const nodeClock = offered(node.clock);
+  // This is the number of milliseconds that the node's clock gains in each real millisecond.
+  const driftRate = driftPpm / PPM_PER_WHOLE;
+  let injectedAtMs = 0;
+
+  // The container engine may run on another machine, so the node's clock may differ from the lab's clock even without
+  // a fault. That difference is measured before the injection, and subtracted from all later measurements.
+  let baselineOffsetMs = 0;
+  const measureShiftMs = async (): Promise<number> => {
+    const offsetMs = await nodeClock.offsetMs();
+    return offsetMs - baselineOffsetMs;
+  };
+
   const steps: FaultSteps = {
     name: 'clock',
     means: `the clock of ${node.name} jumps by ${jumpMs} ms and runs ${driftPpm} ppm fast`,
     inject: async () => {
-      baselineMs = await own.offsetMs();
-      since = time.epochMs();
-      await own.shift(jumpMs, drift);
+      baselineOffsetMs = await nodeClock.offsetMs();
+      injectedAtMs = labTime.epochMs();
+      await nodeClock.shift(jumpMs, driftRate);
     },
     checkActive: async () => {
-      const wanted = jumpMs + drift * (time.epochMs() - since);
-      const slack = own.errorMs + Math.abs(drift) * 2 * own.lagMs;
-      // A smaller difference may be an error of measurement and proves nothing.
-      return [offCheck(node.name, await offMs(), wanted, slack, Math.abs(wanted) > 2 * slack)];
+      const elapsedMs = labTime.epochMs() - injectedAtMs;
+      const expectedMs = jumpMs + driftRate * elapsedMs;
+      // The node may take `lagMs` to notice a change of its clock, so the tolerance includes the drift in that time.
+      const toleranceMs = nodeClock.errorMs + Math.abs(driftRate) * 2 * nodeClock.lagMs;
+      // A shift of up to twice the tolerance could be an error of measurement, so it would prove nothing.
+      const isConclusive = Math.abs(expectedMs) > 2 * toleranceMs;
+
+      const measuredMs = await measureShiftMs();
+      return [checkShift(node.name, { measuredMs, expectedMs, toleranceMs, isConclusive })];
     },
-    lift: () => own.shift(0, 0),
-    checkHealed: async () => [offCheck(node.name, await offMs(), 0, own.errorMs, true)],
+    lift: () => nodeClock.shift(0, 0),
+    checkHealed: async () => {
+      const measuredMs = await measureShiftMs();
+      const toleranceMs = nodeClock.errorMs;
+      return [checkShift(node.name, { measuredMs, expectedMs: 0, toleranceMs, isConclusive: true })];
+    },
   };
-  return new StepFault(steps, time);
+  return new StepFault(steps, labTime);
 }
 
-function offCheck(
-  node: string,
-  offMs: number,
-  wantedMs: number,
-  slackMs: number,
-  isLarge: boolean,
-): EvidenceCheck {
+/** Describes how far a node's clock is ahead, and how far it should be ahead. */
+interface ShiftMeasurement {
+  readonly measuredMs: number;
+  readonly expectedMs: number;
+  readonly toleranceMs: number;
+  /** False if the expected shift is too small to distinguish from an error of measurement. The check then fails. */
+  readonly isConclusive: boolean;
+}
+
+function checkShift(nodeName: string, measurement: ShiftMeasurement): EvidenceCheck {
+  const { measuredMs, expectedMs, toleranceMs, isConclusive } = measurement;
+  const isWithinTolerance = Math.abs(measuredMs - expectedMs) <= toleranceMs;
+
+  const measuredText = Math.round(measuredMs).toString();
+  const expectedRangeText = `${Math.round(expectedMs)} ± ${Math.round(toleranceMs)}`;
   return {
-    claim: `${node}: clock ${Math.round(offMs)} ms ahead (${Math.round(wantedMs)} ± ${Math.round(slackMs)} wanted)`,
-    holds: isLarge && Math.abs(offMs - wantedMs) <= slackMs,
+    claim: `${nodeName}: clock ${measuredText} ms ahead (${expectedRangeText} wanted)`,
+    holds: isConclusive && isWithinTolerance,
   };
 }

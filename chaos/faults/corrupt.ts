@@ -1,7 +1,10 @@
 /**
- * Damages a file of each node: the node is killed, and the file is truncated, gets one flipped bit, or loses its first
- * page. At the heal, the node may repair itself or refuse to start. If it refuses, it gets the undamaged file back, and
- * the evidence says so.
+ * Defines the fault `corrupt`, which kills each selected node and then damages one of its files. The file is truncated,
+ * has one bit flipped, or has its first page overwritten with zeros.
+ *
+ * When the fault is healed, the node may either repair the damage or refuse to start. If the node refuses, the lab
+ * restores the undamaged file, and notes the refusal in the evidence (the observations that the run reports for the
+ * fault).
  */
 import { z } from 'zod';
 import { NodeStartError } from '../core/cluster.ts';
@@ -16,6 +19,7 @@ import { offered } from './parts/offered.ts';
 import { extendFault, withChecks } from './parts/on-top.ts';
 import { createFaultPerNode } from './parts/together.ts';
 
+/** The schemas of the fault's options. */
 const fields = {
   nodes,
   file: z
@@ -30,21 +34,35 @@ const fields = {
     ),
   seed: z.int().min(0).max(0xffff_ffff).describe('which bytes'),
 };
-type Corrupt = InferSpec<typeof fields>;
+type CorruptSpec = InferSpec<typeof fields>;
 
-/** A store's header, such as LMDB's two meta pages. Damage there makes all of it unreadable, as `zeroed` does. */
-const HEAD_BYTES = 8_192;
+/**
+ * The size of a store's header, such as LMDB's two meta pages. The modes `torn` and `flipped` spare the header, because
+ * damage there makes the whole store unreadable, which the mode `zeroed` already tests.
+ */
+const HEADER_BYTES = 8_192;
 const PAGE_BYTES = 4_096;
+const BITS_PER_BYTE = 8;
 
-const DAMAGE = `my ($file, $how, $share, $bit) = @ARGV; my $bytes = -s $file or die "the file is empty\\n";
-my $head = $bytes > ${HEAD_BYTES} ? ${HEAD_BYTES} : 0; my $at = $head + int($share * ($bytes - $head));
+/**
+ * A Perl program that damages a file. It takes four arguments:
+ *
+ * - `$file` is the path of the file.
+ * - `$how` is the mode: `torn`, `flipped` or `zeroed`.
+ * - `$share` is the position of the damage, as a fraction (0 to 1) of the bytes after the header.
+ * - `$bit` is the index of the bit that the mode `flipped` changes.
+ *
+ * The program prints the offset of the damage (`$at`) and the original size of the file.
+ */
+const DAMAGE_SCRIPT = `my ($file, $how, $share, $bit) = @ARGV; my $bytes = -s $file or die "the file is empty\\n";
+my $head = $bytes > ${HEADER_BYTES} ? ${HEADER_BYTES} : 0; my $at = $head + int($share * ($bytes - $head));
 open(F, "+<:raw", $file) or die $!; seek(F, $at, 0); read(F, my $byte, 1); seek(F, $at, 0);
 if ($how eq "torn") { truncate(F, $at) }
 elsif ($how eq "flipped") { print F chr(ord($byte) ^ 1 << $bit) }
 else { seek(F, $at = 0, 0); print F chr(0) x ($bytes < ${PAGE_BYTES} ? $bytes : ${PAGE_BYTES}) }
 close(F) or die $!; print "$at $bytes"`;
 
-export const corrupt: FaultKind<Corrupt> = {
+export const corrupt: FaultKind<CorruptSpec> = {
   name: 'corrupt',
   label: 'damaged store',
   fields,
@@ -55,52 +73,89 @@ export const corrupt: FaultKind<Corrupt> = {
     does: 'As `kill`, and a file is truncated, one bit of it is flipped, or its first page is zeroed.',
     proof: 'The checksum of the file has changed.',
   },
-  createExamples: ({ nodes: [first] }) =>
-    Object.fromEntries(fields.how.options.map((how) => [how, { nodes: [first], how, seed: 1 }])),
+  createExamples: (layout) => {
+    const damageModes = fields.how.options;
+    return Object.fromEntries(damageModes.map((how) => [how, { nodes: [layout.nodes[0]], how, seed: 1 }]));
+  },
   create: (spec, cluster) =>
-    createFaultPerNode(spec.nodes, cluster.nodes, (node) =>
-      damaged(spec, node, kill.create({ kind: 'kill', nodes: [node.name] }, cluster)),
-    ),
+    createFaultPerNode(spec.nodes, cluster.nodes, (node) => {
+      const killFault = kill.create({ kind: 'kill', nodes: [node.name] }, cluster);
+      return createCorruptionFault(spec, node, killFault);
+    }),
 };
 
-function damaged(spec: Corrupt, node: ClusterNode, killed: Fault): Fault {
-  const runInStateDirectory = (script: string): Promise<string> =>
-    offered(node.runInStateDirectory?.(script));
-  const find = `file=$(find . -type f -path './${spec.file ?? '*'}' ! -name '.lab-*' -exec ls -S {} + | head -n 1)`;
-  const refusals: EvidenceCheck[] = [];
-  const lift = (): Promise<number> =>
-    killed.lift().catch(async (error: unknown) => {
-      if (!(error instanceof NodeStartError)) throw error;
-      refusals.push({
-        claim: `${node.name} refused to start, and got its undamaged file back: ${error.message}`,
-        holds: true,
-      });
-      await runInStateDirectory('cp .lab-undamaged "$(cat .lab-damaged)"');
-      return killed.lift();
+/** Creates the fault for a single node. `killFault` kills the node before the damage, and restarts it afterwards. */
+function createCorruptionFault(spec: CorruptSpec, node: ClusterNode, killFault: Fault): Fault {
+  // Refusing to start on a damaged file is correct behaviour, so a refusal is recorded as a check that passes.
+  const refusalChecks: EvidenceCheck[] = [];
+
+  const restoreFileAndRestart = async (startError: unknown): Promise<number> => {
+    if (!(startError instanceof NodeStartError)) throw startError;
+
+    refusalChecks.push({
+      claim: `${node.name} refused to start, and got its undamaged file back: ${startError.message}`,
+      holds: true,
     });
-  const change = async (): Promise<readonly EvidenceCheck[]> => {
-    const random = seeded(spec.seed);
-    const output = await runInStateDirectory(`${find}
-[ -n "$file" ] || { echo 'there is no such file' >&2; exit 1; }
-cp "$file" .lab-undamaged; echo "$file" >.lab-damaged
-place=$(perl -e '${DAMAGE}' "$file" ${spec.how} ${random().toFixed(9)} ${Math.floor(random() * 8)})
-echo $place $(cksum <.lab-undamaged) $(cksum <"$file") "$file"`);
-    const [at = '', bytes = '', before = '', , after = '', , ...file] = output.split(' ');
-    const place = `byte ${at} of ${bytes}`;
-    const name = file.join(' ');
-    const damage = {
-      torn: `${name} was cut at ${place}`,
-      flipped: `one bit of ${place} in ${name} was flipped`,
-      zeroed: `the first page of ${name} was zeroed`,
-    }[spec.how];
-    return [{ claim: `${node.name}: ${damage} (${before} → ${after})`, holds: before !== after }];
+    await runScript(node, 'cp .lab-undamaged "$(cat .lab-damaged)"');
+    return killFault.lift();
   };
+  const lift = (): Promise<number> => killFault.lift().catch(restoreFileAndRestart);
+
+  const killAndDamageFault = extendFault(killFault, {
+    name: 'corrupt',
+    means: `a file is ${spec.how}`,
+    change: () => damageFile(spec, node),
+  });
   return {
-    ...extendFault(killed, { name: 'corrupt', means: `a file is ${spec.how}`, change }),
+    ...killAndDamageFault,
     lift,
     heal: async (options) => {
       await lift();
-      return withChecks(await killed.heal(options), refusals);
+      const evidence = await killFault.heal(options);
+      return withChecks(evidence, refusalChecks);
     },
   };
+}
+
+/**
+ * Damages the largest file of the stopped node that matches `spec.file`. The original content is first copied to
+ * `.lab-undamaged`, and the file's path is written to `.lab-damaged`, so that the file can be restored later.
+ *
+ * @returns A check that passes if the checksum of the file has changed.
+ */
+async function damageFile(spec: CorruptSpec, node: ClusterNode): Promise<readonly EvidenceCheck[]> {
+  const random = seeded(spec.seed);
+  const relativePosition = random().toFixed(9);
+  const bitIndex = Math.floor(random() * BITS_PER_BYTE);
+
+  // The first command selects the largest file that matches the pattern, apart from the lab's own files.
+  const pattern = spec.file ?? '*';
+  const findCommand = `file=$(find . -type f -path './${pattern}' ! -name '.lab-*' -exec ls -S {} + | head -n 1)`;
+  const script = `${findCommand}
+[ -n "$file" ] || { echo 'there is no such file' >&2; exit 1; }
+cp "$file" .lab-undamaged; echo "$file" >.lab-damaged
+place=$(perl -e '${DAMAGE_SCRIPT}' "$file" ${spec.how} ${relativePosition} ${bitIndex})
+echo $place $(cksum <.lab-undamaged) $(cksum <"$file") "$file"`;
+  const output = await runScript(node, script);
+
+  // The script prints: offset, size, old checksum, old size, new checksum, new size, path. The path may contain spaces.
+  const words = output.split(' ');
+  const [offset = '', sizeBytes = ''] = words;
+  const checksumBefore = words[2] ?? '';
+  const checksumAfter = words[4] ?? '';
+  const filePath = words.slice(6).join(' ');
+
+  const location = `byte ${offset} of ${sizeBytes}`;
+  const descriptionByMode = {
+    torn: `${filePath} was cut at ${location}`,
+    flipped: `one bit of ${location} in ${filePath} was flipped`,
+    zeroed: `the first page of ${filePath} was zeroed`,
+  };
+  const claim = `${node.name}: ${descriptionByMode[spec.how]} (${checksumBefore} → ${checksumAfter})`;
+  return [{ claim, holds: checksumBefore !== checksumAfter }];
+}
+
+/** Runs a bash script in the state directory of the stopped node, and returns its output. */
+function runScript(node: ClusterNode, script: string): Promise<string> {
+  return offered(node.runInStateDirectory?.(script));
 }

@@ -1,4 +1,7 @@
-/** Starts processes beside nodes that do nothing but use processor time. */
+/**
+ * Defines the fault `cpu-hog`, which starts "hogs" next to each selected node. A hog is a process that does nothing but
+ * use processor time, so that less time is left for the node.
+ */
 import { z } from 'zod';
 import type { ClusterNode, CpuHogs } from '../core/cluster.ts';
 import { HOG_SECONDS_MAX } from '../core/cluster.ts';
@@ -9,13 +12,18 @@ import { offered } from './parts/offered.ts';
 import { StepFault } from './parts/steps.ts';
 import { createFaultPerNode } from './parts/together.ts';
 
+/** The schemas of the fault's options. */
 const fields = {
   nodes,
   hogs: z.int().min(1).max(16).describe('busy processes beside each of these nodes'),
 };
 
-/** Twice what Node needs to start. How much more they get depends on the node's quota and the machine's load. */
-const USED_MS_MIN = 150;
+/**
+ * The processor time that the hogs must have used for the fault to count as effective. It is twice the time that
+ * Node.js needs to start. The minimum is low because the hogs' share depends on the node's CPU quota and on the
+ * machine's load.
+ */
+const MIN_USED_CPU_MS = 150;
 
 export const cpuHog: FaultKind<InferSpec<typeof fields>> = {
   name: 'cpu-hog',
@@ -26,32 +34,37 @@ export const cpuHog: FaultKind<InferSpec<typeof fields>> = {
     does: 'Extra processes beside the node keep the processors busy.',
     proof: 'These processes run and use processor time.',
   },
-  createExamples: ({ nodes: [first] }) => ({ four: { nodes: [first], hogs: 4 } }),
+  createExamples: (layout) => ({ four: { nodes: [layout.nodes[0]], hogs: 4 } }),
   create: (spec, cluster) =>
-    createFaultPerNode(spec.nodes, cluster.nodes, (node) => busyNeighbours(spec.hogs, node)),
+    createFaultPerNode(spec.nodes, cluster.nodes, (node) => createCpuHogFault(spec.hogs, node)),
 };
 
-function busyNeighbours(count: number, node: ClusterNode): StepFault {
+function createCpuHogFault(hogCount: number, node: ClusterNode): StepFault {
   let hogs: CpuHogs | null = null;
   return new StepFault({
     name: 'cpu-hog',
-    means: `${count} busy processes beside ${node.name}, for ${HOG_SECONDS_MAX} s at most`,
-    inject: async () => void (hogs = await offered(node.startCpuHogs?.(count))),
+    means: `${hogCount} busy processes beside ${node.name}, for ${HOG_SECONDS_MAX} s at most`,
+    inject: async () => {
+      hogs = await offered(node.startCpuHogs?.(hogCount));
+    },
     checkActive: async () => {
-      const alive = (await hogs?.countAlive()) ?? 0;
-      const usedMs = (await hogs?.cpuMs()) ?? 0;
+      const runningCount = (await hogs?.countAlive()) ?? 0;
+      const usedCpuMs = (await hogs?.cpuMs()) ?? 0;
       return [
-        { claim: `${node.name}: ${alive} of ${count} busy processes run`, holds: alive === count },
         {
-          claim: `${node.name}: they have used ${usedMs} ms of processor time (${USED_MS_MIN} at least)`,
-          holds: usedMs >= USED_MS_MIN,
+          claim: `${node.name}: ${runningCount} of ${hogCount} busy processes run`,
+          holds: runningCount === hogCount,
+        },
+        {
+          claim: `${node.name}: they have used ${usedCpuMs} ms of processor time (${MIN_USED_CPU_MS} at least)`,
+          holds: usedCpuMs >= MIN_USED_CPU_MS,
         },
       ];
     },
     lift: async () => hogs?.stop(),
     checkHealed: async () => {
-      const alive = (await hogs?.countAlive()) ?? 0;
-      return [{ claim: `${node.name}: ${alive} busy processes left`, holds: alive === 0 }];
+      const runningCount = (await hogs?.countAlive()) ?? 0;
+      return [{ claim: `${node.name}: ${runningCount} busy processes left`, holds: runningCount === 0 }];
     },
   });
 }

@@ -1,19 +1,25 @@
-/** Kills nodes the way the OOM killer would. The lab does not start them again: their restart policy must. */
+/**
+ * Defines the fault `crash`, which kills nodes as the kernel's out-of-memory killer would. The lab does not restart the
+ * nodes. That is left to the restart policy of their containers.
+ */
 import type { FaultKind } from '../core/fault-kind.ts';
 import type { NodesSpec } from '../core/fault-spec.ts';
 import { offered } from './parts/offered.ts';
 import { onProcesses } from './parts/process.ts';
 import type { ProcessSteps } from './parts/process.ts';
 
-const STEPS: ProcessSteps = {
+const CRASH_STEPS: ProcessSteps = {
   kind: 'crash',
   means: 'SIGKILL from outside the engine, so that the restart policy applies, to',
   inject: (node) => offered(node.crash?.()),
+  // The restart policy restarts the node, so healing has nothing to do but to return the current time.
   heal: async () => Date.now(),
-  check: (node, { life }, before) => ({
-    claim: `${node}: its processes are gone`,
-    holds: before.life !== null && life !== before.life,
-  }),
+  check: (nodeName, status, statusBefore) => {
+    // Each start of a process has its own ID, which is null while the process does not run.
+    const wasRunning = statusBefore.life !== null;
+    const isGoneOrReplaced = status.life !== statusBefore.life;
+    return { claim: `${nodeName}: its processes are gone`, holds: wasRunning && isGoneOrReplaced };
+  },
 };
 
 export const crash: FaultKind<NodesSpec> = {
@@ -25,6 +31,6 @@ export const crash: FaultKind<NodesSpec> = {
     does: 'Sends SIGKILL from outside. Only the restart policy starts the node again.',
     proof: 'The process is gone, or has been replaced.',
   },
-  createExamples: ({ nodes: [first] }) => ({ 'one node': { nodes: [first] } }),
-  create: (spec, cluster) => onProcesses(spec.nodes, cluster, STEPS),
+  createExamples: (layout) => ({ 'one node': { nodes: [layout.nodes[0]] } }),
+  create: (spec, cluster) => onProcesses(spec.nodes, cluster, CRASH_STEPS),
 };

@@ -1,4 +1,7 @@
-/** Fills the disk of nodes to the last byte. The disk is a small file system that holds only their state. */
+/**
+ * Defines the fault `disk-full`, which fills the disks of the selected nodes to the last byte. Each such disk is a
+ * small file system that holds nothing but the state of nodes.
+ */
 import type { FaultKind } from '../core/fault-kind.ts';
 import type { NodesSpec } from '../core/fault-spec.ts';
 import type { EvidenceCheck } from '../core/fault.ts';
@@ -8,61 +11,85 @@ import { offered } from './parts/offered.ts';
 import { StepFault } from './parts/steps.ts';
 import { createFaultPerNode } from './parts/together.ts';
 
-/** A store has up to some megabytes free inside its own files. The check writes up to 10 MB to use them up. */
-const LARGE = 50_000;
-const WRITES_MAX = 200;
-const SMALL = 10;
+// A store may have a few megabytes of free space inside its own files, so it can still accept writes on a full disk.
+// To use up that space, the check sends up to 200 large writes, which add up to 10 MB.
+const LARGE_WRITE_CHARACTERS = 50_000;
+const MAX_LARGE_WRITES = 200;
+
+/** The size of the write that shows that a node accepts writes again after the fault. */
+const SMALL_WRITE_CHARACTERS = 10;
 
 export const diskFull: FaultKind<NodesSpec> = {
   name: 'disk-full',
   label: 'disk full',
   needs: 'disk',
   effect: 'no-writes',
+  // These variants are tried when the lab generates random faults to search for bugs.
   exploreVariants: { 'disk-full': { victims: ['one'], only: 'random' } },
   docs: {
     does: 'A file fills the disk.',
     proof: 'The disk has no free byte. If the lab can write to the node, no write is acknowledged.',
   },
-  createExamples: ({ nodes: [first] }) => ({ 'one node': { nodes: [first] } }),
-  findUnsupportedReason: (spec, { nodes }) =>
-    disksOf(spec.nodes, nodes).some(({ disk }) => disk.fill === undefined)
-      ? 'these disks cannot be filled'
-      : whyNotOnDisks(spec.nodes, nodes),
-  create: (spec, { nodes }) => {
+  createExamples: (layout) => ({ 'one node': { nodes: [layout.nodes[0]] } }),
+  findUnsupportedReason: (spec, { nodes }) => {
     const disks = disksOf(spec.nodes, nodes);
-    return createFaultPerNode(
-      disks.map(({ name }) => name),
-      disks,
-      fullDisk,
-    );
+    const hasUnfillableDisk = disks.some(({ disk }) => disk.fill === undefined);
+    return hasUnfillableDisk ? 'these disks cannot be filled' : whyNotOnDisks(spec.nodes, nodes);
+  },
+  create: (spec, { nodes }) => {
+    // Several nodes may share a disk, so this creates one fault per disk, and not one per node.
+    const disks = disksOf(spec.nodes, nodes);
+    const diskNames = disks.map(({ name }) => name);
+    return createFaultPerNode(diskNames, disks, createDiskFullFault);
   },
 };
 
-function fullDisk({ name, disk, users }: UsedDisk): StepFault {
-  let free = Number.NaN;
-  const checks = async (isFull: boolean): Promise<readonly EvidenceCheck[]> => [
-    { claim: `${name}: ${free} bytes free on its disk`, holds: isFull ? free === 0 : free > 0 },
-    ...(await Promise.all(users.map((user) => tryWrites(user, isFull)))).flat(),
-  ];
+function createDiskFullFault({ name, disk, users }: UsedDisk): StepFault {
+  // The free space is unknown until the disk has been filled. NaN makes every check of the free space fail.
+  let freeBytes = Number.NaN;
+
+  const checkDisk = async (shouldBeFull: boolean): Promise<readonly EvidenceCheck[]> => {
+    const freeSpaceCheck = {
+      claim: `${name}: ${freeBytes} bytes free on its disk`,
+      holds: shouldBeFull ? freeBytes === 0 : freeBytes > 0,
+    };
+    const writeChecksPerNode = await Promise.all(users.map((node) => checkWrites(node, shouldBeFull)));
+    return [freeSpaceCheck, ...writeChecksPerNode.flat()];
+  };
+
   return new StepFault({
     name: 'disk-full',
     means: `a file fills the disk of ${name}`,
-    inject: async () => void (free = await offered(disk.fill?.())),
-    checkActive: () => checks(true),
-    lift: async () => void (free = await offered(disk.empty?.())),
-    checkHealed: () => checks(false),
+    inject: async () => {
+      freeBytes = await offered(disk.fill?.());
+    },
+    checkActive: () => checkDisk(true),
+    lift: async () => {
+      freeBytes = await offered(disk.empty?.());
+    },
+    checkHealed: () => checkDisk(false),
   });
 }
 
-/** @returns nothing for a node to which the lab cannot write, or whose refusal says nothing about the disk */
-async function tryWrites(node: DiskUser, isFull: boolean): Promise<readonly EvidenceCheck[]> {
+/**
+ * Checks that a node refuses writes if its disk should be full, and that it accepts a write otherwise.
+ *
+ * @returns A list with one check. The list is empty if the lab cannot write to the node, or if the node refuses writes
+ *   for a reason other than its disk.
+ */
+async function checkWrites(node: DiskUser, shouldBeFull: boolean): Promise<readonly EvidenceCheck[]> {
   if (node.tryWrite === undefined) return [];
-  let result = await node.tryWrite(isFull ? LARGE : SMALL);
-  for (let count = 1; isFull && result?.isAccepted === true && count < WRITES_MAX; count += 1)
-    result = await node.tryWrite(LARGE);
+
+  let result = await node.tryWrite(shouldBeFull ? LARGE_WRITE_CHARACTERS : SMALL_WRITE_CHARACTERS);
+  if (shouldBeFull) {
+    for (let writeCount = 1; writeCount < MAX_LARGE_WRITES; writeCount += 1) {
+      if (result === null || !result.isAccepted) break;
+      result = await node.tryWrite(LARGE_WRITE_CHARACTERS);
+    }
+  }
   if (result === null) return [];
 
-  const { isAccepted, answer } = result;
-  const claim = `${node.name}: a write is ${isFull ? 'not ' : ''}acknowledged (${answer})`;
-  return [{ claim, holds: isAccepted !== isFull }];
+  const claim = `${node.name}: a write is ${shouldBeFull ? 'not ' : ''}acknowledged (${result.answer})`;
+  const shouldBeAccepted = !shouldBeFull;
+  return [{ claim, holds: result.isAccepted === shouldBeAccepted }];
 }

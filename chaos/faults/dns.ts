@@ -1,4 +1,7 @@
-/** Drops the answers of the resolver: nodes cannot look up any name. */
+/**
+ * Defines the fault `dns`, which drops the responses of the DNS server, so that the selected nodes cannot resolve any
+ * name. The cluster's network implements the fault.
+ */
 import type { FaultKind } from '../core/fault-kind.ts';
 import type { NodesSpec } from '../core/fault-spec.ts';
 import { offered } from './parts/offered.ts';
@@ -7,11 +10,12 @@ export const dns: FaultKind<NodesSpec> = {
   name: 'dns',
   label: 'no name resolution',
   needs: 'dns',
+  // These variants are tried when the lab generates random faults to search for bugs.
   exploreVariants: { dns: { victims: ['one'], only: 'random' } },
   docs: {
     does: 'Drops the answers of the DNS server.',
     proof: 'Names do not resolve. After the heal, they do.',
   },
-  createExamples: ({ nodes: [first] }) => ({ 'one node': { nodes: [first] } }),
+  createExamples: (layout) => ({ 'one node': { nodes: [layout.nodes[0]] } }),
   create: (spec, { network }) => offered(network?.dns?.(spec)),
 };

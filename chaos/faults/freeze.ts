@@ -1,4 +1,7 @@
-/** Freezes nodes. Their sockets stay open, but nothing answers until they resume. */
+/**
+ * Defines the fault `freeze`, which suspends the processes of the selected nodes. Their sockets stay open, but the
+ * nodes do not respond until the fault is healed.
+ */
 import { z } from 'zod';
 import type { FreezeMethod } from '../core/cluster.ts';
 import type { FaultKind } from '../core/fault-kind.ts';
@@ -7,6 +10,7 @@ import { nodes } from '../core/fault-spec.ts';
 import { onProcesses } from './parts/process.ts';
 import type { ProcessSteps } from './parts/process.ts';
 
+/** The schemas of the fault's options. */
 const fields = {
   nodes,
   how: z
@@ -15,15 +19,20 @@ const fields = {
     .describe('default: the freezer of its control group, if it has one'),
 };
 
-/** Far longer than a healthy node needs to answer, but short enough for a check in every round. */
-const SILENT_MS = 250;
+/**
+ * How long a node's port must stay silent to prove that the node is frozen. This is far longer than a healthy node
+ * needs to respond, but short enough to repeat the check in every round of a scenario.
+ */
+const REQUIRED_SILENCE_MS = 250;
 
 export const freeze: FaultKind<InferSpec<typeof fields>> = {
   name: 'freeze',
   label: 'frozen',
   fields,
   effect: 'frozen',
+  // These variants are tried when the lab generates random faults to search for bugs.
   exploreVariants: { freeze: { rank: 7, victims: ['leader', 'majority', 'follower'] } },
+  // These variants are tried by a sweep, which injects one fault at a time at each point of a recorded run.
   sweepVariants: {
     freeze: { rank: 10, point: 'service', description: 'it is frozen for 2 s', holdMs: 2_000 },
   },
@@ -31,35 +40,48 @@ export const freeze: FaultKind<InferSpec<typeof fields>> = {
     does: 'Uses the cgroup freezer, or sends SIGSTOP.',
     proof: 'The port of the node accepts connections, but nothing answers.',
   },
-  createExamples: ({ nodes: [first] }) => ({
-    signal: { nodes: [first], how: 'sigstop' },
-    'control group': { nodes: [first], how: 'cgroup' },
+  createExamples: (layout) => ({
+    signal: { nodes: [layout.nodes[0]], how: 'sigstop' },
+    'control group': { nodes: [layout.nodes[0]], how: 'cgroup' },
   }),
-  findUnsupportedReason: ({ how, nodes: names }, cluster) => {
-    const methods = cluster.nodes[0]?.freezeMethods;
-    if (methods === undefined || (how === undefined ? methods.length > 0 : methods.includes(how)))
-      return null;
+  findUnsupportedReason: (spec, cluster) => {
+    const supportedMethods = cluster.nodes[0]?.freezeMethods;
+    if (supportedMethods === undefined) return null;
 
-    const withoutFreezer =
-      how === 'sigstop' ? null : (cluster.explainMissingCapability?.('freeze', names) ?? null);
-    if (withoutFreezer !== null) return withoutFreezer;
-    if (methods.length === 0) return 'this system cannot freeze processes; run the nodes in containers';
-    return `these nodes can be frozen only by ${methods.join(' or ')}`;
+    const requestedMethod = spec.how;
+    const isSupported =
+      requestedMethod === undefined
+        ? supportedMethods.length > 0
+        : supportedMethods.includes(requestedMethod);
+    if (isSupported) return null;
+
+    // The cluster may know why the cgroup freezer is missing. That reason is irrelevant if SIGSTOP was requested.
+    if (requestedMethod !== 'sigstop') {
+      const missingFreezerReason = cluster.explainMissingCapability?.('freeze', spec.nodes) ?? null;
+      if (missingFreezerReason !== null) return missingFreezerReason;
+    }
+
+    if (supportedMethods.length === 0)
+      return 'this system cannot freeze processes; run the nodes in containers';
+    return `these nodes can be frozen only by ${supportedMethods.join(' or ')}`;
   },
-  create: (spec, cluster) =>
-    onProcesses(spec.nodes, cluster, stepsOf(spec.how ?? cluster.nodes[0]?.freezeMethods[0])),
+  create: (spec, cluster) => {
+    // A node lists its default method first.
+    const method = spec.how ?? cluster.nodes[0]?.freezeMethods[0];
+    return onProcesses(spec.nodes, cluster, createFreezeSteps(method));
+  },
 };
 
-function stepsOf(how: FreezeMethod | undefined): ProcessSteps {
+function createFreezeSteps(method: FreezeMethod | undefined): ProcessSteps {
   return {
     kind: 'freeze',
-    means: how === 'sigstop' ? 'SIGSTOP to every process of' : 'the control group freezer stops',
-    inject: (node) => node.freeze(how),
+    means: method === 'sigstop' ? 'SIGSTOP to every process of' : 'the control group freezer stops',
+    inject: (node) => node.freeze(method),
     heal: (node) => node.thaw(),
-    check: (node, { state }) => ({
-      claim: `${node}: its processes are stopped`,
+    check: (nodeName, { state }) => ({
+      claim: `${nodeName}: its processes are stopped`,
       holds: state === 'frozen',
     }),
-    port: { wanted: 'silent', limitMs: SILENT_MS },
+    port: { wanted: 'silent', limitMs: REQUIRED_SILENCE_MS },
   };
 }

@@ -1,4 +1,13 @@
-/** The kinds of fault that every target has. A new one is a file here and a line below. */
+/**
+ * Lists the built-in kinds of fault, which the chaos lab can inject into any target (the system under test).
+ *
+ * Each other file in this folder defines one kind of fault, or a few related kinds. A kind relies only on the
+ * capabilities that a cluster offers, such as cutting a link or shifting a clock, so it works with containers,
+ * processes and the simulator alike. The folder `parts/` holds the helpers that the kinds share.
+ *
+ * Read `../core/fault-kind.ts` for the fields of a definition, and `kill.ts` for a short example. To add a kind, create
+ * a file in this folder and add the kind to the list below.
+ */
 import type { FaultKind } from '../core/fault-kind.ts';
 import { clock } from './clock.ts';
 import { corrupt } from './corrupt.ts';

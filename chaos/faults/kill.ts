@@ -1,29 +1,47 @@
-/** `kill` ends nodes with SIGKILL, and `stop` with SIGTERM. At the heal, they start again with the state they had. */
+/**
+ * Defines the faults `kill` and `stop`, which end the selected nodes with SIGKILL and SIGTERM respectively. When the
+ * fault is healed, the nodes start again with the state that they had on disk.
+ */
 import type { FaultKind } from '../core/fault-kind.ts';
 import type { NodesSpec } from '../core/fault-spec.ts';
 import type { ProcessSteps } from './parts/process.ts';
 import { onProcesses } from './parts/process.ts';
 
 export const kill: FaultKind<NodesSpec> = {
-  ...createSignalFault('kill', 'killed', 'SIGKILL', (node) => node.kill()),
+  ...createSignalFaultKind('kill', 'killed', 'SIGKILL', (node) => node.kill()),
+  // These variants are tried when the lab generates random faults to search for bugs.
   exploreVariants: { kill: { rank: 6, victims: ['leader', 'majority', 'all', 'follower'] } },
+  // These variants are tried by a sweep, which injects one fault at a time at each point of a recorded run.
   sweepVariants: {
     kill: { rank: 3, point: 'service', description: 'it is killed' },
     away: { rank: 6, point: 'service', description: 'it is away for 4 s', holdMs: 4_000, contrast: 'kill' },
   },
 };
 
+/** Stops a node with SIGTERM, and returns the time at which the stop began, in ms since the epoch. */
+const stopNode: ProcessSteps['inject'] = async (node, time) => {
+  const beganAt = time.epochMs();
+  await node.stop();
+  return beganAt;
+};
+
 export const stop: FaultKind<NodesSpec> = {
-  ...createSignalFault('stop', 'stopped', 'SIGTERM', async (node, time) => {
-    const at = time.epochMs();
-    await node.stop();
-    return at;
-  }),
+  ...createSignalFaultKind('stop', 'stopped', 'SIGTERM', stopNode),
+  // These variants are tried when the lab generates random faults to search for bugs.
   exploreVariants: { stop: { rank: 12, victims: ['leader', 'all'] } },
+  // These variants are tried by a sweep, which injects one fault at a time at each point of a recorded run.
   sweepVariants: { stop: { rank: 8, point: 'service', description: 'it is stopped' } },
 };
 
-function createSignalFault(
+/**
+ * Creates the parts of the definition that `kill` and `stop` have in common.
+ *
+ * @param name The name of the fault in scenarios.
+ * @param label The name of the fault in reports.
+ * @param signal The name of the signal, which is used only in descriptions.
+ * @param inject Sends the signal to a node.
+ */
+function createSignalFaultKind(
   name: string,
   label: string,
   signal: string,
@@ -37,15 +55,18 @@ function createSignalFault(
       does: `Sends ${signal}.`,
       proof: 'The process is gone. If the lab knows a request for it, that is refused.',
     },
-    createExamples: ({ nodes: [first] }) => ({ 'one node': { nodes: [first] } }),
+    createExamples: (layout) => ({ 'one node': { nodes: [layout.nodes[0]] } }),
     create: (spec, cluster) =>
       onProcesses(spec.nodes, cluster, {
         kind: name,
         means: `${signal} to`,
         inject,
-        heal: async (node) => (await node.start()).launchedAt,
-        check: (node, { state }) => ({
-          claim: `${node}: its processes are gone`,
+        heal: async (node) => {
+          const { launchedAt } = await node.start();
+          return launchedAt;
+        },
+        check: (nodeName, { state }) => ({
+          claim: `${nodeName}: its processes are gone`,
           holds: state === 'stopped',
         }),
         port: { wanted: 'refused' },

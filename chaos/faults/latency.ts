@@ -1,4 +1,7 @@
-/** Delays links: everything arrives later, in order, by a fixed time plus or minus a jitter. */
+/**
+ * Defines the fault `latency`, which delays the network traffic of the selected nodes by a fixed time, plus or minus a
+ * random jitter. The data still arrives in order. The cluster's network implements the fault.
+ */
 import { z } from 'zod';
 import type { FaultKind } from '../core/fault-kind.ts';
 import type { InferSpec } from '../core/fault-spec.ts';
@@ -7,6 +10,7 @@ import { faultVerb } from '../core/scenario/verb.ts';
 import { Duration } from '../core/util/files.ts';
 import { offered } from './parts/offered.ts';
 
+/** The schemas of the fault's options. */
 const fields = {
   nodes,
   ms: z.int().min(1).max(10_000).default(100).describe('added to traffic into and out of these nodes'),
@@ -14,28 +18,40 @@ const fields = {
   ports,
 };
 
-const Delay = Duration.refine((ms) => Number.isInteger(ms) && ms <= 10_000, 'must be whole ms, up to 10s');
+const DelayDuration = Duration.refine(
+  (ms) => Number.isInteger(ms) && ms <= 10_000,
+  'must be whole ms, up to 10s',
+);
 
 export const latency: FaultKind<InferSpec<typeof fields>> = {
   name: 'latency',
   fields,
   needs: 'delay',
   verbs: {
+    // In a scenario file, the delay and the jitter are durations named `by` and `jitter`, such as `by: 200ms`. This
+    // verb (a keyword of scenario files) converts them to the fields `ms` and `jitterMs`.
     latency: faultVerb(
       {
         ports,
-        by: Delay.refine((ms) => ms >= 1, 'must be at least 1ms').default(100),
-        jitter: Delay.default(0),
+        by: DelayDuration.refine((ms) => ms >= 1, 'must be at least 1ms').default(100),
+        jitter: DelayDuration.default(0),
       },
-      (names, { by, jitter, ...on }) => ({ kind: 'latency', nodes: names, ms: by, jitterMs: jitter, ...on }),
+      (nodeNames, { by, jitter, ...portSelection }) => ({
+        kind: 'latency',
+        nodes: nodeNames,
+        ms: by,
+        jitterMs: jitter,
+        ...portSelection,
+      }),
     ),
   },
+  // These variants are tried when the lab generates random faults to search for bugs.
   exploreVariants: { latency: { rank: 14, fields: { by: '200ms' }, victims: ['leader'] } },
   docs: {
     does: 'Delays what the nodes send and receive.',
     proof:
       'Data of the nodes was delayed. If the lab knows a request for them, its first byte also comes late.',
   },
-  createExamples: ({ nodes: [first] }) => ({ '100 ± 20 ms': { nodes: [first], ms: 100, jitterMs: 20 } }),
+  createExamples: (layout) => ({ '100 ± 20 ms': { nodes: [layout.nodes[0]], ms: 100, jitterMs: 20 } }),
   create: (spec, { network }) => offered(network?.delay?.(spec)),
 };

@@ -1,5 +1,11 @@
-/** Disturbs the links to some nodes: all their data, or single requests and answers. */
+/**
+ * Defines the fault `link`, which uses a TCP proxy to disturb the traffic to the selected nodes.
+ *
+ * Each fault has exactly one effect. A data effect, such as `latency`, applies to all data on the connections. A
+ * message effect, such as `lose`, applies only to the requests that match the fault's filters, or to their responses.
+ */
 import { z } from 'zod';
+import type { Network } from '../core/cluster.ts';
 import type { FaultKind } from '../core/fault-kind.ts';
 import { coversPort, nodes, ports } from '../core/fault-spec.ts';
 import type { InferSpec } from '../core/fault-spec.ts';
@@ -8,35 +14,43 @@ import { FOR_EVER_MS, TEST } from '../core/link.ts';
 import type { Action, LinkCondition, LinkConditionSelector, Request } from '../core/link.ts';
 import type { Layout } from '../core/scenario/scenario.ts';
 import { faultVerb } from '../core/scenario/verb.ts';
+import type { Verb } from '../core/scenario/verb.ts';
 import type { SweepVariant } from '../core/search/variants.ts';
 import { Duration } from '../core/util/files.ts';
 import { offered } from './parts/offered.ts';
 import { withChecks } from './parts/on-top.ts';
 
-const WORDS_SHOWN = 8;
+/** The maximum number of different first words of requests that are listed when a fault has had no effect. */
+const MAX_SAMPLED_WORDS = 8;
 
-const Span = Duration.refine((ms) => !(ms < 1), 'must be at least 1ms');
-const Bytes = z.int().min(1).max(Number.MAX_SAFE_INTEGER);
+// NaN, which stands for a malformed duration, passes this check because `Duration` already reports it.
+const PositiveDuration = Duration.refine((ms) => Number.isNaN(ms) || ms >= 1, 'must be at least 1ms');
+const ByteCount = z.int().min(1).max(Number.MAX_SAFE_INTEGER);
 
-const OF_DATA = {
-  latency: Span.optional().describe('all data arrives this much later, also on open connections'),
-  rate: Bytes.optional().describe('bytes a second, for each connection'),
+/** The effects that apply to all data of a connection. */
+const DATA_EFFECTS = {
+  latency: PositiveDuration.optional().describe('all data arrives this much later, also on open connections'),
+  rate: ByteCount.optional().describe('bytes a second, for each connection'),
   'black-hole': z.literal(true).optional().describe('nothing arrives until the heal, and nobody is told'),
   reset: z.literal(true).optional().describe('open and new connections are reset'),
   'close-after': z.int().min(0).optional().describe('a connection is closed after so many more bytes'),
-  slice: Bytes.optional().describe('data arrives in pieces of so many bytes'),
-  'slow-close': Span.optional().describe('the other side learns of a close this much later'),
+  slice: ByteCount.optional().describe('data arrives in pieces of so many bytes'),
+  'slow-close': PositiveDuration.optional().describe('the other side learns of a close this much later'),
 };
-const OF_MESSAGES = {
+
+/** The effects that apply to single requests or responses. */
+const MESSAGE_EFFECTS = {
   lose: z.enum(['request', 'response', 'half-response']).optional().describe('and close the connection'),
-  delay: Span.optional().describe('holds the request, or its answer'),
+  delay: PositiveDuration.optional().describe('holds the request, or its answer'),
   status: z.int().min(200).max(599).optional().describe('answers a request of plain HTTP with this status'),
 };
-const AIM = {
+
+/** The options that select the requests to which a message effect applies. */
+const REQUEST_FILTERS = {
   match: z
     .string()
     .max(2_000)
-    .refine(isPattern, 'must be a regular expression')
+    .refine(isValidRegExp, 'must be a regular expression')
     .optional()
     .describe('only requests whose first 8 KiB match this regular expression'),
   http: z
@@ -44,7 +58,7 @@ const AIM = {
     .regex(/^([A-Z]+|\*) \/\S{0,2000}$/, 'must be a method and a path, like POST /orders/*')
     .optional()
     .describe('only requests with this method and path; * matches anything'),
-  bytes: Bytes.optional().describe('only requests of this size, which also shows in TLS'),
+  bytes: ByteCount.optional().describe('only requests of this size, which also shows in TLS'),
   fresh: z.literal(true).optional().describe('first closes the open connections, so that handshakes recur'),
   reconnection: z
     .literal(true)
@@ -56,10 +70,12 @@ const AIM = {
     .optional()
     .describe('how many of these requests it hits; default 1'),
 };
+
+/** The options that have the same schema in a scenario file and in a stored schedule. */
 const OPTIONS = {
   ports,
-  ...OF_DATA,
-  ...OF_MESSAGES,
+  ...DATA_EFFECTS,
+  ...MESSAGE_EFFECTS,
   jitter: Duration.optional().describe('maximum deviation from the latency'),
   on: z
     .enum(['request', 'response'])
@@ -67,18 +83,25 @@ const OPTIONS = {
     .describe(
       'one direction; default: both. For delay and status: before (default) or after the server has acted',
     ),
-  ...AIM,
+  ...REQUEST_FILTERS,
 };
+
+/** The schemas of the fault's options. */
 const fields = { nodes, from: nodes.optional().describe(`nodes, or ${TEST}; default: all`), ...OPTIONS };
 
 type LinkSpec = InferSpec<typeof fields>;
-type Options = z.output<z.ZodObject<typeof OPTIONS>>;
+type LinkOptions = z.output<z.ZodObject<typeof OPTIONS>>;
 
-/** Asks a function of a test about a request. It never rejects. */
-export type Predicates = (id: number, text: string) => Promise<boolean>;
+/**
+ * Calls a function that a test has passed as `match`, and resolves to whether that function selects the request. The
+ * function lives in the test's process, so a fault refers to it by an ID. The promise never rejects.
+ */
+export type Predicates = (predicateId: number, requestText: string) => Promise<boolean>;
 
-const From = z.union([z.string(), z.array(z.string()).min(1)]).optional();
+/** The option `from` in a scenario file, which is either one name or a list of names. */
+const SourceNames = z.union([z.string(), z.array(z.string()).min(1)]).optional();
 
+/** The variants of this fault that a sweep tries on each message that it has recorded in a fault-free run. */
 const SWEEP_VARIANTS: Readonly<Record<string, SweepVariant>> = {
   'lose-answer': {
     rank: 1,
@@ -118,33 +141,41 @@ const SWEEP_VARIANTS: Readonly<Record<string, SweepVariant>> = {
   },
 };
 
-/** @param predicates absent: there is no test to ask */
-export function linkWith(predicates?: Predicates): FaultKind<LinkSpec> {
+/** The verb (a keyword of scenario files) for this fault. Its option `from` also accepts the names of services. */
+const LINK_VERB: Verb = {
+  ...faultVerb(
+    { from: SourceNames.describe(`services, nodes, or ${TEST}; default: all`), ...OPTIONS },
+    (nodeNames, { from, ...options }, { layout }) => {
+      const destination = { kind: 'link', nodes: nodeNames };
+      if (from === undefined) return { ...destination, ...options };
+
+      const sourceNodes = toArray(from).flatMap((source) => resolveSource(source, layout));
+      return { ...destination, from: sourceNodes, ...options };
+    },
+  ),
+  findProblem: (stepFields, layout) => {
+    const sources = toArray(SourceNames.parse(stepFields['from']) ?? []);
+    const unknownSource = sources.find((source) => resolveSource(source, layout).length === 0);
+    if (unknownSource === undefined) return findOptionsProblem(stepFields);
+
+    const validSources = [...layout.services.keys(), TEST].join(', ');
+    return `from: ${unknownSource} is not one of ${validSources}`;
+  },
+};
+
+/**
+ * Creates the definition of the fault `link`.
+ *
+ * @param evaluatePredicate Calls the predicates of a running test. It is undefined if no test controls the run.
+ */
+export function linkWith(evaluatePredicate?: Predicates): FaultKind<LinkSpec> {
   return {
     name: 'link',
-    label: (spec) => `link: ${effectsOf(spec).join()}`,
+    label: (spec) => `link: ${listChosenEffects(spec).join()}`,
     fields,
     needs: 'link',
-    verbs: {
-      link: {
-        ...faultVerb(
-          { from: From.describe(`services, nodes, or ${TEST}; default: all`), ...OPTIONS },
-          (names, { from, ...options }, { layout }) => ({
-            kind: 'link',
-            nodes: names,
-            ...(from !== undefined && { from: [from].flat().flatMap((one) => sourcesOf(one, layout)) }),
-            ...options,
-          }),
-        ),
-        findProblem: (given, layout) => {
-          const strange = [From.parse(given['from']) ?? []]
-            .flat()
-            .find((one) => sourcesOf(one, layout).length === 0);
-          const known = [...layout.services.keys(), TEST].join(', ');
-          return strange === undefined ? findProblem(given) : `from: ${strange} is not one of ${known}`;
-        },
-      },
-    },
+    verbs: { link: LINK_VERB },
+    // These variants are tried when the lab generates random faults to search for bugs.
     exploreVariants: {
       'lost-response': {
         rank: 1,
@@ -160,142 +191,234 @@ export function linkWith(predicates?: Predicates): FaultKind<LinkSpec> {
       does: 'A proxy disturbs the TCP traffic to the nodes. See [links](scenarios.md#links).',
       proof: 'The proxy has changed data or a connection of the project.',
     },
-    createExamples: ({ nodes: [first] }) => ({ latency: { nodes: [first], latency: 20 } }),
-    findUnsupportedReason: (spec) =>
-      spec.predicate !== undefined && predicates === undefined
-        ? 'its predicate exists only in the test that has injected it'
-        : findProblem(spec),
-    create: (spec, { network }) => {
-      const about = { kind: 'link', means: inWords(spec), hitsMin: spec.reconnection ? 2 : 1 };
-      const seen = new Set<string>();
-      const fault = offered(network?.link?.(about, conditionsOf(spec, predicates, seen)));
-      const evidence: Fault['evidence'] = async (options) => {
-        const found = await fault.evidence(options);
-        const why =
-          seen.size === 0
-            ? 'nothing was sent; `from` is who dials'
-            : `requests began with ${[...seen].join(', ')}`;
-        return found.ok ? found : withChecks(found, [{ claim: `${about.means}; ${why}`, holds: false }]);
-      };
-      return {
-        name: 'link',
-        means: about.means,
-        inject: (options) => fault.inject(options),
-        evidence,
-        lift: () => fault.lift(),
-        heal: (options) => fault.heal(options),
-      };
+    createExamples: (layout) => ({ latency: { nodes: [layout.nodes[0]], latency: 20 } }),
+    findUnsupportedReason: (spec) => {
+      const isPredicateUnavailable = spec.predicate !== undefined && evaluatePredicate === undefined;
+      if (isPredicateUnavailable) return 'its predicate exists only in the test that has injected it';
+      return findOptionsProblem(spec);
     },
+    create: (spec, { network }) => createLinkFault(spec, network, evaluatePredicate),
   };
 }
 
 export const link = linkWith();
 
-/** All links of the fault share one count of requests. @param seen gets the first words of some requests */
-export function conditionsOf(
+/** Creates the network's link fault, and extends its evidence with a hint for the case that it has had no effect. */
+function createLinkFault(
   spec: LinkSpec,
-  predicates?: Predicates,
-  seen = new Set<string>(),
-): LinkConditionSelector {
-  const action = actionOf(spec);
-  const aim = action && aimed(action, spec, predicates);
-  const decide: LinkCondition['decide'] = async (request) => {
-    if (seen.size < WORDS_SHOWN) seen.add(/\b[a-z]{3,20}\b/i.exec(request.text)?.[0] ?? 'no word');
-    return aim?.(request) ?? null;
+  network: Network | undefined,
+  evaluatePredicate?: Predicates,
+): Fault {
+  const description = describeLinkSpec(spec);
+  // With `reconnection`, the fault must hit twice: the selected request, and the first request of the next connection.
+  const summary = { kind: 'link', means: description, hitsMin: spec.reconnection ? 2 : 1 };
+  const sampledWords = new Set<string>();
+  const fault = offered(network?.link?.(summary, conditionsOf(spec, evaluatePredicate, sampledWords)));
+
+  return {
+    name: 'link',
+    means: description,
+    inject: (options) => fault.inject(options),
+    evidence: async (options) => {
+      const evidence = await fault.evidence(options);
+      if (evidence.ok) return evidence;
+
+      // Showing which requests the proxy has seen helps the user to correct a filter that matches nothing.
+      const hint =
+        sampledWords.size === 0
+          ? 'nothing was sent; `from` is who dials'
+          : `requests began with ${[...sampledWords].join(', ')}`;
+      return withChecks(evidence, [{ claim: `${description}; ${hint}`, holds: false }]);
+    },
+    lift: () => fault.lift(),
+    heal: (options) => fault.heal(options),
   };
-  const condition = action === null ? toxicOf(spec) : { fresh: spec.fresh, decide };
-  return ({ from, to, role }) =>
-    spec.nodes.includes(to) && (spec.from?.includes(from) ?? true) && coversPort(spec, role)
-      ? condition
-      : null;
 }
 
-function toxicOf(options: Options): LinkCondition {
-  const { on, latency, jitter: jitterMs, rate, slice, reset } = options;
+/**
+ * Creates a function that returns the condition (the disturbance) that the proxy must apply to a given link, or null if
+ * the fault does not affect that link. All affected links share one counter for the option `first`.
+ *
+ * @param sampledWords An output parameter, to which the first word of each request is added until it holds
+ *   `MAX_SAMPLED_WORDS` words.
+ */
+export function conditionsOf(
+  spec: LinkSpec,
+  evaluatePredicate?: Predicates,
+  sampledWords = new Set<string>(),
+): LinkConditionSelector {
+  const action = findMessageAction(spec);
+  let condition: LinkCondition;
+  if (action === null) {
+    condition = createDataCondition(spec);
+  } else {
+    const decideAction = createRequestDecider(action, spec, evaluatePredicate);
+    condition = {
+      fresh: spec.fresh,
+      decide: async (request) => {
+        if (sampledWords.size < MAX_SAMPLED_WORDS) sampledWords.add(getFirstWord(request.text));
+        return decideAction(request);
+      },
+    };
+  }
+
+  return ({ from, to, role }) => {
+    const isSourceSelected = spec.from === undefined || spec.from.includes(from);
+    const isAffected = spec.nodes.includes(to) && isSourceSelected && coversPort(spec, role);
+    return isAffected ? condition : null;
+  };
+}
+
+/** Returns the first word of 3 to 20 letters in a request, such as `POST` or `INSERT`. */
+function getFirstWord(requestText: string): string {
+  const wordMatch = /\b[a-z]{3,20}\b/i.exec(requestText);
+  return wordMatch?.[0] ?? 'no word';
+}
+
+/** Converts the options of a data effect to the condition that the proxy applies to all data of a link. */
+function createDataCondition(options: LinkOptions): LinkCondition {
   return {
-    only: on && directionOf(on),
-    latencyMs: options['black-hole'] ? FOR_EVER_MS : latency,
-    jitterMs,
-    rate,
-    slice,
-    reset,
+    only: options.on === undefined ? undefined : toDirection(options.on),
+    latencyMs: options['black-hole'] ? FOR_EVER_MS : options.latency,
+    jitterMs: options.jitter,
+    rate: options.rate,
+    slice: options.slice,
+    reset: options.reset,
     closeAfter: options['close-after'],
     slowCloseMs: options['slow-close'],
   };
 }
 
-function actionOf({ lose, delay, status, on = 'request' }: Options): Action | null {
-  if (lose !== undefined) return { at: directionOf(lose), do: lose === 'half-response' ? 'halve' : 'lose' };
-  if (delay !== undefined) return { at: directionOf(on), do: 'delay', ms: delay };
-  return status === undefined ? null : { at: directionOf(on), do: 'replace', status };
+/** Returns what the proxy does to a selected request or its response, or null if the options have no message effect. */
+function findMessageAction(options: LinkOptions): Action | null {
+  const { lose, delay, status } = options;
+  if (lose !== undefined) return { at: toDirection(lose), do: lose === 'half-response' ? 'halve' : 'lose' };
+
+  const direction = toDirection(options.on ?? 'request');
+  if (delay !== undefined) return { at: direction, do: 'delay', ms: delay };
+  if (status !== undefined) return { at: direction, do: 'replace', status };
+  return null;
 }
 
-function aimed(
+/**
+ * Creates the function that the proxy calls for each request. That function resolves to `action` for the first requests
+ * that match the filters in `options`, and to null for a request that must pass undisturbed.
+ */
+function createRequestDecider(
   action: Action,
-  options: Options,
-  predicates?: Predicates,
+  options: LinkOptions,
+  evaluatePredicate?: Predicates,
 ): (request: Request) => Promise<Action | null> {
-  // So a status is never written into another protocol, or into TLS.
-  const { match, http = options.status === undefined ? undefined : '* /*', predicate, first = 1 } = options;
-  const patterns = [match, http && requestLineOf(http)].flatMap((source) =>
-    source ? new RegExp(source, 's') : [],
-  );
-  let left = first === 'all' ? Infinity : first;
-  let isReconnectionDue = options.reconnection === true;
+  const { predicate: predicateId, first: maxHits = 1 } = options;
+  const patterns = createRequestPatterns(options);
+  let remainingHits = maxHits === 'all' ? Infinity : maxHits;
+  let shouldLoseReconnection = options.reconnection === true;
+
   return async ({ text, bytes, index }) => {
-    if (left === 0 && index === 0 && isReconnectionDue) {
-      isReconnectionDue = false;
+    if (remainingHits === 0) {
+      const isFirstOnConnection = index === 0;
+      if (!isFirstOnConnection || !shouldLoseReconnection) return null;
+
+      shouldLoseReconnection = false;
       return { at: 'toTarget', do: 'lose' };
     }
-    if (left === 0 || bytes !== (options.bytes ?? bytes) || !patterns.every((pattern) => pattern.test(text)))
-      return null;
-    const isMeant = predicate === undefined || (await predicates?.(predicate, text));
-    // Another request may have taken the last turn meanwhile.
-    if (isMeant !== true || left === 0) return null;
-    left -= 1;
+
+    if (options.bytes !== undefined && bytes !== options.bytes) return null;
+    if (!patterns.every((pattern) => pattern.test(text))) return null;
+
+    if (predicateId !== undefined) {
+      const isSelected = await evaluatePredicate?.(predicateId, text);
+      if (isSelected !== true) return null;
+      // Another request may have used up the last hit while the predicate was running.
+      if (remainingHits === 0) return null;
+    }
+
+    remainingHits -= 1;
     return action;
   };
 }
 
-function requestLineOf(http: string): string {
-  const literal = http.replaceAll(/[$()+.?[\\\]^{|}]/g, '\\$&').replaceAll('*', '\\S*');
-  return `^${literal}(\\?\\S*)? HTTP/1\\.[01]\\r\\n`;
+/** Returns the regular expressions that the text of a request must all match. */
+function createRequestPatterns({ match, http, status }: LinkOptions): readonly RegExp[] {
+  // With `status`, the default is to match any HTTP request and nothing else. Otherwise the proxy could write an HTTP
+  // response into a connection that uses TLS or another protocol.
+  const defaultHttpFilter = status === undefined ? undefined : '* /*';
+  const httpFilter = http ?? defaultHttpFilter;
+
+  const sources: string[] = [];
+  if (match !== undefined) sources.push(match);
+  if (httpFilter !== undefined) sources.push(toRequestLinePattern(httpFilter));
+  return sources.map((source) => new RegExp(source, 's'));
 }
 
-function directionOf(leg: string): Action['at'] {
-  return leg === 'request' ? 'toTarget' : 'toDialler';
+/**
+ * Converts a method and a path, such as `POST /orders/*`, to the source of a regular expression that matches the first
+ * line of such an HTTP request, with or without a query string.
+ */
+function toRequestLinePattern(httpFilter: string): string {
+  const escaped = httpFilter.replaceAll(/[$()+.?[\\\]^{|}]/g, '\\$&');
+  const methodAndPath = escaped.replaceAll('*', '\\S*');
+  return `^${methodAndPath}(\\?\\S*)? HTTP/1\\.[01]\\r\\n`;
 }
 
-function findProblem(options: Readonly<Record<string, unknown>>): string | null {
-  const [effect, ...more] = effectsOf(options);
-  const has = (name: string): boolean => options[name] !== undefined;
-  if (effect === undefined || more.length > 0)
-    return `a link takes exactly one of ${Object.keys({ ...OF_DATA, ...OF_MESSAGES }).join(', ')}`;
-  const unfit = [
-    ...(effect in OF_DATA ? Object.keys(AIM) : []),
-    ...(effect === 'latency' ? [] : ['jitter']),
-    ...(effect === 'reset' || effect === 'lose' ? ['on'] : []),
-  ].find(has);
-  return unfit === undefined ? null : `\`${effect}\` takes no \`${unfit}\``;
+/** Returns the direction in which a message travels: a request to the server, and anything else back to the client. */
+function toDirection(messageType: string): Action['at'] {
+  return messageType === 'request' ? 'toTarget' : 'toDialler';
 }
 
-function effectsOf(options: Readonly<Record<string, unknown>>): readonly string[] {
-  return Object.keys({ ...OF_DATA, ...OF_MESSAGES }).filter((name) => options[name] !== undefined);
+/** Returns an error message if the options do not fit together, or null if they do. */
+function findOptionsProblem(options: Readonly<Record<string, unknown>>): string | null {
+  const [effect, ...otherEffects] = listChosenEffects(options);
+  if (effect === undefined || otherEffects.length > 0)
+    return `a link takes exactly one of ${listEffectNames().join(', ')}`;
+
+  const forbiddenOptions: string[] = [];
+  if (effect in DATA_EFFECTS) forbiddenOptions.push(...Object.keys(REQUEST_FILTERS));
+  if (effect !== 'latency') forbiddenOptions.push('jitter');
+  if (effect === 'reset' || effect === 'lose') forbiddenOptions.push('on');
+
+  const conflictingOption = forbiddenOptions.find((name) => options[name] !== undefined);
+  return conflictingOption === undefined ? null : `\`${effect}\` takes no \`${conflictingOption}\``;
 }
 
-function sourcesOf(name: string, { services, nodes: names }: Layout): readonly string[] {
-  return services.get(name) ?? (name === TEST || names.includes(name) ? [name] : []);
+function listEffectNames(): readonly string[] {
+  return [...Object.keys(DATA_EFFECTS), ...Object.keys(MESSAGE_EFFECTS)];
 }
 
-function inWords({ nodes: to, from, ...options }: LinkSpec): string {
-  const given = Object.entries(options).filter(([name]) => name in OPTIONS);
-  const words = given.map(([name, value]) => `${name} ${JSON.stringify(value)}`);
-  return `a proxy from ${from?.join(', ') ?? 'all'} to ${to.join(', ')}: ${words.join(', ')}`;
+/** Returns the names of the effects that are set in the options. Valid options have exactly one. */
+function listChosenEffects(options: Readonly<Record<string, unknown>>): readonly string[] {
+  return listEffectNames().filter((name) => options[name] !== undefined);
 }
 
-function isPattern(source: string): boolean {
+/**
+ * Resolves a name in the option `from`. A service resolves to its nodes, while a node and the test's own process
+ * resolve to themselves. An unknown name resolves to an empty list.
+ */
+function resolveSource(name: string, layout: Layout): readonly string[] {
+  const serviceNodes = layout.services.get(name);
+  if (serviceNodes !== undefined) return serviceNodes;
+
+  const isKnown = name === TEST || layout.nodes.includes(name);
+  return isKnown ? [name] : [];
+}
+
+function toArray(names: string | readonly string[]): readonly string[] {
+  return [names].flat();
+}
+
+/** Describes the fault for reports, for example as `a proxy from api to db: lose "response"`. */
+function describeLinkSpec(spec: LinkSpec): string {
+  const optionEntries = Object.entries(spec).filter(([name]) => name in OPTIONS);
+  const optionTexts = optionEntries.map(([name, value]) => `${name} ${JSON.stringify(value)}`);
+  const sources = spec.from?.join(', ') ?? 'all';
+  return `a proxy from ${sources} to ${spec.nodes.join(', ')}: ${optionTexts.join(', ')}`;
+}
+
+function isValidRegExp(source: string): boolean {
   try {
-    return Boolean(new RegExp(source, 's'));
+    // The constructor throws if the source is invalid.
+    new RegExp(source, 's');
+    return true;
   } catch {
     return false;
   }

@@ -1,5 +1,6 @@
 /**
- * Drops packets at random, between nodes only. The lab's own requests come from another address and are not dropped.
+ * Defines the fault `loss`, which drops a random share of the packets that the selected nodes receive from other nodes.
+ * The lab's own requests come from another address and are not dropped. The cluster's network implements the fault.
  */
 import { z } from 'zod';
 import type { FaultKind } from '../core/fault-kind.ts';
@@ -7,6 +8,7 @@ import type { InferSpec } from '../core/fault-spec.ts';
 import { nodes, ports } from '../core/fault-spec.ts';
 import { offered } from './parts/offered.ts';
 
+/** The schemas of the fault's options. */
 const fields = {
   nodes,
   percent: z.int().min(1).max(99).default(20).describe('of the packets that reach these nodes'),
@@ -18,11 +20,12 @@ export const loss: FaultKind<InferSpec<typeof fields>> = {
   label: 'packet loss',
   fields,
   needs: 'loss',
+  // These variants are tried when the lab generates random faults to search for bugs.
   exploreVariants: { loss: { rank: 13, fields: { percent: 25 }, victims: ['leader'] } },
   docs: {
     does: 'Drops packets at random.',
     proof: 'About as many packets are dropped as the fault demands (within 4 standard deviations).',
   },
-  createExamples: ({ nodes: [first] }) => ({ '20 %': { nodes: [first], percent: 20 } }),
+  createExamples: (layout) => ({ '20 %': { nodes: [layout.nodes[0]], percent: 20 } }),
   create: (spec, { network }) => offered(network?.loss?.(spec)),
 };

@@ -1,4 +1,9 @@
-/** Cuts links: a node drops all packets of the nodes against which it holds a grudge, on some ports or all. */
+/**
+ * Defines the fault `partition`, which cuts the network links between nodes, on some ports or on all of them.
+ *
+ * A partition is described by drop rules: for each node, the list of nodes whose packets it drops. Stored schedules
+ * call these rules `grudges`, as Jepsen does. The cluster's network implements the fault.
+ */
 import { z } from 'zod';
 import type { FaultKind } from '../core/fault-kind.ts';
 import type { FaultSpec, Grudges, InferSpec } from '../core/fault-spec.ts';
@@ -17,6 +22,7 @@ import type { Verb } from '../core/scenario/verb.ts';
 import { faultVerb } from '../core/scenario/verb.ts';
 import { offered } from './parts/offered.ts';
 
+/** The schemas of the fault's options. */
 const fields = {
   grudges,
   ports,
@@ -27,30 +33,53 @@ const fields = {
   isolated: nodes.optional().describe("also cut off from the project's services that are no nodes"),
 };
 
-/** In a ring of three nodes, nothing would be cut. */
-const RING_MIN = 4;
+/** In a ring of three nodes, every node is a neighbour of both others, so no link would be cut. */
+const MIN_RING_NODES = 4;
 
-const CUT = { ports, how: z.enum(['drop', 'reset']).default('drop') };
+/** The options that all partition verbs accept: which ports are cut, and whether packets are dropped or rejected. */
+const CUT_OPTIONS = { ports, how: z.enum(['drop', 'reset']).default('drop') };
+type CutOptions = z.output<z.ZodObject<typeof CUT_OPTIONS>>;
 
+/** The verbs (keywords of scenario files) that create a partition. Each verb computes drop rules of its own shape. */
 const VERBS: Readonly<Record<string, Verb>> = {
+  // Separates the selected nodes from all others, in both directions or in one.
   isolate: faultVerb(
-    { ...CUT, direction: z.enum(['in', 'out']).optional().describe('only packets to them, or from them') },
-    (names, { direction, ...cut }, { layout }) => {
-      const others = layout.nodes.filter((node) => !names.includes(node));
-      if (direction === undefined)
-        return { ...specOf(splitNodes(layout.nodes, [names, others]), cut), isolated: names };
-      return specOf(oneWay(layout.nodes, ...(direction === 'in' ? names : others)), cut);
+    {
+      ...CUT_OPTIONS,
+      direction: z.enum(['in', 'out']).optional().describe('only packets to them, or from them'),
+    },
+    (selectedNodes, { direction, ...cutOptions }, { layout }) => {
+      const otherNodes = layout.nodes.filter((node) => !selectedNodes.includes(node));
+      if (direction === undefined) {
+        const dropRules = splitNodes(layout.nodes, [selectedNodes, otherNodes]);
+        return { ...createPartitionSpec(dropRules, cutOptions), isolated: selectedNodes };
+      }
+
+      const droppingNodes = direction === 'in' ? selectedNodes : otherNodes;
+      return createPartitionSpec(oneWay(layout.nodes, ...droppingNodes), cutOptions);
     },
   ),
-  bridge: faultVerb(CUT, ([between = ''], cut, { nodes: names }) =>
-    specOf(bridge([...new Set([...names, between])], between), cut),
-  ),
-  halves: shape(halves),
-  ring: shape((names) => {
-    if (names.length >= RING_MIN) return majoritiesRing(names);
-    throw new ScenarioUnsupportedError(`a ring of majorities needs ${RING_MIN} nodes, not ${names.length}`);
+
+  // Splits the cluster into two halves, which can both still reach the selected node.
+  bridge: faultVerb(CUT_OPTIONS, (selectedNodes, cutOptions, context) => {
+    const bridgeNode = selectedNodes[0] ?? '';
+    const involvedNodes = new Set([...context.nodes, bridgeNode]);
+    return createPartitionSpec(bridge([...involvedNodes], bridgeNode), cutOptions);
   }),
-  mesh: shape((names) => splitNodes(names, [])),
+
+  // Splits the cluster into two halves that cannot reach each other.
+  halves: createWholeClusterVerb(halves),
+
+  // Arranges the nodes in a ring, in which every node reaches a different majority.
+  ring: createWholeClusterVerb((nodeNames) => {
+    if (nodeNames.length >= MIN_RING_NODES) return majoritiesRing(nodeNames);
+    throw new ScenarioUnsupportedError(
+      `a ring of majorities needs ${MIN_RING_NODES} nodes, not ${nodeNames.length}`,
+    );
+  }),
+
+  // Cuts every link. No groups are given, and a node that belongs to no group is isolated.
+  mesh: createWholeClusterVerb((nodeNames) => splitNodes(nodeNames, [])),
 };
 
 export const partition: FaultKind<InferSpec<typeof fields>> = {
@@ -59,6 +88,7 @@ export const partition: FaultKind<InferSpec<typeof fields>> = {
   needs: 'cut',
   effect: 'links',
   verbs: VERBS,
+  // These variants are tried when the lab generates random faults to search for bugs.
   exploreVariants: {
     isolate: { rank: 4, verb: 'isolate', victims: ['leader', 'follower', 'minority'] },
     'one-way': { rank: 8, verb: 'isolate', fields: { direction: 'in' }, victims: ['leader', 'follower'] },
@@ -73,28 +103,38 @@ export const partition: FaultKind<InferSpec<typeof fields>> = {
     proof:
       'The rules have stopped packets of the nodes. Probes between all nodes fail only on the cut links.',
   },
-  createExamples: ({ nodes: names, ports: roles }) => {
-    const [[first = '', second = ''], one] = [names, roles.slice(0, 1)];
+  createExamples: ({ nodes: nodeNames, ports: portRoles }) => {
+    const [firstNode = '', secondNode = ''] = nodeNames;
+    const firstPortOnly = portRoles.slice(0, 1);
+    const examplesPerPort = Object.fromEntries(
+      portRoles.map((role) => [`one, ${role}`, { grudges: isolate(nodeNames, firstNode), ports: [role] }]),
+    );
+
     return {
-      ...Object.fromEntries(
-        roles.map((role) => [`one, ${role}`, { grudges: isolate(names, first), ports: [role] }]),
-      ),
-      one: { grudges: isolate(names, first) },
-      'one-way, one port': { grudges: oneWay(names, first), ports: one },
-      halves: { grudges: halves(names) },
-      'minority third': { grudges: minorityThird(names) },
-      'bridge, one port': { grudges: bridge(names, second), ports: one },
-      'one, reset': { grudges: isolate(names, first), how: 'reset' },
+      ...examplesPerPort,
+      one: { grudges: isolate(nodeNames, firstNode) },
+      'one-way, one port': { grudges: oneWay(nodeNames, firstNode), ports: firstPortOnly },
+      halves: { grudges: halves(nodeNames) },
+      'minority third': { grudges: minorityThird(nodeNames) },
+      'bridge, one port': { grudges: bridge(nodeNames, secondNode), ports: firstPortOnly },
+      'one, reset': { grudges: isolate(nodeNames, firstNode), how: 'reset' },
     };
   },
   create: (spec, { network }) => offered(network?.cut?.(spec)),
 };
 
-/** A partition of all nodes that clients use, in the order of the seed. */
-function shape(grudgesOf: (names: readonly string[]) => Grudges): Verb {
-  return { ...faultVerb(CUT, (_all, cut, context) => specOf(grudgesOf(context.nodes), cut)), isForAll: true };
+/**
+ * Creates a verb that partitions the whole cluster instead of selected nodes.
+ *
+ * @param computeDropRules Receives the names of all nodes that clients use, shuffled by the run's seed.
+ */
+function createWholeClusterVerb(computeDropRules: (nodeNames: readonly string[]) => Grudges): Verb {
+  const verb = faultVerb(CUT_OPTIONS, (_selectedNodes, cutOptions, context) =>
+    createPartitionSpec(computeDropRules(context.nodes), cutOptions),
+  );
+  return { ...verb, isForAll: true };
 }
 
-function specOf(held: Grudges, cut: z.output<z.ZodObject<typeof CUT>>): FaultSpec {
-  return { kind: 'partition', grudges: held, ...cut };
+function createPartitionSpec(dropRules: Grudges, cutOptions: CutOptions): FaultSpec {
+  return { kind: 'partition', grudges: dropRules, ...cutOptions };
 }

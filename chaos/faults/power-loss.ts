@@ -1,12 +1,17 @@
 /**
- * A power loss: the nodes are killed, and their file system is shut down without a flush and mounted again, so that it
- * holds only what was flushed. The evidence is a file that was written just before and not flushed: it must be gone.
+ * Defines the fault `power-loss`. The selected nodes are killed, and their file system is shut down without a flush and
+ * mounted again, so that it keeps only the data that had been flushed.
+ *
+ * To prove that the fault took effect, the lab writes a file just before the kill and does not flush it. That file must
+ * be gone afterwards.
  */
 import type { FaultKind } from '../core/fault-kind.ts';
 import type { NodesSpec } from '../core/fault-spec.ts';
+import type { EvidenceCheck } from '../core/fault.ts';
 import { allOrFirstError } from '../core/util/settle.ts';
 import { kill } from './kill.ts';
 import { disksOf, whyNotOnDisks } from './parts/disks.ts';
+import type { UsedDisk } from './parts/disks.ts';
 import { extendFault } from './parts/on-top.ts';
 
 export const powerLoss: FaultKind<NodesSpec> = {
@@ -14,29 +19,31 @@ export const powerLoss: FaultKind<NodesSpec> = {
   label: 'power loss',
   needs: 'disk',
   effect: 'stopped',
+  // These variants are tried when the lab generates random faults to search for bugs.
   exploreVariants: { 'power-loss': { rank: 5, victims: ['all', 'majority', 'leader'], only: 'explore' } },
   docs: {
     does: 'As `kill`, and the disk is shut down without a flush.',
     proof: 'A file that was written but not flushed is gone.',
   },
-  createExamples: ({ nodes }) => ({ 'all nodes': { nodes } }),
+  createExamples: (layout) => ({ 'all nodes': { nodes: layout.nodes } }),
   findUnsupportedReason: (spec, { nodes }) => whyNotOnDisks(spec.nodes, nodes),
   create: (spec, cluster) => {
     const disks = disksOf(spec.nodes, cluster.nodes);
-    return extendFault(kill.create(spec, cluster), {
+    const killFault = kill.create(spec, cluster);
+    return extendFault(killFault, {
       name: 'power-loss',
       means: 'the disks lose what was not flushed',
       before: async () => {
         await cluster.refuseOtherDiskUsers?.(spec.nodes);
         await allOrFirstError(disks.map(async ({ disk }) => disk.writeUnflushed?.()));
       },
-      change: () =>
-        allOrFirstError(
-          disks.map(async ({ name, disk }) => ({
-            claim: `${name}: unflushed writes are gone`,
-            holds: await disk.losePower(),
-          })),
-        ),
+      change: () => allOrFirstError(disks.map(cutPower)),
     });
   },
 };
+
+/** Discards the unflushed data of a disk, and returns a check that passes if that data is really gone. */
+async function cutPower({ name, disk }: UsedDisk): Promise<EvidenceCheck> {
+  const areUnflushedWritesGone = await disk.losePower();
+  return { claim: `${name}: unflushed writes are gone`, holds: areUnflushedWritesGone };
+}

@@ -1,4 +1,7 @@
-/** Restarts nodes at another address. The other nodes only know the old one and must find them again. */
+/**
+ * Defines the fault `restart-elsewhere`, which kills the selected nodes and restarts them at another address. The other
+ * nodes know only the old address, so they must discover the new address.
+ */
 import { ANSWER_LIMIT_MS } from '../core/cluster.ts';
 import type { ClusterNode } from '../core/cluster.ts';
 import type { FaultKind } from '../core/fault-kind.ts';
@@ -13,7 +16,9 @@ export const restartElsewhere: FaultKind<NodesSpec> = {
   label: 'restart at another address',
   needs: 'startElsewhere',
   effect: 'restarted',
+  // These variants are tried when the lab generates random faults to search for bugs.
   exploreVariants: { 'restart-elsewhere': { victims: ['one'], only: 'random' } },
+  // These variants are tried by a sweep, which injects one fault at a time at each point of a recorded run.
   sweepVariants: {
     move: { rank: 4, point: 'service', description: 'it comes back at another address', contrast: 'kill' },
   },
@@ -21,33 +26,39 @@ export const restartElsewhere: FaultKind<NodesSpec> = {
     does: 'Restarts the node with another IP address, or other ports.',
     proof: 'The address of the node has changed, and the node answers there if the lab knows a request.',
   },
-  createExamples: ({ nodes: [first] }) => ({ 'one node': { nodes: [first] } }),
-  create: (spec, cluster) => createFaultPerNode(spec.nodes, cluster.nodes, startElsewhere),
+  createExamples: (layout) => ({ 'one node': { nodes: [layout.nodes[0]] } }),
+  create: (spec, cluster) => createFaultPerNode(spec.nodes, cluster.nodes, createAddressChangeFault),
 };
 
-function startElsewhere(node: ClusterNode): StepFault {
-  let moved = { from: '', to: '' };
-  // Whether a node without a known request gets ready there is a finding, and no evidence.
-  const isThere = async (): Promise<readonly EvidenceCheck[]> => {
-    const answer = (await node.probe?.(ANSWER_LIMIT_MS)) ?? null;
-    return answer === null
-      ? [{ claim: `${node.name} was started again`, holds: moved.to !== '' }]
-      : [{ claim: `${node.name} answers at its new address`, holds: answer === 'answered' }];
+function createAddressChangeFault(node: ClusterNode): StepFault {
+  // Both addresses are empty until the node has been restarted.
+  let addresses = { from: '', to: '' };
+
+  const checkRunsAtNewAddress = async (): Promise<EvidenceCheck> => {
+    const portReaction = (await node.probe?.(ANSWER_LIMIT_MS)) ?? null;
+    if (portReaction === null) {
+      // The lab has no request with which to probe this node, so the restart alone proves the fault. Whether the node
+      // also becomes ready is a result of the test, which the checkers report.
+      return { claim: `${node.name} was started again`, holds: addresses.to !== '' };
+    }
+    return { claim: `${node.name} answers at its new address`, holds: portReaction === 'answered' };
   };
+
   return new StepFault({
     name: 'restart-elsewhere',
     means: `SIGKILL to ${node.name}, and a restart at another address`,
     inject: async () => {
-      moved = await offered(node.startElsewhere?.());
+      addresses = await offered(node.startElsewhere?.());
     },
-    checkActive: async () => [
-      {
-        claim: `${node.name} moved from ${moved.from} to ${moved.to}`,
-        holds: moved.from !== moved.to,
-      },
-      ...(await isThere()),
-    ],
+    checkActive: async () => {
+      const addressCheck = {
+        claim: `${node.name} moved from ${addresses.from} to ${addresses.to}`,
+        holds: addresses.from !== addresses.to,
+      };
+      return [addressCheck, await checkRunsAtNewAddress()];
+    },
+    // The node keeps its new address, so there is nothing to undo.
     lift: async () => undefined,
-    checkHealed: isThere,
+    checkHealed: async () => [await checkRunsAtNewAddress()],
   });
 }

@@ -1,4 +1,7 @@
-/** Stops or kills nodes and starts them again at once, so there is nothing to lift. */
+/**
+ * Defines the fault `restart`, which stops or kills the selected nodes and starts them again at once. The fault ends by
+ * itself, so healing has nothing to undo.
+ */
 import { z } from 'zod';
 import type { FaultKind } from '../core/fault-kind.ts';
 import type { InferSpec } from '../core/fault-spec.ts';
@@ -6,6 +9,7 @@ import { nodes } from '../core/fault-spec.ts';
 import { onProcesses } from './parts/process.ts';
 import type { ProcessSteps } from './parts/process.ts';
 
+/** The schemas of the fault's options. */
 const fields = {
   nodes,
   how: z.enum(['sigterm', 'sigkill']).describe('asked to end, or killed'),
@@ -15,6 +19,7 @@ export const restart: FaultKind<InferSpec<typeof fields>> = {
   name: 'restart',
   fields,
   effect: 'restarted',
+  // These variants are tried when the lab generates random faults to search for bugs.
   exploreVariants: {
     restart: { fields: { how: 'sigterm' }, victims: ['one'], only: 'random' },
     'restart-killed': { fields: { how: 'sigkill' }, victims: ['one'], only: 'random' },
@@ -23,29 +28,40 @@ export const restart: FaultKind<InferSpec<typeof fields>> = {
     does: 'Sends SIGTERM or SIGKILL, and starts the node again.',
     proof: 'The node answers, and its process is newer than the fault.',
   },
-  createExamples: ({ nodes: [first] }) => ({
-    asked: { nodes: [first], how: 'sigterm' },
-    killed: { nodes: [first], how: 'sigkill' },
+  createExamples: (layout) => ({
+    asked: { nodes: [layout.nodes[0]], how: 'sigterm' },
+    killed: { nodes: [layout.nodes[0]], how: 'sigkill' },
   }),
-  create: (spec, cluster) => onProcesses(spec.nodes, cluster, stepsOf(spec)),
+  create: (spec, cluster) => onProcesses(spec.nodes, cluster, createRestartSteps(spec)),
 };
 
-function stepsOf({ how }: InferSpec<typeof fields>): ProcessSteps {
+function createRestartSteps({ how }: InferSpec<typeof fields>): ProcessSteps {
   return {
     kind: 'restart',
     means: `${how === 'sigkill' ? 'SIGKILL' : 'SIGTERM'} and a restart of`,
     inject: async (node, time) => {
-      const at = time.epochMs();
-      await (how === 'sigkill' ? node.kill() : node.stop());
+      const beganAt = time.epochMs();
+      if (how === 'sigkill') await node.kill();
+      else await node.stop();
+
       await node.start();
-      return at;
+      return beganAt;
     },
-    // Starting a node that runs only tells since when.
-    heal: async (node) => (await node.start()).launchedAt,
-    check: (node, { life }, before) => ({
-      claim: `${node}: its process started after the fault`,
-      holds: life !== null && before.life !== null && life !== before.life,
-    }),
+    heal: async (node) => {
+      // The node is already running, so `start` changes nothing and only returns when its process was launched.
+      const { launchedAt } = await node.start();
+      return launchedAt;
+    },
+    check: (nodeName, status, statusBefore) => {
+      // Each start of a process has its own ID, which is null while the process does not run.
+      const isRunning = status.life !== null;
+      const wasRunning = statusBefore.life !== null;
+      const isNewProcess = status.life !== statusBefore.life;
+      return {
+        claim: `${nodeName}: its process started after the fault`,
+        holds: isRunning && wasRunning && isNewProcess,
+      };
+    },
     port: { wanted: 'answered' },
   };
 }

@@ -1,6 +1,7 @@
 /**
- * Faults of a node's whole state. `wipe` destroys it, `backup` copies it, and `restore` goes back to the last copy.
- * The evidence compares checksums of the state before and after.
+ * Defines three faults that act on a node's whole stored state. `wipe` deletes the state, `backup` copies it, and
+ * `restore` replaces it with the last copy. Each fault proves its effect by comparing checksums of the state before the
+ * change, after the change and in the backup.
  */
 import type { ClusterNode, StateChange, StateChecksums } from '../core/cluster.ts';
 import type { FaultKind } from '../core/fault-kind.ts';
@@ -12,65 +13,82 @@ import { kill } from './kill.ts';
 import { offered } from './parts/offered.ts';
 import { extendFault } from './parts/on-top.ts';
 
-interface Change {
+/** The properties in which the three faults differ. */
+interface StateFaultDefinition {
+  /** The name of the fault in reports. */
   readonly label: string;
-  readonly base: FaultKind<NodesSpec>;
-  readonly means: string;
+  /** The fault that keeps the node from running while its state is changed: `kill` or `freeze`. */
+  readonly baseKind: FaultKind<NodesSpec>;
+  /** Describes what happens to the state, for reports and for the reference documentation. */
+  readonly description: string;
+  /** Describes the condition that `isProven` checks, for the reference documentation. */
   readonly proof: string;
-  readonly holds: (sums: StateChecksums) => boolean;
+  /** Returns whether the checksums show that the fault took effect. An empty checksum means that there is no data. */
+  readonly isProven: (checksums: StateChecksums) => boolean;
 }
 
-export const wipe = changing('wipe', {
+export const wipe = createStateFaultKind('wipe', {
   label: 'state destroyed',
-  base: kill,
-  means: 'all state is deleted',
+  baseKind: kill,
+  description: 'all state is deleted',
   proof: 'The node had state, and has none.',
-  holds: ({ before, after }) => before !== '' && after === '',
+  isProven: (checksums) => checksums.before !== '' && checksums.after === '',
 });
 
-export const backup = changing('backup', {
+export const backup = createStateFaultKind('backup', {
   label: 'backup',
-  base: freeze,
-  means: 'the state is copied',
+  baseKind: freeze,
+  description: 'the state is copied',
   proof: 'The state did not change while it was copied.',
-  holds: (sums) => sums.before !== '' && sums.before === sums.backup,
+  isProven: (checksums) => checksums.before !== '' && checksums.before === checksums.backup,
 });
 
-export const restore = changing('restore', {
+export const restore = createStateFaultKind('restore', {
   label: 'old state restored',
-  base: kill,
-  means: 'the last backup replaces the state',
+  baseKind: kill,
+  description: 'the last backup replaces the state',
   proof: 'The state equals the backup, and was different before.',
-  holds: (sums) => sums.before !== sums.after && sums.after === sums.backup,
+  isProven: (checksums) => checksums.before !== checksums.after && checksums.after === checksums.backup,
 });
 
-function changing(name: StateChange, { label, base, means, proof, holds }: Change): FaultKind<NodesSpec> {
-  const check = async (node: ClusterNode): Promise<EvidenceCheck> => {
-    const sums = await offered(node.changeState?.(name));
-    const [before, after, saved] = [sums.before, sums.after, sums.backup].map((sum) => sum || '–');
+function createStateFaultKind(name: StateChange, definition: StateFaultDefinition): FaultKind<NodesSpec> {
+  const { label, baseKind, description, proof, isProven } = definition;
+
+  const changeStateAndCheck = async (node: ClusterNode): Promise<EvidenceCheck> => {
+    const checksums = await offered(node.changeState?.(name));
+    const beforeText = formatChecksum(checksums.before);
+    const afterText = formatChecksum(checksums.after);
+    const backupText = formatChecksum(checksums.backup);
     return {
-      claim: `${node.name}: checksum of its state ${before} → ${after}; of its backup ${saved}`,
-      holds: holds(sums),
+      claim: `${node.name}: checksum of its state ${beforeText} → ${afterText}; of its backup ${backupText}`,
+      holds: isProven(checksums),
     };
   };
+
   return {
     name,
     label,
     needs: 'changeState',
-    effect: base === kill ? 'stopped' : 'frozen',
-    destroysState: base === kill,
-    docs: { does: `As \`${base.name}\`, and ${means}.`, proof },
-    createExamples: ({ nodes: [first] }) => ({ 'one node': { nodes: [first] } }),
-    // A backup freezes the node, and there is no restore without a backup.
-    findUnsupportedReason: (spec, cluster) =>
-      name === 'wipe' ? null : (freeze.findUnsupportedReason?.(spec, cluster) ?? null),
+    effect: baseKind === kill ? 'stopped' : 'frozen',
+    destroysState: baseKind === kill,
+    docs: { does: `As \`${baseKind.name}\`, and ${description}.`, proof },
+    createExamples: (layout) => ({ 'one node': { nodes: [layout.nodes[0]] } }),
+    findUnsupportedReason: (spec, cluster) => {
+      if (name === 'wipe') return null;
+      // `backup` freezes the node, and `restore` needs an earlier backup, so both depend on support for `freeze`.
+      return freeze.findUnsupportedReason?.(spec, cluster) ?? null;
+    },
     create: (spec, cluster) => {
-      const affected = cluster.nodes.filter((node) => spec.nodes.includes(node.name));
-      return extendFault(base.create(spec, cluster), {
+      const affectedNodes = cluster.nodes.filter((node) => spec.nodes.includes(node.name));
+      return extendFault(baseKind.create(spec, cluster), {
         name,
-        means,
-        change: () => allOrFirstError(affected.map(check)),
+        means: description,
+        change: () => allOrFirstError(affectedNodes.map(changeStateAndCheck)),
       });
     },
   };
+}
+
+function formatChecksum(checksum: string): string {
+  return checksum === '' ? '–' : checksum;
 }

@@ -1,4 +1,8 @@
-/** Holds a system call on a file and kills the node in it, or fails that call. At the heal, the node runs again. */
+/**
+ * Defines the fault `syscall`, which uses strace to intercept a system call that a node makes on a file. The fault
+ * either suspends the call and kills the node in the middle of it, or makes the call fail with an error. When the fault
+ * is healed, a node that has ended is started again.
+ */
 import { z } from 'zod';
 import { FILE_CALLS } from '../core/cluster.ts';
 import type { FaultKind } from '../core/fault-kind.ts';
@@ -7,6 +11,7 @@ import type { InferSpec } from '../core/fault-spec.ts';
 import { offered } from './parts/offered.ts';
 import { onProcesses } from './parts/process.ts';
 
+/** The schemas of the fault's options. */
 const fields = {
   nodes,
   call: z.enum(FILE_CALLS),
@@ -26,6 +31,7 @@ export const syscall: FaultKind<InferSpec<typeof fields>> = {
   fields,
   needs: 'syscalls',
   effect: 'stopped',
+  // These variants are tried by a sweep, which injects one fault at a time at each point of a recorded run.
   sweepVariants: {
     'kill-in': { rank: 7, point: 'syscall', description: 'the node is killed in it' },
     EIO: { rank: 12, point: 'syscall', fields: { how: 'EIO' }, description: 'it fails with EIO' },
@@ -35,25 +41,29 @@ export const syscall: FaultKind<InferSpec<typeof fields>> = {
     does: 'Waits up to 5 s for the call. A node may end after an error, and is then started again.',
     proof: 'strace has seen the call.',
   },
-  createExamples: ({ nodes: [first] }) => ({
-    flush: { nodes: [first], call: 'fdatasync', file: '/var/lib/*/*/*/*.mdb' },
+  createExamples: (layout) => ({
+    flush: { nodes: [layout.nodes[0]], call: 'fdatasync', file: '/var/lib/*/*/*/*.mdb' },
   }),
   create: (spec, cluster) => {
-    const hit = new Set<string>();
+    const interceptedNodes = new Set<string>();
     return onProcesses(spec.nodes, cluster, {
       kind: 'syscall',
       means: `strace: ${spec.how} at ${spec.call} on ${spec.file} of`,
       inject: async (node, time) => {
-        const at = time.epochMs();
-        if (await offered(node.syscalls).hit(spec, spec.how)) hit.add(node.name);
-        return at;
+        const beganAt = time.epochMs();
+        const wasIntercepted = await offered(node.syscalls).hit(spec, spec.how);
+        if (wasIntercepted) interceptedNodes.add(node.name);
+        return beganAt;
       },
       heal: async (node) => {
         await node.awaitRestart?.();
         await node.start();
         return Date.now();
       },
-      check: (node) => ({ claim: `${node} has made that call`, holds: hit.has(node) }),
+      check: (nodeName) => ({
+        claim: `${nodeName} has made that call`,
+        holds: interceptedNodes.has(nodeName),
+      }),
     });
   },
 };

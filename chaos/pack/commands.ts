@@ -1,4 +1,11 @@
-/** The commands of the lab that concern evidence packs. Each returns its exit code. */
+/**
+ * Implements the lab's commands `pack` and `verify`. Each function returns the exit code of its command.
+ *
+ * This folder creates and verifies evidence packs. An evidence pack is a signed archive of the results of one run, or
+ * of a gate (the set of scenarios that every change must pass). A third party can verify a pack without repeating the
+ * runs. Read `manifest.ts` for the format, `pack-writer.ts` for the creation and `verification.ts` for the
+ * verification.
+ */
 import { randomUUID } from 'node:crypto';
 import { existsSync, realpathSync, statSync } from 'node:fs';
 import { rename, rm } from 'node:fs/promises';
@@ -16,64 +23,83 @@ import { verifyPack } from './verify.ts';
 import { writePack } from './write.ts';
 
 export interface PackOptions {
+  /** The run or gate to pack, given as a directory, as an ID, or as `latest`. */
   readonly run: string;
+  /** The directory in which a run is looked up by its ID. */
   readonly results: string;
+  /** The path of the private signing key. The key is created if the file does not exist. */
   readonly key: string;
-  /** null: beside the run's directory */
+  /** The path of the pack to write. If it is null, the pack is written next to the run's directory. */
   readonly out: string | null;
 }
 
 export interface VerifyOptions {
+  /** The path of the pack. */
   readonly pack: string;
+  /** The fingerprint of the key that must have signed the pack. If it is null, the result is at best inconclusive. */
   readonly trust: string | null;
-  /** only a pack with all scenarios of the target's fixed gate passes */
+  /** Whether the pack passes only if it contains all scenarios of the target's gate. */
   readonly needsWholeGate: boolean;
-  /** The user has named the target, so the pack of any other is refused. */
+  /** Whether the pack of another target (system under test) is refused. It is true if the user has named a target. */
   readonly needsSameTarget: boolean;
 }
 
-/** Signs what the directory holds, and judges nothing. */
-export async function packEvidence(command: PackOptions): Promise<number> {
-  const directory = findRun(command.run, command.results);
-  const file = command.out ?? `${directory}.evidence.tar.gz`;
-  const place = realPlaceOf(file);
-  checkPlaces(directory, realPlaceOf(command.key), place);
-  const key = loadKey(command.key);
-  if (key.isNew) console.log(`created a new key: ${command.key}`);
-  const found = readRunOrGate(directory);
-  const run = 'gateId' in found ? found.gateId : found.runId;
-  // An earlier pack stays until the new one is complete.
-  const draft = `${place}.${randomUUID()}.part`;
+/** Signs and archives the files of a run or a gate as they are, without checking the results. */
+export async function packEvidence(options: PackOptions): Promise<number> {
+  const runDirectory = findRun(options.run, options.results);
+  const packPath = options.out ?? `${runDirectory}.evidence.tar.gz`;
+  const realPackPath = resolveRealPath(packPath);
+  checkPaths(runDirectory, resolveRealPath(options.key), realPackPath);
+
+  const key = loadKey(options.key);
+  if (key.isNew) console.log(`created a new key: ${options.key}`);
+
+  const results = readRunOrGate(runDirectory);
+  const runOrGateId = 'gateId' in results ? results.gateId : results.runId;
+
+  // The pack is first written to a temporary file, so that an existing pack is replaced only by a complete pack.
+  const temporaryPath = `${realPackPath}.${randomUUID()}.part`;
   try {
-    const count = writePack(directory, { ...found, run }, key, draft);
-    // Asynchronous, so that a Ctrl-C during the packing is seen before the exit code is chosen.
-    await rename(draft, place);
-    console.log(`${oneLine(file)}: ${count} files, signed by\n${key.fingerprint}`);
+    const fileCount = writePack(runDirectory, { ...results, run: runOrGateId }, key, temporaryPath);
+    // The rename is asynchronous on purpose. It lets the event loop handle a Ctrl-C that was pressed during the
+    // synchronous packing, before the exit code is chosen.
+    await rename(temporaryPath, realPackPath);
+    console.log(`${oneLine(packPath)}: ${fileCount} files, signed by\n${key.fingerprint}`);
     return EXIT_CODES.pass;
   } finally {
-    await rm(draft, { force: true });
+    await rm(temporaryPath, { force: true });
   }
 }
 
-export async function performVerify(
-  { pack, trust, needsWholeGate, needsSameTarget }: VerifyOptions,
-  target: Target | null,
-): Promise<number> {
-  if (!existsSync(pack)) throw new UsageError(`there is no file ${pack}`);
+/**
+ * Verifies a pack and prints the result.
+ *
+ * @param target The verifier's own definition of the system under test, or null if the verifier has none.
+ */
+export async function performVerify(options: VerifyOptions, target: Target | null): Promise<number> {
+  const { pack: packPath, trust: trustedFingerprint, needsWholeGate, needsSameTarget } = options;
+  if (!existsSync(packPath)) throw new UsageError(`there is no file ${packPath}`);
+
   try {
-    const verified = await verifyPack(pack, trust, target);
-    const foreignRun = verified.runs.find(({ results }) => results.target !== target?.name);
-    if (needsSameTarget && foreignRun !== undefined)
+    const verifiedPack = await verifyPack(packPath, trustedFingerprint, target);
+    const otherTargetRun = verifiedPack.runs.find(({ results }) => results.target !== target?.name);
+    if (needsSameTarget && otherTargetRun !== undefined)
       throw new PackRefusedError(
-        `it is a pack of the target ${foreignRun.results.target}, not of ${target?.name}`,
+        `it is a pack of the target ${otherTargetRun.results.target}, not of ${target?.name}`,
       );
 
-    process.stdout.write(renderVerified(verified, trust !== null, target));
-    const isTooLittle = needsWholeGate && !verified.isWholeGate;
-    if (isTooLittle) console.log('NOT THE WHOLE GATE: the packer may have left out runs that failed.');
-    // A run that ended early may be a failed run that the packer has cut. A script must not take that for a pass.
-    const hasEarly = verified.runs.some(({ results }) => unjudgedIn(results).length > 0);
-    return trust === null || isTooLittle || hasEarly ? EXIT_CODES.inconclusive : EXIT_CODES.pass;
+    const isSignerTrusted = trustedFingerprint !== null;
+    process.stdout.write(renderVerified(verifiedPack, isSignerTrusted, target));
+
+    const lacksRequiredScenarios = needsWholeGate && !verifiedPack.isWholeGate;
+    if (lacksRequiredScenarios)
+      console.log('NOT THE WHOLE GATE: the packer may have left out runs that failed.');
+
+    // A run that appears to have ended early may be a failed run whose history the pack's author has truncated. The
+    // exit code must not report such a pack as a pass.
+    const hasUnevaluatedScenarios = verifiedPack.runs.some(({ results }) => unjudgedIn(results).length > 0);
+    const isConclusive = isSignerTrusted && !lacksRequiredScenarios && !hasUnevaluatedScenarios;
+    return isConclusive ? EXIT_CODES.pass : EXIT_CODES.inconclusive;
   } catch (error) {
     if (!(error instanceof PackRefusedError)) throw error;
     console.log(`REFUSED: ${error.message}`);
@@ -81,20 +107,27 @@ export async function performVerify(
   }
 }
 
-/** A pack takes the files of the run's directory. It must hold neither the private key nor itself. */
-function checkPlaces(directory: string, key: string, out: string): void {
-  if (out === key) throw new UsageError('--out must not be the file of the key');
-  if (existsSync(out) && !statSync(out).isFile())
+/**
+ * Throws a `UsageError` if the paths of the key and the pack are unsafe. The files in the run's directory go into the
+ * pack, so that directory must contain neither the private key nor the pack itself.
+ */
+function checkPaths(runDirectory: string, keyPath: string, packPath: string): void {
+  if (packPath === keyPath) throw new UsageError('--out must not be the file of the key');
+  if (existsSync(packPath) && !statSync(packPath).isFile())
     throw new UsageError('--out must not be a directory, a pipe or a device');
-  for (const [option, file] of Object.entries({ key, out })) {
-    if (file.startsWith(directory + path.sep))
+
+  const pathsByOption = { key: keyPath, out: packPath };
+  for (const [option, file] of Object.entries(pathsByOption)) {
+    if (file.startsWith(runDirectory + path.sep))
       throw new UsageError(`--${option} must not be in the directory that is packed: ${file}`);
   }
 }
 
-/** Resolves links, also on the way to a file that does not exist yet. */
-function realPlaceOf(file: string): string {
+/** Resolves the symbolic links in a path. Unlike `realpathSync`, it also works if the file does not exist yet. */
+function resolveRealPath(file: string): string {
   if (existsSync(file)) return realpathSync(file);
+
   const parent = path.dirname(file);
-  return parent === file ? file : path.join(realPlaceOf(parent), path.basename(file));
+  const isRoot = parent === file;
+  return isRoot ? file : path.join(resolveRealPath(parent), path.basename(file));
 }

@@ -1,6 +1,9 @@
 /**
- * Judges a finished run again from its files alone: every checker reads the history once more, and the verdict is
- * worked out anew. Every difference from the recorded results is reported.
+ * Evaluates a finished run again, using nothing but the run's files. The command `verify` does this to detect results
+ * that have been edited.
+ *
+ * Every checker (the code that evaluates one claim about the system) reads the run's history (its log of operations and
+ * faults) again, and the verdict is computed again. Every difference from the recorded results is reported.
  */
 import path from 'node:path';
 import { isDeepStrictEqual } from 'node:util';
@@ -13,7 +16,7 @@ import type { Results } from '../core/run/results.ts';
 import { judging } from '../workloads/custom/index.ts';
 import { ANY_TARGET } from '../compose/schema.ts';
 import { FILES, readEvidence, readResults, RunUnreadableError } from '../core/run/run-directory.ts';
-import { Judgement as HistoryJudgement } from '../core/run/judgement.ts';
+import { Judgement as HistoryEvaluator } from '../core/run/judgement.ts';
 import type { TargetSchema } from '../core/scenario/target-schema.ts';
 import type { Target } from '../core/target.ts';
 import { unprovenOf, verdictOf } from '../core/run/verdict.ts';
@@ -24,194 +27,249 @@ import type { InferOp } from '../core/history/op.ts';
 import { LAB_EVENTS, FAULT_EVENT } from '../core/history/events.ts';
 
 export interface Judgement {
-  /** as recorded */
+  /** The results that the run has recorded in results.json. */
   readonly results: Results;
+  /** The results of the checkers in the new evaluation. */
   readonly checks: readonly CheckerResult[];
-  /** empty: everything matches the recorded results */
+  /** One message for each difference from the recorded results. The list is empty if everything matches. */
   readonly differences: readonly string[];
 }
 
+/** The event at the start of a history, which identifies the run and lists its claims. */
+type RunHeader = InferOp<typeof LAB_EVENTS.run>['value'];
+
+/** The facts that are recomputed from the history, in order to compare them with results.json. */
+interface HistorySummary {
+  /** All run headers in the history. A valid history has at most one. */
+  readonly runHeaders: readonly RunHeader[];
+  readonly checks: readonly CheckerResult[];
+  readonly measurements: readonly object[];
+  readonly callCounts: Results['calls'];
+  readonly faultCount: number;
+  /** Whether the history contains nothing but the run header and the lab's monitoring of the nodes. */
+  readonly hasNoScenarioActivity: boolean;
+  /** The sections of the history, one for each scenario, if several scenarios have shared a cluster. */
+  readonly chapters: Results['chapters'];
+  readonly faultEvents: readonly InferOp<typeof FAULT_EVENT>[];
+  readonly chapterEvents: readonly InferOp<typeof LAB_EVENTS.chapter>[];
+}
+
 /**
- * @param known the verifier's own copy of a target. It applies only if the run has its name. Any other run gets the
- *   checkers that every target file has
- * @throws RunUnreadableError
+ * Evaluates the run in a directory again, and compares the outcome with the recorded results.
+ *
+ * @param verifierTarget The verifier's own definition of a target (a system under test), or null. It is used only if
+ *   the run names the same target. Any other run is evaluated with the standard checkers that all target files have.
+ * @throws RunUnreadableError if a file of the run is missing or invalid.
  */
-export async function judgeAgain(directory: string, known: Target | null): Promise<Judgement> {
+export async function judgeAgain(directory: string, verifierTarget: Target | null): Promise<Judgement> {
   const results = readResults(directory);
   const { proofs } = readEvidence(directory);
-  const { interrupted, cleanUp } = results;
-  const file = path.join(directory, FILES.history);
-  const target = known?.name === results.target ? known : null;
-  const shipped = shippedAs(results, target);
-  const again = await readAgain(file, results, target ?? ANY_TARGET).catch((error: unknown) => {
-    if (error instanceof HistoryUnreadableError)
-      throw new RunUnreadableError(`${FILES.history}: ${error.message}`);
-    throw error;
-  });
-  const { checks, faults } = again;
+  const target = verifierTarget?.name === results.target ? verifierTarget : null;
+  const shippedScenario = shippedAs(results, target);
+
+  const historyFile = path.join(directory, FILES.history);
+  const history = await summarizeHistory(historyFile, results, target ?? ANY_TARGET).catch(
+    (error: unknown) => {
+      if (error instanceof HistoryUnreadableError)
+        throw new RunUnreadableError(`${FILES.history}: ${error.message}`);
+      throw error;
+    },
+  );
+
+  const { checks, faultCount } = history;
   const aborts = results.aborts.map(readAbort);
-  const isUnsupported = aborts.some(({ kind }) => kind === 'unsupported');
   const { verdict, reasons } = verdictOf({
     checks,
     proofs,
     aborts,
-    leftovers: cleanUp.leftovers,
-    faults,
-    interrupted,
+    leftovers: results.cleanUp.leftovers,
+    faults: faultCount,
+    interrupted: results.interrupted,
   });
-  return {
-    results,
-    checks,
-    differences: [
-      ...differencesOfHistory(again, results),
-      ...differencesOfName(results),
-      ...(target === null || shipped === undefined
-        ? []
-        : differencesOfSteps(directory, { ...results, verdict }, again, {
-            target,
-            scenario: shipped,
-          })),
-      ...differencesOfProperties(propertiesOf(again.begun[0]), results, shipped),
-      ...(isUnsupported && !again.mayBeUnsupported
-        ? ['it says unsupported, but its history was played']
-        : []),
-      ...(isUnsupported && proofs.length > 0 ? ['it says unsupported, but has proofs of faults'] : []),
-      ...differencesOfBackend(results),
-      ...differencesOfChecks(results.checks, checks),
-      ...(verdict === results.verdict ? [] : [`the verdict is ${verdict}, not ${results.verdict}`]),
-      ...(isSame(results.reasons, reasons) ? [] : ['the reasons of the verdict differ']),
-      ...(results.unproven === (unprovenOf({ faults, proofs })[0] ?? null)
-        ? []
-        : ['it differs in which fault is not proven']),
-    ],
-  };
+
+  const differences = [...compareWithHistory(history, results), ...checkNames(results)];
+  if (target !== null && shippedScenario !== undefined) {
+    const shipped = { target, scenario: shippedScenario };
+    differences.push(...differencesOfSteps(directory, { ...results, verdict }, history, shipped));
+  }
+  differences.push(...compareProperties(getProperties(history.runHeaders[0]), results, shippedScenario));
+
+  // An unsupported scenario is aborted before its first step, so it can have neither activity nor injected faults.
+  const isRecordedAsUnsupported = aborts.some(({ kind }) => kind === 'unsupported');
+  if (isRecordedAsUnsupported) {
+    if (!history.hasNoScenarioActivity) differences.push('it says unsupported, but its history was played');
+    if (proofs.length > 0) differences.push('it says unsupported, but has proofs of faults');
+  }
+
+  differences.push(...checkBackend(results), ...compareChecks(results.checks, checks));
+  if (verdict !== results.verdict) differences.push(`the verdict is ${verdict}, not ${results.verdict}`);
+  if (!isSame(results.reasons, reasons)) differences.push('the reasons of the verdict differ');
+
+  // The results record only the first reason why the effect of a fault could not be proven.
+  const unprovenReasons = unprovenOf({ faults: faultCount, proofs });
+  const firstUnprovenReason = unprovenReasons[0] ?? null;
+  if (results.unproven !== firstUnprovenReason) differences.push('it differs in which fault is not proven');
+
+  return { results, checks, differences };
 }
 
-/** Such a run is not checked. Only the packer knows why it ended, and whether its history is whole. */
+/**
+ * Returns the names of a run's scenarios that no checker has evaluated. If the run ended early, that is the run's own
+ * scenario. Otherwise it is the scenarios that the run has skipped.
+ */
+export function unjudgedIn(results: Results): readonly string[] {
+  if (hasEndedEarly(results)) return [results.scenario];
+
+  const skippedScenarios = scenariosIn(results).filter(({ isSkipped }) => isSkipped);
+  return skippedScenarios.map(({ name }) => name);
+}
+
+/**
+ * Returns whether the run was interrupted or aborted. Such a run cannot be verified, because only the author of the
+ * pack knows why the run ended and whether its history is complete.
+ */
 function hasEndedEarly({ interrupted, aborts }: Results): boolean {
   return interrupted || aborts.length > 0;
 }
 
-/** The scenarios of a run that no checker has judged: itself if it ended early, else the chapters that it skipped. */
-export function unjudgedIn(results: Results): readonly string[] {
-  if (hasEndedEarly(results)) return [results.scenario];
-  return scenariosIn(results).flatMap(({ name, isSkipped }) => (isSkipped ? name : []));
-}
+/** Reads the history file in a single pass, runs the checkers on it, and collects the events that are compared. */
+async function summarizeHistory(
+  file: string,
+  results: Results,
+  target: TargetSchema,
+): Promise<HistorySummary> {
+  const runHeaders: RunHeader[] = [];
+  const faultEvents: InferOp<typeof FAULT_EVENT>[] = [];
+  const chapterEvents: InferOp<typeof LAB_EVENTS.chapter>[] = [];
+  let hasNoScenarioActivity = true;
 
-/** The parts of results.json that can be recomputed from the history. */
-interface Again {
-  /** each line that names a run */
-  readonly begun: readonly InferOp<typeof LAB_EVENTS.run>['value'][];
-  readonly checks: readonly CheckerResult[];
-  readonly measurements: readonly object[];
-  readonly calls: Results['calls'];
-  readonly faults: number;
-  readonly mayBeUnsupported: boolean;
-  readonly chapters: Results['chapters'];
-  readonly faultLines: readonly InferOp<typeof FAULT_EVENT>[];
-  readonly chapterLines: readonly InferOp<typeof LAB_EVENTS.chapter>[];
-}
+  const createEvaluator = (): HistoryEvaluator => {
+    const properties = getProperties(runHeaders[0]);
+    const targetWithWorkloads = judging(target, properties.claims);
+    return new HistoryEvaluator(targetWithWorkloads, properties, results.nodes);
+  };
 
-/** One pass over the history. */
-async function readAgain(file: string, results: Results, target: TargetSchema): Promise<Again> {
-  const begun: Again['begun'][number][] = [];
-  let judgement: HistoryJudgement | null = null;
-  const judgementOf = (): HistoryJudgement =>
-    (judgement ??= new HistoryJudgement(
-      judging(target, propertiesOf(begun[0]).claims),
-      propertiesOf(begun[0]),
-      results.nodes,
-    ));
-  let mayBeUnsupported = true;
-  const faultLines: InferOp<typeof FAULT_EVENT>[] = [];
-  const chapterLines: InferOp<typeof LAB_EVENTS.chapter>[] = [];
+  // The checkers depend on the claims in the run header, so the evaluator is created after the first event is read.
+  let evaluator: HistoryEvaluator | null = null;
   for await (const op of readHistory(file)) {
-    // An unsupported scenario ends before its first step. Until then, the lab only monitors the nodes.
-    mayBeUnsupported &&= LAB_EVENTS.run.is(op) || target.isMonitoring?.(op) === true;
-    if (LAB_EVENTS.run.is(op)) begun.push(op.value);
-    if (FAULT_EVENT.is(op)) faultLines.push(op);
-    if (LAB_EVENTS.chapter.is(op)) chapterLines.push(op);
-    judgementOf().add(op);
+    if (hasNoScenarioActivity) {
+      hasNoScenarioActivity = LAB_EVENTS.run.is(op) || target.isMonitoring?.(op) === true;
+    }
+    if (LAB_EVENTS.run.is(op)) runHeaders.push(op.value);
+    if (FAULT_EVENT.is(op)) faultEvents.push(op);
+    if (LAB_EVENTS.chapter.is(op)) chapterEvents.push(op);
+
+    evaluator ??= createEvaluator();
+    evaluator.add(op);
   }
-  const { tally, measurements, chapters } = judgementOf();
-  const checks = judgementOf().checks(!hasEndedEarly(results));
+  // If the history is empty, the loop has not created the evaluator.
+  evaluator ??= createEvaluator();
+
+  const isHistoryComplete = !hasEndedEarly(results);
+  const checks = evaluator.checks(isHistoryComplete);
   return {
-    begun,
+    runHeaders,
     checks,
-    measurements,
-    calls: tally.counts,
-    faults: tally.faults,
-    mayBeUnsupported,
-    chapters,
-    faultLines,
-    chapterLines,
+    measurements: evaluator.measurements,
+    callCounts: evaluator.tally.counts,
+    faultCount: evaluator.tally.faults,
+    hasNoScenarioActivity,
+    chapters: evaluator.chapters,
+    faultEvents,
+    chapterEvents,
   };
 }
 
-function propertiesOf(begun: Again['begun'][number] | undefined): Properties {
-  return { claims: begun?.claims ?? {}, exceptions: begun?.exceptions ?? {} };
+/** Returns a run's properties, which are its claims and its exceptions (the checkers that it has switched off). */
+function getProperties(header: RunHeader | undefined): Properties {
+  return { claims: header?.claims ?? {}, exceptions: header?.exceptions ?? {} };
 }
 
-/** A run is judged by what it recorded. Under the name of a shipped scenario, that must be what the lab ships. */
-function differencesOfProperties(
-  recorded: Properties,
+// Each of the following functions returns one message for each problem that it finds.
+
+/**
+ * Compares the claims and exceptions in the history with those in the results. A run is evaluated against the claims
+ * in its own history. If the run has the name of a scenario that ships with the verifier's target, those claims must
+ * therefore also equal the claims of the shipped scenario.
+ */
+function compareProperties(
+  historyProperties: Properties,
   results: Results,
-  shipped?: Properties,
+  shippedProperties?: Properties,
 ): readonly string[] {
-  const shown = (results.exceptions ?? []).map(({ checker, reason }) => [checker, reason]);
-  const { claims, exceptions } = shipped ?? recorded;
-  return [
-    ...(isSame(shown, Object.entries(recorded.exceptions)) ? [] : ['its exceptions differ from the history']),
-    ...(isSame({ claims, exceptions }, recorded)
-      ? []
-      : [`it has other checks than the lab's ${results.scenario}`]),
-  ];
+  const differences: string[] = [];
+
+  const exceptionsInResults = (results.exceptions ?? []).map(({ checker, reason }) => [checker, reason]);
+  const exceptionsInHistory = Object.entries(historyProperties.exceptions);
+  if (!isSame(exceptionsInResults, exceptionsInHistory))
+    differences.push('its exceptions differ from the history');
+
+  const { claims, exceptions } = shippedProperties ?? historyProperties;
+  if (!isSame({ claims, exceptions }, historyProperties))
+    differences.push(`it has other checks than the lab's ${results.scenario}`);
+
+  return differences;
 }
 
-function differencesOfHistory(again: Again, results: Results): readonly string[] {
-  return [
-    ...differencesOfRun(again.begun, results),
-    ...(isDeepStrictEqual(again.calls, results.calls) ? [] : ['the counts of calls differ from the history']),
-    ...(isSame(again.chapters ?? [], results.chapters ?? []) ? [] : ['its chapters differ from the history']),
-    ...(isSame(again.measurements, results.measurements)
-      ? []
-      : ['the measured times differ from the history']),
-  ];
+function compareWithHistory(history: HistorySummary, results: Results): readonly string[] {
+  const differences = [...compareRunHeaders(history.runHeaders, results)];
+  if (!isDeepStrictEqual(history.callCounts, results.calls))
+    differences.push('the counts of calls differ from the history');
+  if (!isSame(history.chapters ?? [], results.chapters ?? []))
+    differences.push('its chapters differ from the history');
+  if (!isSame(history.measurements, results.measurements))
+    differences.push('the measured times differ from the history');
+  return differences;
 }
 
-/** A run without checks may have ended before its first line. */
-function differencesOfRun(begun: Again['begun'], results: Results): readonly string[] {
-  const [first, ...more] = begun;
-  if (more.length > 0) return [`the history has ${begun.length} runs`];
-  if (first === undefined) return results.checks.length > 0 ? ['the history does not name its run'] : [];
-  const names = ['runId', 'scenario', 'backend', 'seed', 'nodes'] as const;
-  return names.every((name) => isDeepStrictEqual(first[name], results[name]))
-    ? []
-    : ['the history belongs to another run'];
+/** Checks that the history belongs to the same run as the results. */
+function compareRunHeaders(runHeaders: readonly RunHeader[], results: Results): readonly string[] {
+  if (runHeaders.length > 1) return [`the history has ${runHeaders.length} runs`];
+
+  const [header] = runHeaders;
+  if (header === undefined) {
+    // A run may end before it has written its header, but then it cannot have any check results.
+    return results.checks.length > 0 ? ['the history does not name its run'] : [];
+  }
+
+  const identifyingFields = ['runId', 'scenario', 'backend', 'seed', 'nodes'] as const;
+  const isSameRun = identifyingFields.every((field) => isDeepStrictEqual(header[field], results[field]));
+  return isSameRun ? [] : ['the history belongs to another run'];
 }
 
-function differencesOfBackend({ backend, environment }: Results): readonly string[] {
-  const hadEngine = environment.engine !== null;
-  if (hadEngine === (backend === 'containers')) return [];
-  return [`it names ${backend} and ${hadEngine ? 'a' : 'no'} container engine`];
+/** Checks that the results name a container engine if, and only if, the nodes ran in containers. */
+function checkBackend({ backend, environment }: Results): readonly string[] {
+  const hasEngine = environment.engine !== null;
+  const usesContainers = backend === 'containers';
+  if (hasEngine === usesContainers) return [];
+  return [`it names ${backend} and ${hasEngine ? 'a' : 'no'} container engine`];
 }
 
-/** `verify` prints both names, so neither may contain text that reads as a result or as another target's name. */
-function differencesOfName({ scenario, target }: Results): readonly string[] {
-  const areNames = [scenario, target].every((name) => Name.safeParse(name).success);
-  return areNames ? [] : ['its scenario or its target has an invalid name'];
+/**
+ * Checks that the names of the scenario and the target are plain identifiers. The command `verify` prints both names,
+ * so free text could imitate a result or the name of another target.
+ */
+function checkNames({ scenario, target }: Results): readonly string[] {
+  const areNamesValid = [scenario, target].every((name) => Name.safeParse(name).success);
+  return areNamesValid ? [] : ['its scenario or its target has an invalid name'];
 }
 
-function differencesOfChecks(written: Results['checks'], found: readonly CheckerResult[]): readonly string[] {
-  const names = [...new Set([...written, ...found].map(({ checker }) => checker))];
-  return names.flatMap((name) => {
-    const [before, twice] = written.filter(({ checker }) => checker === name);
-    const now = found.find(({ checker }) => checker === name);
-    if (twice !== undefined) return [`${name}: is judged twice`];
-    if (before === undefined) return [`${name}: was not written down`];
-    if (now === undefined) return [`${name}: does not judge this scenario`];
-    if (before.verdict !== now.verdict)
-      return [`${name}: ${now.verdict}, not ${before.verdict}: ${now.detail}`];
-    return isSame(before, now) ? [] : [`${name}: ${now.detail}, not: ${before.detail}`];
+/** Compares the recorded result of each checker with the result of the new evaluation. */
+function compareChecks(
+  recordedChecks: Results['checks'],
+  recomputedChecks: readonly CheckerResult[],
+): readonly string[] {
+  const allChecks = [...recordedChecks, ...recomputedChecks];
+  const checkerNames = new Set(allChecks.map(({ checker }) => checker));
+
+  return [...checkerNames].flatMap((name) => {
+    const [recorded, duplicate] = recordedChecks.filter(({ checker }) => checker === name);
+    const recomputed = recomputedChecks.find(({ checker }) => checker === name);
+    if (duplicate !== undefined) return [`${name}: is judged twice`];
+    if (recorded === undefined) return [`${name}: was not written down`];
+    if (recomputed === undefined) return [`${name}: does not judge this scenario`];
+    if (recorded.verdict !== recomputed.verdict)
+      return [`${name}: ${recomputed.verdict}, not ${recorded.verdict}: ${recomputed.detail}`];
+    return isSame(recorded, recomputed) ? [] : [`${name}: ${recomputed.detail}, not: ${recorded.detail}`];
   });
 }

@@ -1,25 +1,34 @@
 /**
- * manifest.json of an evidence pack: its files with their SHA-256, and the run they belong to. It is the one thing
- * that is signed (manifest.sig, by the key in signer.pem), so `cosign verify-blob` and sha256sum can check a pack.
+ * Defines manifest.json, the table of contents of an evidence pack (a signed archive of test results). The manifest
+ * lists the pack's files with their SHA-256 hashes, and names the run or the gate (a set of runs) that they belong to.
+ *
+ * Only the manifest is signed. Its signature is in manifest.sig and the public key is in signer.pem, so the standard
+ * tools `cosign verify-blob` and `sha256sum` are enough to check a pack.
  */
 import { z } from 'zod';
 import { Verdict } from '../core/verdict.ts';
 
+/** The names of the three files that every pack contains in addition to the results. */
 export const MANIFEST = { text: 'manifest.json', signature: 'manifest.sig', signer: 'signer.pem' } as const;
 
 export const MANIFEST_FORM = { format: 'aethel-evidence-pack', version: 2 } as const;
 export const FILES_MAX = 2_000;
-/** Without compression. `pack` and `verify` hold the archive in memory twice. */
+/**
+ * The maximum uncompressed size of a pack. The commands `pack` and `verify` each keep two copies of the archive in
+ * memory.
+ */
 export const PACK_BYTES_MAX = 2 ** 31;
 
 /**
- * A file of a run, or of one run of a gate. Names may not contain other directories, or anything that a file system
- * could interpret.
+ * Matches a file name that is preceded by at most one directory, because each run of a gate has its own directory. The
+ * pattern excludes absolute paths, deeper directories, and all characters that are special to a file system.
  */
-const PATH = /^(?:[A-Za-z0-9][A-Za-z0-9_-]{0,99}\/)?[A-Za-z0-9][A-Za-z0-9._-]{0,99}$/;
+const SAFE_PATH_PATTERN = /^(?:[A-Za-z0-9][A-Za-z0-9_-]{0,99}\/)?[A-Za-z0-9][A-Za-z0-9._-]{0,99}$/;
 
-export function isPackable(name: string): boolean {
-  return PATH.test(name) && !name.includes('..') && !Object.values<string>(MANIFEST).includes(name);
+/** Returns whether a result file with this relative path may be stored in a pack. */
+export function isPackable(relativePath: string): boolean {
+  const isReservedName = Object.values<string>(MANIFEST).includes(relativePath);
+  return SAFE_PATH_PATTERN.test(relativePath) && !relativePath.includes('..') && !isReservedName;
 }
 
 const PackedFile = z.strictObject({
@@ -30,25 +39,27 @@ const PackedFile = z.strictObject({
 export const Manifest = z.strictObject({
   format: z.literal(MANIFEST_FORM.format),
   version: z.literal(MANIFEST_FORM.version, 'is from another lab; this one reads version 2'),
-  /** of the run, or of the gate */
+  /** The ID of the packed run or gate. */
   run: z.string().max(120),
   verdict: Verdict,
-  /** ISO 8601 */
+  /** When the pack was created, in ISO 8601 format. */
   packedAt: z.string().max(40),
+  /** The git commit that was tested, or null if the tests did not run in a git checkout. */
   commit: z.string().max(64).nullable(),
+  /** Whether the checkout had uncommitted changes. */
   dirty: z.boolean(),
-  files: z
-    .array(PackedFile)
-    .min(1)
-    .max(FILES_MAX)
-    .readonly()
-    .refine(
-      (files) => new Set(files.map((file) => file.path.toLowerCase())).size === files.length,
-      'names a file twice',
-    ),
+  files: z.array(PackedFile).min(1).max(FILES_MAX).readonly().refine(hasUniquePaths, 'names a file twice'),
 });
 export type Manifest = z.infer<typeof Manifest>;
 
+/** Returns the content of manifest.json, which is the exact sequence of bytes that is signed. */
 export function renderManifest(manifest: Omit<Manifest, 'format' | 'version'>): Buffer {
-  return Buffer.from(`${JSON.stringify({ ...MANIFEST_FORM, ...manifest }, null, 2)}\n`);
+  const json = JSON.stringify({ ...MANIFEST_FORM, ...manifest }, null, 2);
+  return Buffer.from(`${json}\n`);
+}
+
+/** Returns whether all paths differ. The comparison ignores case, as some file systems do. */
+function hasUniquePaths(files: readonly z.infer<typeof PackedFile>[]): boolean {
+  const distinctPaths = new Set(files.map((file) => file.path.toLowerCase()));
+  return distinctPaths.size === files.length;
 }

@@ -1,9 +1,10 @@
 /**
- * Unpacks an evidence pack without trusting it. Nothing is written before the signer, the signature of the manifest
- * and the hash of every file are checked.
+ * Unpacks an evidence pack (a signed archive of test results) from an untrusted source. Nothing is written to disk
+ * until the signer, the signature of the manifest and the hash of every file have been checked.
  *
- * Tar programs disagree about unknown entry types, extended headers and data behind the end. So the archive must have
- * exactly the bytes that `pack` writes for its files. Then every program unpacks the files that were judged here.
+ * Tar programs differ in how they treat unknown entry types, extended headers and data after the end of an archive. The
+ * archive must therefore be byte for byte what the command `pack` would write for the same files. This guarantees that
+ * every tar program unpacks the same files that were verified here.
  */
 import { createPublicKey, hash, verify } from 'node:crypto';
 import { mkdirSync, readFileSync, writeFileSync } from 'node:fs';
@@ -17,7 +18,7 @@ import { FILES_MAX, Manifest, MANIFEST, PACK_BYTES_MAX } from './manifest.ts';
 import { BLOCK_BYTES, tarOf } from './write.ts';
 import type { Entry } from './write.ts';
 
-/** The message says in one line what is wrong with the pack. */
+/** Thrown if a pack fails verification. The message gives the reason in a single line. */
 export class PackRefusedError extends Error {
   readonly code = 'pack_refused';
 
@@ -28,69 +29,108 @@ export class PackRefusedError extends Error {
 
 export interface Opened {
   readonly manifest: Manifest;
-  /** the fingerprint of the key that signed the manifest */
+  /** The fingerprint of the key that has signed the manifest. */
   readonly signer: string;
 }
 
+/** The contents of an archive that has passed all checks. */
+interface CheckedArchive extends Opened {
+  readonly files: readonly Entry[];
+}
+
 /**
- * Throws PackRefusedError.
+ * Checks a pack, and then writes its files to a directory.
  *
- * @param trusted the fingerprint of the key that must have signed it; null: any
- * @param directory an empty directory for the files
+ * @param trustedFingerprint The fingerprint of the key that must have signed the pack, or null to accept any key.
+ * @param outputDirectory An empty directory that receives the files.
+ * @throws PackRefusedError if the pack is unreadable or fails a check.
  */
-export function openPack(file: string, trusted: string | null, directory: string): Opened {
+export function openPack(
+  packPath: string,
+  trustedFingerprint: string | null,
+  outputDirectory: string,
+): Opened {
   try {
-    const tar = gunzipSync(readFileSync(file), { maxOutputLength: PACK_BYTES_MAX });
-    const { files, ...opened } = checkArchive(tar, trusted);
+    const archive = gunzipSync(readFileSync(packPath), { maxOutputLength: PACK_BYTES_MAX });
+    const { manifest, signer, files } = checkArchive(archive, trustedFingerprint);
+
     for (const [name, content] of files) {
-      const place = path.join(directory, name);
-      mkdirSync(path.dirname(place), { recursive: true });
-      writeFileSync(place, content, { flag: 'wx', mode: 0o600 });
+      const destination = path.join(outputDirectory, name);
+      mkdirSync(path.dirname(destination), { recursive: true });
+      writeFileSync(destination, content, { flag: 'wx', mode: 0o600 });
     }
-    return opened;
+    return { manifest, signer };
   } catch (error) {
-    // An archive from outside may make a library throw anything. That is a refusal, not a crash.
-    throw error instanceof PackRefusedError
-      ? error
-      : new PackRefusedError(`unreadable archive: ${errorMessage(error)}`);
+    if (error instanceof PackRefusedError) throw error;
+    // A malformed archive can make a library throw any error. The pack is then refused, and the lab does not crash.
+    throw new PackRefusedError(`unreadable archive: ${errorMessage(error)}`);
   }
 }
 
-function checkArchive(tar: Buffer, trusted: string | null): Opened & { readonly files: readonly Entry[] } {
-  const entries = entriesOf(tar);
-  const contentOf = (name: string): Buffer => entries.get(name) ?? refuse(`${name} is missing`);
-  const [text, signature] = [contentOf(MANIFEST.text), contentOf(MANIFEST.signature)];
-  const key = createPublicKey(contentOf(MANIFEST.signer));
-  const signer = fingerprintOf(key);
-  if (trusted !== null && signer !== trusted) refuse(`signed by ${signer}, not by the trusted ${trusted}`);
-  if (key.asymmetricKeyType !== 'ed25519' || !verify(null, text, key, signature))
-    refuse('the signature of its manifest is wrong');
-  const { data: manifest, error } = Manifest.safeParse(JSON.parse(String(text)));
-  if (manifest === undefined)
-    refuse(`${MANIFEST.text}: ${error.issues[0]?.path.join('.')} ${error.issues[0]?.message}`);
-  const files = manifest.files.map(({ path: name, sha256 }): Entry => {
-    if (hash('sha256', contentOf(name)) !== sha256) refuse(`${name} does not match its hash in the manifest`);
-    return [name, contentOf(name)];
+/** Checks the signer, the signature, the hash of each file and the exact bytes of an uncompressed tar archive. */
+function checkArchive(archive: Buffer, trustedFingerprint: string | null): CheckedArchive {
+  const entries = readTarEntries(archive);
+  const getContent = (name: string): Buffer => {
+    const content = entries.get(name);
+    if (content === undefined) throw new PackRefusedError(`${name} is missing`);
+    return content;
+  };
+
+  const manifestBytes = getContent(MANIFEST.text);
+  const signature = getContent(MANIFEST.signature);
+  const publicKey = createPublicKey(getContent(MANIFEST.signer));
+  const fingerprint = fingerprintOf(publicKey);
+  if (trustedFingerprint !== null && fingerprint !== trustedFingerprint)
+    throw new PackRefusedError(`signed by ${fingerprint}, not by the trusted ${trustedFingerprint}`);
+
+  // Ed25519 has a built-in hash algorithm, so Node.js requires null as the algorithm.
+  const isSignatureValid =
+    publicKey.asymmetricKeyType === 'ed25519' && verify(null, manifestBytes, publicKey, signature);
+  if (!isSignatureValid) throw new PackRefusedError('the signature of its manifest is wrong');
+
+  const manifest = parseManifest(manifestBytes);
+  const files = manifest.files.map((file): Entry => {
+    const content = getContent(file.path);
+    if (hash('sha256', content) !== file.sha256)
+      throw new PackRefusedError(`${file.path} does not match its hash in the manifest`);
+    return [file.path, content];
   });
-  if (!tarOf(text, signature, key, files).equals(tar))
-    refuse('its archive has entries or headers that the lab does not write');
-  return { manifest, signer, files };
+
+  const expectedArchive = tarOf(manifestBytes, signature, publicKey, files);
+  if (!expectedArchive.equals(archive))
+    throw new PackRefusedError('its archive has entries or headers that the lab does not write');
+
+  return { manifest, signer: fingerprint, files };
 }
 
-/** The first entry of each name, up to the end of the archive or the most that a pack may have. */
-function entriesOf(tar: Buffer): ReadonlyMap<string, Buffer> {
+function parseManifest(manifestBytes: Buffer): Manifest {
+  const result = Manifest.safeParse(JSON.parse(String(manifestBytes)));
+  if (result.success) return result.data;
+
+  const [firstIssue] = result.error.issues;
+  throw new PackRefusedError(`${MANIFEST.text}: ${firstIssue?.path.join('.')} ${firstIssue?.message}`);
+}
+
+/**
+ * Returns the contents of a tar archive by file name. If a name occurs twice, the first entry is kept. Reading stops at
+ * the end of the archive, or after the maximum number of entries that a pack may have.
+ */
+function readTarEntries(archive: Buffer): ReadonlyMap<string, Buffer> {
   const entries = new Map<string, Buffer>();
-  const countMax = FILES_MAX + Object.keys(MANIFEST).length;
-  for (let at = 0, count = 0; at + BLOCK_BYTES <= tar.length && count < countMax; count += 1) {
-    const { path: name = '', size = 0, cksumValid } = new Header(tar, at);
-    if (!cksumValid) break;
-    at += BLOCK_BYTES;
-    if (!entries.has(name)) entries.set(name, tar.subarray(at, at + size));
-    at += Math.ceil(size / BLOCK_BYTES) * BLOCK_BYTES;
+  const maxEntries = FILES_MAX + Object.keys(MANIFEST).length;
+
+  let offset = 0;
+  for (let entryCount = 0; entryCount < maxEntries; entryCount += 1) {
+    const hasRoomForHeader = offset + BLOCK_BYTES <= archive.length;
+    if (!hasRoomForHeader) break;
+
+    const { path: name = '', size = 0, cksumValid: isChecksumValid } = new Header(archive, offset);
+    if (!isChecksumValid) break;
+
+    // The header fills one block. The content follows it, and is padded to a whole number of blocks.
+    const contentOffset = offset + BLOCK_BYTES;
+    if (!entries.has(name)) entries.set(name, archive.subarray(contentOffset, contentOffset + size));
+    offset = contentOffset + Math.ceil(size / BLOCK_BYTES) * BLOCK_BYTES;
   }
   return entries;
-}
-
-function refuse(why: string): never {
-  throw new PackRefusedError(why);
 }

@@ -1,4 +1,10 @@
-/** What `verify` prints about a pack that it has not refused. No line may begin with free text from the pack. */
+/**
+ * Formats the report that the command `verify` prints for an evidence pack (a signed archive of test results) that has
+ * passed verification.
+ *
+ * The pack's author, called the packer, is not trusted. No line may begin with free text from the pack, because that
+ * text could imitate a line of the report.
+ */
 import type { Results } from '../core/run/results.ts';
 import { oneLine, table } from '../report/text.ts';
 import type { Target } from '../core/target.ts';
@@ -6,80 +12,135 @@ import { unjudgedIn } from './judge-again.ts';
 import { isOfFixedGate, shippedAs } from './shipped.ts';
 import type { Verified } from './verify.ts';
 
-const NOT_COMPARED =
+const NOT_COMPARED_WARNING =
   "NOT COMPARED with a gate of yours: the packer has chosen the target's name, its scenarios and their claims.";
 
-/** @param isTrusted the reader has named the signer's fingerprint */
-export function renderVerified(
-  { manifest, signer, runs, missing, scope }: Verified,
-  isTrusted: boolean,
-  target: Target | null,
-): string {
-  const { run, verdict, commit, dirty, packedAt, files } = manifest;
-  const about = [
-    `pack ${run}: the signature and the hashes of ${files.length} files are valid`,
-    `packed ${packedAt} (time: the packer's clock)`,
-    `from ${commit ?? 'no commit'}${dirty ? ' with uncommitted changes' : ''}`,
-    `signed by ${signer}${isTrusted ? ', the trusted key' : ''}`,
-    ...(scope === null ? [] : [`gate: ${describeScope(scope, missing)}`]),
-  ];
-  const early = runs.filter(({ results }) => unjudgedIn(results).length > 0);
-  const but = early.length === 0 ? '' : `, but ${early.length} of ${runs.length} runs could not be judged`;
+/**
+ * Returns the report: a description of the pack, a table of its runs, any warnings, and the verdict.
+ *
+ * @param isSignerTrusted Whether the user has named the signer's fingerprint with `--trust`.
+ * @param target The verifier's own definition of the system under test, or null if the verifier has none.
+ */
+export function renderVerified(pack: Verified, isSignerTrusted: boolean, target: Target | null): string {
   const lines = [
-    ...about.map(oneLine),
+    ...describePack(pack, isSignerTrusted),
     '',
-    ...table(
-      ['judged again', 'verdict', 'claims', 'calls ok', ''],
-      runs.map(({ results, checks, known }) => [
-        `${describeScenario(results.scenario, results, target)} on ${results.nodes.length} ${results.backend}`,
-        results.verdict.toUpperCase(),
-        `${checks.filter((check) => check.verdict === 'pass').length} of ${checks.length} hold`,
-        String(results.calls.ok),
-        remarkOn(results, known?.breaks ?? [], target),
-      ]),
-    ),
-    ...(missing.length === 0
-      ? []
-      : [`PARTIAL: ${missing.length} of the gate's scenarios are missing: ${missing.join(', ')}`]),
-    ...(runs.every(({ results }) => isOfFixedGate(results, target)) ? [] : [NOT_COMPARED]),
-    ...linesOfEarly(runs, target),
-    `${isTrusted ? 'VERIFIED' : 'INTACT'}: judged again, the verdict is ${verdict.toUpperCase()} as before${but}`,
-    ...(isTrusted
-      ? []
-      : [
-          'NOT VERIFIED: signed by an unknown key, and anybody can make one.',
-          'Get the fingerprint from a source that you trust, and repeat with --trust FINGERPRINT.',
-        ]),
+    ...renderRunTable(pack.runs, target),
+    ...listCoverageWarnings(pack, target),
+    ...listUnevaluatedRunWarnings(pack.runs, target),
+    ...describeVerdict(pack, isSignerTrusted),
   ];
   return `${lines.join('\n')}\n`;
 }
 
-function describeScope(scope: NonNullable<Verified['scope']>, missing: Verified['missing']): string {
+function describePack(pack: Verified, isSignerTrusted: boolean): readonly string[] {
+  const { run: runOrGateId, commit, dirty, packedAt, files } = pack.manifest;
+  const lines = [
+    `pack ${runOrGateId}: the signature and the hashes of ${files.length} files are valid`,
+    `packed ${packedAt} (time: the packer's clock)`,
+    `from ${commit ?? 'no commit'}${dirty ? ' with uncommitted changes' : ''}`,
+    `signed by ${pack.signer}${isSignerTrusted ? ', the trusted key' : ''}`,
+  ];
+  if (pack.scope !== null) lines.push(`gate: ${describeScope(pack.scope, pack.missing)}`);
+  return lines.map(oneLine);
+}
+
+/** Describes how much of the gate (the set of scenarios that every change must pass) the pack covers. */
+function describeScope(scope: NonNullable<Verified['scope']>, missingScenarios: readonly string[]): string {
   if (scope === 'quick') return 'quick, which is only a part of the whole gate';
   if (scope === 'unrecorded')
     return 'an older lab made this pack, and did not record whether it was quick or full';
-  return missing.length === 0 ? 'full' : 'started as full, but this pack has only a part of it';
+  return missingScenarios.length === 0 ? 'full' : 'started as full, but this pack has only a part of it';
 }
 
-/** Names the runs that ended early, and the chapters that were skipped; empty if there are none. */
-function linesOfEarly(runs: Verified['runs'], target: Target | null): readonly string[] {
-  const early = runs
-    .map(({ results }) => unjudgedIn(results).map((name) => describeScenario(name, results, target)))
-    .filter((names) => names.length > 0);
-  if (early.length === 0) return [];
-  const names = oneLine(early.flat().join(', '));
+function renderRunTable(runs: Verified['runs'], target: Target | null): readonly string[] {
+  const rows = runs.map((run) => {
+    const { results, checks } = run;
+    const scenarioName = formatScenarioName(results.scenario, results, target);
+    const passedChecks = checks.filter((check) => check.verdict === 'pass');
+    const checkersKnownToFail = run.known?.breaks ?? [];
+    return [
+      `${scenarioName} on ${results.nodes.length} ${results.backend}`,
+      results.verdict.toUpperCase(),
+      `${passedChecks.length} of ${checks.length} hold`,
+      String(results.calls.ok),
+      describeScenarioOrigin(results, checkersKnownToFail, target),
+    ];
+  });
+  return table(['judged again', 'verdict', 'claims', 'calls ok', ''], rows);
+}
+
+/** Warns if the pack lacks scenarios of the verifier's gate, or if it could not be compared with that gate at all. */
+function listCoverageWarnings(pack: Verified, target: Target | null): readonly string[] {
+  const warnings: string[] = [];
+
+  const missingScenarios = pack.missing;
+  if (missingScenarios.length > 0)
+    warnings.push(
+      `PARTIAL: ${missingScenarios.length} of the gate's scenarios are missing: ${missingScenarios.join(', ')}`,
+    );
+
+  const wasComparedWithGate = pack.runs.every(({ results }) => isOfFixedGate(results, target));
+  if (!wasComparedWithGate) warnings.push(NOT_COMPARED_WARNING);
+
+  return warnings;
+}
+
+/** Warns about runs that ended early or skipped scenarios. Returns no lines if there are no such runs. */
+function listUnevaluatedRunWarnings(runs: Verified['runs'], target: Target | null): readonly string[] {
+  const unevaluatedRuns = listUnevaluatedRuns(runs);
+  if (unevaluatedRuns.length === 0) return [];
+
+  const scenarioNames = unevaluatedRuns.flatMap(({ results }) =>
+    unjudgedIn(results).map((name) => formatScenarioName(name, results, target)),
+  );
+  const nameList = oneLine(scenarioNames.join(', '));
   return [
-    `NOT JUDGED: ${early.length} of ${runs.length} runs ended early, according to the packer: ${names}`,
+    `NOT JUDGED: ${unevaluatedRuns.length} of ${runs.length} runs ended early, according to the packer: ${nameList}`,
     'A failed run whose history was cut would look the same. Repeat these runs yourself.',
   ];
 }
 
-/** Another target's scenario is shown with that target's name, so that it cannot pass for one of the verifier's. */
-function describeScenario(name: string, results: Results, target: Target | null): string {
+function describeVerdict({ manifest, runs }: Verified, isSignerTrusted: boolean): readonly string[] {
+  const status = isSignerTrusted ? 'VERIFIED' : 'INTACT';
+  const unevaluatedCount = listUnevaluatedRuns(runs).length;
+  const caveat =
+    unevaluatedCount === 0 ? '' : `, but ${unevaluatedCount} of ${runs.length} runs could not be judged`;
+  const verdictLine = `${status}: judged again, the verdict is ${manifest.verdict.toUpperCase()} as before${caveat}`;
+  if (isSignerTrusted) return [verdictLine];
+
+  return [
+    verdictLine,
+    'NOT VERIFIED: signed by an unknown key, and anybody can make one.',
+    'Get the fingerprint from a source that you trust, and repeat with --trust FINGERPRINT.',
+  ];
+}
+
+/** Returns the runs that have at least one scenario that no checker has evaluated. */
+function listUnevaluatedRuns(runs: Verified['runs']): Verified['runs'] {
+  return runs.filter(({ results }) => unjudgedIn(results).length > 0);
+}
+
+/**
+ * Returns a scenario's name for the report. A scenario outside the verifier's gate is prefixed with the name of its own
+ * target, so that a reader cannot mistake it for one of the verifier's scenarios.
+ */
+function formatScenarioName(name: string, results: Results, target: Target | null): string {
   return isOfFixedGate(results, target) ? name : `${results.target}/${name}`;
 }
 
-function remarkOn(results: Results, breaks: readonly string[], target: Target | null): string {
-  if (isOfFixedGate(results, target)) return shippedAs(results, target) ? '' : "the packer's own scenario";
-  return `the packer's own claims${breaks.length === 0 ? '' : `; known to break ${breaks.join(', ')}`}`;
+/** Returns a remark if the packer has defined the scenario or its claims. A shipped scenario gets an empty string. */
+function describeScenarioOrigin(
+  results: Results,
+  checkersKnownToFail: readonly string[],
+  target: Target | null,
+): string {
+  if (isOfFixedGate(results, target)) {
+    const isShippedScenario = shippedAs(results, target) !== undefined;
+    return isShippedScenario ? '' : "the packer's own scenario";
+  }
+
+  const knownFailures =
+    checkersKnownToFail.length === 0 ? '' : `; known to break ${checkersKnownToFail.join(', ')}`;
+  return `the packer's own claims${knownFailures}`;
 }

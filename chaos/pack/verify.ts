@@ -1,6 +1,13 @@
 /**
- * `chaos verify`: checks who signed a pack, and only then unpacks it into a temporary directory and judges every run in
- * it again.
+ * Verifies an evidence pack for the command `verify`. An evidence pack is a signed archive of the results of one run,
+ * or of a gate (a set of scenarios that must all pass, each with its own run).
+ *
+ * The signature is checked first. The pack is then unpacked into a temporary directory, every run in it is evaluated
+ * again, and the pack is refused if its files contradict each other.
+ *
+ * In this file, `target` is the verifier's own definition of the system under test, or null if the verifier has none. A
+ * target has a "fixed gate" if the list of its gate's scenarios is part of its code. A pack of such a target is also
+ * compared with that list.
  */
 import { existsSync, mkdirSync, readdirSync } from 'node:fs';
 import path from 'node:path';
@@ -21,176 +28,279 @@ import type { Manifest } from './manifest.ts';
 import { openPack, PackRefusedError } from './open.ts';
 import type { Opened } from './open.ts';
 
-/** `known` is never set in a fixed gate. */
-type Judged = Judgement & { readonly known?: Known | undefined };
+/** The new evaluation of one run in a pack. */
+interface VerifiedRun extends Judgement {
+  /** The checkers that the gate expects to fail in this run, if any. A fixed gate never expects a failure. */
+  readonly known?: Known | undefined;
+}
 
 export interface Verified extends Opened {
-  readonly runs: readonly Judged[];
-  /** the scenarios that the pack of a fixed gate lacks, as a quick one does; empty for any other pack */
+  readonly runs: readonly VerifiedRun[];
+  /**
+   * The scenarios of a fixed gate that the pack lacks, for example because only the quick subset of the gate was run.
+   * The list is empty for any other pack.
+   */
   readonly missing: readonly string[];
-  /** false also for a single run, and for a gate that the verifier's target does not fix */
+  /** Whether the pack contains all scenarios of a fixed gate. It is false for a single run and for other gates. */
   readonly isWholeGate: boolean;
-  /** Which gate the packer has recorded. It is `unrecorded` in packs of older labs, and null for a single run. */
+  /**
+   * Whether the pack declares itself as the `quick` or the `full` gate. The value is `unrecorded` if an older version
+   * of the lab created the pack, and null if the pack contains a single run.
+   */
   readonly scope: GateScope | 'unrecorded' | null;
 }
 
-type Judgements = Pick<Verified, 'runs' | 'missing' | 'isWholeGate' | 'scope'>;
+/** The part of the verification's result that comes from the runs, and not from the signature. */
+type PackEvaluation = Pick<Verified, 'runs' | 'missing' | 'isWholeGate' | 'scope'>;
+
+/** A gate's summary of one of its runs. */
+type GateRunEntry = GateResults['runs'][number];
 
 /**
- * @param trusted the fingerprint of the key that must have signed it; null: any
- * @param target see `judgeAgain`
- * @throws PackRefusedError
+ * Verifies the pack in a file.
+ *
+ * @param trustedFingerprint The fingerprint of the key that must have signed the pack, or null to accept any key.
+ * @param target Provides the checkers for the runs that name this target. Other runs get the standard checkers.
+ * @throws PackRefusedError if the pack fails any check.
  */
 export async function verifyPack(
-  file: string,
-  trusted: string | null,
+  packPath: string,
+  trustedFingerprint: string | null,
   target: Target | null,
 ): Promise<Verified> {
-  const scratch = makeScratchDirectory('pack');
-  const directory = path.join(scratch, 'pack');
+  const scratchDirectory = makeScratchDirectory('pack');
+  const directory = path.join(scratchDirectory, 'pack');
   try {
     mkdirSync(directory);
-    const { manifest, signer } = openPack(file, trusted, directory);
-    // File formats and judges change between versions of the lab, so an honest pack can be refused here too.
-    const refusal = (why: string): PackRefusedError =>
-      new PackRefusedError(
-        `${why.replaceAll(`${directory}/`, '')}. If another version of the lab made it, verify it with that one ` +
+    const { manifest, signer } = openPack(packPath, trustedFingerprint, directory);
+
+    // File formats and checkers change between versions of the lab, so even an honest pack can be refused from here on.
+    const createRefusalWithVersionHint = (reason: string): PackRefusedError => {
+      const reasonWithRelativePaths = reason.replaceAll(`${directory}/`, '');
+      return new PackRefusedError(
+        `${reasonWithRelativePaths}. If another version of the lab made it, verify it with that one ` +
           `(packed ${manifest.packedAt} from ${manifest.commit ?? 'no commit'})`,
       );
-    // Files from outside may make a reader or a checker throw anything. That is a refusal, not a crash.
-    const judged = await judgeAll(directory, manifest, target).catch((error: unknown) => {
-      throw error instanceof PackRefusedError ? error : refusal(errorMessage(error));
+    };
+
+    // A malformed file can make a parser or a checker throw any error. The pack is then refused, and the lab does not
+    // crash.
+    const evaluation = await evaluatePack(directory, manifest, target).catch((error: unknown) => {
+      if (error instanceof PackRefusedError) throw error;
+      throw createRefusalWithVersionHint(errorMessage(error));
     });
-    const differing = judged.runs.find(({ differences }) => differences.length > 0);
-    if (differing === undefined) return { manifest, signer, ...judged };
-    const { results, differences } = differing;
-    const hint =
+
+    const differingRun = evaluation.runs.find(({ differences }) => differences.length > 0);
+    if (differingRun === undefined) return { manifest, signer, ...evaluation };
+
+    const { results, differences } = differingRun;
+    const targetHint =
       target?.name === results.target ? '' : '. If its target has checkers of its own, name it with --target';
-    throw refusal(`judged again, ${results.scenario} has another result: ${differences.join('; ')}${hint}`);
+    throw createRefusalWithVersionHint(
+      `judged again, ${results.scenario} has another result: ${differences.join('; ')}${targetHint}`,
+    );
   } finally {
-    removeLabDirectory(scratch);
+    removeLabDirectory(scratchDirectory);
   }
 }
 
-async function judgeAll(directory: string, manifest: Manifest, target: Target | null): Promise<Judgements> {
-  const below = readdirSync(directory, { withFileTypes: true })
-    .filter((entry) => entry.isDirectory())
-    .map(({ name }) => name);
-  if (!existsSync(path.join(directory, FILES.history))) return judgeGate(directory, manifest, below, target);
-  const run = await judgeOne(directory, manifest, below, target);
+/** Evaluates the unpacked files, which belong either to a single run or to a gate. */
+async function evaluatePack(
+  directory: string,
+  manifest: Manifest,
+  target: Target | null,
+): Promise<PackEvaluation> {
+  const entries = readdirSync(directory, { withFileTypes: true });
+  const subdirectories = entries.filter((entry) => entry.isDirectory()).map((entry) => entry.name);
+
+  // A run has a history file. A gate has no history of its own, but one subdirectory for each of its runs.
+  const isSingleRun = existsSync(path.join(directory, FILES.history));
+  if (!isSingleRun) return evaluateGate(directory, manifest, subdirectories, target);
+
+  const run = await evaluateSingleRun(directory, manifest, subdirectories, target);
   return { runs: [run], missing: [], isWholeGate: false, scope: null };
 }
 
-async function judgeOne(
+async function evaluateSingleRun(
   directory: string,
   manifest: Manifest,
-  [spare]: readonly string[],
+  subdirectories: readonly string[],
   target: Target | null,
 ): Promise<Judgement> {
-  if (spare !== undefined) throw new PackRefusedError(`${spare} is not part of a run`);
-  const judgement = await judgeAgain(directory, target);
-  const { runId, environment } = judgement.results;
+  const [unexpectedDirectory] = subdirectories;
+  if (unexpectedDirectory !== undefined)
+    throw new PackRefusedError(`${unexpectedDirectory} is not part of a run`);
+
+  const run = await judgeAgain(directory, target);
+  const { runId, environment } = run.results;
   if (runId !== manifest.run) throw new PackRefusedError(`its manifest names another run, ${manifest.run}`);
-  checkSource(manifest, environment);
-  return same(judgement, manifest.verdict);
+  checkManifestSource(manifest, environment);
+  checkRunVerdict(run.results, manifest.verdict);
+  return run;
 }
 
-/** The pack must contain every run of the gate exactly once, with the results that the gate reports. */
-async function judgeGate(
+/** Evaluates a gate. The pack must contain every run of the gate exactly once, with the results that the gate lists. */
+async function evaluateGate(
   directory: string,
   manifest: Manifest,
-  below: readonly string[],
+  subdirectories: readonly string[],
   target: Target | null,
-): Promise<Judgements> {
+): Promise<PackEvaluation> {
   const gate = readGate(directory);
   if (gate.gateId !== manifest.run)
     throw new PackRefusedError(`its manifest names another gate, ${manifest.run}`);
-  checkSource(manifest, gate.environment);
-  const wanted = gate.runs.map((one) => one.directory);
-  const spare = below.find((name) => !wanted.includes(name));
-  if (spare !== undefined) throw new PackRefusedError(`${spare} is not a run of this gate`);
-  const missing = wanted.find((name) => !below.includes(name));
-  if (missing !== undefined) throw new PackRefusedError(`the run ${missing} is not in it`);
-  checkOnce(wanted);
-  const judgements: Judged[] = [];
-  for (const [i, { known, isRepeated, ...one }] of gate.runs.entries()) {
-    const place = path.join(directory, one.directory);
-    const judgement = same(await judgeAgain(place, target), one.verdict);
-    const { results } = judgement;
-    if (
-      !isDeepStrictEqual(toldByGate(results, one.directory), one) ||
-      !belongsTo(gate, results, known, target)
-    )
-      throw new PackRefusedError(`the gate disagrees with the run ${one.directory}`);
-    if (!hasSourceOf(gate, results))
-      throw new PackRefusedError(`the gate and its run ${one.directory} name different sources`);
-    const isRepeatable =
-      (known ?? one).verdict === 'inconclusive' && gate.runs[i + 1]?.scenario === one.scenario;
-    if (isRepeated && !isRepeatable)
-      throw new PackRefusedError(`the run ${one.directory} does not count, but must`);
-    judgements.push({ ...judgement, known });
+  checkManifestSource(manifest, gate.environment);
+  checkRunDirectories(gate, subdirectories);
+
+  const runs: VerifiedRun[] = [];
+  for (const [index, entry] of gate.runs.entries()) {
+    const run = await judgeAgain(path.join(directory, entry.directory), target);
+    checkRunMatchesGate(run.results, entry, gate, target);
+    checkRepetition(entry, gate.runs[index + 1]);
+    runs.push({ ...run, known: entry.known });
   }
-  const runs = judgements.map(({ results }) => results);
-  checkOnce(runs.map(({ runId }) => runId));
-  checkNodes(gate, runs, isOfFixedGate(gate, target));
-  const worst = gate.verdict === 'interrupted' ? 'interrupted' : verdictOfGate(gate);
-  if (gate.verdict !== worst || manifest.verdict !== worst)
-    throw new PackRefusedError(`the verdict of its runs is ${worst}, and it says ${gate.verdict}`);
-  const { scope = 'unrecorded' } = gate;
-  // A target may list one scenario several times, and only its own file says which ones make up its gate.
-  if (!isOfFixedGate(gate, target)) return { runs: judgements, missing: [], isWholeGate: false, scope };
-  const counted = gate.runs.filter(({ isRepeated }) => isRepeated !== true);
-  checkOnce(counted.map(({ scenario }) => scenario));
-  const played = counted.flatMap(scenariosIn).map(({ name }) => name);
-  const all = gateOn(target, gate.backend).map(({ scenario }) => scenario.name);
-  const lacking = all.filter((name) => !played.includes(name));
-  // The recorded scope is only the packer's word, so the scenarios in the pack must bear it out.
-  const isWholeGate = lacking.length === 0 && scope !== 'quick';
-  return { runs: judgements, missing: lacking, isWholeGate, scope };
+
+  const runResults = runs.map(({ results }) => results);
+  checkNoDuplicateRuns(runResults.map(({ runId }) => runId));
+  checkNodeCounts(gate, runResults, isOfFixedGate(gate, target));
+  checkGateVerdict(gate, manifest);
+
+  const scope = gate.scope ?? 'unrecorded';
+  // Without a fixed gate, completeness cannot be checked. Only the author's target file defines which scenarios make up
+  // such a gate, and that file may even list a scenario several times.
+  if (!isOfFixedGate(gate, target)) return { runs, missing: [], isWholeGate: false, scope };
+
+  // An inconclusive run that was repeated does not count, because its repetition counts instead.
+  const countedRuns = gate.runs.filter(({ isRepeated }) => isRepeated !== true);
+  checkNoDuplicateRuns(countedRuns.map(({ scenario }) => scenario));
+
+  const packedScenarios = countedRuns.flatMap(scenariosIn).map(({ name }) => name);
+  const requiredScenarios = gateOn(target, gate.backend).map(({ scenario }) => scenario.name);
+  const missingScenarios = requiredScenarios.filter((name) => !packedScenarios.includes(name));
+  // The pack's author could declare any scope, so the pack must also really contain all required scenarios.
+  const isWholeGate = missingScenarios.length === 0 && scope !== 'quick';
+  return { runs, missing: missingScenarios, isWholeGate, scope };
 }
 
-function checkOnce(names: readonly string[]): void {
-  const twice = names.find((name, i) => names.indexOf(name) !== i);
-  if (twice !== undefined) throw new PackRefusedError(`it counts the run ${twice} twice`);
+/** Checks that the pack has one directory for each run of the gate, and no other directory. */
+function checkRunDirectories(gate: GateResults, subdirectories: readonly string[]): void {
+  const expectedDirectories = gate.runs.map((entry) => entry.directory);
+
+  const unexpectedDirectory = subdirectories.find((name) => !expectedDirectories.includes(name));
+  if (unexpectedDirectory !== undefined)
+    throw new PackRefusedError(`${unexpectedDirectory} is not a run of this gate`);
+
+  const missingDirectory = expectedDirectories.find((name) => !subdirectories.includes(name));
+  if (missingDirectory !== undefined) throw new PackRefusedError(`the run ${missingDirectory} is not in it`);
+
+  checkNoDuplicateRuns(expectedDirectories);
 }
 
-/** A target's scenario may have its own seed. It passes if it broke exactly the claims it is known to break. */
-function belongsTo(
+/** Checks that a run's own results agree with the gate's entry for that run, and with the gate as a whole. */
+function checkRunMatchesGate(
+  results: Results,
+  entry: GateRunEntry,
+  gate: GateResults,
+  target: Target | null,
+): void {
+  checkRunVerdict(results, entry.verdict);
+
+  // The gate adds `known` and `isRepeated` itself. All other fields of the entry are copied from the run's results.
+  const { known: knownFailures, isRepeated: _isRepeated, ...copiedFields } = entry;
+  const isCopyCorrect = isDeepStrictEqual(toldByGate(results, entry.directory), copiedFields);
+  if (!isCopyCorrect || !isRunAllowedInGate(gate, results, knownFailures, target))
+    throw new PackRefusedError(`the gate disagrees with the run ${entry.directory}`);
+
+  if (!hasSameSource(gate, results))
+    throw new PackRefusedError(`the gate and its run ${entry.directory} name different sources`);
+}
+
+/**
+ * Checks the use of `isRepeated`, which excludes a run from the gate's verdict. A run may be excluded only if it was
+ * inconclusive and the next run repeats its scenario.
+ */
+function checkRepetition(entry: GateRunEntry, nextEntry: GateRunEntry | undefined): void {
+  if (entry.isRepeated !== true) return;
+
+  const verdictInGate = entry.known?.verdict ?? entry.verdict;
+  const mayBeExcluded = verdictInGate === 'inconclusive' && nextEntry?.scenario === entry.scenario;
+  if (!mayBeExcluded) throw new PackRefusedError(`the run ${entry.directory} does not count, but must`);
+}
+
+/** Checks that the gate and the manifest both state the verdict that follows from the gate's runs. */
+function checkGateVerdict(gate: GateResults, manifest: Manifest): void {
+  const expectedVerdict = gate.verdict === 'interrupted' ? 'interrupted' : verdictOfGate(gate);
+  if (gate.verdict !== expectedVerdict || manifest.verdict !== expectedVerdict)
+    throw new PackRefusedError(`the verdict of its runs is ${expectedVerdict}, and it says ${gate.verdict}`);
+}
+
+function checkNoDuplicateRuns(runNames: readonly string[]): void {
+  const duplicate = runNames.find((name, index) => runNames.indexOf(name) !== index);
+  if (duplicate !== undefined) throw new PackRefusedError(`it counts the run ${duplicate} twice`);
+}
+
+/**
+ * Returns whether a run with these results may be part of the gate.
+ *
+ * @param knownFailures The checkers that the gate expects to fail in this run, and the verdict that the gate has
+ *   derived from that expectation. It is undefined if the gate expects no failure.
+ */
+function isRunAllowedInGate(
   gate: GateResults,
   results: Results,
-  known: Known | undefined,
+  knownFailures: Known | undefined,
   target: Target | null,
 ): boolean {
   if (results.backend !== gate.backend || results.target !== gate.target) return false;
-  // A user's scenario chooses its own checkers, so it cannot be part of a fixed gate.
+
+  // A fixed gate accepts only shipped scenarios, because a user's own scenario could choose weaker checkers.
   if (isOfFixedGate(gate, target))
-    return known === undefined && results.seed === gate.seed && shippedAs(results, target) !== undefined;
-  return known === undefined || comparedWith(known.breaks, results).verdict === known.verdict;
+    return (
+      knownFailures === undefined && results.seed === gate.seed && shippedAs(results, target) !== undefined
+    );
+
+  // In any other gate, a scenario may have its own seed, and it passes if exactly the expected checkers have failed.
+  if (knownFailures === undefined) return true;
+  const recomputed = comparedWith(knownFailures.breaks, results);
+  return recomputed.verdict === knownFailures.verdict;
 }
 
-/** A gate notes its source at its end. Files may have been edited by then, so a dirty gate may have clean runs. */
-function hasSourceOf({ environment: gate }: GateResults, { environment: run }: Results): boolean {
-  return run.commit === gate.commit && (gate.dirty || !run.dirty);
+/**
+ * Returns whether a gate and one of its runs have tested the same source code. A gate records the state of the git
+ * checkout when it ends, and files may have been edited by then. A gate that is marked as having uncommitted changes
+ * may therefore contain a run without any, but not the other way round.
+ */
+function hasSameSource(gate: GateResults, run: Results): boolean {
+  const isSameCommit = run.environment.commit === gate.environment.commit;
+  const isOnlyRunDirty = run.environment.dirty && !gate.environment.dirty;
+  return isSameCommit && !isOnlyRunDirty;
 }
 
-/** A fixed gate gives every run the same number of nodes. Any other gate names its largest run. */
-function checkNodes(gate: GateResults, runs: readonly Results[], isFixed: boolean): void {
+/**
+ * Checks the number of nodes that the gate has recorded. In a fixed gate, every run must have that number of nodes. In
+ * any other gate, the largest run must have it.
+ */
+function checkNodeCounts(gate: GateResults, runs: readonly Results[], isFixedGate: boolean): void {
   // A run whose cluster did not start has neither nodes nor checks.
-  const started = runs.filter(({ nodes, checks }) => nodes.length > 0 || checks.length > 0);
-  const counts = started.map(({ nodes }) => nodes.length);
-  const compared = isFixed ? counts : [Math.max(0, ...counts)];
-  const other = compared.find((count) => count !== gate.nodes);
-  if (other !== undefined)
-    throw new PackRefusedError(`the gate says ${gate.nodes} nodes, and a run has ${other}`);
+  const startedRuns = runs.filter(({ nodes, checks }) => nodes.length > 0 || checks.length > 0);
+  const nodeCounts = startedRuns.map(({ nodes }) => nodes.length);
+  const countsToCheck = isFixedGate ? nodeCounts : [Math.max(0, ...nodeCounts)];
+
+  const wrongCount = countsToCheck.find((count) => count !== gate.nodes);
+  if (wrongCount !== undefined)
+    throw new PackRefusedError(`the gate says ${gate.nodes} nodes, and a run has ${wrongCount}`);
 }
 
-function checkSource({ commit, dirty }: Manifest, environment: Results['environment']): void {
-  if (commit !== environment.commit || dirty !== environment.dirty)
+/** Checks that the manifest and the results agree on the git commit, and on whether it had uncommitted changes. */
+function checkManifestSource(manifest: Manifest, environment: Results['environment']): void {
+  if (manifest.commit !== environment.commit || manifest.dirty !== environment.dirty)
     throw new PackRefusedError('its manifest and its results name different sources');
 }
 
-function same(judgement: Judgement, verdict: Verdict): Judgement {
-  const { verdict: written, scenario } = judgement.results;
-  if (written === verdict) return judgement;
-  throw new PackRefusedError(`${scenario} is ${written}, and its pack says ${verdict}`);
+/** Checks that a run's results have the verdict that the manifest or the gate declares for that run. */
+function checkRunVerdict(results: Results, declaredVerdict: Verdict): void {
+  if (results.verdict !== declaredVerdict)
+    throw new PackRefusedError(
+      `${results.scenario} is ${results.verdict}, and its pack says ${declaredVerdict}`,
+    );
 }

@@ -1,4 +1,7 @@
-/** Writes an evidence pack, a tar.gz, from the directory of a run. */
+/**
+ * Writes an evidence pack for the command `pack`. An evidence pack is a signed tar.gz archive of the directory that
+ * holds the results of one run, or of a gate (a set of runs).
+ */
 import { hash, sign } from 'node:crypto';
 import type { KeyObject } from 'node:crypto';
 import { readdirSync, readFileSync, realpathSync, writeFileSync } from 'node:fs';
@@ -10,24 +13,36 @@ import type { Environment } from '../core/run/results.ts';
 import type { SigningKey } from './key.ts';
 import { FILES_MAX, isPackable, MANIFEST, PACK_BYTES_MAX, renderManifest } from './manifest.ts';
 
+/** The tar format stores headers and contents in blocks of this size. */
 export const BLOCK_BYTES = 512;
 
+/** A file in a tar archive. */
 export type Entry = readonly [name: string, content: Buffer];
 
-interface Packed {
-  /** of the run, or of the gate */
+/** The facts about the packed run or gate that are copied into the pack's manifest. */
+interface PackMetadata {
+  /** The ID of the run or the gate. */
   readonly run: string;
   readonly verdict: Verdict;
   readonly environment: Pick<Environment, 'commit' | 'dirty'>;
 }
 
-/** @returns the number of files. Throws RangeError if there are more or larger files than `verify` accepts. */
-export function writePack(directory: string, packed: Packed, key: SigningKey, out: string): number {
-  const { run, verdict, environment } = packed;
-  const entries = filesOf(realpathSync(directory)).map((name): Entry => [
-    name,
-    readFileSync(path.join(directory, name)),
-  ]);
+/**
+ * Packs the files of a directory, signs their manifest, and writes the archive to `outputPath`.
+ *
+ * @returns The number of packed files.
+ * @throws RangeError if the pack would have more files or more bytes than the command `verify` accepts.
+ */
+export function writePack(
+  directory: string,
+  metadata: PackMetadata,
+  key: SigningKey,
+  outputPath: string,
+): number {
+  const { run, verdict, environment } = metadata;
+  const fileNames = listPackableFiles(realpathSync(directory));
+  const entries = fileNames.map((name): Entry => [name, readFileSync(path.join(directory, name))]);
+
   const manifest = renderManifest({
     run,
     verdict,
@@ -36,48 +51,73 @@ export function writePack(directory: string, packed: Packed, key: SigningKey, ou
     dirty: environment.dirty,
     files: entries.map(([name, content]) => ({ path: name, sha256: hash('sha256', content) })),
   });
-  const tar = tarOf(manifest, sign(null, manifest, key.privateKey), key.publicKey, entries);
-  if (entries.length > FILES_MAX || tar.length > PACK_BYTES_MAX)
+  // Ed25519 has a built-in hash algorithm, so Node.js requires null as the algorithm.
+  const signature = sign(null, manifest, key.privateKey);
+
+  const archive = tarOf(manifest, signature, key.publicKey, entries);
+  if (entries.length > FILES_MAX || archive.length > PACK_BYTES_MAX)
     throw new RangeError(
-      `${directory} is too large for a pack: ${entries.length} files, ${tar.length} bytes`,
+      `${directory} is too large for a pack: ${entries.length} files, ${archive.length} bytes`,
     );
-  writeFileSync(out, gzipSync(tar), { mode: 0o644 });
+
+  writeFileSync(outputPath, gzipSync(archive), { mode: 0o644 });
   return entries.length;
 }
 
-/** The only archive that `verify` accepts for these contents. It has no owners and no times. */
+/**
+ * Creates the uncompressed tar archive of a pack. The archive records neither owners nor times, so the same contents
+ * always produce the same bytes. The command `verify` rebuilds the archive with this function, and accepts no other.
+ */
 export function tarOf(
   manifest: Buffer,
   signature: Buffer,
-  signer: KeyObject,
+  publicKey: KeyObject,
   files: readonly Entry[],
 ): Buffer {
   const entries: readonly Entry[] = [
     [MANIFEST.text, manifest],
     [MANIFEST.signature, signature],
-    [MANIFEST.signer, Buffer.from(signer.export({ type: 'spki', format: 'pem' }))],
+    [MANIFEST.signer, Buffer.from(publicKey.export({ type: 'spki', format: 'pem' }))],
     ...files,
   ];
-  const blocks = entries.flatMap(([name, content]) => {
-    const header = Buffer.alloc(BLOCK_BYTES);
-    new Header({ path: name, size: content.length, type: 'File', mode: 0o644, mtime: new Date(0) }).encode(
-      header,
-    );
-    return [header, content, Buffer.alloc((BLOCK_BYTES - (content.length % BLOCK_BYTES)) % BLOCK_BYTES)];
-  });
-  return Buffer.concat([...blocks, Buffer.alloc(2 * BLOCK_BYTES)]);
+  // A tar archive ends with two blocks of zeros.
+  const endMarker = Buffer.alloc(2 * BLOCK_BYTES);
+  return Buffer.concat([...entries.flatMap(encodeTarEntry), endMarker]);
 }
 
-/** The regular files of a run or a gate, by name. Links, and names that a pack may not contain, are left out. */
-function filesOf(directory: string): readonly string[] {
-  return (
-    readdirSync(directory, { withFileTypes: true, recursive: true })
-      // The listing follows links, such as `latest` in the directory of a gate.
-      .filter((entry) => entry.isFile() && realpathSync(entry.parentPath) === entry.parentPath)
-      .map(({ parentPath, name }) =>
-        path.relative(directory, path.join(parentPath, name)).replaceAll(path.sep, '/'),
-      )
-      .filter(isPackable)
-      .toSorted()
+/** Returns the three parts of a file in a tar archive: its header, its content, and zeros that fill the last block. */
+function encodeTarEntry([name, content]: Entry): readonly Buffer[] {
+  const header = new Header({
+    path: name,
+    size: content.length,
+    type: 'File',
+    mode: 0o644,
+    mtime: new Date(0),
+  });
+  const headerBlock = Buffer.alloc(BLOCK_BYTES);
+  header.encode(headerBlock);
+
+  const paddedLength = Math.ceil(content.length / BLOCK_BYTES) * BLOCK_BYTES;
+  const padding = Buffer.alloc(paddedLength - content.length);
+  return [headerBlock, content, padding];
+}
+
+/**
+ * Returns the sorted relative paths of the regular files below a directory. Symbolic links are left out, and so are
+ * names that a pack may not contain.
+ */
+function listPackableFiles(directory: string): readonly string[] {
+  const entries = readdirSync(directory, { withFileTypes: true, recursive: true });
+
+  // The recursive listing follows links to directories, such as `latest` in the directory of a gate. A file that was
+  // reached through such a link is recognised by a parent path that differs from its real path.
+  const regularFiles = entries.filter(
+    (entry) => entry.isFile() && realpathSync(entry.parentPath) === entry.parentPath,
   );
+
+  const relativePaths = regularFiles.map((file) => {
+    const relativePath = path.relative(directory, path.join(file.parentPath, file.name));
+    return relativePath.replaceAll(path.sep, '/');
+  });
+  return relativePaths.filter(isPackable).toSorted();
 }

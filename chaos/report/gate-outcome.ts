@@ -1,6 +1,9 @@
 /**
- * What a gate prints when it has ended. If it has not passed, the text begins with what went wrong and with the place
- * of the report. The tables are left to the report, unless the user asks for them.
+ * Formats the text that the terminal shows at the end of a gate (a set of scenarios that must all pass). If the gate
+ * has not passed, the text begins with what went wrong and with the path of the HTML report. The detailed tables appear
+ * only in that report, unless the user passes `--verbose`.
+ *
+ * An "attempt" is one run within the gate. A run may consist of "chapters", which are scenarios that share one cluster.
  */
 import path from 'node:path';
 import { failedChapters } from '../core/run/results.ts';
@@ -10,30 +13,29 @@ import { tablesOf, totalOf, verdictLineOf } from './gate.ts';
 import type { Cell } from './gate.ts';
 import { oneLine, table } from './text.ts';
 
-/** One bug often breaks many checks many times. The report has them all. */
-const SHOWN_MAX = { checks: 4, violationsOfCheck: 2, reasons: 4 };
+// A single bug often makes many checks fail many times, so the terminal shows only the first few failures.
+// The HTML report shows all of them.
+const MAX_SHOWN_CHECKS = 4;
+const MAX_SHOWN_VIOLATIONS_PER_CHECK = 2;
+const MAX_SHOWN_REASONS = 4;
 
-export function renderGateOutcome(
-  gate: Gate,
-  { verbose = false }: { readonly verbose?: boolean } = {},
-): string {
+export function renderGateOutcome(gate: Gate, options: { readonly verbose?: boolean } = {}): string {
+  const tableLines = options.verbose === true ? renderTables(gate) : [];
   const lines = [
     '',
     ...describeProblems(gate),
-    ...(verbose ? renderTables(gate) : []),
+    ...tableLines,
     totalOf(gate),
-    ...describeLeftOut(gate),
+    ...describeScenariosNotRun(gate),
     `reports in ${gate.directory}`,
     `verdict: ${verdictLineOf(gate)}`,
   ];
   return `${lines.join('\n')}\n`;
 }
 
+/** Returns a headline for each attempt that has not passed, then the path of the report, and then the details. */
 function describeProblems({ attempts, directory }: Gate): readonly string[] {
-  const problems = attempts.filter(
-    ({ verdict, reasons, isRepeated, isReplay }) =>
-      verdict !== 'unsupported' && reasons.length > 0 && !isRepeated && !isReplay,
-  );
+  const problems = attempts.filter(isReportableProblem);
   if (problems.length === 0) return [];
 
   const details = problems.flatMap((attempt) => {
@@ -50,71 +52,100 @@ function describeProblems({ attempts, directory }: Gate): readonly string[] {
   ];
 }
 
-/** For example `FAIL: no-lost-writes in node-kill, restarts`. */
-function createHeadline(attempt: Attempt): string {
-  const checkers = findFailedChecks(attempt).map(({ checker }) => checker);
-  const subject = checkers.length === 0 ? '' : `${checkers.join(', ')} in `;
-  return oneLine(`${attempt.verdict.toUpperCase()}: ${subject}${describePlace(attempt.results)}`);
+/**
+ * Returns whether an attempt has not passed and needs its own headline. A skipped attempt needs none, and neither does
+ * an inconclusive attempt that was repeated. A replay, which runs a failed chapter alone on a new cluster, is reported
+ * together with the attempt before it.
+ */
+function isReportableProblem(attempt: Attempt): boolean {
+  if (attempt.verdict === 'unsupported' || attempt.isRepeated || attempt.isReplay === true) return false;
+  // The reasons explain why an attempt has not passed, so a passing attempt has none.
+  return attempt.reasons.length > 0;
 }
 
+/** Returns a line such as `FAIL: no-lost-writes in node-kill, restarts`. */
+function createHeadline(attempt: Attempt): string {
+  const checkers = listFailedChecks(attempt).map(({ checker }) => checker);
+  const checkerPrefix = checkers.length === 0 ? '' : `${checkers.join(', ')} in `;
+  return oneLine(
+    `${attempt.verdict.toUpperCase()}: ${checkerPrefix}${describeAffectedScenarios(attempt.results)}`,
+  );
+}
+
+/** Explains why an attempt has not passed, with its failed checks if there are any, and otherwise with its reasons. */
 function describeReasons(attempt: Attempt): readonly string[] {
   const { results, reasons, verdict } = attempt;
-  const failedChecks = findFailedChecks(attempt);
+  const failedChecks = listFailedChecks(attempt);
   if (failedChecks.length === 0) {
-    const lines = reasons.slice(0, SHOWN_MAX.reasons).map((reason) => `  ${oneLine(reason)}`);
+    const lines = reasons.slice(0, MAX_SHOWN_REASONS).map((reason) => `  ${oneLine(reason)}`);
     const heading = oneLine(`${results.scenario}: ${verdict}`);
-    return [heading, ...lines, ...describeOmitted(reasons.length - SHOWN_MAX.reasons, 'reasons')];
+    return [heading, ...lines, ...describeOmitted(reasons.length - MAX_SHOWN_REASONS, 'reasons')];
   }
 
-  const lines = failedChecks.slice(0, SHOWN_MAX.checks).flatMap((check) => {
-    const place = describePlace({ ...results, checks: [check] });
-    const examples = check.violations.slice(0, SHOWN_MAX.violationsOfCheck).map(({ what }) => what);
-    const details = examples.length > 0 ? examples : [check.detail];
-    const heading = oneLine(`${check.checker} in ${place}, broken claim: ${check.claim}`);
+  const lines = failedChecks.slice(0, MAX_SHOWN_CHECKS).flatMap((check) => {
+    const resultsOfThisCheck = { ...results, checks: [check] };
+    const scenarios = describeAffectedScenarios(resultsOfThisCheck);
+    const heading = oneLine(`${check.checker} in ${scenarios}, broken claim: ${check.claim}`);
+
+    const shownViolations = check.violations.slice(0, MAX_SHOWN_VIOLATIONS_PER_CHECK);
+    const details =
+      shownViolations.length > 0 ? shownViolations.map((violation) => violation.what) : [check.detail];
     return [heading, ...details.map((detail) => `  ${oneLine(detail)}`)];
   });
-  return [...lines, ...describeOmitted(failedChecks.length - SHOWN_MAX.checks, 'failed checks')];
+  return [...lines, ...describeOmitted(failedChecks.length - MAX_SHOWN_CHECKS, 'failed checks')];
 }
 
-/** Finds the checks that make the attempt a failure. A check that is known to fail is not among them. */
-function findFailedChecks({ results, breaks, verdict }: Attempt): Results['checks'] {
-  if (verdict !== 'fail') return [];
-  return results.checks.filter((check) => check.verdict === 'fail' && !breaks.includes(check.checker));
+/** Returns the checks that make the attempt a failure. A check that the gate expects to fail is not among them. */
+function listFailedChecks(attempt: Attempt): Results['checks'] {
+  if (attempt.verdict !== 'fail') return [];
+
+  const checkersKnownToFail = attempt.breaks;
+  return attempt.results.checks.filter(
+    (check) => check.verdict === 'fail' && !checkersKnownToFail.includes(check.checker),
+  );
 }
 
-/** Names the scenarios in which the checks saw violations. Some violations, such as a wrong final state, have none. */
-function describePlace(results: Results): string {
-  const chapters = results.chapters?.filter(({ skipped }) => skipped === undefined) ?? [];
-  const [firstChapter] = chapters;
+/**
+ * Names the scenarios of a run in which the checks have found violations. Some violations, such as a wrong final state,
+ * cannot be attributed to a scenario. The text then refers to all scenarios of the run.
+ */
+function describeAffectedScenarios(results: Results): string {
+  const executedChapters = results.chapters?.filter(({ skipped }) => skipped === undefined) ?? [];
+  const [firstChapter] = executedChapters;
   if (firstChapter === undefined) return results.scenario;
-  if (chapters.length === 1) return firstChapter.name;
+  if (executedChapters.length === 1) return firstChapter.name;
 
   const failedNames = results.verdict === 'fail' ? failedChapters(results) : [];
   if (failedNames.length > 0) return failedNames.join(', ');
-  return `the ${chapters.length} scenarios of the cluster "${results.scenario}"`;
+  return `the ${executedChapters.length} scenarios of the cluster "${results.scenario}"`;
 }
 
 function describeReplay({ results, verdict }: Attempt): string {
   return oneLine(
-    `Alone on a new cluster, the verdict of ${describePlace(results)} is ${verdict.toUpperCase()}.`,
+    `Alone on a new cluster, the verdict of ${describeAffectedScenarios(results)} is ${verdict.toUpperCase()}.`,
   );
 }
 
-function describeOmitted(count: number, noun: string): readonly string[] {
-  return count > 0 ? [`The report has more ${noun}: ${count}.`] : [];
+/** Returns a line that states how many items were left out, or no line if the count is zero or negative. */
+function describeOmitted(omittedCount: number, pluralNoun: string): readonly string[] {
+  return omittedCount > 0 ? [`The report has more ${pluralNoun}: ${omittedCount}.`] : [];
 }
 
-function describeLeftOut({ results: { notRun, scope } }: Gate): readonly string[] {
+function describeScenariosNotRun(gate: Gate): readonly string[] {
+  const { notRun, scope } = gate.results;
   if (notRun.length === 0) return [];
-  const names = oneLine(`left out (${notRun.length}): ${notRun.join(', ')}`);
-  return scope === 'quick' ? [names, 'To run the whole gate, as CI should: npm run chaos:full'] : [names];
+
+  const line = oneLine(`left out (${notRun.length}): ${notRun.join(', ')}`);
+  return scope === 'quick' ? [line, 'To run the whole gate, as CI should: npm run chaos:full'] : [line];
 }
 
 function renderTables(gate: Gate): readonly string[] {
   const toTexts = (cells: readonly Cell[]): readonly string[] => cells.map(({ text }) => text);
-  return tablesOf(gate).flatMap(({ title, note, head, rows }) => [
-    `${title}${note === undefined ? '' : ` (${note})`}`,
-    ...head.flatMap(({ text, means }) => (means === undefined ? [] : `  ${text}: ${means}`)),
-    ...table(toTexts(head), rows.map(toTexts)),
-  ]);
+
+  return tablesOf(gate).flatMap(({ title, note, head, rows }) => {
+    const noteSuffix = note === undefined ? '' : ` (${note})`;
+    const explainedColumns = head.filter((cell) => cell.means !== undefined);
+    const legendLines = explainedColumns.map((cell) => `  ${cell.text}: ${cell.means}`);
+    return [`${title}${noteSuffix}`, ...legendLines, ...table(toTexts(head), rows.map(toTexts))];
+  });
 }

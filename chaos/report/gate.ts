@@ -1,46 +1,64 @@
 /**
- * What a gate has shown, as a few tables: promise × scenario, what is not covered, exceptions, and times. They follow
- * from the checkers' verdicts. The page, the summary of a CI job and --verbose all show these same tables.
+ * Summarises the results of a gate (a set of scenarios that must all pass) as tables and one-line totals that are
+ * independent of the output format. The HTML report, the Markdown summary of a CI job and the output of `--verbose` all
+ * show these same tables.
+ *
+ * This file uses the following terms:
+ *
+ * - An attempt is one run within the gate. An inconclusive attempt is repeated once, and then only the repetition
+ *   counts.
+ * - A chapter is one of several scenarios that share a cluster, and therefore share a run.
+ * - A checker evaluates one claim, such as "no acknowledged write is lost". Its result for one run is a check.
+ * - A promise is a documented guarantee of the system under test, which one or more checkers cover.
+ * - A property is a column of the result matrix. Its ID is the ID of a promise or the name of a checker.
  */
 import { quantile } from '../core/util/quantile.ts';
 import { isRecovery, getSeriesName } from '../core/history/measures.ts';
-
 import type { Verdict } from '../core/verdict.ts';
 import { failedChapters, scenariosIn } from '../core/run/results.ts';
 import type { Attempt, Gate, Results, Run } from '../core/run/results.ts';
 
+/** Selects the colour of a cell in the HTML report. */
 type Tone = 'good' | 'bad' | 'unsure';
 
 export interface Cell {
   readonly text: string;
   readonly tone?: Tone;
-  /** what an abbreviation stands for */
+  /** In a header cell whose text is the ID of a property, the description of that property. */
   readonly means?: string;
-  /** the run that it is about */
+  /** The run to whose report the cell links. */
   readonly run?: Run;
-  /** the chapter of that run */
+  /** The chapter within that report to which the cell links. */
   readonly chapter?: string;
 }
 
 export interface Table {
   readonly title: string;
+  /** An explanation that is shown with the table. */
   readonly note?: string;
   readonly head: readonly Cell[];
   readonly rows: readonly (readonly Cell[])[];
 }
 
-/** A cell shows the first of these that any of its checks gave. */
-const SIGNS = {
+/**
+ * The matrix cell for each status that a property can have, in order of precedence. If the checks of a property have
+ * different statuses, the matrix shows the first of them.
+ */
+const STATUS_CELLS = {
   fail: { text: '✕', tone: 'bad' },
+  /** The checker could not decide, or a fault of the run has not been proven to take effect. */
   unknown: { text: '?', tone: 'unsure' },
+  /** The check has failed, and the gate expects that failure. */
   known: { text: '!', tone: 'unsure' },
+  /** The checks have passed, but they cover only a part of the promise. */
   partial: { text: '◐', tone: 'unsure' },
   pass: { text: '✓', tone: 'good' },
+  /** No checker has tested the property. */
   none: { text: '·' },
 } as const satisfies Record<string, Cell>;
-type Sign = keyof typeof SIGNS;
+type PropertyStatus = keyof typeof STATUS_CELLS;
 
-const VERDICTS = {
+const VERDICT_LABELS = {
   pass: 'pass',
   fail: 'FAIL',
   inconclusive: 'inconclusive',
@@ -49,254 +67,379 @@ const VERDICTS = {
   interrupted: 'interrupted',
 } as const;
 
-/** The verdict of a chapter whose run has failed, when no reported violation lies in the chapter. */
-const NOT_IMPLICATED: Cell = { text: 'not implicated' };
+/** Shown instead of a verdict for a chapter of a failed run, if none of the violations occurred in that chapter. */
+const NOT_IMPLICATED_CELL: Cell = { text: 'not implicated' };
 
-const WORST_CHECK_FIRST = ['fail', 'unknown', 'pass'] as const;
-const REASONS_SHOWN = 3;
+const CHECK_VERDICTS_WORST_FIRST = ['fail', 'unknown', 'pass'] as const;
+const MAX_REASONS_PER_ATTEMPT = 3;
 
-/** @returns only tables that have rows */
+/** Creates the tables of a gate's report. Tables without rows are left out. */
 export function tablesOf(gate: Gate): readonly Table[] {
-  const counted = gate.attempts.filter(({ isRepeated }) => !isRepeated);
+  const countedAttempts = gate.attempts.filter(({ isRepeated }) => !isRepeated);
   const tables = [
-    reasonsOf(gate),
-    matrixOf(gate),
-    gapsOf(gate, counted),
-    exceptionsOf(counted),
-    timesOf(gate, counted),
+    createReasonsTable(gate),
+    createResultMatrix(gate, countedAttempts),
+    createCoverageGapsTable(gate, countedAttempts),
+    createExceptionsTable(countedAttempts),
+    createTimesTable(gate, countedAttempts),
   ];
   return tables.filter(({ rows }) => rows.length > 0);
 }
 
-/** What the verdict alone would hide: a quick gate, skipped scenarios, and repeated ones. */
+/**
+ * Lists the facts that the verdict alone would hide: an error that stopped the gate, a restriction to the quick subset
+ * of the gate, skipped scenarios, and repeated scenarios.
+ */
 export function remarksOf({ results, attempts }: Gate): readonly string[] {
-  const named = (those: readonly Attempt[]): readonly string[] => those.map((one) => one.results.scenario);
-  const skipped = skipsOf(attempts).map(({ name }) => name);
-  const refused = skipped.filter((name) => !results.allowedSkips.includes(name));
-  const repeated = named(attempts.filter(({ isRepeated }) => isRepeated));
-  return [
-    ...(results.error === undefined ? [] : [results.error]),
-    ...(results.scope === 'quick' ? ['quick gate only'] : []),
-    ...(skipped.length > 0 ? [`partial: skipped ${skipped.join(', ')}`] : []),
-    ...(refused.length > 0 ? [`in CI, a skip needs --allow-skip NAME: ${refused.join(', ')}`] : []),
-    ...(repeated.length > 0 ? [`repeated once: ${repeated.join(', ')}`] : []),
-  ];
+  const skippedNames = listSkippedScenarios(attempts).map(({ name }) => name);
+  const disallowedSkips = skippedNames.filter((name) => !results.allowedSkips.includes(name));
+  const repeatedAttempts = attempts.filter(({ isRepeated }) => isRepeated);
+  const repeatedNames = repeatedAttempts.map((attempt) => attempt.results.scenario);
+
+  const remarks: string[] = [];
+  if (results.error !== undefined) remarks.push(results.error);
+  if (results.scope === 'quick') remarks.push('quick gate only');
+  if (skippedNames.length > 0) remarks.push(`partial: skipped ${skippedNames.join(', ')}`);
+  if (disallowedSkips.length > 0)
+    remarks.push(`in CI, a skip needs --allow-skip NAME: ${disallowedSkips.join(', ')}`);
+  if (repeatedNames.length > 0) remarks.push(`repeated once: ${repeatedNames.join(', ')}`);
+  return remarks;
 }
 
-/** Like `PASS (partial: skipped disk-full)`. */
+/** Returns the gate's verdict with its remarks, such as `PASS (partial: skipped disk-full)`. */
 export function verdictLineOf(gate: Gate): string {
   const remarks = remarksOf(gate).join('; ');
-  return `${gate.results.verdict.toUpperCase()}${remarks === '' ? '' : ` (${remarks})`}`;
+  const remarksSuffix = remarks === '' ? '' : ` (${remarks})`;
+  return `${gate.results.verdict.toUpperCase()}${remarksSuffix}`;
 }
 
-/** Counts the scenarios that passed. If some share the verdict of a run that did not pass, it counts checks instead. */
-export function totalOf({ results: { nodes, backend, seed, tookMs }, attempts, plannedCount }: Gate): string {
-  const counted = attempts.filter(({ isRepeated, isReplay }) => !isRepeated && !isReplay);
-  const verdicts = counted.flatMap(verdictsIn);
-  const cluster = `${nodes} ${backend === 'simulated' ? 'simulated nodes' : backend}`;
-  const setting = `${cluster}, seed ${seed}, in ${Math.round(tookMs / 1000)}`;
+/**
+ * Returns a sentence that states how many scenarios have passed. If a run with chapters has not passed, its scenarios
+ * have no verdicts of their own. The sentence then counts the scenarios that ran, and the results of the checks.
+ */
+export function totalOf(gate: Gate): string {
+  const { attempts, plannedCount } = gate;
+  const { nodes: nodeCount, backend, seed, tookMs } = gate.results;
+  // A replay runs a failed chapter a second time, so including it would count that scenario twice.
+  const countedAttempts = attempts.filter(({ isRepeated, isReplay }) => !isRepeated && !isReplay);
+  const scenarioVerdicts = countedAttempts.flatMap(listScenarioVerdicts);
 
-  const hasSharedVerdict = counted.some(({ verdict, results }) => verdict !== 'pass' && results.chapters);
+  const clusterText = `${nodeCount} ${backend === 'simulated' ? 'simulated nodes' : backend}`;
+  const setupAndSeconds = `${clusterText}, seed ${seed}, in ${Math.round(tookMs / 1000)}`;
+
+  const hasSharedVerdict = countedAttempts.some(
+    ({ verdict, results }) => verdict !== 'pass' && results.chapters !== undefined,
+  );
   if (hasSharedVerdict) {
-    const startedCount = verdicts.filter((verdict) => verdict !== 'unsupported').length;
-    return `${startedCount} of ${plannedCount} scenarios ran on ${setting} s; checks: ${describeChecks(counted)}`;
+    const startedCount = scenarioVerdicts.filter((verdict) => verdict !== 'unsupported').length;
+    const checkCounts = describeChecks(countedAttempts);
+    return `${startedCount} of ${plannedCount} scenarios ran on ${setupAndSeconds} s; checks: ${checkCounts}`;
   }
-  const passedCount = verdicts.filter((verdict) => verdict === 'pass').length;
-  return `${passedCount} of ${plannedCount} scenarios passed on ${setting} s`;
+
+  const passedCount = scenarioVerdicts.filter((verdict) => verdict === 'pass').length;
+  return `${passedCount} of ${plannedCount} scenarios passed on ${setupAndSeconds} s`;
 }
 
-/** For example `24 held, 1 failed, 0 undecided`. A checker that judged several runs counts once, with its worst. */
+/**
+ * Counts the checkers by their results, and returns a text such as `24 held, 1 failed, 0 undecided`. A checker that has
+ * evaluated several runs counts once, with its worst result.
+ */
 export function describeChecks(attempts: readonly Attempt[]): string {
-  const checks = attempts.flatMap(({ results }) => results.checks);
+  const allChecks = attempts.flatMap(({ results }) => results.checks);
+  const checksByChecker = Map.groupBy(allChecks, ({ checker }) => checker);
+
   const counts = { pass: 0, fail: 0, unknown: 0 };
-  for (const results of Map.groupBy(checks, ({ checker }) => checker).values()) {
-    const worst = WORST_CHECK_FIRST.find((verdict) => results.some((result) => result.verdict === verdict));
-    counts[worst ?? 'unknown'] += 1;
+  for (const checks of checksByChecker.values()) {
+    const verdicts = checks.map((check) => check.verdict);
+    const worstVerdict = CHECK_VERDICTS_WORST_FIRST.find((verdict) => verdicts.includes(verdict));
+    counts[worstVerdict ?? 'unknown'] += 1;
   }
   return `${counts.pass} held, ${counts.fail} failed, ${counts.unknown} undecided`;
 }
 
-function matrixOf(gate: Gate): Table {
-  const {
-    attempts,
-    target: { properties, promises = {} },
-  } = gate;
-  const shown = properties.filter(
-    (id) => id in promises || attempts.some((one) => signOf([one], id, gate) !== 'none'),
-  );
-  const head = shown.map((id) => ({ text: id, means: meaningOf(id, gate) }));
-  const counted = attempts.filter(({ isRepeated }) => !isRepeated);
-  const signsOf = (those: readonly Attempt[]): readonly Cell[] =>
-    shown.map((id) => SIGNS[signOf(those, id, gate)]);
-  const row = (name: Cell, verdict: Verdict | null, signs: readonly Cell[], ms: number): readonly Cell[] => [
-    name,
-    verdict === null ? NOT_IMPLICATED : { text: VERDICTS[verdict], tone: toneOf(verdict) },
-    ...shown.map((_, i) => signs[i] ?? { text: '' }),
-    { text: `${Math.round(ms / 1000)} s` },
-  ];
-  const hasTotal = counted.length > 1 && Object.keys(promises).length > 0;
+/** Creates the table that has a row for each attempt and chapter, and a column for each property. */
+function createResultMatrix(gate: Gate, countedAttempts: readonly Attempt[]): Table {
+  const { attempts, results } = gate;
+  const { properties, promises = {} } = gate.target;
+
+  // A promise always gets a column. Any other property gets a column only if an attempt has tested it.
+  const isTested = (propertyId: string): boolean =>
+    attempts.some((attempt) => computePropertyStatus([attempt], propertyId, gate) !== 'none');
+  const propertyIds = properties.filter((propertyId) => propertyId in promises || isTested(propertyId));
+  const propertyHeaders = propertyIds.map((propertyId): Cell => ({
+    text: propertyId,
+    means: describeProperty(propertyId, gate),
+  }));
+
+  const createStatusCells = (includedAttempts: readonly Attempt[]): readonly Cell[] =>
+    propertyIds.map((propertyId) => STATUS_CELLS[computePropertyStatus(includedAttempts, propertyId, gate)]);
+
+  const rows: (readonly Cell[])[] = [];
+  for (const attempt of attempts) {
+    const statusCells = createStatusCells([attempt]);
+    rows.push(
+      createMatrixRow(createAttemptCell(attempt), attempt.verdict, statusCells, attempt.results.tookMs),
+    );
+    rows.push(...createChapterRows(attempt, propertyIds));
+  }
+
+  const needsTotalRow = countedAttempts.length > 1 && Object.keys(promises).length > 0;
+  if (needsTotalRow) {
+    const statusCells = createStatusCells(countedAttempts);
+    rows.push(createMatrixRow({ text: 'all' }, results.verdict, statusCells, results.tookMs));
+  }
+
   return {
     title: 'What each scenario has shown',
     note: '✓ held, ◐ held but checked only in part, ✕ broken, ? undecided, ! broken as known, · not tested',
-    head: [...cells('scenario', 'verdict'), ...head, { text: 'took' }],
-    rows: [
-      ...attempts.flatMap((one) => [
-        row(nameOf(one), one.verdict, signsOf([one]), one.results.tookMs),
-        ...(one.results.chapters ?? []).map(({ name, from, to }, i) =>
-          row({ text: `– ${name}`, run: one, chapter: name }, verdictsIn(one)[i] ?? null, [], to - from),
-        ),
-      ]),
-      ...(hasTotal
-        ? [row({ text: 'all' }, gate.results.verdict, signsOf(counted), gate.results.tookMs)]
-        : []),
-    ],
+    head: [...toCells('scenario', 'verdict'), ...propertyHeaders, { text: 'took' }],
+    rows,
   };
 }
 
-/** Of each scenario in the run. null: the run has failed, but nothing points to this chapter. */
-function verdictsIn({ results, verdict }: Attempt): readonly (Verdict | null)[] {
+/** Creates a matrix row for each chapter. The property columns stay empty, because checks apply to the whole run. */
+function createChapterRows(attempt: Attempt, propertyIds: readonly string[]): readonly (readonly Cell[])[] {
+  const chapters = attempt.results.chapters ?? [];
+  const chapterVerdicts = listScenarioVerdicts(attempt);
+  const emptyCells = propertyIds.map((): Cell => ({ text: '' }));
+
+  return chapters.map((chapter, index) => {
+    const nameCell: Cell = { text: `– ${chapter.name}`, run: attempt, chapter: chapter.name };
+    const durationMs = chapter.to - chapter.from;
+    return createMatrixRow(nameCell, chapterVerdicts[index] ?? null, emptyCells, durationMs);
+  });
+}
+
+/** Creates one row of the result matrix. A null verdict is shown as "not implicated". */
+function createMatrixRow(
+  nameCell: Cell,
+  verdict: Verdict | null,
+  statusCells: readonly Cell[],
+  durationMs: number,
+): readonly Cell[] {
+  const verdictCell: Cell =
+    verdict === null ? NOT_IMPLICATED_CELL : { text: VERDICT_LABELS[verdict], tone: getVerdictTone(verdict) };
+  return [nameCell, verdictCell, ...statusCells, { text: `${Math.round(durationMs / 1000)} s` }];
+}
+
+/**
+ * Returns the verdict of each scenario in an attempt. An element is null if the attempt has failed, but none of the
+ * violations occurred in that scenario's chapter.
+ */
+function listScenarioVerdicts({ results, verdict }: Attempt): readonly (Verdict | null)[] {
   if (results.chapters === undefined) return [verdict];
-  const failed = failedChapters(results);
+
+  const failedChapterNames = failedChapters(results);
   return scenariosIn(results).map(({ name, isSkipped }) => {
     if (isSkipped) return 'unsupported';
     if (verdict !== 'fail') return verdict;
-    return failed.includes(name) ? 'fail' : null;
+    return failedChapterNames.includes(name) ? 'fail' : null;
   });
 }
 
-function skipsOf(attempts: readonly Attempt[]): readonly { readonly name: string; readonly why: string }[] {
-  return attempts.flatMap(({ results, reasons, isRepeated }) => {
-    if (isRepeated) return [];
-    if (results.verdict === 'unsupported') return [{ name: results.scenario, why: reasons[0] ?? '' }];
-    return (results.chapters ?? []).flatMap(({ name, skipped: why }) =>
-      why === undefined ? [] : { name, why },
-    );
+interface SkippedScenario {
+  readonly name: string;
+  readonly reason: string;
+}
+
+/** Lists the runs and the chapters that were skipped because they are not supported here. */
+function listSkippedScenarios(attempts: readonly Attempt[]): readonly SkippedScenario[] {
+  const skippedScenarios: SkippedScenario[] = [];
+  for (const { results, reasons, isRepeated } of attempts) {
+    if (isRepeated) continue;
+
+    if (results.verdict === 'unsupported') {
+      skippedScenarios.push({ name: results.scenario, reason: reasons[0] ?? '' });
+      continue;
+    }
+    for (const { name, skipped: reason } of results.chapters ?? []) {
+      if (reason !== undefined) skippedScenarios.push({ name, reason });
+    }
+  }
+  return skippedScenarios;
+}
+
+/** Combines all checks of a property in the given attempts into the one status that the matrix shows. */
+function computePropertyStatus(attempts: readonly Attempt[], propertyId: string, gate: Gate): PropertyStatus {
+  const statuses = attempts.flatMap((attempt) => {
+    const checks = attempt.results.checks.filter((check) => isCheckOfProperty(check, propertyId));
+    return checks.map((check) => getCheckStatus(check, attempt));
   });
+
+  const isCheckedOnlyInPart =
+    statuses.length > 0 && listUncheckedParts(attempts, propertyId, gate).length > 0;
+  if (isCheckedOnlyInPart) statuses.push('partial');
+
+  const statusesByPrecedence = Object.keys(STATUS_CELLS) as PropertyStatus[];
+  return statusesByPrecedence.find((status) => statuses.includes(status)) ?? 'none';
 }
 
-/** A check that held says nothing if the faults of its run are not proven. */
-function signOf(attempts: readonly Attempt[], id: string, gate: Gate): Sign {
-  const signs = attempts.flatMap(({ results, breaks }) =>
-    results.checks
-      .filter((check) => isAbout(check, id))
-      .map(({ checker, verdict }): Sign => {
-        if (verdict === 'fail') return breaks.includes(checker) ? 'known' : 'fail';
-        return results.unproven === null ? verdict : 'unknown';
-      }),
-  );
-  if (signs.length > 0 && uncheckedOf(attempts, id, gate).length > 0) signs.push('partial');
-  return (Object.keys(SIGNS) as Sign[]).find((sign) => signs.includes(sign)) ?? 'none';
+function getCheckStatus(check: Results['checks'][number], attempt: Attempt): PropertyStatus {
+  if (check.verdict === 'fail') {
+    const isKnownToFail = attempt.breaks.includes(check.checker);
+    return isKnownToFail ? 'known' : 'fail';
+  }
+
+  // A passing check is meaningless unless the run has proven that its faults took effect.
+  const areFaultsProven = attempt.results.unproven === null;
+  return areFaultsProven ? check.verdict : 'unknown';
 }
 
-/** The parts of a promise that these runs have not checked: claims of the gate's other checkers, and its known gap. */
-function uncheckedOf(
-  attempts: readonly Attempt[],
-  id: string,
-  { checkers, target }: Gate,
-): readonly string[] {
-  const checks = attempts.flatMap(({ results }) => results.checks).filter((check) => isAbout(check, id));
-  const missing = checkers.filter(
-    ({ name, promises }) => promises?.includes(id) && !checks.some(({ checker }) => checker === name),
-  );
-  return [...new Set(missing.map(({ claim }) => claim)), ...[target.promises?.[id]?.gap ?? []].flat()];
+/**
+ * Describes the parts of a promise that the given attempts have not checked. These are the claims of the promise's
+ * checkers that did not run in these attempts, and the part of the promise that the gate is known not to test at all.
+ */
+function listUncheckedParts(attempts: readonly Attempt[], propertyId: string, gate: Gate): readonly string[] {
+  const allChecks = attempts.flatMap(({ results }) => results.checks);
+  const checksOfProperty = allChecks.filter((check) => isCheckOfProperty(check, propertyId));
+  const executedCheckerNames = checksOfProperty.map((check) => check.checker);
+
+  const checkersOfPromise = gate.checkers.filter((checker) => checker.promises?.includes(propertyId));
+  const missingCheckers = checkersOfPromise.filter((checker) => !executedCheckerNames.includes(checker.name));
+  const uncheckedClaims = new Set(missingCheckers.map((checker) => checker.claim));
+
+  const knownGap = gate.target.promises?.[propertyId]?.gap;
+  return knownGap === undefined ? [...uncheckedClaims] : [...uncheckedClaims, knownGap];
 }
 
-function gapsOf(gate: Gate, counted: readonly Attempt[]): Table {
-  const { results, target } = gate;
-  const isDecided = (id: string): boolean =>
-    counted.some((one) => !['none', 'unknown'].includes(signOf([one], id, gate)));
+/** Creates the table of everything that the gate has not tested: properties, parts of promises, and scenarios. */
+function createCoverageGapsTable(gate: Gate, countedAttempts: readonly Attempt[]): Table {
+  const propertyRows = gate.target.properties.flatMap((propertyId) => {
+    const statuses = countedAttempts.map((attempt) => computePropertyStatus([attempt], propertyId, gate));
+    const isDecided = statuses.some((status) => status !== 'none' && status !== 'unknown');
+    if (!isDecided)
+      return [toCells(propertyId, `${describeProperty(propertyId, gate)}: no scenario has decided this`)];
+
+    return listUncheckedParts(countedAttempts, propertyId, gate).map((part) => toCells(propertyId, part));
+  });
+
+  const skippedRows = listSkippedScenarios(countedAttempts).map(({ name, reason }) => toCells(name, reason));
+
+  const { notRun } = gate.results;
+  const notRunRows = notRun.length > 0 ? [toCells('not run', notRun.join(', '))] : [];
+
   return {
     title: 'Not covered',
-    head: cells('what', 'why'),
-    rows: [
-      ...target.properties.flatMap((id) =>
-        isDecided(id)
-          ? uncheckedOf(counted, id, gate).map((part) => cells(id, part))
-          : [cells(id, `${meaningOf(id, gate)}: no scenario has decided this`)],
-      ),
-      ...skipsOf(counted).map(({ name, why }) => cells(name, why)),
-      ...(results.notRun.length > 0 ? [cells('not run', results.notRun.join(', '))] : []),
-    ],
+    head: toCells('what', 'why'),
+    rows: [...propertyRows, ...skippedRows, ...notRunRows],
   };
 }
 
-function exceptionsOf(counted: readonly Attempt[]): Table {
-  return {
-    title: 'Exceptions',
-    head: cells('scenario', 'checker', 'why'),
-    rows: counted.flatMap((one) => {
-      const { exceptions = [] } = one.results;
-      return [
-        ...exceptions.map(({ checker, reason }) => [nameOf(one), ...cells(checker, reason)]),
-        ...one.breaks.map((checker) => [
-          nameOf(one),
-          ...cells(checker, 'known to break here, and must break'),
-        ]),
-      ];
-    }),
-  };
+/** Creates the table of the checkers that a scenario has switched off, or that are expected to fail in a scenario. */
+function createExceptionsTable(countedAttempts: readonly Attempt[]): Table {
+  const rows = countedAttempts.flatMap((attempt) => {
+    const createRow = (checker: string, reason: string): readonly Cell[] => [
+      createAttemptCell(attempt),
+      ...toCells(checker, reason),
+    ];
+    const disabledCheckers = attempt.results.exceptions ?? [];
+    const checkersKnownToFail = attempt.breaks;
+    return [
+      ...disabledCheckers.map(({ checker, reason }) => createRow(checker, reason)),
+      ...checkersKnownToFail.map((checker) => createRow(checker, 'known to break here, and must break')),
+    ];
+  });
+  return { title: 'Exceptions', head: toCells('scenario', 'checker', 'why'), rows };
 }
 
-function reasonsOf({ attempts }: Gate): Table {
-  return {
-    title: 'Why runs did not pass',
-    head: cells('scenario', 'why'),
-    rows: attempts
-      .filter(({ verdict }) => verdict !== 'unsupported')
-      .flatMap((one) => one.reasons.slice(0, REASONS_SHOWN).map((text) => [nameOf(one), { text }])),
-  };
+function createReasonsTable({ attempts }: Gate): Table {
+  const executedAttempts = attempts.filter(({ verdict }) => verdict !== 'unsupported');
+  const rows = executedAttempts.flatMap((attempt) => {
+    const shownReasons = attempt.reasons.slice(0, MAX_REASONS_PER_ATTEMPT);
+    return shownReasons.map((reason) => [createAttemptCell(attempt), { text: reason }]);
+  });
+  return { title: 'Why runs did not pass', head: toCells('scenario', 'why'), rows };
 }
 
-/** Recoveries without a budget get a row too, because the slowest recovery of a gate is often among them. */
-function timesOf({ results, target: { budgetsDescription } }: Gate, counted: readonly Attempt[]): Table {
-  const all = counted
-    .flatMap((one) => one.results.measurements)
-    .filter(({ what, budgetMs }) => budgetMs !== null || isRecovery(what))
-    .map(({ what, ms, budgetMs }) => ({ what: getSeriesName(what), ms: ms ?? Infinity, budgetMs }));
-  const shown = (ms: number): string => (Number.isFinite(ms) ? `${Math.round(ms)} ms` : 'never');
-  const kinds = Map.groupBy(all, ({ what, budgetMs }) => `${what} ${budgetMs}`);
-  return {
+/** One measured duration. Durations of the same kind, on different nodes or after different faults, form a series. */
+interface TimeSample {
+  readonly seriesName: string;
+  /** The duration is `Infinity` if the awaited event never happened. */
+  readonly durationMs: number;
+  /** The longest allowed duration, or null if there is no limit. */
+  readonly budgetMs: number | null;
+}
+
+/** Creates the table that compares each series of measured durations with its budget (its time limit). */
+function createTimesTable(gate: Gate, countedAttempts: readonly Attempt[]): Table {
+  const measurements = countedAttempts.flatMap((attempt) => attempt.results.measurements);
+  // Recoveries are included even if they have no budget, because a gate's slowest recovery is often such a recovery.
+  const shownMeasurements = measurements.filter(
+    (measurement) => measurement.budgetMs !== null || isRecovery(measurement.what),
+  );
+  const samples = shownMeasurements.map((measurement): TimeSample => ({
+    seriesName: getSeriesName(measurement.what),
+    durationMs: measurement.ms ?? Infinity,
+    budgetMs: measurement.budgetMs,
+  }));
+  const samplesBySeries = Map.groupBy(samples, ({ seriesName, budgetMs }) => `${seriesName} ${budgetMs}`);
+
+  const timesTable: Table = {
     title: 'Measured times and budgets',
-    ...(budgetsDescription !== undefined && results.backend !== 'simulated' && { note: budgetsDescription }),
-    head: cells('what', 'median', 'slowest', 'budget', 'met'),
-    rows: Array.from(kinds.values(), (samples) => {
-      const { what = '', budgetMs = null } = samples[0] ?? {};
-      const times = samples.map(({ ms }) => ms);
-      const measured = cells(what, shown(quantile(times, 0.5)), shown(Math.max(...times)));
-      if (budgetMs === null) return [...measured, ...cells('no budget', '')];
-      const met = times.filter((ms) => ms <= budgetMs).length;
-      return [
-        ...measured,
-        { text: shown(budgetMs) },
-        { text: `${met}/${times.length}`, tone: met === times.length ? 'good' : 'unsure' },
-      ];
-    }),
+    head: toCells('what', 'median', 'slowest', 'budget', 'met'),
+    rows: Array.from(samplesBySeries.values(), createTimesRow),
   };
+
+  // The target's description of how budgets are enforced is shown only for real nodes.
+  const { budgetsDescription } = gate.target;
+  if (budgetsDescription === undefined || gate.results.backend === 'simulated') return timesTable;
+  return { ...timesTable, note: budgetsDescription };
 }
 
-function meaningOf(id: string, { attempts, target }: Gate): string {
-  const promise = target.promises?.[id];
+/** Creates the row for one series. All its samples have the same name and the same budget. */
+function createTimesRow(samples: readonly TimeSample[]): readonly Cell[] {
+  const seriesName = samples[0]?.seriesName ?? '';
+  const budgetMs = samples[0]?.budgetMs ?? null;
+  const durationsMs = samples.map(({ durationMs }) => durationMs);
+
+  const medianMs = quantile(durationsMs, 0.5);
+  const slowestMs = Math.max(...durationsMs);
+  const measurementCells = toCells(seriesName, formatDuration(medianMs), formatDuration(slowestMs));
+  if (budgetMs === null) return [...measurementCells, ...toCells('no budget', '')];
+
+  const withinBudgetCount = durationsMs.filter((durationMs) => durationMs <= budgetMs).length;
+  const areAllWithinBudget = withinBudgetCount === durationsMs.length;
+  return [
+    ...measurementCells,
+    { text: formatDuration(budgetMs) },
+    { text: `${withinBudgetCount}/${durationsMs.length}`, tone: areAllWithinBudget ? 'good' : 'unsure' },
+  ];
+}
+
+function formatDuration(durationMs: number): string {
+  return Number.isFinite(durationMs) ? `${Math.round(durationMs)} ms` : 'never';
+}
+
+/** Returns the wording of a promise, or the claim of a checker if the property is not a promise. */
+function describeProperty(propertyId: string, { attempts, target }: Gate): string {
+  const promise = target.promises?.[propertyId];
   if (promise !== undefined) return promise.says;
+
   for (const { results } of attempts) {
-    const check = results.checks.find((one) => isAbout(one, id));
-    if (check !== undefined) return check.claim;
+    const firstCheck = results.checks.find((check) => isCheckOfProperty(check, propertyId));
+    if (firstCheck !== undefined) return firstCheck.claim;
   }
   return 'not checked';
 }
 
-function isAbout({ checker, promises = [] }: Results['checks'][number], id: string): boolean {
-  return checker === id || promises.some((promise) => promise === id);
+/** Returns whether the property is the check's own checker, or one of the promises that the check covers. */
+function isCheckOfProperty(check: Results['checks'][number], propertyId: string): boolean {
+  const coveredPromises = check.promises ?? [];
+  return check.checker === propertyId || coveredPromises.includes(propertyId);
 }
 
-function nameOf(attempt: Attempt): Cell {
+/** Creates a cell that names an attempt and links to its report. */
+function createAttemptCell(attempt: Attempt): Cell {
   const name = attempt.results.scenario;
   return { text: attempt.isRepeated ? `${name}, first attempt` : name, run: attempt };
 }
 
-function toneOf(verdict: Verdict): Tone {
-  return verdict === 'pass' ? 'good' : verdict === 'fail' ? 'bad' : 'unsure';
+function getVerdictTone(verdict: Verdict): Tone {
+  if (verdict === 'pass') return 'good';
+  if (verdict === 'fail') return 'bad';
+  return 'unsure';
 }
 
-function cells(...texts: readonly string[]): readonly Cell[] {
+function toCells(...texts: readonly string[]): readonly Cell[] {
   return texts.map((text) => ({ text }));
 }

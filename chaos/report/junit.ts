@@ -1,154 +1,217 @@
-/** Results as JUnit XML for CI systems: one suite per run, one case per claim and per check of a fault. */
-import type { Gate } from '../core/run/results.ts';
-import type { Proof, Results } from '../core/run/results.ts';
+/**
+ * Formats the results of chaos runs as JUnit XML, which CI systems can display. Each run becomes a test suite. The
+ * suite has one test case for each claim that the run has checked, and one for each check that a fault took effect or
+ * was healed.
+ */
+import type { Attempt, Gate, Proof, Results } from '../core/run/results.ts';
 import { readAbort } from '../core/run/abort.ts';
 
+/** The data of a run that its test suite is built from. */
 export interface Judged {
   readonly results: Results;
+  /** The checks which show that each fault took effect, and that it was healed. */
   readonly proofs: readonly Proof[];
-  /** a second attempt counts instead, so what this one left open is only skipped */
+  /** Whether a second attempt has replaced this run. If so, all its cases that did not pass are reported as skipped. */
   readonly isRepeated?: boolean;
 }
 
-/** Each run as it counts for the gate. A check that is known to fail passes if it has failed. */
-export function renderGateJunit({ attempts, results: { allowedSkips, error } }: Gate): string {
-  const OTHER = { pass: 'fail', fail: 'pass', unknown: 'unknown' } as const;
-  const stop = {
-    scenario: 'the gate',
-    verdict: 'error',
-    checks: [],
-    measurements: [],
-    reasons: [error ?? ''],
-  } as const;
-  return renderJunit([
-    ...attempts.map(({ results, breaks, verdict, ...more }) => {
-      const checks = results.checks.map((check) =>
-        breaks.includes(check.checker)
-          ? { ...check, claim: `known to break: ${check.claim}`, verdict: OTHER[check.verdict] }
-          : check,
-      );
-      const isRefused = verdict === 'unsupported' && !allowedSkips.includes(results.scenario);
-      return { ...more, results: { ...results, checks, verdict: isRefused ? 'inconclusive' : verdict } };
-    }),
-    ...(error === undefined ? [] : attempts.slice(-1)).map(({ results }) => ({
-      results: { ...results, ...stop },
-      proofs: [],
-    })),
-  ]);
+/** Apart from `passed`, each outcome is the name of the XML element that reports it. */
+type TestOutcome = 'passed' | 'failure' | 'error' | 'skipped';
+
+interface TestCase {
+  readonly name: string;
+  readonly outcome: TestOutcome;
+  readonly details: string;
 }
 
+interface TestSuite {
+  readonly xml: string;
+  readonly cases: readonly TestCase[];
+  readonly durationSeconds: number;
+}
+
+/** Inverts the verdict of a checker that is expected to fail, because such a checker passes by failing. */
+const INVERTED_CHECK_VERDICTS = { pass: 'fail', fail: 'pass', unknown: 'unknown' } as const;
+
+/** The length of an ISO 8601 time up to its seconds. JUnit's timestamps have neither fractions nor a time zone. */
+const TIMESTAMP_LENGTH = 19;
+
+/** Formats all runs of a gate (a set of scenarios that must all pass), with the verdicts that count for the gate. */
+export function renderGateJunit(gate: Gate): string {
+  const { allowedSkips, error: gateError } = gate.results;
+  const runs = gate.attempts.map((attempt) => applyGateRules(attempt, allowedSkips));
+
+  const lastAttempt = gate.attempts.at(-1);
+  if (gateError !== undefined && lastAttempt !== undefined)
+    runs.push(createGateErrorRun(gateError, lastAttempt));
+
+  return renderJunit(runs);
+}
+
+/** Returns the complete XML document for the given runs. */
 export function renderJunit(runs: readonly Judged[]): string {
-  const suites = runs.map(suiteOf);
+  const suites = runs.map(createSuite);
   return [
     '<?xml version="1.0" encoding="UTF-8"?>',
-    `<testsuites name="aethel chaos"${totals(suites)}>`,
-    ...suites.map(({ text }) => text),
+    `<testsuites name="aethel chaos"${renderTotalAttributes(suites)}>`,
+    ...suites.map((suite) => suite.xml),
     '</testsuites>',
     '',
   ].join('\n');
 }
 
-type Outcome = 'passed' | 'failure' | 'error' | 'skipped';
+/**
+ * Adjusts the results of a run to how the gate counts them. A checker that is expected to fail passes if it has failed,
+ * and a skipped scenario is inconclusive unless the gate allows that skip.
+ */
+function applyGateRules(attempt: Attempt, allowedSkips: readonly string[]): Judged {
+  const { results, proofs, isRepeated, breaks: checkersKnownToFail } = attempt;
+  const checks = results.checks.map((check) => {
+    if (!checkersKnownToFail.includes(check.checker)) return check;
+    return {
+      ...check,
+      claim: `known to break: ${check.claim}`,
+      verdict: INVERTED_CHECK_VERDICTS[check.verdict],
+    };
+  });
 
-interface Case {
-  readonly name: string;
-  readonly outcome: Outcome;
-  readonly text: string;
+  const isDisallowedSkip = attempt.verdict === 'unsupported' && !allowedSkips.includes(results.scenario);
+  const verdict = isDisallowedSkip ? 'inconclusive' : attempt.verdict;
+  return { results: { ...results, checks, verdict }, proofs, isRepeated };
 }
 
-interface Suite {
-  readonly text: string;
-  readonly cases: readonly Case[];
-  readonly seconds: number;
+/** Creates an artificial run that reports an error of the gate itself. Its other fields come from the last real run. */
+function createGateErrorRun(gateError: string, lastAttempt: Attempt): Judged {
+  const results: Results = {
+    ...lastAttempt.results,
+    scenario: 'the gate',
+    verdict: 'error',
+    checks: [],
+    measurements: [],
+    reasons: [gateError],
+  };
+  return { results, proofs: [] };
 }
 
-function suiteOf({ results, proofs, isRepeated = false }: Judged): Suite {
+function createSuite(run: Judged): TestSuite {
+  const { results, isRepeated = false } = run;
   const name = `${results.scenario} on ${results.backend}${isRepeated ? ', first attempt' : ''}`;
-  const found = [...results.checks.map(caseOfCheck), ...proofs.flatMap(casesOfProof)];
-  const cases = [...found, ...casesOfRun(results, found)].map((one): Case =>
-    isRepeated && one.outcome !== 'passed' ? { ...one, outcome: 'skipped' } : one,
-  );
-  const seconds = results.tookMs / 1000;
-  const startedAt = results.startedAt.slice(0, 19);
-  const text = [
-    `  <testsuite name="${xml(name)}" timestamp="${xml(startedAt)}"${totals([{ cases, seconds }])}>`,
+  const allCases = listTestCases(run);
+  const cases = isRepeated ? allCases.map(markSkippedUnlessPassed) : allCases;
+
+  const durationSeconds = results.tookMs / 1000;
+  const timestamp = results.startedAt.slice(0, TIMESTAMP_LENGTH);
+  const totalAttributes = renderTotalAttributes([{ cases, durationSeconds }]);
+  const lines = [
+    `  <testsuite name="${escapeXml(name)}" timestamp="${escapeXml(timestamp)}"${totalAttributes}>`,
     '    <properties>',
-    `      <property name="run" value="${xml(results.runId)}"/>`,
+    `      <property name="run" value="${escapeXml(results.runId)}"/>`,
     `      <property name="seed" value="${results.seed}"/>`,
     `      <property name="verdict" value="${results.verdict}"/>`,
-    ...results.measurements.map(({ what, ms, round }) => {
-      const took = ms === null ? 'never' : `${Math.round(ms)} ms`;
-      return `      <property name="${xml(`${what}, round ${round}`)}" value="${took}"/>`;
-    }),
+    ...results.measurements.map(renderMeasurementProperty),
     '    </properties>',
-    ...cases.map((one) => renderCase(one, name)),
+    ...cases.map((testCase) => renderTestCase(testCase, name)),
     '  </testsuite>',
-  ].join('\n');
-  return { text, cases, seconds };
+  ];
+  return { xml: lines.join('\n'), cases, durationSeconds };
 }
 
-function caseOfCheck({ claim, verdict, detail, violations }: Results['checks'][number]): Case {
-  const text = [detail, ...violations.map(({ what }) => what)].join('\n');
-  const outcomes = { pass: 'passed', fail: 'failure', unknown: 'error' } as const;
-  return { name: claim, outcome: outcomes[verdict], text };
+function listTestCases({ results, proofs }: Judged): readonly TestCase[] {
+  const cases = [
+    ...results.checks.map(createClaimCase),
+    ...proofs.flatMap(createFaultProofCases),
+    ...createLabProblemCases(results),
+  ];
+
+  // A run that has not passed must never look successful in CI, so it gets an extra case if no other case shows that.
+  if (isVerdictHidden(results, cases)) {
+    const details = [results.verdict, ...results.reasons].join('\n');
+    cases.push({ name: 'the verdict', outcome: 'error', details });
+  }
+  return cases;
 }
 
-function casesOfProof({ what, evidence }: Proof): readonly Case[] {
-  return evidence.checks.map(({ claim, holds }) => ({
-    name: `${what}: ${claim}`,
-    outcome: holds ? 'passed' : 'error',
-    text: holds ? `${evidence.dropped} dropped` : 'not proven, so the run proves nothing',
+/** Returns whether the run has not passed, although none of its test cases reveals that. */
+function isVerdictHidden(results: Results, cases: readonly TestCase[]): boolean {
+  if (results.verdict === 'pass') return false;
+
+  // CI systems accept skipped cases, so a skipped case is not enough to reveal that a run is inconclusive.
+  const harmlessOutcomes: readonly TestOutcome[] =
+    results.verdict === 'inconclusive' ? ['passed', 'skipped'] : ['passed'];
+  return cases.every(({ outcome }) => harmlessOutcomes.includes(outcome));
+}
+
+function markSkippedUnlessPassed(testCase: TestCase): TestCase {
+  return testCase.outcome === 'passed' ? testCase : { ...testCase, outcome: 'skipped' };
+}
+
+function createClaimCase({ claim, verdict, detail, violations }: Results['checks'][number]): TestCase {
+  const details = [detail, ...violations.map((violation) => violation.what)].join('\n');
+  const outcomeByVerdict = { pass: 'passed', fail: 'failure', unknown: 'error' } as const;
+  return { name: claim, outcome: outcomeByVerdict[verdict], details };
+}
+
+function createFaultProofCases({ what: faultDescription, evidence }: Proof): readonly TestCase[] {
+  return evidence.checks.map(({ claim, holds: hasPassed }) => ({
+    name: `${faultDescription}: ${claim}`,
+    outcome: hasPassed ? 'passed' : 'error',
+    details: hasPassed ? `${evidence.dropped} dropped` : 'not proven, so the run proves nothing',
   }));
 }
 
-/** Adds cases for problems outside of any claim, so that a suite is never greener than its verdict. */
-function casesOfRun(results: Results, others: readonly Case[]): readonly Case[] {
-  const cases = casesOfLab(results);
-  // CI systems accept skipped cases, but a gate may count a skipped scenario as inconclusive.
-  const green: readonly Outcome[] = results.verdict === 'inconclusive' ? ['passed', 'skipped'] : ['passed'];
-  const isGreen = [...others, ...cases].every(({ outcome }) => green.includes(outcome));
-  return isGreen && results.verdict !== 'pass'
-    ? [
-        ...cases,
-        { name: 'the verdict', outcome: 'error', text: [results.verdict, ...results.reasons].join('\n') },
-      ]
-    : cases;
-}
-
-function casesOfLab(results: Results): readonly Case[] {
-  const texts = [...results.aborts, ...results.cleanUp.leftovers.map((what) => `left behind: ${what}`)];
-  const aborts = texts.map((text): Case => ({
+/** Creates cases for the problems that are unrelated to any claim: aborts, a failed clean-up, and an interruption. */
+function createLabProblemCases(results: Results): readonly TestCase[] {
+  const leftoverMessages = results.cleanUp.leftovers.map((resource) => `left behind: ${resource}`);
+  const messages = [...results.aborts, ...leftoverMessages];
+  const cases = messages.map((message): TestCase => ({
     name: 'the lab',
-    outcome: readAbort(text).kind === 'unsupported' ? 'skipped' : 'error',
-    text,
+    outcome: readAbort(message).kind === 'unsupported' ? 'skipped' : 'error',
+    details: message,
   }));
-  return results.interrupted
-    ? [...aborts, { name: 'the run', outcome: 'skipped', text: 'interrupted' }]
-    : aborts;
+
+  if (results.interrupted) cases.push({ name: 'the run', outcome: 'skipped', details: 'interrupted' });
+  return cases;
 }
 
-function renderCase({ name, outcome, text }: Case, suite: string): string {
-  const open = `    <testcase classname="${xml(suite)}" name="${xml(name)}"`;
-  if (outcome === 'passed') return `${open}><system-out>${xml(text)}</system-out></testcase>`;
-  const [first = ''] = text.split('\n');
-  return `${open}><${outcome} message="${xml(first)}">${xml(text)}</${outcome}></testcase>`;
+function renderMeasurementProperty(measurement: Results['measurements'][number]): string {
+  const name = `${measurement.what}, round ${measurement.round}`;
+  const duration = measurement.ms === null ? 'never' : `${Math.round(measurement.ms)} ms`;
+  return `      <property name="${escapeXml(name)}" value="${duration}"/>`;
 }
 
-function totals(suites: readonly Pick<Suite, 'cases' | 'seconds'>[]): string {
+function renderTestCase({ name, outcome, details }: TestCase, suiteName: string): string {
+  const tagStart = `    <testcase classname="${escapeXml(suiteName)}" name="${escapeXml(name)}"`;
+  if (outcome === 'passed') return `${tagStart}><system-out>${escapeXml(details)}</system-out></testcase>`;
+
+  const [firstLine = ''] = details.split('\n');
+  return `${tagStart}><${outcome} message="${escapeXml(firstLine)}">${escapeXml(details)}</${outcome}></testcase>`;
+}
+
+/** Returns the XML attributes that count the cases of the given suites and add up their durations. */
+function renderTotalAttributes(suites: readonly Pick<TestSuite, 'cases' | 'durationSeconds'>[]): string {
   const cases = suites.flatMap((suite) => suite.cases);
-  const count = (outcome: Outcome): number => cases.filter((one) => one.outcome === outcome).length;
-  const seconds = suites.reduce((all, suite) => all + suite.seconds, 0);
-  const counts = `failures="${count('failure')}" errors="${count('error')}" skipped="${count('skipped')}"`;
-  return ` tests="${cases.length}" ${counts} time="${seconds.toFixed(3)}"`;
+  const countCases = (outcome: TestOutcome): number =>
+    cases.filter((testCase) => testCase.outcome === outcome).length;
+  const totalSeconds = suites.reduce((sum, suite) => sum + suite.durationSeconds, 0);
+
+  const failureCount = countCases('failure');
+  const errorCount = countCases('error');
+  const skippedCount = countCases('skipped');
+  const counts = `failures="${failureCount}" errors="${errorCount}" skipped="${skippedCount}"`;
+  return ` tests="${cases.length}" ${counts} time="${totalSeconds.toFixed(3)}"`;
 }
 
-/** XML 1.0 allows no other control characters, not even escaped. */
-const FORBIDDEN = /[^\P{Cc}\t\n\r]|[\ufffe\uffff]/gu;
+/**
+ * Matches the non-characters U+FFFE and U+FFFF, and all control characters except tab, line feed and carriage return.
+ * XML 1.0 does not allow them, not even as escapes.
+ */
+const FORBIDDEN_XML_CHARACTERS = /[^\P{Cc}\t\n\r]|[\ufffe\uffff]/gu;
 
-function xml(text: string): string {
+/** Escapes text for an XML attribute or element. Characters that XML forbids become the replacement character. */
+function escapeXml(text: string): string {
   return text
     .toWellFormed()
-    .replaceAll(FORBIDDEN, '\ufffd')
+    .replaceAll(FORBIDDEN_XML_CHARACTERS, '\ufffd')
     .replaceAll('&', '&amp;')
     .replaceAll('<', '&lt;')
     .replaceAll('>', '&gt;')

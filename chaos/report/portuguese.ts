@@ -1,6 +1,10 @@
-/** The Portuguese of what every report shows. A target brings the rest; see translation.ts. */
+/**
+ * The Portuguese translations of the texts that any HTML report may show, keyed by their English text. A placeholder
+ * such as `{name}` stands for a part that varies. Each target (system under test) supplies the translations of its own
+ * texts. See translation.ts for how a text is looked up.
+ */
 export const PORTUGUESE: Readonly<Record<string, string>> = {
-  // claims
+  // The claims that the built-in checkers evaluate.
   'no step exceeds its hard time limit': 'nenhuma etapa excede seu limite máximo de tempo',
   'no node crashes': 'nenhum nó para por erro próprio',
   'no acknowledged write is lost': 'nenhuma escrita confirmada se perde',
@@ -27,7 +31,7 @@ export const PORTUGUESE: Readonly<Record<string, string>> = {
   'after each fault, all nodes serve as before in time':
     'após cada falha, todos os nós voltam a atender a tempo',
 
-  // the gate's tables
+  // The texts in the summary tables of a gate (a set of scenarios that must all pass).
   pass: 'aprovado',
   FAIL: 'REPROVADO',
   inconclusive: 'inconclusivo',
@@ -79,7 +83,7 @@ export const PORTUGUESE: Readonly<Record<string, string>> = {
   'fault {id} healed → all nodes are ready and serve as before':
     'falha {id} desfeita → todos os nós prontos e atendendo como antes',
 
-  // the timeline
+  // The labels of faults, call outcomes and events on the timeline of a run.
   partition: 'partição',
   'packet loss': 'perda de pacotes',
   latency: 'latência',

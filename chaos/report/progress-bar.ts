@@ -1,67 +1,81 @@
-/** The progress bar of a gate, on the last line of a terminal. The library cli-progress draws it. */
+/**
+ * Shows a progress bar on the last line of a terminal while a gate (a set of scenarios that must all pass) is running.
+ * The library cli-progress draws the bar, and progress.ts supplies its state.
+ */
 import cliProgress from 'cli-progress';
 import type { Output } from '../core/util/terminal.ts';
 
 /** What the bar shows at one moment. */
 export interface BarState {
-  /** From 0 to 1. */
+  /** The fraction of the work that is finished, from 0 to 1. */
   readonly shareDone: number;
   /** The number of the current scenario and the number of all scenarios, such as `2/4`. */
   readonly position: string;
-  /** Null if there is no estimate. */
+  /** The estimated remaining time, or null if there is no estimate. */
   readonly remainingMs: number | null;
-  /** The current scenario, or the current step between scenarios. */
+  /** The name of the current scenario or, between two scenarios, the current step. */
   readonly activity: string;
 }
 
-const BAR_COLUMNS = 16;
-/** The lab measures times in the same process, so the bar redraws seldom. */
+const BAR_WIDTH_CHARACTERS = 16;
+
+/** The bar is redrawn rarely, because drawing it could disturb the time measurements that run in the same process. */
 const FRAMES_PER_SECOND = 2;
-/** The estimate is rough, so the bar shows it in steps of this many seconds, and in minutes from two minutes on. */
-const SECONDS_STEP = 5;
+
+/** The estimate of the remaining time is rough, so it is rounded up to a multiple of this many seconds. */
+const ROUNDING_STEP_SECONDS = 5;
+
+/** A remaining time of at least this many seconds is shown in minutes. */
+const MINUTES_THRESHOLD_SECONDS = 120;
 
 export class ProgressBar {
-  readonly #bars: cliProgress.MultiBar;
+  readonly #multiBar: cliProgress.MultiBar;
 
-  /** Shows the bar until `stop`. @param getState is called before each redraw */
+  /**
+   * Shows the bar until `stop` is called.
+   *
+   * @param getState Called before each redraw, to get the values to show.
+   */
   constructor(output: Output, getState: () => BarState) {
     // Unlike SingleBar, MultiBar can print lines above the bar.
-    this.#bars = new cliProgress.MultiBar(
+    this.#multiBar = new cliProgress.MultiBar(
       {
         stream: output as NodeJS.WriteStream,
         format: '{bar} {position}{remaining}: {activity}',
-        barsize: BAR_COLUMNS,
+        barsize: BAR_WIDTH_CHARACTERS,
         fps: FRAMES_PER_SECOND,
         forceRedraw: true,
         clearOnComplete: true,
-        // The library then shortens the bar's line itself. Its default switches the terminal's wrapping off, which a
-        // killed lab could not undo.
+        // With this option, the library truncates the bar to the terminal's width. By default, it would switch off the
+        // terminal's line wrapping instead, and wrapping would stay off if the process were killed.
         linewrap: true,
       },
       cliProgress.Presets.shades_classic,
     );
 
-    const bar = this.#bars.create(1, 0);
-    this.#bars.on('update-pre', () => {
+    // The total is 1 and the start value is 0, because the progress is a fraction.
+    const bar = this.#multiBar.create(1, 0);
+    this.#multiBar.on('update-pre', () => {
       const { shareDone, position, remainingMs, activity } = getState();
-      const remaining = remainingMs === null ? '' : `, about ${formatRemaining(remainingMs)} left`;
+      const remaining = remainingMs === null ? '' : `, about ${formatRemainingTime(remainingMs)} left`;
       bar.update(shareDone, { position, remaining, activity });
     });
   }
 
   /** Prints a line that stays above the bar. */
   printLine(line: string): void {
-    this.#bars.log(`${line}\n`);
-    this.#bars.update();
+    this.#multiBar.log(`${line}\n`);
+    this.#multiBar.update();
   }
 
   /** Erases the bar. */
   stop(): void {
-    this.#bars.stop();
+    this.#multiBar.stop();
   }
 }
 
-function formatRemaining(remainingMs: number): string {
-  const seconds = Math.max(1, Math.ceil(remainingMs / 1000 / SECONDS_STEP)) * SECONDS_STEP;
-  return seconds < 120 ? `${seconds} s` : `${Math.round(seconds / 60)} min`;
+function formatRemainingTime(remainingMs: number): string {
+  const stepCount = Math.max(1, Math.ceil(remainingMs / 1000 / ROUNDING_STEP_SECONDS));
+  const seconds = stepCount * ROUNDING_STEP_SECONDS;
+  return seconds < MINUTES_THRESHOLD_SECONDS ? `${seconds} s` : `${Math.round(seconds / 60)} min`;
 }

@@ -1,6 +1,10 @@
 /**
- * Shows a gate while it runs: one line for each finished scenario, and on a terminal a progress bar below these lines.
- * Every step goes to the step log in the gate's directory, and with --verbose also to the output.
+ * Shows the progress of a running gate (a set of scenarios that must all pass). The output has one line for each
+ * finished scenario and, on an interactive terminal, a progress bar below these lines. Every step is written to the
+ * step log, a file in the gate's directory. With `--verbose`, the steps are also printed.
+ *
+ * A run of the gate executes either a single scenario, or several scenarios on one cluster, which are then called its
+ * chapters.
  */
 import { appendFileSync } from 'node:fs';
 import path from 'node:path';
@@ -20,45 +24,64 @@ import { oneLine } from './text.ts';
 import { TimeEstimate } from './time-estimate.ts';
 
 export interface ProgressOptions extends GateOptions {
-  /** Whether the output also gets the step log and the tables of the report. Default: false. */
+  /** Whether to also print the step log and the tables of the report. The default is false. */
   readonly verbose?: boolean | undefined;
-  /** A preliminary gate comes before the one that the user asked for, and gets no line for each scenario. */
+  /**
+   * Whether this gate is a fast check on simulated nodes, which precedes the gate that the user has requested. A
+   * preliminary gate does not print a line for each scenario.
+   */
   readonly isPreliminary?: boolean;
 }
 
-const SIGNS: Readonly<Record<Verdict, { readonly sign: string; readonly colour: number }>> = {
-  pass: { sign: '✓', colour: 32 },
-  fail: { sign: '✕', colour: 31 },
-  inconclusive: { sign: '?', colour: 33 },
-  unsupported: { sign: '-', colour: 33 },
-  error: { sign: '!', colour: 33 },
-  interrupted: { sign: '-', colour: 33 },
+// These are the ANSI codes of text colours.
+const RED = 31;
+const GREEN = 32;
+const YELLOW = 33;
+
+const VERDICT_SYMBOLS: Readonly<Record<Verdict, { readonly symbol: string; readonly colour: number }>> = {
+  pass: { symbol: '✓', colour: GREEN },
+  fail: { symbol: '✕', colour: RED },
+  inconclusive: { symbol: '?', colour: YELLOW },
+  unsupported: { symbol: '-', colour: YELLOW },
+  error: { symbol: '!', colour: YELLOW },
+  interrupted: { symbol: '-', colour: YELLOW },
 };
 
-/** The name on the line for the checks of a run with chapters, which judge all its chapters together. */
+/** The checks of a run with chapters cover all chapters together, so they get a line of their own with this label. */
 const CHECKS_LABEL = 'all checks';
 
-interface OpenScenario {
+/** The width of the column for the elapsed time at the start of each line of the step log. */
+const TIME_COLUMN_WIDTH = 8;
+
+interface RunningScenario {
   readonly entry: GateEntry;
   readonly isChapter: boolean;
-  /** On the history's clock. */
+  /** When the scenario began, in ms on the clock of the run's history (its log of operations). */
   readonly startedAt: number;
+  /** Why the scenario is skipped, or undefined if it is not skipped. */
   readonly skipReason: string | undefined;
+  /** Whether the lab has failed to prove that one of the scenario's faults took effect. */
   hasUnprovenFault: boolean;
 }
 
+/** Receives the events of a running gate, and turns them into terminal output and into the step log. */
 export class Progress implements GateObserver {
   readonly #output: Output;
   readonly #terminal: Terminal;
   readonly #options: ProgressOptions;
-  readonly #estimate: TimeEstimate;
+  readonly #timeEstimator: TimeEstimate;
   readonly #startedAt = performance.now();
+  /** The progress bar, or null if none is shown. */
   #bar: ProgressBar | null = null;
   #stepLogFile = '';
-  #entries: readonly GateEntry[] = [];
-  #run: PlannedRun | null = null;
+  /** All scenarios of the gate, in the order in which they run. */
+  #gateEntries: readonly GateEntry[] = [];
+  #currentRun: PlannedRun | null = null;
+  /** Creates a one-line summary of a scenario. It is undefined if the system under test provides no summaries. */
   #summarizer: ScenarioSummarizer | undefined;
-  #scenario: OpenScenario | null = null;
+  /** The scenario that is running now, or null between two scenarios. */
+  #currentScenario: RunningScenario | null = null;
+  /** The position of the current scenario in the gate, counted from 1. */
   #scenarioNumber = 1;
   #lastStep = '';
 
@@ -66,78 +89,92 @@ export class Progress implements GateObserver {
     this.#output = output;
     this.#terminal = terminalOf(output, env);
     this.#options = options;
-    this.#estimate = new TimeEstimate(options);
+    this.#timeEstimator = new TimeEstimate(options);
   }
 
   gateStarted(directory: string, runs: readonly PlannedRun[]): void {
     this.#stepLogFile = path.join(directory, FILES.stepLog);
-    this.#entries = runs.flatMap(({ parts }) => parts);
-    if (this.#terminal.live) this.#bar = new ProgressBar(this.#output, () => this.#getBarState());
+    this.#gateEntries = runs.flatMap((run) => run.parts);
+
+    const isInteractive = this.#terminal.live;
+    if (isInteractive) this.#bar = new ProgressBar(this.#output, () => this.#getBarState());
   }
 
   runStarted({ run, laterRuns, reason }: RunStart): void {
-    const { target, nodes } = this.#options;
-    this.#run = run;
-    this.#summarizer = target.createSummarizer?.(target.createLayout(nodes ?? run.nodes ?? null).nodes);
-    this.#scenarioNumber = this.#entries.findIndex((entry) => run.parts.includes(entry)) + 1;
-    this.#estimate.startRun([run, ...laterRuns]);
+    const { target } = this.#options;
+    // A null count selects the target's default number of nodes.
+    const nodeCount = this.#options.nodes ?? run.nodes ?? null;
+    this.#currentRun = run;
+    this.#summarizer = target.createSummarizer?.(target.createLayout(nodeCount).nodes);
+    const firstScenarioIndex = this.#gateEntries.findIndex((entry) => run.parts.includes(entry));
+    this.#scenarioNumber = firstScenarioIndex + 1;
+    this.#timeEstimator.startRun([run, ...laterRuns]);
 
     this.step('starting');
     const names = run.parts.map(({ scenario }) => scenario.name).join(', ');
-    if (reason === 'repeat') this.#report(`Second and last attempt, on a new cluster: ${names}`);
+    if (reason === 'repeat') this.#reportMessage(`Second and last attempt, on a new cluster: ${names}`);
     if (reason === 'replay')
-      this.#report(`Running ${names} alone, to see whether it fails on a new cluster too`);
+      this.#reportMessage(`Running ${names} alone, to see whether it fails on a new cluster too`);
   }
 
+  /** Logs a step of the current run, such as the start of its cluster. */
   step(line: string): void {
     this.#lastStep = oneLine(line);
-    const loggedLine = this.#log(`${this.#run?.scenario.name ?? ''}: ${line}`);
+    const loggedLine = this.#appendToStepLog(`${this.#currentRun?.scenario.name ?? ''}: ${line}`);
     if (this.#options.verbose === true) this.#print(loggedLine);
   }
 
+  /** Watches the operations in the run's history to detect when each scenario begins and ends. */
   operationAdded(op: Op): void {
     this.#summarizer?.add(op);
-    const ownEntry = this.#run?.parts.find(({ scenario }) => scenario === this.#run?.scenario);
+    const run = this.#currentRun;
 
     if (LAB_EVENTS.chapter.is(op)) {
-      const entry = this.#run?.parts.find(({ scenario }) => scenario.name === op.value.name);
-      if (entry !== undefined) this.#startScenario(entry, op.time, op.value.skipped);
-    } else if (LAB_EVENTS.mark.is(op) && op.value === 'steady' && ownEntry !== undefined) {
-      this.#startScenario(ownEntry, op.time);
-    } else if (FAULT_EVENT.is(op) && op.value.phase === 'unproven' && this.#scenario !== null) {
-      this.#scenario.hasUnprovenFault = true;
-    } else if (LAB_EVENTS.chapterEnd.is(op) && this.#scenario?.isChapter === true) {
-      this.#finishChapter(this.#scenario, op.time);
+      const chapterEntry = run?.parts.find(({ scenario }) => scenario.name === op.value.name);
+      if (chapterEntry !== undefined) this.#startScenario(chapterEntry, op.time, op.value.skipped);
+    } else if (LAB_EVENTS.mark.is(op) && op.value === 'steady') {
+      // In a run without chapters, the scenario begins once the cluster is steady, which means healthy and serving its
+      // clients. Only such a run lists its own scenario among its parts.
+      const soleEntry = run?.parts.find(({ scenario }) => scenario === run.scenario);
+      if (soleEntry !== undefined) this.#startScenario(soleEntry, op.time);
+    } else if (FAULT_EVENT.is(op) && op.value.phase === 'unproven') {
+      if (this.#currentScenario !== null) this.#currentScenario.hasUnprovenFault = true;
+    } else if (LAB_EVENTS.chapterEnd.is(op)) {
+      if (this.#currentScenario?.isChapter === true) this.#finishChapter(this.#currentScenario, op.time);
     }
   }
 
   runEnded(attempt: Attempt): void {
     const { verdict, reasons, results } = attempt;
-    const scenario = this.#scenario;
-    this.#scenario = null;
-    const runName = this.#run?.scenario.name ?? '';
+    const scenario = this.#currentScenario;
+    this.#currentScenario = null;
+    const runName = this.#currentRun?.scenario.name ?? '';
     const outcome = `${verdict.toUpperCase()} in ${formatSeconds(results.tookMs)}`;
 
     if (verdict === 'unsupported') {
       this.#reportResult(verdict, runName, `skipped: ${reasons[0] ?? ''}`);
     } else if (results.chapters !== undefined) {
+      // Each finished chapter has been reported already. A chapter that is still running has been cut short.
       if (scenario !== null) this.#reportResult(verdict, scenario.entry.scenario.name, 'did not finish');
       this.#reportResult(verdict, CHECKS_LABEL, describeChecks([attempt]));
+    } else if (scenario === null) {
+      // The run has ended before its scenario began.
+      this.#reportResult(verdict, runName, outcome);
     } else {
-      if (scenario !== null) this.#estimate.finishScenario(scenario.entry, { isSkipped: false });
-      const summary = scenario && this.#summarizer?.summarize(scenario.startedAt, Infinity);
+      this.#timeEstimator.finishScenario(scenario.entry, { isSkipped: false });
+      const summary = this.#summarizer?.summarize(scenario.startedAt, Infinity);
       this.#reportResult(verdict, runName, summary ? `${outcome}; ${summary.text}` : outcome);
     }
 
-    this.#log(`${runName} ${outcome}`);
-    for (const reason of reasons) this.#log(`  ${reason}`);
+    this.#appendToStepLog(`${runName} ${outcome}`);
+    for (const reason of reasons) this.#appendToStepLog(`  ${reason}`);
   }
 
-  /** Prints a line with the sign of the verdict. The line stays. */
+  /** Prints a permanent line that begins with the symbol of the verdict. */
   printResult(verdict: Verdict, text: string): void {
-    const { sign, colour } = SIGNS[verdict];
-    const shownSign = this.#terminal.colours ? `\u001b[${colour}m${sign}\u001b[0m` : sign;
-    this.#print(`${shownSign} ${text}`);
+    const { symbol, colour } = VERDICT_SYMBOLS[verdict];
+    const styledSymbol = this.#terminal.colours ? `\u001b[${colour}m${symbol}\u001b[0m` : symbol;
+    this.#print(`${styledSymbol} ${text}`);
   }
 
   /** Erases the bar, so that other output can follow. */
@@ -147,47 +184,57 @@ export class Progress implements GateObserver {
   }
 
   #startScenario(entry: GateEntry, startedAt: number, skipReason?: string): void {
-    const isChapter = entry.scenario !== this.#run?.scenario;
-    this.#scenario = { entry, isChapter, startedAt, skipReason, hasUnprovenFault: false };
-    this.#scenarioNumber = this.#entries.indexOf(entry) + 1;
-    this.#estimate.startScenario(entry);
+    const isChapter = entry.scenario !== this.#currentRun?.scenario;
+    this.#currentScenario = { entry, isChapter, startedAt, skipReason, hasUnprovenFault: false };
+    this.#scenarioNumber = this.#gateEntries.indexOf(entry) + 1;
+    this.#timeEstimator.startScenario(entry);
   }
 
-  /** The checkers judge a run only at its end. So the sign of a chapter stands for no more than its line states. */
-  #finishChapter({ entry, startedAt, skipReason, hasUnprovenFault }: OpenScenario, endedAt: number): void {
+  /**
+   * Reports a finished chapter. The checkers run only at the end of the whole run, so the symbol on this line reflects
+   * only the chapter's own summary. It is not a final verdict.
+   */
+  #finishChapter(chapter: RunningScenario, endedAt: number): void {
+    const { entry, startedAt, skipReason, hasUnprovenFault } = chapter;
     const { name } = entry.scenario;
-    this.#scenario = null;
-    this.#estimate.finishScenario(entry, { isSkipped: skipReason !== undefined });
+    this.#currentScenario = null;
+    this.#timeEstimator.finishScenario(entry, { isSkipped: skipReason !== undefined });
     if (skipReason !== undefined) {
       this.#reportResult('unsupported', name, `skipped: ${skipReason}`);
       return;
     }
 
-    const plainSummary = { text: `finished in ${formatSeconds(endedAt - startedAt)}`, isAsExpected: true };
-    const { text, isAsExpected } = this.#summarizer?.summarize(startedAt, endedAt) ?? plainSummary;
+    const defaultSummary = { text: `finished in ${formatSeconds(endedAt - startedAt)}`, isAsExpected: true };
+    const { text, isAsExpected } = this.#summarizer?.summarize(startedAt, endedAt) ?? defaultSummary;
     if (hasUnprovenFault) this.#reportResult('inconclusive', name, `a fault is not proven; ${text}`);
     else this.#reportResult(isAsExpected ? 'pass' : 'fail', name, text);
   }
 
+  /** Logs the result of a scenario and, unless the gate is preliminary, prints it with all names aligned. */
   #reportResult(verdict: Verdict, name: string, text: string): void {
-    const nameLengths = this.#entries.map(({ scenario }) => scenario.name.length);
-    const paddedName = oneLine(name).padEnd(Math.max(CHECKS_LABEL.length, ...nameLengths));
-    this.#log(`${SIGNS[verdict].sign} ${name}: ${text}`);
-    if (this.#options.isPreliminary !== true) this.printResult(verdict, `${paddedName}  ${oneLine(text)}`);
+    this.#appendToStepLog(`${VERDICT_SYMBOLS[verdict].symbol} ${name}: ${text}`);
+    if (this.#options.isPreliminary === true) return;
+
+    const nameLengths = this.#gateEntries.map(({ scenario }) => scenario.name.length);
+    const nameColumnWidth = Math.max(CHECKS_LABEL.length, ...nameLengths);
+    const paddedName = oneLine(name).padEnd(nameColumnWidth);
+    this.printResult(verdict, `${paddedName}  ${oneLine(text)}`);
   }
 
-  #report(line: string): void {
-    this.#log(line);
+  /** Logs a message and, unless the gate is preliminary, prints it. */
+  #reportMessage(line: string): void {
+    this.#appendToStepLog(line);
     if (this.#options.isPreliminary !== true) this.#print(oneLine(line));
   }
 
-  /** @returns the line as the step log has it */
-  #log(line: string): string {
-    const loggedLine = `${formatSeconds(performance.now() - this.#startedAt).padStart(8)}  ${oneLine(line)}`;
+  /** Appends a line to the step log, prefixed with the elapsed time, and returns the line as it was logged. */
+  #appendToStepLog(line: string): string {
+    const elapsedTime = formatSeconds(performance.now() - this.#startedAt);
+    const loggedLine = `${elapsedTime.padStart(TIME_COLUMN_WIDTH)}  ${oneLine(line)}`;
     try {
       appendFileSync(this.#stepLogFile, `${loggedLine}\n`);
     } catch {
-      // Steps are also logged while a cluster is cleaned up, and a full disk must not stop that.
+      // The error is ignored. Steps are also logged during the clean-up of a cluster, which a full disk must not stop.
     }
     return loggedLine;
   }
@@ -198,12 +245,12 @@ export class Progress implements GateObserver {
   }
 
   #getBarState(): BarState {
-    const activity = oneLine(this.#scenario?.entry.scenario.name ?? this.#lastStep);
-    const position = `${this.#scenarioNumber}/${this.#entries.length}`;
-    const state = { ...this.#estimate.compute(), position, activity };
+    const activity = oneLine(this.#currentScenario?.entry.scenario.name ?? this.#lastStep);
+    const position = `${this.#scenarioNumber}/${this.#gateEntries.length}`;
+    const state = { ...this.#timeEstimator.compute(), position, activity };
     if (this.#options.isPreliminary !== true) return state;
 
-    // The time left of a preliminary gate would be mistaken for that of the whole command.
+    // The remaining time of a preliminary gate is hidden, because users would mistake it for that of the whole command.
     return { ...state, remainingMs: null, activity: `${activity} (${this.#options.backend})` };
   }
 }

@@ -1,108 +1,148 @@
-/** Results as plain text, for a terminal or a CI log. */
+/**
+ * Prints the results of a run as plain text, for a terminal or a CI log. This file also provides the helpers with which
+ * the lab's commands format tables and make untrusted text safe to print.
+ */
 import { diagnosisLines } from '../core/run/diagnosis.ts';
 import { addToJson } from '../core/util/json-output.ts';
 import { EXIT_CODES } from '../core/verdict.ts';
-import type { Results, Run } from '../core/run/results.ts';
+import type { Proof, Results, Run } from '../core/run/results.ts';
 
-/** Prints the result of a run. @returns its exit code */
+/** Prints the results of a run, adds them to the output of `--json`, and returns the exit code for the verdict. */
 export function told(run: Run): number {
-  process.stdout.write(renderResult(run));
+  process.stdout.write(renderRunResults(run));
   addToJson({ ...run.results, directory: run.directory });
   return EXIT_CODES[run.results.verdict];
 }
 
-/** Prints how a shrink ended. A run with an error of the lab does not show that its steps pass. @returns exit code */
-export function toldShrunk(isSmaller: boolean, errors: readonly Run[]): number {
-  for (const { directory, results } of errors)
+/**
+ * Prints the outcome of shrinking, which removes steps from a failing schedule for as long as the schedule still fails.
+ *
+ * @param runsWithLabErrors The runs in which the lab itself has failed. It is unknown whether their steps would have
+ *   passed, so any such run makes the whole command end with an error.
+ * @returns The exit code of the command.
+ */
+export function toldShrunk(hasSmallerSchedule: boolean, runsWithLabErrors: readonly Run[]): number {
+  for (const { directory, results } of runsWithLabErrors)
     console.error(oneLine(`chaos: the lab failed in ${directory}: ${results.reasons[0] ?? ''}`));
-  if (errors.length > 0) return EXIT_CODES.error;
-  if (!isSmaller) console.log('No smaller schedule fails the same way.');
+  if (runsWithLabErrors.length > 0) return EXIT_CODES.error;
+
+  if (!hasSmallerSchedule) console.log('No smaller schedule fails the same way.');
   return EXIT_CODES.pass;
 }
 
-function renderResult({ results: result, proofs, directory }: Run): string {
-  const lines = [
-    '',
-    [
-      `${result.scenario} on ${result.nodes.length} ${result.backend}`,
-      result.rounds === 1 ? '1 round' : `${result.rounds} rounds`,
-      `seed ${result.seed}`,
-      `run ${result.runId}`,
-    ].join(', '),
-    `calls: ${result.calls.ok} succeeded, ${result.calls.fail} failed, ${result.calls.info} unknown`,
-    '',
-    ...table(
-      ['measured', 'took', 'budget', ''],
-      result.measurements.map((measurement) => [
-        result.rounds === 1 ? measurement.what : `${measurement.round}. ${measurement.what}`,
-        milliseconds(measurement.ms),
-        measurement.budgetMs === null ? '' : `≤ ${milliseconds(measurement.budgetMs)}`,
-        withinBudget(measurement),
-      ]),
-    ),
-    ...table(
-      ['claim', '', 'details'],
-      result.checks.map((check) => [check.claim, check.verdict, check.detail]),
-    ),
-    ...table(
-      ['not checked', 'because'],
-      (result.exceptions ?? []).map(({ checker, reason }) => [checker, reason]),
-    ),
-    ...table(
-      ['evidence', '', ''],
-      proofs.flatMap(({ what, evidence }) => [
-        ...evidence.checks.map((check) => [what, check.holds ? 'yes' : 'NO', check.claim]),
-        ...(evidence.dropped > 0
-          ? [[what, '', `${evidence.dropped} packets or chunks, ${evidence.droppedBytes} bytes dropped`]]
-          : []),
-      ]),
-    ),
-    ...(result.diagnosis === undefined || result.verdict === 'pass'
-      ? []
-      : diagnosisLines(result.diagnosis)
-    ).map((line) => (line.startsWith(' ') ? prefixed('  ', line.trim()) : oneLine(line))),
-    result.cleanUp.leftovers.length === 0
-      ? `clean-up: ${result.cleanUp.removed} removed, nothing left`
-      : `clean-up: LEFT BEHIND ${result.cleanUp.leftovers.join(', ')}`,
-    `reports in ${directory}`,
-    `verdict: ${result.verdict.toUpperCase()}`,
-    ...result.reasons.map((reason) => prefixed('  ', reason)),
-  ];
-  return `${lines.join('\n')}\n`;
-}
-
-function withinBudget({ ms, budgetMs }: Results['measurements'][number]): string {
-  if (budgetMs === null) return '';
-  return ms !== null && ms <= budgetMs ? 'met' : 'over';
-}
-
-function milliseconds(ms: number | null): string {
-  return ms === null ? 'never' : `${Math.round(ms)} ms`;
-}
-
-/** Cleans each cell, and pads columns to their longest cell. @returns no lines for no rows */
-export function table(head: readonly string[], rows: readonly (readonly string[])[]): readonly string[] {
+/**
+ * Formats a table with aligned columns. Each cell is made safe to print.
+ *
+ * @returns The lines of the table followed by an empty line, or no lines at all if there are no rows.
+ */
+export function table(header: readonly string[], rows: readonly (readonly string[])[]): readonly string[] {
   if (rows.length === 0) return [];
-  const all = [head, ...rows].map((row) => row.map(oneLine));
-  const widths = head.map((_, column) => Math.max(...all.map((row) => (row[column] ?? '').length)));
-  const text = all.map((row) =>
-    row
-      .map((cell, column) => cell.padEnd(widths[column] ?? 0))
-      .join('  ')
-      .trimEnd(),
-  );
-  return [...text, ''];
+
+  const safeRows = [header, ...rows].map((row) => row.map(oneLine));
+  const columnWidths = header.map((_title, column) => {
+    const cellLengths = safeRows.map((row) => (row[column] ?? '').length);
+    return Math.max(...cellLengths);
+  });
+
+  const lines = safeRows.map((row) => {
+    const paddedCells = row.map((cell, column) => cell.padEnd(columnWidths[column] ?? 0));
+    return paddedCells.join('  ').trimEnd();
+  });
+  return [...lines, ''];
 }
 
-/** Makes a stranger's text safe to print. It cannot control the terminal, or begin a line by a newline or padding. */
+/**
+ * Makes untrusted text safe to print, by replacing each sequence of control characters and white space with one space.
+ * The result cannot control the terminal, and cannot fake the start of a new line with a line break or with padding.
+ */
 export function oneLine(text: string): string {
   return text.replaceAll(/[\p{C}\s]+/gu, ' ');
 }
 
-/** As `oneLine`, for a text whose lines matter. Each of them begins with the prefix. */
+/** Makes an untrusted multi-line text safe to print. The line breaks are kept, and each line begins with the prefix. */
 export function prefixed(prefix: string, text: string): string {
-  return text
-    .split('\n')
-    .map((line) => prefix + oneLine(line))
-    .join('\n');
+  const prefixedLines = text.split('\n').map((line) => prefix + oneLine(line));
+  return prefixedLines.join('\n');
+}
+
+function renderRunResults({ results, proofs, directory }: Run): string {
+  const { calls } = results;
+  const claimRows = results.checks.map((check) => [check.claim, check.verdict, check.detail]);
+  const disabledCheckerRows = (results.exceptions ?? []).map(({ checker, reason }) => [checker, reason]);
+
+  const lines = [
+    '',
+    describeRun(results),
+    // As in Jepsen, `info` is the outcome of a call that may or may not have taken effect.
+    `calls: ${calls.ok} succeeded, ${calls.fail} failed, ${calls.info} unknown`,
+    '',
+    ...table(['measured', 'took', 'budget', ''], createMeasurementRows(results)),
+    ...table(['claim', '', 'details'], claimRows),
+    ...table(['not checked', 'because'], disabledCheckerRows),
+    ...table(['evidence', '', ''], proofs.flatMap(createEvidenceRows)),
+    ...renderDiagnosisLines(results),
+    describeCleanUp(results),
+    `reports in ${directory}`,
+    `verdict: ${results.verdict.toUpperCase()}`,
+    ...results.reasons.map((reason) => prefixed('  ', reason)),
+  ];
+  return `${lines.join('\n')}\n`;
+}
+
+function describeRun(results: Results): string {
+  const parts = [
+    `${results.scenario} on ${results.nodes.length} ${results.backend}`,
+    results.rounds === 1 ? '1 round' : `${results.rounds} rounds`,
+    `seed ${results.seed}`,
+    `run ${results.runId}`,
+  ];
+  return parts.join(', ');
+}
+
+/** Returns a row for each measured duration, which compares the duration with its budget (its time limit). */
+function createMeasurementRows(results: Results): readonly (readonly string[])[] {
+  return results.measurements.map((measurement) => [
+    results.rounds === 1 ? measurement.what : `${measurement.round}. ${measurement.what}`,
+    formatDuration(measurement.ms),
+    measurement.budgetMs === null ? '' : `≤ ${formatDuration(measurement.budgetMs)}`,
+    describeBudgetStatus(measurement),
+  ]);
+}
+
+/** Returns the rows for the checks which show that one fault took effect, or that it was healed. */
+function createEvidenceRows({ what: faultDescription, evidence }: Proof): readonly (readonly string[])[] {
+  const rows = evidence.checks.map((check) => [faultDescription, check.holds ? 'yes' : 'NO', check.claim]);
+  if (evidence.dropped > 0) {
+    const droppedText = `${evidence.dropped} packets or chunks, ${evidence.droppedBytes} bytes dropped`;
+    rows.push([faultDescription, '', droppedText]);
+  }
+  return rows;
+}
+
+/** Returns the diagnosis (the errors that nodes and clients have reported) of a run that has not passed. */
+function renderDiagnosisLines({ diagnosis, verdict }: Results): readonly string[] {
+  if (diagnosis === undefined || verdict === 'pass') return [];
+
+  return diagnosisLines(diagnosis).map((line) => {
+    // Making a line safe collapses its indentation, so the indentation is added again as a prefix.
+    const isIndented = line.startsWith(' ');
+    return isIndented ? prefixed('  ', line.trim()) : oneLine(line);
+  });
+}
+
+function describeCleanUp({ cleanUp }: Results): string {
+  if (cleanUp.leftovers.length === 0) return `clean-up: ${cleanUp.removed} removed, nothing left`;
+  return `clean-up: LEFT BEHIND ${cleanUp.leftovers.join(', ')}`;
+}
+
+function describeBudgetStatus({ ms: durationMs, budgetMs }: Results['measurements'][number]): string {
+  if (budgetMs === null) return '';
+
+  const isWithinBudget = durationMs !== null && durationMs <= budgetMs;
+  return isWithinBudget ? 'met' : 'over';
+}
+
+/** Formats a measured duration. Null means that the awaited event never happened. */
+function formatDuration(durationMs: number | null): string {
+  return durationMs === null ? 'never' : `${Math.round(durationMs)} ms`;
 }

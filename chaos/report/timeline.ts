@@ -1,150 +1,240 @@
-/** The timeline of a run: the lanes of its workloads, its faults and its marks. It is built in bounded memory. */
+/**
+ * Builds the data for the timeline chart in a run's HTML report. The builder receives the operations of the run's
+ * history one by one, and limits how much it keeps, so that a long run does not exhaust the memory.
+ *
+ * The chart has three kinds of element. A strip is a horizontal bar that shows one aspect (a "lane") of a node's state
+ * over time, such as the outcome of its latest read. A band is a shaded period in which a fault was active. A mark is a
+ * labelled moment, such as a crash. All times are in ms on the history's clock.
+ */
 import type { FaultSpec } from '../core/fault-spec.ts';
 import type { Lane } from '../core/lane.ts';
 import type { TargetWorkload } from '../core/workload.ts';
 import type { Op, InferOp } from '../core/history/op.ts';
 import { CallTracker } from '../core/history/call.ts';
+import type { Call } from '../core/history/call.ts';
 import { LAB_EVENTS, FAULT_EVENT } from '../core/history/events.ts';
 
 export interface Timeline {
+  /** The time at which the timeline begins. */
   readonly from: number;
+  /** The time at which the timeline ends. */
   readonly to: number;
-  /** those of one node stand together */
+  /** All strips, ordered so that the strips of one node are adjacent. */
   readonly strips: readonly Strip[];
   readonly bands: readonly Band[];
   readonly marks: readonly Mark[];
-  readonly writes: readonly Write[];
-  /** of `Write.tookMs`; null: no workload measures it */
+  /** The acknowledged writes, for the chart of how long writes take to become readable on all nodes. */
+  readonly writes: readonly WriteLatency[];
+  /** The limit for the 99th percentile of the writes' `tookMs`, or null if no workload measures that time. */
   readonly budgetMs: number | null;
 }
 
-/** One lane of one node. Each state holds until the next change. */
+/** The states of one node in one lane. Each state lasts until the next change. */
 export interface Strip {
   readonly node: string;
   readonly lane: Omit<Lane, 'findState'>;
-  readonly changes: readonly Change[];
+  readonly changes: readonly StateChange[];
 }
 
-interface Change {
+interface StateChange {
+  /** The time of the change. */
   readonly at: number;
+  /** The new state. An empty string means that the node has no state in this lane from now on. */
   readonly state: string;
 }
 
-/** The time in which a fault was active. */
+/** The period in which a fault was active. */
 export interface Band {
+  /** The time at which the fault began. */
   readonly from: number;
-  /** null: it was never lifted */
+  /** The time at which the fault was lifted, or null if it was never lifted. */
   readonly to: number | null;
   readonly label: string;
-  /** the affected nodes; empty: all */
+  /** The affected nodes. An empty list stands for all nodes. */
   readonly nodes: readonly string[];
 }
 
+/** A labelled moment. */
 export interface Mark {
+  /** The time of the event. */
   readonly at: number;
   readonly label: string;
-  /** '': none */
+  /** The node on which the event happened, or an empty string if the event does not belong to a node. */
   readonly node: string;
 }
 
-interface Write {
+interface WriteLatency {
   readonly key: string;
+  /** The time at which the write was acknowledged. */
   readonly ackedAt: number;
-  /** from its acknowledgement until readable on all other nodes; null: some node never showed it */
+  /** The time from the acknowledgement until all other nodes showed the write, or null if one of them never did. */
   readonly tookMs: number | null;
 }
 
-/** Changes kept per strip. At this limit, every other one is dropped; a page has fewer pixels anyway. */
-const CHANGES_MAX = 20_000;
-/** Writes drawn at most: 20 a second for almost three hours. */
-const WRITES_MAX = 200_000;
+/** An acknowledged write, with the times at which other nodes have shown it so far. */
+interface TrackedWrite {
+  readonly ackedAt: number;
+  readonly seenTimes: number[];
+}
 
-type Drawn = Pick<TargetWorkload, 'lanes' | 'visibility' | 'findMark'>;
+/** A band whose end is filled in when its fault is lifted. */
+interface TrackedBand extends Band {
+  /** The ID of the fault. */
+  readonly id: number;
+  to: number | null;
+}
+
+/**
+ * When a strip reaches this number of changes, every second change is dropped. The chart has far fewer pixels than
+ * that, so it could not show all changes anyway.
+ */
+const MAX_CHANGES_PER_STRIP = 20_000;
+
+/** Later writes are ignored. The limit is enough for 20 writes a second over almost three hours. */
+const MAX_WRITES = 200_000;
+
+/** The members with which a workload (the clients of a run) contributes to the timeline. */
+type TimelineWorkload = Pick<TargetWorkload, 'lanes' | 'visibility' | 'findMark'>;
 
 export class TimelineBuilder {
-  readonly #workloads: readonly Drawn[];
+  readonly #workloads: readonly TimelineWorkload[];
   readonly #lanes: readonly Lane[];
-  readonly #visibility: Drawn['visibility'];
-  readonly #readers: number;
-  readonly #calls = new CallTracker();
-  /** by node */
-  readonly #changes: Map<string, Map<Lane, Change[]>>;
-  readonly #writes = new Map<string, { readonly ackedAt: number; readonly seenAt: number[] }>();
-  readonly #bands: (Band & { readonly id: number; to: number | null })[] = [];
+  /** Recognises writes and their arrival on other nodes. It is undefined if no workload measures this. */
+  readonly #visibility: TimelineWorkload['visibility'];
+  /** The number of nodes that must show a write, which is all nodes except the node that has accepted the write. */
+  readonly #otherNodeCount: number;
+  readonly #callTracker = new CallTracker();
+  readonly #changesByNode: Map<string, Map<Lane, StateChange[]>>;
+  readonly #writesByKey = new Map<string, TrackedWrite>();
+  readonly #bands: TrackedBand[] = [];
   readonly #marks: Mark[] = [];
-  #to = 1;
+  /** The time of the latest operation. It starts at 1 ms, so that the timeline never has a length of zero. */
+  #endTime = 1;
 
-  /** @param nodes their strips come first, in this order */
-  constructor(nodes: readonly string[], workloads: readonly Drawn[]) {
+  /**
+   * Creates an empty timeline.
+   *
+   * @param nodeNames The nodes whose strips come first, in this order. Other nodes follow as they appear.
+   */
+  constructor(nodeNames: readonly string[], workloads: readonly TimelineWorkload[]) {
     this.#workloads = workloads;
-    this.#lanes = workloads.flatMap(({ lanes = [] }) => lanes);
-    this.#visibility = workloads.find(({ visibility }) => visibility !== undefined)?.visibility;
-    this.#readers = nodes.length - 1;
-    this.#changes = new Map(nodes.map((node) => [node, new Map()]));
+    this.#lanes = workloads.flatMap((workload) => workload.lanes ?? []);
+    this.#visibility = workloads.find((workload) => workload.visibility !== undefined)?.visibility;
+    this.#otherNodeCount = nodeNames.length - 1;
+    this.#changesByNode = new Map(nodeNames.map((node) => [node, new Map()]));
   }
 
+  /** Adds the next operation of the history. */
   add(op: Op): void {
-    const { time: at, node = '' } = op;
-    const call = this.#calls.add(op);
-    this.#to = Math.max(this.#to, at);
+    const { time, node = '' } = op;
+    const completedCall = this.#callTracker.add(op);
+    this.#endTime = Math.max(this.#endTime, time);
+
     for (const lane of this.#lanes) {
-      const state = lane.findState(op, call);
-      if (state !== null) this.#change(node, lane, { at, state });
+      const state = lane.findState(op, completedCall);
+      if (state !== null) this.#recordStateChange(node, lane, { at: time, state });
     }
-    for (const label of [findMark(op), ...this.#workloads.map((workload) => workload.findMark?.(op))])
-      if (typeof label === 'string') this.#marks.push({ at, label, node });
-    if (FAULT_EVENT.is(op)) this.#fault(op);
-    const written = call?.outcome === 'ok' ? this.#visibility?.findWrittenKey(call) : null;
-    if (written && this.#writes.size < WRITES_MAX) this.#writes.set(written, { ackedAt: at, seenAt: [] });
-    this.#writes.get(this.#visibility?.findSeenKey(op) ?? '')?.seenAt.push(at);
+
+    const workloadMarkLabels = this.#workloads.map((workload) => workload.findMark?.(op));
+    for (const label of [findLabMarkLabel(op), ...workloadMarkLabels]) {
+      if (typeof label === 'string') this.#marks.push({ at: time, label, node });
+    }
+
+    if (FAULT_EVENT.is(op)) this.#recordFaultEvent(op);
+    this.#trackWrites(op, completedCall);
   }
 
   build(): Timeline {
     return {
       from: 0,
-      to: this.#to,
-      strips: [...this.#changes].flatMap(([node, byLane]) =>
-        this.#lanes
-          .filter((lane) => byLane.has(lane))
-          .map((lane) => ({ node, lane, changes: byLane.get(lane) ?? [] })),
-      ),
+      to: this.#endTime,
+      strips: this.#createStrips(),
       bands: this.#bands,
       marks: this.#marks,
-      writes: Array.from(this.#writes, ([key, { ackedAt, seenAt }]) => ({
-        key,
-        ackedAt,
-        tookMs: seenAt.length < this.#readers ? null : Math.max(ackedAt, ...seenAt) - ackedAt,
-      })),
+      writes: Array.from(this.#writesByKey, ([key, write]) => this.#computeWriteLatency(key, write)),
       budgetMs: this.#visibility?.budgetMs ?? null,
     };
   }
 
-  #change(node: string, lane: Lane, change: Change): void {
-    const byLane = this.#changes.get(node) ?? new Map<Lane, Change[]>();
-    const changes = byLane.get(lane) ?? [];
-    if ((changes.at(-1)?.state ?? '') === change.state) return;
-    const kept = changes.length < CHANGES_MAX ? changes : changes.filter((_, i) => i % 2 === 0);
-    kept.push(change);
-    this.#changes.set(node, byLane.set(lane, kept));
+  #recordStateChange(node: string, lane: Lane, change: StateChange): void {
+    const changesByLane = this.#changesByNode.get(node) ?? new Map<Lane, StateChange[]>();
+    let changes = changesByLane.get(lane) ?? [];
+    const currentState = changes.at(-1)?.state ?? '';
+    if (change.state === currentState) return;
+
+    if (changes.length >= MAX_CHANGES_PER_STRIP)
+      changes = changes.filter((_change, index) => index % 2 === 0);
+    changes.push(change);
+
+    changesByLane.set(lane, changes);
+    this.#changesByNode.set(node, changesByLane);
   }
 
-  #fault({ time: at, value: { id, phase, spec, nodes, label } }: InferOp<typeof FAULT_EVENT>): void {
-    if (phase === 'begun') this.#bands.push({ id, from: at, to: null, label, nodes: affected(spec, nodes) });
-    const open = this.#bands.findLast((band) => band.id === id);
-    if (phase === 'lifted' && open !== undefined) open.to = at;
+  /** Starts a band when a fault begins, and ends that band when the fault is lifted. */
+  #recordFaultEvent(event: InferOp<typeof FAULT_EVENT>): void {
+    const { id, phase, spec, nodes, label } = event.value;
+    if (phase === 'begun') {
+      this.#bands.push({ id, from: event.time, to: null, label, nodes: listBandNodes(spec, nodes) });
+    } else if (phase === 'lifted') {
+      const bandOfFault = this.#bands.findLast((band) => band.id === id);
+      if (bandOfFault !== undefined) bandOfFault.to = event.time;
+    }
+  }
+
+  /** Records that a write has been acknowledged, or that a node has shown an earlier write. */
+  #trackWrites(op: Op, completedCall: Call | null): void {
+    const visibility = this.#visibility;
+    if (visibility === undefined) return;
+
+    const writtenKey = completedCall?.outcome === 'ok' ? visibility.findWrittenKey(completedCall) : null;
+    const hasRoom = this.#writesByKey.size < MAX_WRITES;
+    if (writtenKey && hasRoom) this.#writesByKey.set(writtenKey, { ackedAt: op.time, seenTimes: [] });
+
+    const seenKey = visibility.findSeenKey(op);
+    if (seenKey !== null) this.#writesByKey.get(seenKey)?.seenTimes.push(op.time);
+  }
+
+  #createStrips(): readonly Strip[] {
+    const strips: Strip[] = [];
+    for (const [node, changesByLane] of this.#changesByNode) {
+      for (const lane of this.#lanes) {
+        const changes = changesByLane.get(lane);
+        if (changes !== undefined) strips.push({ node, lane, changes });
+      }
+    }
+    return strips;
+  }
+
+  #computeWriteLatency(key: string, { ackedAt, seenTimes }: TrackedWrite): WriteLatency {
+    if (seenTimes.length < this.#otherNodeCount) return { key, ackedAt, tookMs: null };
+
+    const readableEverywhereAt = Math.max(ackedAt, ...seenTimes);
+    return { key, ackedAt, tookMs: readableEverywhereAt - ackedAt };
   }
 }
 
-function findMark(op: Op): string | null {
+/** Returns the label of the mark for one of the lab's own events, or null if the operation gets no mark. */
+function findLabMarkLabel(op: Op): string | null {
   if (LAB_EVENTS.mark.is(op)) return op.value;
   if (LAB_EVENTS.limit.is(op)) return `timeout: ${op.value.what}`;
   return LAB_EVENTS.died.is(op) ? 'crashed' : null;
 }
 
-/** The nodes that a partition separates from the most others; with two equal halves, all nodes. */
-function affected(spec: FaultSpec, nodes: readonly string[]): readonly string[] {
-  if (spec.grudges === undefined) return nodes;
-  const counts = Object.entries(spec.grudges).map(([node, others]) => ({ node, count: others.length }));
-  const most = Math.max(0, ...counts.map(({ count }) => count));
-  return counts.filter(({ count }) => count === most && count > 0).map(({ node }) => node);
+/**
+ * Returns the nodes over which the band of a fault is drawn. For a network partition, these are the nodes that are cut
+ * off from the most other nodes, which is all nodes if the cluster is split into two equal halves.
+ */
+function listBandNodes(spec: FaultSpec, affectedNodes: readonly string[]): readonly string[] {
+  // Only a partition has drop rules. They list, for each node, the nodes whose packets it drops.
+  const dropRules = spec.grudges;
+  if (dropRules === undefined) return affectedNodes;
+
+  const cutLinks = Object.entries(dropRules).map(([node, blockedNodes]) => ({
+    node,
+    count: blockedNodes.length,
+  }));
+  const highestCount = Math.max(0, ...cutLinks.map(({ count }) => count));
+  if (highestCount === 0) return [];
+
+  return cutLinks.filter(({ count }) => count === highestCount).map(({ node }) => node);
 }

@@ -1,28 +1,48 @@
 /**
- * Translates the texts of a report as gettext does: the English text is the key. Claims, scenarios and the gate's
- * tables have a translation. Diagnostics and counterexamples have none, and stay in English.
+ * Translates the texts of an HTML report from English to Portuguese. As in gettext, the English text is the key.
+ * Claims, scenario descriptions and the summary tables have translations. Diagnostics and counterexamples have none,
+ * and stay in English.
  */
 import { PORTUGUESE } from './portuguese.ts';
 
-/** From English to Portuguese. `{name}` stands for a part that varies, and that is translated by itself. */
+/**
+ * Maps English texts to Portuguese texts. A placeholder such as `{name}` matches any text, which is translated
+ * separately and then inserted into the placeholder of the same name in the Portuguese text.
+ */
 export type Translations = Readonly<Record<string, string>>;
 
-/** Bounds the time for matching a stranger's text. */
-const MATCHED_LETTERS_MAX = 400;
+/** Longer texts are not matched against placeholders, so that untrusted text cannot make the matching slow. */
+const MAX_MATCHED_TEXT_LENGTH = 400;
 
-/** @param more a target's own translations. @returns the text itself if it has no translation */
-export function inPortuguese(text: string, more: Translations = {}): string {
-  for (const known of [more, PORTUGUESE]) if (Object.hasOwn(known, text)) return known[text] ?? text;
-  if (text.length > MATCHED_LETTERS_MAX) return text;
-  for (const [english, portuguese] of Object.entries({ ...PORTUGUESE, ...more })) {
-    const parts = english.includes('{') ? patternOf(english).exec(text)?.groups : undefined;
-    if (parts !== undefined)
-      return portuguese.replaceAll(/\{(\w+)\}/g, (_, name: string) => inPortuguese(parts[name] ?? '', more));
+/**
+ * Returns the Portuguese translation of a text, or the text itself if there is no translation.
+ *
+ * @param targetTranslations The translations that the system under test supplies. They override the built-in ones.
+ */
+export function inPortuguese(text: string, targetTranslations: Translations = {}): string {
+  for (const translations of [targetTranslations, PORTUGUESE]) {
+    if (Object.hasOwn(translations, text)) return translations[text] ?? text;
+  }
+  if (text.length > MAX_MATCHED_TEXT_LENGTH) return text;
+
+  const allTranslations = { ...PORTUGUESE, ...targetTranslations };
+  for (const [english, portuguese] of Object.entries(allTranslations)) {
+    const hasPlaceholder = english.includes('{');
+    if (!hasPlaceholder) continue;
+
+    const placeholderValues = toRegExp(english).exec(text)?.groups;
+    if (placeholderValues === undefined) continue;
+
+    return portuguese.replaceAll(/\{(\w+)\}/g, (_placeholder, name: string) =>
+      inPortuguese(placeholderValues[name] ?? '', targetTranslations),
+    );
   }
   return text;
 }
 
-function patternOf(english: string): RegExp {
+/** Converts an English text with placeholders to a regular expression that has a named group for each placeholder. */
+function toRegExp(english: string): RegExp {
   const escaped = english.replaceAll(/[$()*+.?[\\\]^|]/g, '\\$&');
-  return new RegExp(`^${escaped.replaceAll(/\{(\w+)\}/g, '(?<$1>.+?)')}$`);
+  const withNamedGroups = escaped.replaceAll(/\{(\w+)\}/g, '(?<$1>.+?)');
+  return new RegExp(`^${withNamedGroups}$`);
 }

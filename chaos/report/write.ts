@@ -1,4 +1,10 @@
-/** Runs and gates together with their reports: progress and outcome on the terminal, report.html and junit.xml. */
+/**
+ * Executes a single run, or a gate (a set of scenarios that must all pass), and writes its reports. The lab's commands
+ * start their runs through this file.
+ *
+ * This folder turns results into reports. Read `html/run-report.ts` and `html/gate-report.ts` for report.html,
+ * `junit.ts` for junit.xml, and `progress.ts`, `gate-outcome.ts` and `text.ts` for the output on the terminal.
+ */
 import { appendFileSync, writeFileSync } from 'node:fs';
 import path from 'node:path';
 import { runGate } from '../core/run/gate.ts';
@@ -15,32 +21,38 @@ import type { ProgressOptions } from './progress.ts';
 import { renderSummary } from './summary.ts';
 import { TimelineBuilder } from './timeline.ts';
 
-/** As `run`, and writes the reports into its directory. */
+/** Executes one run, and writes report.html and junit.xml into the run's directory. */
 export async function runAndReport(options: RunOptions): Promise<Run> {
-  const { target, nodes } = options;
-  const timeline = new TimelineBuilder(target.createLayout(nodes).nodes, target.workloads);
-  const ended = await run({
+  const { target, nodes: nodeCount } = options;
+  const timelineBuilder = new TimelineBuilder(target.createLayout(nodeCount).nodes, target.workloads);
+  const finishedRun = await run({
     ...options,
     listener: (op) => {
-      timeline.add(op);
+      timelineBuilder.add(op);
       options.listener?.(op);
     },
   });
-  const { results, proofs, directory } = ended;
+
+  const { results, proofs, directory } = finishedRun;
   const evidence = { version: results.version, proofs };
-  const page = renderReport({ results, evidence, timeline: timeline.build(), target });
-  writeFileSync(path.join(directory, FILES.junit), renderJunit([ended]));
-  writeFileSync(path.join(directory, FILES.report), page);
-  return ended;
+  const htmlReport = renderReport({ results, evidence, timeline: timelineBuilder.build(), target });
+  writeFileSync(path.join(directory, FILES.junit), renderJunit([finishedRun]));
+  writeFileSync(path.join(directory, FILES.report), htmlReport);
+  return finishedRun;
 }
 
 /**
- * As `runGate`. Shows its progress and its outcome, and writes the reports into its directory. A preliminary gate gets
- * only one line, unless it makes the next gate pointless.
+ * Runs a gate, prints its progress and its outcome, and writes report.html and junit.xml into the gate's directory.
+ *
+ * A preliminary gate is a fast check on simulated nodes, which precedes the real gate. Its outcome is printed as a
+ * single line, unless the outcome is so bad that the real gate will not run.
+ *
+ * @param executeRun Executes each run of the gate.
  */
-export async function runGateAndReport(options: ProgressOptions, runOne = runAndReport): Promise<Gate> {
+export async function runGateAndReport(options: ProgressOptions, executeRun = runAndReport): Promise<Gate> {
   const progress = new Progress(process.stdout, process.env, options);
-  const gate = await runGate(options, { run: runOne, observer: progress }).finally(() => progress.stop());
+  const gate = await runGate(options, { run: executeRun, observer: progress }).finally(() => progress.stop());
+
   writeFileSync(path.join(gate.directory, FILES.junit), renderGateJunit(gate));
   writeFileSync(path.join(gate.directory, FILES.report), renderGateReport(gate));
 
@@ -52,12 +64,15 @@ export async function runGateAndReport(options: ProgressOptions, runOne = runAnd
   }
 
   process.stdout.write(renderGateOutcome(gate, { verbose: options.verbose === true }));
-  const summary = process.env['GITHUB_STEP_SUMMARY'] ?? '';
-  if (summary !== '') appendFileSync(summary, renderSummary(gate));
+
+  // GitHub Actions sets this variable to a file whose Markdown it shows on the summary page of the job.
+  const summaryFile = process.env['GITHUB_STEP_SUMMARY'] ?? '';
+  if (summaryFile !== '') appendFileSync(summaryFile, renderSummary(gate));
   return gate;
 }
 
-/** Whether a preliminary gate has failed or was stopped, so that no other gate should follow. */
-export function isFinal({ results }: Gate): boolean {
-  return !['pass', 'inconclusive'].includes(results.verdict);
+/** Returns whether a preliminary gate has failed or has been stopped, in which case the real gate should not run. */
+export function isFinal(preliminaryGate: Gate): boolean {
+  const { verdict } = preliminaryGate.results;
+  return verdict !== 'pass' && verdict !== 'inconclusive';
 }

@@ -1,4 +1,11 @@
-/** The process behind one `Lab` of the API (../api). It performs the calls, and cleans up when the test is gone. */
+/**
+ * The entry point of the lab's process. A test that uses the `Lab` API (../api) starts this program as a child process,
+ * and sends it commands over Node's IPC channel. The program executes the commands, and cleans up when the test's
+ * process ends.
+ *
+ * Read ./session.ts next, which implements the commands. ./subject.ts builds the system under test from the options
+ * that the test has chosen.
+ */
 import { inspect } from 'node:util';
 import { createBirpc } from 'birpc';
 import { RPC_OPTIONS } from '../api/protocol.ts';
@@ -10,66 +17,93 @@ import { UncaughtError } from '../core/util/interrupt.ts';
 import type { Invocation, InvocationResult } from '../workloads/custom/host.ts';
 import { Session } from './session.ts';
 
-const CLEAN_UP_LIMIT_MS = 120_000;
-const GONE: InvocationResult = { outcome: 'info', error: "the test's process has ended" };
+const CLEAN_UP_TIMEOUT_MS = 120_000;
+/** The result of calling a test's function after the test's process has ended. `info` means "outcome unknown". */
+const TEST_ENDED_RESULT: InvocationResult = { outcome: 'info', error: "the test's process has ended" };
 
-const shared = new SharedCluster();
+/** Outlives the sessions, so that consecutive runs can reuse one started compose project. */
+const sharedCluster = new SharedCluster();
 let session = createSession();
 let lastInvocationId = 0;
 
-const test = createBirpc<TestFunctions>(
+/** The RPC connection to the test's process. It receives the test's commands, and calls the test's functions. */
+const testProcess = createBirpc<TestFunctions>(
+  // This table of commands is empty, because `resolver` provides the handler of every command.
   {},
   {
     ...RPC_OPTIONS,
     eventNames: ['reportProgress', 'cancel'],
-    resolver: (command) =>
-      command === 'exit' ? leave : (...args) => perform(command as keyof Commands, args),
-    post: send,
+    resolver: (command) => {
+      if (command === 'exit') return cleanUpAndExit;
+      return (...args) => executeCommand(command as keyof Commands, args);
+    },
+    post: sendToTest,
     on: (listener) => process.on('message', listener),
   },
 );
 
-process.on('disconnect', () => void test.$rejectPendingCalls());
-for (const event of ['disconnect', 'SIGINT', 'SIGTERM']) process.on(event, () => void leave());
-// An adapter module may throw in a callback.
+process.on('disconnect', () => {
+  void testProcess.$rejectPendingCalls();
+});
+for (const event of ['disconnect', 'SIGINT', 'SIGTERM']) {
+  process.on(event, () => {
+    void cleanUpAndExit();
+  });
+}
+
+// A user's module runs in this process and may throw in a callback. That aborts the run instead of the process.
 process.on('uncaughtException', (error) => session.abort(new UncaughtError(`uncaught: ${inspect(error)}`)));
+// Writing to stderr can fail after the test's process has ended, which must not interrupt the clean-up.
 process.stderr.on('error', () => undefined);
+
+// The test's process may have ended before the listeners above were registered.
 if (!process.connected) endProcess(0);
 
 function createSession(): Session {
-  return new Session((line) => void test.reportProgress(line), invoke, shared);
+  const reportProgress = (line: string): void => {
+    void testProcess.reportProgress(line);
+  };
+  return new Session(reportProgress, invokeTestFunction, sharedCluster);
 }
 
-async function perform(command: keyof Commands, args: readonly unknown[]): Promise<unknown> {
+/** Calls the session's method for this command. The commands `start` and `sweep` begin a new session. */
+async function executeCommand(command: keyof Commands, args: readonly unknown[]): Promise<unknown> {
   if (command === 'start' || command === 'sweep') session = createSession();
+
   try {
     return await Reflect.apply(session[command], session, args);
   } catch (cause) {
+    // The protocol can send only an Error to the test, so any other thrown value is converted into one.
     throw new Error(errorMessage(cause), { cause });
   }
 }
 
-async function invoke(invocation: Invocation, signal: AbortSignal): Promise<InvocationResult> {
-  if (!process.connected) return GONE;
+/** Calls a function in the test's process, and cancels the call if `signal` aborts. Never rejects. */
+async function invokeTestFunction(invocation: Invocation, signal: AbortSignal): Promise<InvocationResult> {
+  if (!process.connected) return TEST_ENDED_RESULT;
 
   lastInvocationId += 1;
-  const id = lastInvocationId;
-  const cancel = (): void => void test.cancel(id);
+  const invocationId = lastInvocationId;
+  const cancel = (): void => {
+    void testProcess.cancel(invocationId);
+  };
+
   signal.addEventListener('abort', cancel);
-  const returned = await test.invoke(id, invocation).catch(() => GONE);
+  const result = await testProcess.invoke(invocationId, invocation).catch(() => TEST_ENDED_RESULT);
   signal.removeEventListener('abort', cancel);
-  return returned;
+  return result;
 }
 
-/** Resolves also if the test is gone. */
-function send(text: string): Promise<void> {
+/** Sends a message to the test's process. Resolves even if that process has ended. */
+function sendToTest(message: string): Promise<void> {
   return new Promise((resolve) => {
-    process.send?.(text, undefined, {}, () => resolve());
+    process.send?.(message, undefined, {}, () => resolve());
   });
 }
 
-async function leave(): Promise<void> {
-  setTimeout(() => endProcess(1), CLEAN_UP_LIMIT_MS);
+/** Closes the session and ends this process. The exit code is 1 if the clean-up times out. */
+async function cleanUpAndExit(): Promise<void> {
+  setTimeout(() => endProcess(1), CLEAN_UP_TIMEOUT_MS);
   await session.close().catch(() => undefined);
   endProcess(0);
 }

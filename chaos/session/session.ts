@@ -1,4 +1,11 @@
-/** One run of the lab whose steps come from a test, call by call. ../api/lab.ts describes the calls. */
+/**
+ * A session is one run of the chaos lab in which a test, instead of a scenario file, chooses the faults. The test sends
+ * one command at a time, and ./main.ts calls the method of the same name. ../api/lab.ts documents the commands.
+ *
+ * `start` launches the run in the background. When the system under test serves its clients, the run waits, and the
+ * test injects and heals faults through the nemesis (the part of the lab that manages faults). `finish` then lets the
+ * run continue to its final checks and its verdict.
+ */
 import { randomInt } from 'node:crypto';
 import { once } from 'node:events';
 import { readFileSync } from 'node:fs';
@@ -31,300 +38,439 @@ import type { RunOptions } from '../core/run/run.ts';
 import { STABLE_MS, sweep } from '../sweep/command.ts';
 import { createSubject } from './subject.ts';
 
-interface Started {
-  readonly lab: RunContext;
+/** The parts of a started run that the commands use. */
+interface ActiveRun {
+  readonly context: RunContext;
   readonly clients: readonly WorkloadClients[];
   readonly nemesis: Nemesis;
-  /** @throws BadFileError */
-  readonly plan: (steps: readonly UncheckedStep[]) => Schedule['steps'];
+  /**
+   * Validates a test's steps, and converts them into steps that the nemesis can execute.
+   *
+   * @throws BadFileError if a step is invalid.
+   */
+  readonly scheduleSteps: (steps: readonly UncheckedStep[]) => Schedule['steps'];
 }
 
-const SEED_MAX = 0xffff_ffff;
-/** In a shared project, the clients work this long before a fault. Later tests would show a relapse. */
-const SHARED_CALM_MS = 1_000;
+/** The options of a run that are needed to turn steps into a schedule. */
+type ScheduleSettings = Pick<RunOptions, 'target' | 'nodes' | 'seed' | 'rounds' | 'durationMs'>;
+
+const MAX_SEED = 0xffff_ffff;
+const STATUS_POLL_INTERVAL_MS = 50;
+/**
+ * How long the clients work before a fault if several tests share one compose project. The delay can be short, because
+ * the later tests would reveal a system that fails again after its recovery.
+ */
+const SHARED_PROJECT_FAULT_DELAY_MS = 1_000;
+/** The timing of a fault that a test gives in the format of schedule.json, which has no timing fields. */
+const FAULT_SPEC_DELAY_MS = 2_000;
+const FAULT_SPEC_DURATION_MS = 5_000;
 
 export class Session implements Commands {
-  readonly #progress: (line: string) => void;
-  readonly #invoke: Invoke;
-  readonly #shared: SharedCluster;
-  readonly #aborting = new AbortController();
-  readonly #finishing = Promise.withResolvers<void>();
-  readonly #faults = new Map<number, InjectedFault>();
+  readonly #reportProgress: (line: string) => void;
+  readonly #invokeTestFunction: Invoke;
+  readonly #sharedCluster: SharedCluster;
+  readonly #abortController = new AbortController();
+  /** Resolves when the test calls `finish`. The run waits for this before its final checks. */
+  readonly #finishRequested = Promise.withResolvers<void>();
+  readonly #faultsById = new Map<number, InjectedFault>();
   #isFinishing = false;
-  #sweeping: Promise<SweepResult> | null = null;
-  #directory: string | null = null;
-  #ids = 0;
-  #started: Started | null = null;
-  #outcome: Promise<LabResult> | null = null;
-  /** known before the clients start, because the test's functions may ask for its nodes */
+  /** Null unless the test has called `sweep`. */
+  #sweepResult: Promise<SweepResult> | null = null;
+  /** The directory with the run's files. Null until the run has ended. */
+  #runDirectory: string | null = null;
+  #nextStepId = 0;
+  /** Null until the system under test serves its clients. */
+  #activeRun: ActiveRun | null = null;
+  /** Settles when the run ends. Null until the test calls `start`. */
+  #runResult: Promise<LabResult> | null = null;
+  /**
+   * The cluster is set earlier than `#activeRun`, because the clients call the test's functions while the run is still
+   * starting, and those functions may look up nodes.
+   */
   #cluster: Cluster | null = null;
 
-  /** @param invoke calls a function of the test */
-  constructor(progress: (line: string) => void, invoke: Invoke, shared: SharedCluster) {
-    this.#shared = shared;
-    this.#invoke = invoke;
-    this.#progress = progress;
+  constructor(
+    reportProgress: (line: string) => void,
+    invokeTestFunction: Invoke,
+    sharedCluster: SharedCluster,
+  ) {
+    this.#sharedCluster = sharedCluster;
+    this.#invokeTestFunction = invokeTestFunction;
+    this.#reportProgress = reportProgress;
   }
 
   async start(request: Request): ReturnType<Commands['start']> {
-    const starting = Promise.withResolvers<Started>();
-    const seed = seedOf(request);
-    this.#outcome = this.#run(request, seed, starting.resolve).then(
-      (run) => ((this.#directory = run.directory), outcomeOf(run)),
-    );
-    this.#started = await this.#during(starting.promise);
-    return { nodes: this.#started.lab.cluster.nodes.map(({ name }) => name), seed };
+    const started = Promise.withResolvers<ActiveRun>();
+    const seed = chooseSeed(request);
+
+    this.#runResult = this.#executeRun(request, seed, started.resolve).then((run) => {
+      this.#runDirectory = run.directory;
+      return toLabResult(run);
+    });
+    this.#activeRun = await this.#waitUnlessRunEnds(started.promise);
+
+    const nodeNames = this.#activeRun.context.cluster.nodes.map((node) => node.name);
+    return { nodes: nodeNames, seed };
   }
 
-  sweep(request: Request, choices: SweepOptions): Promise<SweepResult> {
-    const { claims, variables, resultsIn = 'chaos-results' } = request;
+  sweep(request: Request, options: SweepOptions): Promise<SweepResult> {
     if ('containers' in request.subject)
       throw new TypeError('a sweep needs a compose project, which it can start anew');
-    const sweeping = async (): Promise<SweepResult> => {
-      await this.#shared.close();
-      const { target, nodes } = await this.#createSubject(request, STABLE_MS);
-      const frame = { ...(claims && { claims }), ...(variables && { variables }) } as Frame;
-      const [signal, progress, seed] = [this.#aborting.signal, this.#progress, seedOf(request)];
-      return sweep(target, {
-        ...choices,
-        nodes,
-        seed,
-        frame,
-        out: null,
-        resultsIn: path.resolve(resultsIn),
-        signal,
-        progress,
-      });
-    };
-    return (this.#sweeping = sweeping());
+
+    this.#sweepResult = this.#executeSweep(request, options);
+    return this.#sweepResult;
   }
 
-  async inject(given: UncheckedStep): ReturnType<Commands['inject']> {
-    const [step, ...more] = this.#plan([given]);
-    if (step?.do !== 'fault' || more.length > 0 || ['after', 'at', 'for'].some((time) => time in given))
+  async inject(requestedStep: UncheckedStep): ReturnType<Commands['inject']> {
+    const [step, ...extraSteps] = this.#scheduleSteps([requestedStep]);
+    const isSingleFault = step?.do === 'fault' && extraSteps.length === 0;
+    const hasTiming = ['after', 'at', 'for'].some((field) => field in requestedStep);
+    if (!isSingleFault || hasTiming)
       throw new TypeError('inject takes one fault, without times; use play for other steps');
-    const fault = await this.#during(this.#parts.nemesis.inject(step));
+
+    const fault = await this.#waitUnlessRunEnds(this.#getActiveRun().nemesis.inject(step));
     const { id, spec } = fault.step;
-    this.#faults.set(id, fault);
-    if (fault.begunAt === null) await this.heal(id);
+    this.#faultsById.set(id, fault);
+
+    // Healing a fault whose injection has failed throws the reason for that failure.
+    const hasInjectionFailed = fault.begunAt === null;
+    if (hasInjectionFailed) await this.heal(id);
+
     return { id, nodes: spec.isolated ?? getNamedNodes(spec) };
   }
 
+  /** Heals a fault and waits for the recovery. Ends the run and throws if the fault's effect could not be verified. */
   async heal(id: number): Promise<void> {
-    const { doubts = [] } = (await this.#during(Promise.resolve(this.#faults.get(id)?.heal()))) ?? {};
-    await this.#during(this.#parts.nemesis.recover());
-    if (doubts.length === 0) return;
-    const lines = ['the fault is not proven', ...doubts.map((doubt) => `  ${doubt}`)];
+    const fault = this.#faultsById.get(id);
+    const healResult = await this.#waitUnlessRunEnds(Promise.resolve(fault?.heal()));
+    await this.#waitUnlessRunEnds(this.#getActiveRun().nemesis.recover());
+
+    const failedVerifications = healResult?.doubts ?? [];
+    if (failedVerifications.length === 0) return;
+
+    const lines = ['the fault is not proven', ...failedVerifications.map((reason) => `  ${reason}`)];
     throw new Error(describe(lines, await this.finish()));
   }
 
-  run(given: readonly UncheckedStep[]): Promise<void> {
-    const [steps, { nemesis }] = [this.#plan(given), this.#parts];
+  run(requestedSteps: readonly UncheckedStep[]): Promise<void> {
+    const steps = this.#scheduleSteps(requestedSteps);
+    const { nemesis } = this.#getActiveRun();
     if (!nemesis.isIdle) throw new TypeError('heal all faults before you call run()');
-    return this.#during(play(nemesis, steps));
+
+    return this.#waitUnlessRunEnds(play(nemesis, steps));
   }
 
+  /** Returns the name of the cluster's leader, or null if no leader is known. */
   async leader(): Promise<string | null> {
-    return (await this.#parts.lab.cluster.findLeader?.()) ?? null;
+    const { cluster } = this.#getActiveRun().context;
+    const leaderName = await cluster.findLeader?.();
+    return leaderName ?? null;
   }
 
-  async status(name: string, wanted: Parameters<Commands['status']>[1]): ReturnType<Commands['status']> {
-    const { clients, lab } = this.#parts;
-    const asking = clients.find((one) => one.status !== undefined);
-    if (asking === undefined) throw new TypeError('the nodes of this target have no status');
-    let last = null as Awaited<ReturnType<Commands['status']>>;
-    const isOver = async (): Promise<true | null> => {
-      last = (await asking.status?.(name)) as typeof last;
-      return Object.entries(wanted?.waitFor ?? {}).every(([field, value]) => last?.[field] === value) || null;
+  /**
+   * Returns the status that a node reports, or null if the node does not respond. With an expectation, polls until the
+   * status has the expected fields or the time limit has passed, and returns the last status.
+   */
+  async status(
+    nodeName: string,
+    expectation: Parameters<Commands['status']>[1],
+  ): ReturnType<Commands['status']> {
+    type NodeStatus = Awaited<ReturnType<Commands['status']>>;
+
+    const { clients, context } = this.#getActiveRun();
+    const statusSource = clients.find((workloadClients) => workloadClients.status !== undefined);
+    if (statusSource === undefined) throw new TypeError('the nodes of this target have no status');
+
+    const expectedFields = Object.entries(expectation?.waitFor ?? {});
+    let lastStatus = null as NodeStatus;
+    // `poll` calls this function again for as long as it returns null.
+    const checkStatus = async (): Promise<true | null> => {
+      lastStatus = (await statusSource.status?.(nodeName)) as NodeStatus;
+      const isAsExpected = expectedFields.every(([field, value]) => lastStatus?.[field] === value);
+      return isAsExpected ? true : null;
     };
-    await poll(isOver, { everyMs: 50, budgetMs: wanted?.limitMs ?? 0, signal: lab.signal });
-    return last;
+
+    await poll(checkStatus, {
+      everyMs: STATUS_POLL_INTERVAL_MS,
+      budgetMs: expectation?.limitMs ?? 0,
+      signal: context.signal,
+    });
+    return lastStatus;
   }
 
-  async endpoint(name: string, role: string | null): ReturnType<Commands['endpoint']> {
-    return this.#nodeOf(name).endpoint(role ?? undefined);
+  async endpoint(nodeName: string, role: string | null): ReturnType<Commands['endpoint']> {
+    return this.#createNodeHandle(nodeName).endpoint(role ?? undefined);
   }
 
-  exec(name: string, command: readonly string[]): ReturnType<Commands['exec']> {
-    return this.#nodeOf(name).exec(command);
+  exec(nodeName: string, command: readonly string[]): ReturnType<Commands['exec']> {
+    return this.#createNodeHandle(nodeName).exec(command);
   }
 
-  /** After the run, its directory has them. */
-  async logs(name: string): Promise<string> {
-    const node = this.#nodeOf(name);
-    return this.#directory === null
-      ? node.logs()
-      : readFileSync(path.join(this.#directory, `${name}.log`), 'utf8');
+  /** Returns a node's log. After the run has ended, the log is read from the run's directory. */
+  async logs(nodeName: string): Promise<string> {
+    const node = this.#createNodeHandle(nodeName);
+    if (this.#runDirectory === null) return node.logs();
+    return readFileSync(path.join(this.#runDirectory, `${nodeName}.log`), 'utf8');
   }
 
+  /** Lets the run continue to its final checks, and returns its result. */
   finish(): Promise<LabResult> {
     this.#isFinishing = true;
-    this.#finishing.resolve();
-    return this.#outcome ?? Promise.reject(new Error('the lab has not started'));
+    this.#finishRequested.resolve();
+    return this.#runResult ?? Promise.reject(new Error('the lab has not started'));
   }
 
+  /** Ends the run, and removes the shared compose project if there is one. */
   async close(): Promise<void> {
-    const ended = this.end();
-    await ended.catch(() => undefined);
-    const leftovers = await this.#shared.close();
+    // The project must be removed even if `end` fails, so its error is thrown only by the last statement.
+    const endPromise = this.end();
+    await endPromise.catch(() => undefined);
+
+    const leftovers = await this.#sharedCluster.close();
     if (leftovers.length > 0) throw new Error(`left behind: ${leftovers.join(', ')}`);
-    return ended;
+    return endPromise;
   }
 
+  /** Aborts the run or the sweep, and waits until it has stopped. */
   async end(): Promise<void> {
-    if (
-      this.#started?.nemesis.isIdle === false &&
-      !this.#isFinishing &&
-      !this.#started.nemesis.signal.aborted
-    )
+    const nemesis = this.#activeRun?.nemesis;
+    const hasActiveFault = nemesis !== undefined && !nemesis.isIdle;
+    const isAbandoningFault = hasActiveFault && !this.#isFinishing && !nemesis.signal.aborted;
+    if (isAbandoningFault)
       console.error(
         'aethel-chaos: a lab was closed with a fault in force, so that is not proven and nothing is judged',
       );
+
     this.abort(new Error('the lab is closed'));
-    await this.#sweeping?.catch(() => null);
-    const outcome = await this.#outcome?.catch(() => null);
-    if (outcome?.verdict === 'interrupted' && outcome.reasons.length > 0)
-      throw new Error(describe(outcome.reasons, outcome));
+    await this.#sweepResult?.catch(() => null);
+
+    const result = await this.#runResult?.catch(() => null);
+    if (result?.verdict === 'interrupted' && result.reasons.length > 0)
+      throw new Error(describe(result.reasons, result));
   }
 
   abort(reason: Error): void {
-    this.#aborting.abort(reason);
+    this.#abortController.abort(reason);
   }
 
-  async #run(request: Request, seed: number, started: (parts: Started) => void): Promise<Run> {
-    const [{ signal }, progress] = [this.#aborting, this.#progress];
-    const { target: plain, nodes } = await this.#createSubject(request);
-    const asking = linkWith(async (id, text) => {
-      const { value } = await this.#invoke({ path: ['predicates', String(id)], context: { text } }, signal);
-      return value === true;
+  async #executeSweep(request: Request, options: SweepOptions): Promise<SweepResult> {
+    const { resultsIn = 'chaos-results' } = request;
+
+    await this.#sharedCluster.close();
+    const { target, nodes } = await this.#createSubject(request, STABLE_MS);
+
+    return sweep(target, {
+      ...options,
+      nodes,
+      seed: chooseSeed(request),
+      frame: getClaimsAndVariables(request) as Frame,
+      out: null,
+      resultsIn: path.resolve(resultsIn),
+      signal: this.#abortController.signal,
+      progress: this.#reportProgress,
     });
-    const target = { ...plain, faults: [...plain.faults, asking] };
+  }
+
+  /**
+   * Executes the whole run, from the start of the system under test to the report.
+   *
+   * @param onStarted Called when the test may begin to inject faults.
+   */
+  async #executeRun(request: Request, seed: number, onStarted: (run: ActiveRun) => void): Promise<Run> {
     const {
       isShared = false,
-      claims,
-      variables,
       prepareFor = [],
       backend = 'containers',
       resultsIn = 'chaos-results',
     } = request;
-    const fixed = { target, nodes, seed, rounds: 1, durationMs: null };
-    const parse = (steps: readonly UncheckedStep[]): RunOptions['scenario'] =>
-      target.parse(
-        {
-          name: 'test',
-          hypothesis: 'A test chose the steps.',
-          steps,
-          ...(claims && { claims }),
-          ...(variables && { variables }),
-        },
-        { file: 'Lab', nodes },
-      );
-    const calmed = (step: UncheckedStep): UncheckedStep =>
-      isShared && !('at' in step) ? { after: SHARED_CALM_MS, ...step } : step;
-    // A step may also be a fault as schedule.json has it.
-    const plan: Started['plan'] = (steps) =>
-      steps.some((step) => 'kind' in step)
-        ? steps.map((step, id) => ({
-            id,
-            do: 'fault',
-            round: id + 1,
-            at: 2_000,
-            holdMs: 5_000,
-            spec: parseSpec(target.faults, step),
-          }))
-        : scheduleOf({ ...fixed, scenario: parse(steps.map(calmed)) }).steps;
-    const prepared = prepareFor.flatMap((step) => plan([step]));
+
+    const { target: baseTarget, nodes } = await this.#createSubject(request);
+    const target = { ...baseTarget, faults: [...baseTarget.faults, this.#createLinkFaultKind()] };
+    const settings: ScheduleSettings = { target, nodes, seed, rounds: 1, durationMs: null };
+    const scheduleSteps: ActiveRun['scheduleSteps'] = (steps) => toScheduledSteps(steps, request, settings);
+
+    // The test announces these steps in advance, so that the cluster is started with whatever they need.
+    const announcedSteps = prepareFor.flatMap((step) => scheduleSteps([step]));
     const options: RunOptions = {
-      ...fixed,
-      scenario: parse([]),
-      preparation: { faults: specsOf({ steps: prepared }) },
+      ...settings,
+      scenario: parseScenario([], request, settings),
+      preparation: { faults: specsOf({ steps: announcedSteps }) },
       backend,
       resultsIn: path.resolve(resultsIn),
-      signal,
-      progress,
+      signal: this.#abortController.signal,
+      progress: this.#reportProgress,
       act: (nemesis, clients) => {
-        started({ lab: nemesis.lab, clients, nemesis, plan });
-        return Promise.race([
-          this.#finishing.promise,
-          nemesis.signal.aborted || once(nemesis.signal, 'abort'),
-        ]).then(() => undefined);
+        onStarted({ context: nemesis.lab, clients, nemesis, scheduleSteps });
+        return this.#waitForFinishOrAbort(nemesis.signal);
       },
     };
-    const { subject, use, scale } = request;
-    const key = JSON.stringify([subject, use, scale, variables, prepareFor]);
-    return isShared ? this.#shared.run(options, key, runAndReport) : runAndReport(options);
+
+    // Runs can share a started project only if they agree on all of these fields.
+    const { subject, use, scale, variables } = request;
+    const sharingKey = JSON.stringify([subject, use, scale, variables, prepareFor]);
+    return isShared ? this.#sharedCluster.run(options, sharingKey, runAndReport) : runAndReport(options);
   }
 
+  /** Returns a version of the fault kind `link` that can call a test's predicates to select the requests to disturb. */
+  #createLinkFaultKind(): ReturnType<typeof linkWith> {
+    return linkWith(async (predicateId, text) => {
+      const invocation = { path: ['predicates', String(predicateId)], context: { text } };
+      const { value } = await this.#invokeTestFunction(invocation, this.#abortController.signal);
+      return value === true;
+    });
+  }
+
+  #waitForFinishOrAbort(signal: AbortSignal): Promise<void> {
+    const aborted = signal.aborted ? Promise.resolve() : once(signal, 'abort');
+    return Promise.race([this.#finishRequested.promise, aborted]).then(() => undefined);
+  }
+
+  /** Builds the system under test, extended with the workloads, checks and faults that the test has defined. */
   #createSubject(request: Request, stableMs?: number): ReturnType<typeof createSubject> {
     const { outline = { workloads: {}, checks: {}, faults: {} } } = request;
-    const invokerOn = (cluster: Cluster): Invoke => ((this.#cluster = cluster), this.#invoke);
-    const options = { signal: this.#aborting.signal, progress: this.#progress };
-    return createSubject(request, { source: 'Lab', outline, invokerOn }, options, stableMs);
-  }
-
-  /** If the run ends first, this throws its reasons. */
-  #during<T>(work: Promise<T>): Promise<T> {
-    const ended = async (): Promise<never> => {
-      const outcome = await (this.#outcome ?? Promise.reject(new Error('the lab has not started')));
-      const lines = [`the run has ended: ${outcome.verdict}`, ...outcome.reasons.map((line) => `  ${line}`)];
-      throw new Error(describe(lines, outcome));
+    const createInvoker = (cluster: Cluster): Invoke => {
+      this.#cluster = cluster;
+      return this.#invokeTestFunction;
     };
-    const failed = (error: unknown): Promise<never> =>
-      this.#started?.nemesis.signal.aborted === true ? ended() : Promise.reject(error);
-    return Promise.race([work.catch(failed), ended()]);
+
+    const options = { signal: this.#abortController.signal, progress: this.#reportProgress };
+    return createSubject(request, { source: 'Lab', outline, invokerOn: createInvoker }, options, stableMs);
   }
 
-  /** @returns steps with new ids. @throws BadFileError */
-  #plan(given: readonly UncheckedStep[]): Schedule['steps'] {
+  /** Waits for `work`. If the run ends first, throws an error with the run's verdict and reasons. */
+  #waitUnlessRunEnds<T>(work: Promise<T>): Promise<T> {
+    const throwWhenRunEnds = async (): Promise<never> => {
+      const runResult = this.#runResult ?? Promise.reject(new Error('the lab has not started'));
+      const result = await runResult;
+      const lines = [`the run has ended: ${result.verdict}`, ...result.reasons.map((line) => `  ${line}`)];
+      throw new Error(describe(lines, result));
+    };
+
+    // If the work fails because the run was aborted, the run's result explains more than the work's error.
+    const handleError = (error: unknown): Promise<never> => {
+      const isRunAborted = this.#activeRun?.nemesis.signal.aborted === true;
+      return isRunAborted ? throwWhenRunEnds() : Promise.reject(error);
+    };
+
+    return Promise.race([work.catch(handleError), throwWhenRunEnds()]);
+  }
+
+  /**
+   * Converts a test's steps into scheduled steps whose ids are unique within the run.
+   *
+   * @throws BadFileError if a step is invalid.
+   */
+  #scheduleSteps(requestedSteps: readonly UncheckedStep[]): Schedule['steps'] {
     if (this.#isFinishing)
       throw new TypeError('the lab has finished; inject faults before you check a claim');
-    if (given.length === 0) throw new TypeError('run() needs at least one step');
-    return this.#parts.plan(given).map((step) => ({ ...step, id: this.#ids++ }));
+    if (requestedSteps.length === 0) throw new TypeError('run() needs at least one step');
+
+    const steps = this.#getActiveRun().scheduleSteps(requestedSteps);
+    const firstId = this.#nextStepId;
+    this.#nextStepId += steps.length;
+    return steps.map((step, index) => ({ ...step, id: firstId + index }));
   }
 
-  get #parts(): Started {
-    if (this.#started === null) throw new Error('the lab has not started');
-    return this.#started;
+  #getActiveRun(): ActiveRun {
+    if (this.#activeRun === null) throw new Error('the lab has not started');
+    return this.#activeRun;
   }
 
-  #nodeOf(name: string): NodeHandle {
-    const cluster = this.#cluster ?? this.#parts.lab.cluster;
-    return handleOf(cluster, name);
+  #createNodeHandle(nodeName: string): NodeHandle {
+    const cluster = this.#cluster ?? this.#getActiveRun().context.cluster;
+    return handleOf(cluster, nodeName);
   }
 }
 
-function seedOf(request: Request): number {
-  const seed = Number(process.env['AETHEL_SEED'] || (request.seed ?? randomInt(SEED_MAX)));
-  if (Number.isInteger(seed) && seed >= 0 && seed <= SEED_MAX) return seed;
-  throw new RangeError(`a seed must be a whole number from 0 to ${SEED_MAX}`);
+/**
+ * Validates a test's steps and converts them into scheduled steps. The steps are either in the format of a scenario
+ * file, or faults in the format of a run's schedule.json, which have the field `kind`.
+ */
+function toScheduledSteps(
+  steps: readonly UncheckedStep[],
+  request: Request,
+  settings: ScheduleSettings,
+): Schedule['steps'] {
+  const areFaultSpecs = steps.some((step) => 'kind' in step);
+  if (areFaultSpecs) {
+    return steps.map((step, index) => ({
+      id: index,
+      do: 'fault',
+      round: index + 1,
+      at: FAULT_SPEC_DELAY_MS,
+      holdMs: FAULT_SPEC_DURATION_MS,
+      spec: parseSpec(settings.target.faults, step),
+    }));
+  }
+
+  const timedSteps = steps.map((step) => {
+    const usesSharedDelay = request.isShared === true && !('at' in step);
+    return usesSharedDelay ? { after: SHARED_PROJECT_FAULT_DELAY_MS, ...step } : step;
+  });
+  const scenario = parseScenario(timedSteps, request, settings);
+  return scheduleOf({ ...settings, scenario }).steps;
 }
 
-function outcomeOf({ results, proofs, directory }: Run): LabResult {
-  const { verdict, reasons, checks, aborts, cleanUp, seed } = results;
-  const unproven = results.unproven;
+/** Returns a scenario with these steps, and with the claims and variables of the request. */
+function parseScenario(
+  steps: readonly UncheckedStep[],
+  request: Request,
+  { target, nodes }: ScheduleSettings,
+): RunOptions['scenario'] {
+  const fields = {
+    name: 'test',
+    hypothesis: 'A test chose the steps.',
+    steps,
+    ...getClaimsAndVariables(request),
+  };
+  return target.parse(fields, { file: 'Lab', nodes });
+}
+
+/** Returns the request's claims and variables as fields of a scenario, and omits a field that the test has not set. */
+function getClaimsAndVariables({ claims, variables }: Request): Pick<Request, 'claims' | 'variables'> {
+  return { ...(claims ? { claims } : {}), ...(variables ? { variables } : {}) };
+}
+
+/** Returns the seed from the environment variable AETHEL_SEED, or else the test's seed, or else a random seed. */
+function chooseSeed(request: Request): number {
+  const environmentSeed = process.env['AETHEL_SEED'] ?? '';
+  const chosenSeed = environmentSeed === '' ? (request.seed ?? randomInt(MAX_SEED)) : environmentSeed;
+
+  const seed = Number(chosenSeed);
+  if (Number.isInteger(seed) && seed >= 0 && seed <= MAX_SEED) return seed;
+  throw new RangeError(`a seed must be a whole number from 0 to ${MAX_SEED}`);
+}
+
+function toLabResult(run: Run): LabResult {
+  const { verdict, reasons, checks, diagnosis, seed } = run.results;
   return {
     verdict,
     reasons,
-    doubts: [
-      ...aborts,
-      ...(proofs.length === 0 && aborts.length === 0 ? ['no fault was injected'] : []),
-      ...(verdict === 'interrupted'
-        ? ['the lab was closed before its verdict; did the test time out, or lack an await?']
-        : []),
-      ...(unproven === null ? [] : [unproven]),
-      ...checks.flatMap(({ checker, violations }) =>
-        checker === 'limits' ? violations.map(({ what }) => what) : [],
-      ),
-      ...cleanUp.leftovers.map((what) => `left behind: ${what}`),
-    ],
+    doubts: listReasonsToDistrustChecks(run),
     checks: checks.map((check) => ({
       name: check.checker,
       verdict: check.verdict,
       detail: check.detail,
-      counterexamples: check.violations.map(({ what }) => what),
+      counterexamples: check.violations.map((violation) => violation.what),
     })),
-    diagnosis: results.diagnosis === undefined ? [] : diagnosisLines(results.diagnosis),
+    diagnosis: diagnosis === undefined ? [] : diagnosisLines(diagnosis),
     seed,
-    report: path.join(directory, FILES.report),
+    report: path.join(run.directory, FILES.report),
   };
+}
+
+/** Lists the reasons why the run's passed checks prove nothing, such as a fault whose effect was not verified. */
+function listReasonsToDistrustChecks({ results, proofs }: Run): readonly string[] {
+  const reasons = [...results.aborts];
+
+  if (proofs.length === 0 && results.aborts.length === 0) reasons.push('no fault was injected');
+  if (results.verdict === 'interrupted')
+    reasons.push('the lab was closed before its verdict; did the test time out, or lack an await?');
+  if (results.unproven !== null) reasons.push(results.unproven);
+
+  const limitChecks = results.checks.filter((check) => check.checker === 'limits');
+  for (const check of limitChecks) reasons.push(...check.violations.map((violation) => violation.what));
+
+  for (const leftover of results.cleanUp.leftovers) reasons.push(`left behind: ${leftover}`);
+  return reasons;
 }

@@ -1,4 +1,8 @@
-/** Turns what a test has told its builder into a target. */
+/**
+ * Builds the subject of a test from the options that the test has given to the `Lab` builder. A subject is the target
+ * (the system under test) together with its number of nodes. The target comes from a plug-in, a target file, compose
+ * files, or containers that are already running. ./session.ts then runs it.
+ */
 import path from 'node:path';
 import type { Request } from '../api/protocol.ts';
 import type { TargetFields } from '../api/types.ts';
@@ -18,67 +22,93 @@ import { readDescription } from '../compose/target.ts';
 import type { Description } from '../compose/target.ts';
 import { NODES_MAX } from '../core/fault-spec.ts';
 
-/** See `LabBuilder.shared`. */
-const SHARED_STABLE_MS = 1_500;
+/** How long a shared project must keep serving after a fault to count as recovered. See `LabBuilder.shared`. */
+const SHARED_PROJECT_STABLE_MS = 1_500;
+const MAX_TARGET_NAME_LENGTH = 40;
 
-/** The labs of a shared project observe it only once. */
-const DRAFTS = new Map<string, object>();
+/**
+ * The target fields that the lab has inferred from compose projects, keyed by the JSON of each project's options.
+ * Inferring the fields starts the project, so the labs of a shared project do it only once.
+ */
+const inferredFieldsCache = new Map<string, object>();
 
-type Options = Pick<RunOptions, 'signal' | 'progress'>;
+type StartOptions = Pick<RunOptions, 'signal' | 'progress'>;
 
 type Subject = Pick<RunOptions, 'target' | 'nodes'>;
 
-/** What the module of a plug-in exports, so that a test can `use` it. */
+/** The exports that the module of a plug-in must have, so that a test can pass the plug-in to `use`. */
 export interface PluginModule {
-  /** @param request the files of `Lab.compose`, and the replicas of `scale` by service. @throws if it does not fit */
+  /**
+   * Returns the plug-in's target and its number of nodes.
+   *
+   * @param request The files that the test gave to `Lab.compose`, and the number of replicas that it gave to `scale`
+   *   for each service.
+   * @throws If the plug-in does not support these files or this scale.
+   */
   readonly createSubject: (request: {
     readonly compose: readonly string[];
     readonly scale: Readonly<Record<string, number>>;
   }) => Subject;
 }
 
-/** @param own the test's functions. @param stableMs see `targetOf`. @throws TypeError, RangeError, BadFileError */
+/**
+ * Builds the target that a test has requested, and extends it with the test's own workloads, checks and faults.
+ *
+ * @param stableMs How long the nodes must keep serving after a fault to count as recovered. A plug-in ignores it.
+ * @throws TypeError, RangeError or BadFileError if the request is invalid.
+ */
 export async function createSubject(
   request: Request,
-  own: Hosted,
-  options: Options,
+  testFunctions: Hosted,
+  options: StartOptions,
   stableMs?: number,
 ): Promise<Subject> {
   const { subject, use, scale = {}, backend = 'containers', isShared = false } = request;
-  if (isShared && ('plugin' in (use ?? {}) || ('target' in subject && isTargetModule(subject.target))))
-    throw new TypeError('a plug-in cannot be shared');
+
+  // A test selects a plug-in either with `use`, or by giving `Lab.target` a module instead of a YAML file.
+  const usesPlugin = 'plugin' in (use ?? {});
+  const hasTargetModule = 'target' in subject && isTargetModule(subject.target);
+  if (isShared && (usesPlugin || hasTargetModule)) throw new TypeError('a plug-in cannot be shared');
+
   if (use !== undefined && 'plugin' in use) {
     const compose = 'compose' in subject ? subject.compose : [];
     const plugin = (await import(use.plugin)) as PluginModule;
     const pluginSubject = plugin.createSubject({ compose, scale });
     requireBackend(pluginSubject.target, backend);
-    return withOwn(pluginSubject, own);
+    return addTestFunctions(pluginSubject, testFunctions);
   }
+
   if ('target' in subject && use !== undefined)
     throw new TypeError('a target file takes no use(); change it with claims(), variables() or scale()');
-  if ('target' in subject && isTargetModule(subject.target)) {
+
+  if (hasTargetModule) {
     const target = await importTarget(subject.target);
     requireBackend(target, backend);
-    return withOwn({ target, nodes: Object.values(scale)[0] ?? null }, own);
+    const nodeCount = Object.values(scale)[0] ?? null;
+    return addTestFunctions({ target, nodes: nodeCount }, testFunctions);
   }
+
   if (backend !== 'containers') throw new TypeError('a compose project runs only on containers');
   if ('containers' in subject && Object.keys(scale).length > 0)
     throw new TypeError('the lab cannot scale containers that it has not started');
+
   const description =
     'target' in subject
-      ? await readDescription(subject.target, undefined, [own])
-      : await describe(subject, use ?? {}, own, options);
+      ? await readDescription(subject.target, undefined, [testFunctions])
+      : await createDescription(subject, use ?? {}, testFunctions, options);
   if (isShared && description.adapter !== null)
     throw new TypeError("an adapter's checks need a project without data, so it cannot be shared");
-  const services = { ...description.services };
-  for (const [name, replicas] of Object.entries(scale)) {
-    const service = services[name];
-    if (service === undefined) throw new RangeError(`there is no service ${name} to scale`);
-    services[name] = { ...service, replicas: within(replicas, 1) };
-  }
-  // The steps of the gate may name replicas that this scale does not have.
-  const whole = { ...description, services, gate: [], isOpenEnded: true };
-  return { target: targetOf(whole, stableMs ?? (isShared ? SHARED_STABLE_MS : undefined)), nodes: null };
+
+  const testDescription = {
+    ...description,
+    services: scaleServices(description.services, scale),
+    // The target file's own scenarios are dropped, because they may name replicas that this scale does not have.
+    gate: [],
+    // The test chooses its faults only after the project has started.
+    isOpenEnded: true,
+  };
+  const defaultStableMs = isShared ? SHARED_PROJECT_STABLE_MS : undefined;
+  return { target: targetOf(testDescription, stableMs ?? defaultStableMs), nodes: null };
 }
 
 function requireBackend({ name, backends = ['containers'] }: Target, backend: Backend): void {
@@ -86,97 +116,159 @@ function requireBackend({ name, backends = ['containers'] }: Target, backend: Ba
   throw new TypeError(`${name} does not run on ${backend}; choose ${backends.join(' or ')} with on()`);
 }
 
-/** The target of a plug-in, with the test's functions. */
-function withOwn({ target: plain, nodes }: Subject, own: Hosted): Subject {
+/** Returns a copy of `services` with the requested numbers of replicas. */
+function scaleServices(
+  services: Description['services'],
+  replicasByService: Readonly<Record<string, number>>,
+): Description['services'] {
+  const scaledServices = { ...services };
+  for (const [name, replicas] of Object.entries(replicasByService)) {
+    const service = scaledServices[name];
+    if (service === undefined) throw new RangeError(`there is no service ${name} to scale`);
+
+    validateReplicaCount(replicas, 1);
+    scaledServices[name] = { ...service, replicas };
+  }
+  return scaledServices;
+}
+
+/** Extends the target of a plug-in with the test's own workloads, checks and faults. */
+function addTestFunctions({ target: pluginTarget, nodes }: Subject, testFunctions: Hosted): Subject {
   const target: Target = {
-    ...plain,
-    ...extend(plain, [own]),
+    ...pluginTarget,
+    ...extend(pluginTarget, [testFunctions]),
+    // The plug-in's own parser does not know the added checks and faults.
     parse: (source, { file }) => {
-      const read = readScenarioFile(file, target, nodes, source);
-      return toScenario(read, propertiesOf([defaultsOf(target), read]));
+      const scenarioFile = readScenarioFile(file, target, nodes, source);
+      return toScenario(scenarioFile, propertiesOf([defaultsOf(target), scenarioFile]));
     },
   };
-  return { target, nodes: nodes === null ? null : within(nodes, plain.nodesMin ?? 1) };
+
+  if (nodes !== null) validateReplicaCount(nodes, pluginTarget.nodesMin ?? 1);
+  return { target, nodes };
 }
 
-async function describe(
+/**
+ * Creates the equivalent of a target file for compose files or running containers.
+ *
+ * @param testFields The target fields that the test gave to `use`. They override the defaults and the inferred fields.
+ */
+async function createDescription(
   subject: Exclude<Request['subject'], { readonly target: string }>,
-  given: TargetFields,
-  functions: Hosted,
-  options: Options,
+  testFields: TargetFields,
+  testFunctions: Hosted,
+  options: StartOptions,
 ): Promise<Description> {
-  const exported = given.module === undefined ? null : await importUserModule(path.resolve(given.module));
-  const hasAdapter = (given.adapter ?? exported?.adapter ?? null) !== null;
-  const hasClients =
-    hasAdapter ||
-    (given.module ?? given.command) !== undefined ||
-    Object.keys(functions.outline.workloads).length > 0;
-  const read = (project: string, fields: object): Promise<Description> => {
-    const name =
-      project
-        .toLowerCase()
-        .match(/[a-z0-9]+/g)
-        ?.join('-')
-        .slice(0, 40) ?? 'project';
-    return readDescription('use()', JSON.stringify({ name, ...fields }), [functions]);
-  };
-  const own = {
-    ...(hasAdapter && { steady: undefined, claims: { 'no-lost-writes': true, convergence: true } }),
-    ...given,
-  };
+  const userModule =
+    testFields.module === undefined ? null : await importUserModule(path.resolve(testFields.module));
+
+  // An adapter lets the lab's built-in clients read and write the target's data.
+  const adapter = testFields.adapter ?? userModule?.adapter ?? null;
+  const hasAdapter = adapter !== null;
+  const hasModuleOrCommand = (testFields.module ?? testFields.command) !== undefined;
+  const hasTestWorkloads = Object.keys(testFunctions.outline.workloads).length > 0;
+  const hasClients = hasAdapter || hasModuleOrCommand || hasTestWorkloads;
+
+  // The field `steady` defines a probe that shows whether the target works. A target with clients needs no such probe.
+  const adapterDefaults = { steady: undefined, claims: { 'no-lost-writes': true, convergence: true } };
+  const explicitFields = hasAdapter ? { ...adapterDefaults, ...testFields } : testFields;
+
   if ('compose' in subject) {
-    const sources = findSources({ ...given, compose: subject.compose });
-    const override = overrideOf(sources.compose[0] ?? '');
-    if (override !== undefined && !sources.compose.includes(override))
-      console.error(`aethel-chaos: not reading ${override}; name it too, or give Lab.compose the directory`);
-    const starting = { ...given, ...sources };
-    const key = JSON.stringify(starting);
-    if (given.services === undefined && !DRAFTS.has(key))
-      DRAFTS.set(key, await draftTarget(sources.compose, options, starting));
-    return read(path.basename(path.dirname(sources.compose[0] ?? '')), {
-      ...DRAFTS.get(key),
-      ...(hasClients && { steady: undefined }),
-      ...own,
+    const sources = findSources({ ...testFields, compose: subject.compose });
+    const mainComposeFile = sources.compose[0] ?? '';
+    warnIfOverrideFileIsIgnored(mainComposeFile, sources.compose);
+
+    const projectFields = { ...testFields, ...sources };
+    const cacheKey = JSON.stringify(projectFields);
+    const mustInferFields = testFields.services === undefined && !inferredFieldsCache.has(cacheKey);
+    if (mustInferFields)
+      inferredFieldsCache.set(cacheKey, await draftTarget(sources.compose, options, projectFields));
+
+    const fields = {
+      ...inferredFieldsCache.get(cacheKey),
+      ...(hasClients ? { steady: undefined } : {}),
+      ...explicitFields,
       ...sources,
-    });
+    };
+    const projectName = path.basename(path.dirname(mainComposeFile));
+    return parseDescription(projectName, fields, testFunctions);
   }
+
   const { containers } = subject;
-  const services = await Promise.all(
-    Object.entries(containers).map(async ([name, ids]) => {
-      const { ports = await exposedBy(ids[0] ?? ''), ...rest } = given.services?.[name] ?? {};
-      return [name, { ...rest, ports, replicas: ids.length }] as const;
+  const serviceEntries = await inspectServices(containers, testFields);
+  const unknownService = Object.keys(testFields.services ?? {}).find(
+    (name) => !Object.hasOwn(containers, name),
+  );
+  if (unknownService !== undefined)
+    throw new RangeError(`no container was given for the service ${unknownService}`);
+
+  // By default, clients use the first port of the first service that has one.
+  const portRoles = serviceEntries.flatMap(([, service]) => Object.keys(service.ports));
+  const fields = {
+    clients: { port: portRoles[0] ?? 'none' },
+    ...(hasClients ? {} : { steady: { connect: true } }),
+    ...explicitFields,
+    // A target must name a compose file, but the containers are already running, so this is only a placeholder.
+    compose: ['none'],
+    services: Object.fromEntries(serviceEntries),
+  };
+  const description = await parseDescription(Object.keys(containers).join('-'), fields, testFunctions);
+  return { ...description, containers };
+}
+
+/** Warns if the main compose file has an override file next to it that the test has not listed. */
+function warnIfOverrideFileIsIgnored(mainComposeFile: string, composeFiles: readonly string[]): void {
+  const overrideFile = overrideOf(mainComposeFile);
+  if (overrideFile === undefined || composeFiles.includes(overrideFile)) return;
+  console.error(`aethel-chaos: not reading ${overrideFile}; name it too, or give Lab.compose the directory`);
+}
+
+/** Validates `fields` as if they were the content of a target file. The target is named after the project. */
+function parseDescription(projectName: string, fields: object, testFunctions: Hosted): Promise<Description> {
+  const words = projectName.toLowerCase().match(/[a-z0-9]+/g);
+  const name = words === null ? 'project' : words.join('-').slice(0, MAX_TARGET_NAME_LENGTH);
+  return readDescription('use()', JSON.stringify({ name, ...fields }), [testFunctions]);
+}
+
+/**
+ * Returns the name and the target fields of each service that has running containers. Unless the test has listed a
+ * service's ports, the ports are read from the service's first container.
+ */
+function inspectServices(
+  containerIdsByService: Readonly<Record<string, readonly string[]>>,
+  testFields: TargetFields,
+) {
+  return Promise.all(
+    Object.entries(containerIdsByService).map(async ([name, containerIds]) => {
+      const { ports: listedPorts, ...otherFields } = testFields.services?.[name] ?? {};
+      const ports = listedPorts === undefined ? await readPublishedPorts(containerIds[0] ?? '') : listedPorts;
+      return [name, { ...otherFields, ports, replicas: containerIds.length }] as const;
     }),
   );
-  const [port = 'none'] = services.flatMap(([, { ports }]) => Object.keys(ports));
-  const defaults = { clients: { port }, ...(!hasClients && { steady: { connect: true } }) };
-  const strange = Object.keys(given.services ?? {}).find((name) => !Object.hasOwn(containers, name));
-  if (strange !== undefined) throw new RangeError(`no container was given for the service ${strange}`);
-  return {
-    ...(await read(Object.keys(containers).join('-'), {
-      ...defaults,
-      ...own,
-      compose: ['none'],
-      services: Object.fromEntries(services),
-    })),
-    containers,
-  };
 }
 
-/** The published TCP ports of a container, with roles like `port-5432`. None if there is no such container. */
-async function exposedBy(id: string): Promise<Readonly<Record<string, number>>> {
-  const found = await (
-    await connectEngine()
-  ).container
-    .getById(id)
-    .inspect()
-    .catch(() => null);
-  const ports = Object.entries(found?.NetworkSettings.Ports ?? {}).flatMap(([port, published]) =>
-    port.endsWith('/tcp') && published?.[0] ? Number.parseInt(port, 10) : [],
-  );
-  return Object.fromEntries(ports.map((port) => [`port-${port}`, port]));
+/**
+ * Returns the published TCP ports of a container, under names like `port-5432`. The result is empty if the container
+ * does not exist.
+ */
+async function readPublishedPorts(containerId: string): Promise<Readonly<Record<string, number>>> {
+  const engine = await connectEngine();
+  const container = engine.container.getById(containerId);
+  const containerInfo = await container.inspect().catch(() => null);
+
+  const portsByName: Record<string, number> = {};
+  // Docker's keys look like `5432/tcp`.
+  for (const [portAndProtocol, hostBindings] of Object.entries(containerInfo?.NetworkSettings.Ports ?? {})) {
+    const isPublishedTcpPort = portAndProtocol.endsWith('/tcp') && Boolean(hostBindings?.[0]);
+    if (!isPublishedTcpPort) continue;
+
+    const port = Number.parseInt(portAndProtocol, 10);
+    portsByName[`port-${port}`] = port;
+  }
+  return portsByName;
 }
 
-function within(replicas: number, min: number): number {
-  if (Number.isInteger(replicas) && replicas >= min && replicas <= NODES_MAX) return replicas;
-  throw new RangeError(`the number of replicas must be from ${min} to ${NODES_MAX}, not ${replicas}`);
+function validateReplicaCount(replicas: number, minReplicas: number): void {
+  if (Number.isInteger(replicas) && replicas >= minReplicas && replicas <= NODES_MAX) return;
+  throw new RangeError(`the number of replicas must be from ${minReplicas} to ${NODES_MAX}, not ${replicas}`);
 }

@@ -1,4 +1,14 @@
-/** `sweep`: records a target's points, breaks each once, and writes each finding as a scenario and a jest test. */
+/**
+ * Implements the `sweep` command of the command line and of the `Lab` API.
+ *
+ * A sweep searches a compose project for bugs. It first records a run without faults to find the fault points, which
+ * are the project's message types, its system calls on files, and its services. It then runs trials, each of which
+ * injects one fault at one point. A trial that makes a checker fail leads to a finding, which is written out as a
+ * scenario file and a jest test.
+ *
+ * Read ./sweep.ts next, which has the search loop. ./points.ts derives the fault points, ./trials.ts combines them with
+ * faults, ./trial-runner.ts runs the trials on real containers, and ./sweep-report.ts formats the results.
+ */
 import { readFileSync, writeFileSync } from 'node:fs';
 import path from 'node:path';
 import { crc32 } from 'node:zlib';
@@ -25,178 +35,265 @@ import type { Trial } from './trials.ts';
 
 export interface SweepCommandOptions extends PlayerOptions, SweepOptions {
   readonly seed: number;
-  /** the directory for scenarios and tests; null: it writes none */
+  /** The directory for the generated scenarios and tests. If it is null, none are written. */
   readonly out: string | null;
+  /** The user's claims and variables, which apply to every run of the sweep. */
   readonly frame?: Frame;
 }
 
-/** The targets of a sweep count a recovery that has lasted this long. A relapse shows in the next trial. */
+/**
+ * How long the nodes must keep serving after a trial to count as recovered. The time can be short, because the next
+ * trial would reveal a system that fails again.
+ */
 export const STABLE_MS = 200;
 
 const STATE_FILE = 'sweep.json';
-/** Guesses, for a project that claims nothing else. */
-const RECOVERY_MS = 20_000;
-const CALL_MS = 10_000;
-const LIMIT_MS_MAX = 600_000;
-/** A proof waits longer than this for its message anyway. */
-const RECURS_MS = 2_000;
-const EXCEPT = {
+/** How often a failure is run again to measure how reliably it reproduces. */
+const DEFAULT_REPEATS = 5;
+/** The time limit for a recovery, unless the user has claimed another. The value is a guess. */
+const DEFAULT_RECOVERY_LIMIT_MS = 20_000;
+/** The time limit for a client's call, unless the user has claimed another. The value is a guess. */
+const DEFAULT_CALL_LIMIT_MS = 10_000;
+/** Both time limits are extended by this multiple of the slowest call in the fault-free run. */
+const SLOWEST_CALL_FACTOR = 3;
+const MAX_TIME_LIMIT_MS = 600_000;
+/**
+ * A fault on a message must last until the project sends that message again. The lab always waits longer than this
+ * to verify a fault, so a fault needs extra time only if the project has slower calls.
+ */
+const SLOW_CALL_THRESHOLD_MS = 2_000;
+/** The claims that a sweep does not check, each with the reason. */
+const EXCLUDED_CLAIMS = {
   availability: 'a sweep also kills what has no replica',
   needed: 'a sweep breaks what it has recorded',
 };
 
-/** Also returns after an interruption. @throws UsageError, BadFileError, BackendUnavailableError */
+/**
+ * Runs or resumes a sweep, and writes its report. An interrupted sweep also returns a result.
+ *
+ * @throws UsageError if the sweep cannot be resumed.
+ * @throws BadFileError if the claims or variables are invalid.
+ * @throws BackendUnavailableError if containers cannot be started.
+ */
 export async function sweep(target: Target, options: SweepCommandOptions): Promise<SweepResult> {
-  const { nodes, signal, progress, resume, only, shard: { index, count } = { index: 1, count: 1 } } = options;
-  const { name } = target;
-  const earlier = resume === undefined ? null : readState(resume, name);
+  const { nodes, signal, resume: resumeDirectory, progress: reportProgress } = options;
+
+  const savedState = resumeDirectory === undefined ? null : readState(resumeDirectory, target.name);
   const variants = new SweepVariants(target.faults);
-  // This refuses a state with unknown variants before any trial runs.
-  for (const trial of earlier?.findings.flatMap(({ steps }) => steps) ?? []) variants.get(trial);
-  const budgetMs =
-    options.duration === undefined ? Infinity : Number(options.duration) || Duration.parse(options.duration);
+  if (savedState !== null) requireKnownVariants(savedState, variants);
+  const budgetMs = parseBudgetMs(options.duration);
+
+  // A scenario without steps shows which claims and checkers the runs will have. No call has been timed yet.
   const emptyScenario = createEmptyScenario(target, frameOf(target, options, 0), { file: 'sweep', nodes });
   const categories = new CheckerCategories(listCheckers(target, emptyScenario));
-  const directory = resume ?? makeRunDirectory(options.resultsIn, `sweep-${newRunId()}`);
-  const player = new Player(target, { ...options, categories, resultsIn: directory });
+  const directory = resumeDirectory ?? makeRunDirectory(options.resultsIn, `sweep-${newRunId()}`);
+  const runner = new Player(target, { ...options, categories, resultsIn: directory });
+
   const startedAt = performance.now();
-  const now = (): number => performance.now() - startedAt;
-  const state: State = earlier ?? {
+  const getElapsedMs = (): number => performance.now() - startedAt;
+  const hasTimeLeft = (): boolean => getElapsedMs() < budgetMs;
+
+  const state = savedState ?? createInitialState(target.name, options.seed);
+  const resumedOutcomeCount = Object.keys(state.outcomes).length;
+  const latencyLimitMs = findBudgetMs(emptyScenario.claims, 'latency') ?? 0;
+  const toSteps = (trials: readonly Trial[]): readonly StepFields[] => {
+    const extraWaitMs = state.slowestMs > SLOW_CALL_THRESHOLD_MS ? state.slowestMs : 0;
+    return trials.map((trial) => variants.toStep(trial, extraWaitMs, latencyLimitMs));
+  };
+
+  // The search stays null if the recording fails or is interrupted.
+  let search: Sweep | null = null;
+  let leftovers: readonly string[];
+  let notSteadyMessage: string | null = null;
+  try {
+    if (savedState === null) {
+      const recording = await runner.record(frameOf(target, options, null), state.seed);
+      Object.assign(state, recording);
+    }
+
+    const commonFields = frameOf(target, options, state.slowestMs);
+    search = new Sweep(state, {
+      isOwn: (trial) => isTrialSelected(trial, options),
+      categories,
+      variants,
+      repeats: options.repeats ?? DEFAULT_REPEATS,
+      failFast: options.failFast ?? false,
+      budgetMs,
+      now: getElapsedMs,
+      play: (trials, seed) => {
+        // A run stops between two trials when the time is up. Runs that reproduce a failure must complete, however.
+        // They are recognised by starting after the time is up, or by repeating a single trial.
+        const mayStopEarly = hasTimeLeft() && new Set(trials).size > 1;
+        const shouldContinue = (): boolean => !mayStopEarly || hasTimeLeft();
+        return runner.play(toSteps(trials), commonFields, seed, shouldContinue);
+      },
+      refresh: () => runner.close(),
+      save: () => writeJson(directory, STATE_FILE, state),
+      progress: reportProgress,
+    });
+    if (savedState !== null && search.left.length === 0)
+      throw new UsageError(`the sweep in ${directory} has played all these trials; start a new one`);
+
+    const points = new Set(search.trials.map((trial) => trial.point));
+    reportProgress(`${points.size} points, ${search.trials.length} trials; seed ${state.seed}`);
+    await search.run();
+  } catch (error) {
+    // A project that does not work without faults, and an interruption, both still lead to a report.
+    if (error instanceof NotSteadyError) notSteadyMessage = error.message;
+    else if (!signal.aborted) throw error;
+  } finally {
+    leftovers = await runner.close();
+  }
+
+  // The source code with which a generated test starts this target. Null means that the `Lab` API cannot start it.
+  const builderCode = target.formatBuilder?.(nodes, 'containers') ?? null;
+
+  /** Writes a scenario and a test that reproduce the finding, and returns the report's lines about them. */
+  const writeReproduction = (finding: Finding): readonly string[] => {
+    const steps = mergeIdenticalSteps(toSteps(finding.steps));
+    const script = { ...finding, steps, words: variants.describeTrials(finding.steps) };
+    const inlineSteps = `steps: await lab.run(${code(steps)});`;
+    if (options.out === null) return [inlineSteps];
+
+    try {
+      const commonFields = frameOf(target, options, state.slowestMs);
+      const subject = { name: target.name, builder: builderCode, hasCommand: target.hasCommand };
+      const files = writeFailure(script, commonFields, subject, options.out);
+
+      const fileLines = [`scenario: ${files.scenario}`];
+      if (files.test !== null) fileLines.push(`test: ${files.test}`);
+      return fileLines;
+    } catch (error) {
+      return [`no test was written: ${errorMessage(error)}`, inlineSteps];
+    }
+  };
+
+  const verdict = decideVerdict(search, signal, leftovers);
+  const problems = listProblems(search, notSteadyMessage, resumedOutcomeCount, leftovers);
+  const report = { state, variants, trials: search?.trials ?? [], verdict, problems };
+  const reportPath = path.join(directory, FILES.report);
+  writeFileSync(reportPath, renderMap(report, directory));
+  if (search !== null) writeJson(directory, STATE_FILE, state);
+
+  const findings = state.findings.map((finding) => ({
+    checker: finding.checker,
+    fault: variants.describeTrials(finding.steps),
+    repeated: finding.repeated,
+    foundAtMs: finding.foundAtMs,
+  }));
+
+  const lines = [...linesOf(report, writeReproduction)];
+  if (search !== null && search.left.length > 0) {
+    const resumeHint = `sweep the same --target with --resume ${directory}`;
+    lines.push(`to go on: ${resumeHint}`);
+  }
+  lines.push(`report: ${reportPath}`);
+
+  return { verdict, findings, lines, directory };
+}
+
+/**
+ * Returns the scenario fields that all runs of a sweep have in common: the user's claims and variables, the claims that
+ * a sweep excludes, and the time limits for recoveries and calls.
+ *
+ * @param slowestCallMs The duration of the slowest call in the fault-free run. Pass null for the fault-free run itself,
+ *   which gets no additional time limits.
+ */
+export function frameOf(
+  target: Target,
+  options: Pick<SweepCommandOptions, 'nodes' | 'frame'>,
+  slowestCallMs: number | null,
+): Frame {
+  const { nodes, frame: userFields = {} } = options;
+  const { claims } = createEmptyScenario(target, userFields, { file: 'sweep', nodes });
+
+  const applicableExclusions = Object.entries(EXCLUDED_CLAIMS).filter(([claim]) => claim in claims);
+  const except = Object.fromEntries(applicableExclusions);
+  if (slowestCallMs === null) return { ...userFields, except };
+
+  // A limit that the user has stated replaces the sweep's default. The default of a workload does not.
+  const explicitClaims = [...(target.stated ?? []), ...Object.keys(userFields.claims ?? {})];
+  const formatTimeLimit = (claim: string, defaultLimitMs: number): string => {
+    const explicitLimitMs = explicitClaims.includes(claim) ? findBudgetMs(claims, claim) : null;
+    const extendedLimitMs = (explicitLimitMs ?? defaultLimitMs) + SLOWEST_CALL_FACTOR * slowestCallMs;
+    const limitMs = Math.min(MAX_TIME_LIMIT_MS, extendedLimitMs);
+    return `${Math.ceil(limitMs / 1_000)}s`;
+  };
+  const timeLimits = {
+    recovery: formatTimeLimit('recovery', DEFAULT_RECOVERY_LIMIT_MS),
+    'calls-end': formatTimeLimit('calls-end', DEFAULT_CALL_LIMIT_MS),
+  };
+  return { ...userFields, claims: { ...userFields.claims, ...timeLimits }, except };
+}
+
+/** Converts the option `duration`, which is a number of milliseconds or a text like `5m`. The default is no limit. */
+function parseBudgetMs(duration: SweepOptions['duration']): number {
+  if (duration === undefined) return Infinity;
+
+  const durationMs = Number(duration);
+  const isNonZeroNumber = !Number.isNaN(durationMs) && durationMs !== 0;
+  return isNonZeroNumber ? durationMs : Duration.parse(duration);
+}
+
+/** Returns whether the options `only` and `shard` select this trial. */
+function isTrialSelected(trial: Trial, options: SweepOptions): boolean {
+  const { only: selectedKinds, shard = { index: 1, count: 1 } } = options;
+  const isKindSelected = selectedKinds?.includes(trial.point.kind) ?? true;
+  if (!isKindSelected) return false;
+
+  // Shards are numbered from 1.
+  return crc32(getTrialKey(trial)) % shard.count === shard.index - 1;
+}
+
+function decideVerdict(
+  search: Sweep | null,
+  signal: AbortSignal,
+  leftovers: readonly string[],
+): SweepResult['verdict'] {
+  if (signal.aborted) return 'interrupted';
+  if (leftovers.length > 0) return 'error';
+  return search?.verdict ?? 'inconclusive';
+}
+
+/** Lists the errors and warnings that concern the sweep itself, as opposed to its findings. */
+function listProblems(
+  search: Sweep | null,
+  notSteadyMessage: string | null,
+  resumedOutcomeCount: number,
+  leftovers: readonly string[],
+): readonly string[] {
+  const problems: string[] = [];
+  if (notSteadyMessage !== null) problems.push(...notSteadyMessage.split('\n'));
+  if (search !== null) problems.push(...search.errors);
+  if (resumedOutcomeCount > 0)
+    problems.push(
+      `${resumedOutcomeCount} outcomes are from before --resume, and void if the project has changed`,
+    );
+  for (const leftover of leftovers) problems.push(`left behind: ${leftover}`);
+  return problems;
+}
+
+/** If all steps are identical, replaces them with one step that repeats. Otherwise returns the steps unchanged. */
+function mergeIdenticalSteps(steps: readonly StepFields[]): readonly StepFields[] {
+  const areIdentical = steps.length > 1 && new Set(steps.map(code)).size === 1;
+  return areIdentical ? [{ ...steps[0], after: '0s', times: steps.length }] : steps;
+}
+
+function createInitialState(targetName: string, seed: number): State {
+  return {
     version: 1,
-    target: name,
-    seed: options.seed,
+    target: targetName,
+    seed,
     slowestMs: 0,
     points: [],
     outcomes: {},
     findings: [],
     notes: [],
   };
-  const latencyMs = findBudgetMs(emptyScenario.claims, 'latency') ?? 0;
-  const stepsOf = (trials: readonly Trial[]): readonly StepFields[] =>
-    trials.map((trial) =>
-      variants.toStep(trial, state.slowestMs > RECURS_MS ? state.slowestMs : 0, latencyMs),
-    );
-  const inherited = Object.keys(state.outcomes).length;
-  let running: Sweep | null = null;
-  let leftovers: readonly string[];
-  let problem: string | null = null;
-  try {
-    if (earlier === null)
-      Object.assign(state, await player.record(frameOf(target, options, null), state.seed));
-    const frame = frameOf(target, options, state.slowestMs);
-    running = new Sweep(state, {
-      isOwn: (trial) =>
-        (only?.includes(trial.point.kind) ?? true) && crc32(getTrialKey(trial)) % count === index - 1,
-      categories,
-      variants,
-      repeats: options.repeats ?? 5,
-      failFast: options.failFast ?? false,
-      budgetMs,
-      now,
-      play: (trials, seed) => {
-        // Only a run that began in time is cut short, and not one that examines a failure.
-        const isCut = now() < budgetMs && new Set(trials).size > 1;
-        return player.play(stepsOf(trials), frame, seed, () => !isCut || now() < budgetMs);
-      },
-      refresh: () => player.close(),
-      save: () => writeJson(directory, STATE_FILE, state),
-      progress,
-    });
-    if (earlier !== null && running.left.length === 0)
-      throw new UsageError(`the sweep in ${directory} has played all these trials; start a new one`);
-    const points = new Set(running.trials.map(({ point }) => point));
-    progress(`${points.size} points, ${running.trials.length} trials; seed ${state.seed}`);
-    await running.run();
-  } catch (error) {
-    if (error instanceof NotSteadyError) problem = error.message;
-    else if (!signal.aborted) throw error;
-  } finally {
-    leftovers = await player.close();
-  }
-  const builder = target.formatBuilder?.(nodes, 'containers') ?? null;
-  const handBack = (finding: Finding): readonly string[] => {
-    const steps = collapsed(stepsOf(finding.steps));
-    const script = { ...finding, steps, words: variants.describeTrials(finding.steps) };
-    const inline = `steps: await lab.run(${code(steps)});`;
-    if (options.out === null) return [inline];
-    try {
-      const frame = frameOf(target, options, state.slowestMs);
-      const { scenario, test } = writeFailure(
-        script,
-        frame,
-        { name, builder, hasCommand: target.hasCommand },
-        options.out,
-      );
-      return [`scenario: ${scenario}`, ...(test === null ? [] : [`test: ${test}`])];
-    } catch (error) {
-      return [`no test was written: ${errorMessage(error)}`, inline];
-    }
-  };
-  const verdict = signal.aborted
-    ? 'interrupted'
-    : leftovers.length > 0
-      ? 'error'
-      : (running?.verdict ?? 'inconclusive');
-  const map = {
-    state,
-    variants,
-    trials: running?.trials ?? [],
-    verdict,
-    problems: [
-      ...(problem?.split('\n') ?? []),
-      ...(running?.errors ?? []),
-      ...(inherited === 0
-        ? []
-        : [`${inherited} outcomes are from before --resume, and void if the project has changed`]),
-      ...leftovers.map((what) => `left behind: ${what}`),
-    ],
-  };
-  const resuming = `sweep the same --target with --resume ${directory}`;
-  const report = path.join(directory, FILES.report);
-  writeFileSync(report, renderMap(map, directory));
-  if (running !== null) writeJson(directory, STATE_FILE, state);
-  return {
-    verdict,
-    findings: state.findings.map(({ checker, steps, repeated, foundAtMs }) => ({
-      checker,
-      fault: variants.describeTrials(steps),
-      repeated,
-      foundAtMs,
-    })),
-    lines: [
-      ...linesOf(map, handBack),
-      ...(running?.left.length ? [`to go on: ${resuming}`] : []),
-      `report: ${report}`,
-    ],
-    directory,
-  };
 }
 
-/** The claims of a sweep's runs. @param slowestMs of a call; null: not known yet */
-export function frameOf(
-  target: Target,
-  { nodes, frame = {} }: Pick<SweepCommandOptions, 'nodes' | 'frame'>,
-  slowestMs: number | null,
-): Frame {
-  const { claims } = createEmptyScenario(target, frame, { file: 'sweep', nodes });
-  const except = Object.fromEntries(Object.entries(EXCEPT).filter(([claim]) => claim in claims));
-  if (slowestMs === null) return { ...frame, except };
-  const stated = [...(target.stated ?? []), ...Object.keys(frame.claims ?? {})];
-  const limit = (claim: string, guessMs: number): string => {
-    const claimedMs = stated.includes(claim) ? findBudgetMs(claims, claim) : null;
-    return `${Math.ceil(Math.min(LIMIT_MS_MAX, (claimedMs ?? guessMs) + 3 * slowestMs) / 1_000)}s`;
-  };
-  const own = { recovery: limit('recovery', RECOVERY_MS), 'calls-end': limit('calls-end', CALL_MS) };
-  return { ...frame, claims: { ...frame.claims, ...own }, except };
-}
-
-/** Equal steps become one with `times`. */
-function collapsed(steps: readonly StepFields[]): readonly StepFields[] {
-  const isOneKind = steps.length > 1 && new Set(steps.map(code)).size === 1;
-  return isOneKind ? [{ ...steps[0], after: '0s', times: steps.length }] : steps;
-}
-
-function readState(directory: string, name: string): State {
+/** Reads the state that an earlier sweep of the same target has saved in `directory`. */
+function readState(directory: string, targetName: string): State {
   const file = path.join(directory, STATE_FILE);
   let state: State;
   try {
@@ -204,6 +301,15 @@ function readState(directory: string, name: string): State {
   } catch (error) {
     throw new UsageError(`cannot resume: ${(error as Error).message}`);
   }
-  if (state.target !== name) throw new UsageError(`${file} is a sweep of ${state.target}, not of ${name}`);
+
+  if (state.target !== targetName)
+    throw new UsageError(`${file} is a sweep of ${state.target}, not of ${targetName}`);
   return state;
+}
+
+/** Throws a UsageError if a saved finding uses a fault variant that the target no longer has. */
+function requireKnownVariants(savedState: State, variants: SweepVariants): void {
+  const trials = savedState.findings.flatMap((finding) => finding.steps);
+  // The lookup throws for an unknown variant.
+  for (const trial of trials) variants.get(trial);
 }

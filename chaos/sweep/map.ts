@@ -1,4 +1,8 @@
-/** The result of a sweep, as lines of text and as a page: its findings, and a map of points by faults. */
+/**
+ * Formats the result of a sweep (see ./command.ts) as lines of text and as an HTML page. Both formats show the findings
+ * and tables of the trials' outcomes. A table has a row for each fault point (a place where faults were injected), and
+ * a column for each fault variant.
+ */
 import path from 'node:path';
 import type { Verdict } from '../core/verdict.ts';
 import { VERDICT_WORDS } from '../report/html/bilingual.ts';
@@ -12,134 +16,195 @@ import type { SweepVariants, Trial } from './trials.ts';
 export interface SweepMap {
   readonly state: State;
   readonly variants: SweepVariants;
+  /** The trials that the sweep has selected, including those that it has not run. */
   readonly trials: readonly Trial[];
   readonly verdict: Verdict;
+  /** Errors and warnings that concern the sweep itself. */
   readonly problems: readonly string[];
 }
 
-type Cell = Outcome | 'not tried';
+type TrialStatus = Outcome | 'not tried';
 
-const SIGNS: Readonly<Record<Cell, readonly [sign: string, tone: string]>> = {
-  held: ['✓', 't-good'],
-  broke: ['✕', 't-bad'],
-  'not reached': ['?', 't-unsure'],
-  unsupported: ['-', 'soft'],
-  'not tried': ['·', 'soft'],
-};
-const LEGEND = Object.entries(SIGNS)
-  .map(([cell, [sign]]) => `${sign} ${cell}`)
-  .join(', ');
-
-/** @param handBack the lines that say how to repeat a finding */
-export function linesOf(map: SweepMap, handBack: (finding: Finding) => readonly string[]): readonly string[] {
-  const tables = tablesOf(map).flatMap(({ head, rows }) =>
-    table(
-      head,
-      rows.map(([name, cells]) => [name.slice(0, 60), ...cells.map((cell) => (cell ? SIGNS[cell][0] : ''))]),
-    ),
-  );
-  const findings = map.state.findings.flatMap((finding) => [
-    oneLine(headlineOf(finding, map.variants)),
-    ...[...detailsOf(finding), `report: ${finding.report}`, ...handBack(finding)].map(
-      (line) => `  ${oneLine(line)}`,
-    ),
-    '',
-  ]);
-  const remarks = [...map.problems, ...map.state.notes].map(oneLine);
-  return [...tables, ...(tables.length > 0 ? [LEGEND, ''] : []), ...findings, ...remarks, countOf(map)];
+/** The statuses of the trials at all fault points of one kind. */
+interface StatusTable {
+  readonly pointKind: string;
+  readonly variantNames: readonly string[];
+  readonly rows: readonly StatusRow[];
 }
 
-/** @param directory where the page lies */
-export function renderMap(map: SweepMap, directory: string): string {
-  const { state, verdict, problems } = map;
-  const listOf = (lines: readonly string[]) =>
-    html`<ul>
-      ${lines.map((line) => html`<li>${line}</li>`)}
-    </ul>`;
-  const findings = state.findings.map(
+interface StatusRow {
+  readonly pointName: string;
+  /** One entry for each variant. Null means that the sweep has not selected that trial. */
+  readonly statuses: readonly (TrialStatus | null)[];
+}
+
+/** How each status is displayed. The stored status `held` means "passed", and `broke` means "failed". */
+const STATUS_STYLES: Readonly<Record<TrialStatus, { readonly symbol: string; readonly cssClass: string }>> = {
+  held: { symbol: '✓', cssClass: 't-good' },
+  broke: { symbol: '✕', cssClass: 't-bad' },
+  'not reached': { symbol: '?', cssClass: 't-unsure' },
+  unsupported: { symbol: '-', cssClass: 'soft' },
+  'not tried': { symbol: '·', cssClass: 'soft' },
+};
+const LEGEND = Object.entries(STATUS_STYLES)
+  .map(([status, style]) => `${style.symbol} ${status}`)
+  .join(', ');
+/** The text format truncates longer names of fault points. */
+const MAX_POINT_NAME_LENGTH = 60;
+
+/**
+ * Formats the report as lines for a terminal.
+ *
+ * @param describeReproduction Returns the lines that explain how to reproduce a finding.
+ */
+export function linesOf(
+  report: SweepMap,
+  describeReproduction: (finding: Finding) => readonly string[],
+): readonly string[] {
+  const lines = createStatusTables(report).flatMap(formatTable);
+  if (lines.length > 0) lines.push(LEGEND, '');
+
+  for (const finding of report.state.findings) {
+    lines.push(oneLine(formatHeadline(finding, report.variants)));
+    const details = [...listDetails(finding), `report: ${finding.report}`, ...describeReproduction(finding)];
+    for (const detail of details) lines.push(`  ${oneLine(detail)}`);
+    lines.push('');
+  }
+
+  const remarks = [...report.problems, ...report.state.notes].map(oneLine);
+  return [...lines, ...remarks, formatSummary(report)];
+}
+
+/**
+ * Renders the report as an HTML page.
+ *
+ * @param directory The directory in which the page will be saved. The page's links are relative to it.
+ */
+export function renderMap(report: SweepMap, directory: string): string {
+  const { state, verdict, problems } = report;
+
+  const findingSections = state.findings.map(
     (finding) =>
       html`<section>
         <h2>
-          <a href="${path.relative(directory, finding.report)}">${headlineOf(finding, map.variants)}</a>
+          <a href="${path.relative(directory, finding.report)}"
+            >${formatHeadline(finding, report.variants)}</a
+          >
         </h2>
-        ${listOf(detailsOf(finding))}
+        ${renderList(listDetails(finding))}
       </section>`,
   );
-  const cellOf = (cell: Cell | null) =>
-    html`<td class="property ${cell && SIGNS[cell][1]}" title="${cell}">${cell && SIGNS[cell][0]}</td>`;
-  const tables = tablesOf(map).map(
-    ({ head: [kind = '', ...ways], rows }) =>
+  const tableSections = createStatusTables(report).map(
+    ({ pointKind, variantNames, rows }) =>
       html`<section class="long wide">
         <table>
           <tr>
-            <th>${kind}</th>
-            ${ways.map((way) => html`<th class="property">${way}</th>`)}
+            <th>${pointKind}</th>
+            ${variantNames.map((variantName) => html`<th class="property">${variantName}</th>`)}
           </tr>
           ${rows.map(
-            ([name, cells]) =>
+            ({ pointName, statuses }) =>
               html`<tr>
-                <td><code>${name}</code></td>
-                ${cells.map(cellOf)}
+                <td><code>${pointName}</code></td>
+                ${statuses.map(renderCell)}
               </tr>`,
           )}
         </table>
       </section>`,
   );
+
   return renderPage(
     `${state.target}: sweep`,
     html`<div class="brand">${state.target} · sweep · seed ${state.seed}</div>
       <div class="verdict v-${verdict}">
         <strong>${VERDICT_WORDS[verdict]}</strong>
-        <div>${countOf(map)} ${listOf([...problems, ...state.notes])}</div>
+        <div>${formatSummary(report)} ${renderList([...problems, ...state.notes])}</div>
       </div>
-      ${findings}${tables}
+      ${findingSections}${tableSections}
       <footer>${LEGEND}</footer>`,
   );
 }
 
-function tablesOf({ state, trials }: SweepMap) {
-  const own = new Set(trials.map(getTrialKey));
-  return Array.from(
-    Map.groupBy(trials, ({ point }) => point.kind),
-    ([kind, all]) => {
-      const ways = [...new Set(all.map(({ way }) => way))];
-      const points = [...new Set(all.map(({ point }) => point))].toSorted((a, b) =>
-        a.name.localeCompare(b.name),
-      );
-      const cellOf = (key: string): Cell | null =>
-        own.has(key) ? (state.outcomes[key] ?? 'not tried') : null;
-      const rows = points.map(
-        (point) => [point.name, ways.map((way) => cellOf(getTrialKey({ point, way })))] as const,
-      );
-      return { head: [kind, ...ways], rows };
-    },
-  );
+function renderList(lines: readonly string[]) {
+  return html`<ul>
+    ${lines.map((line) => html`<li>${line}</li>`)}
+  </ul>`;
 }
 
-/** A point has held if each of its trials has, as far as the project supports them. */
-function countOf(map: SweepMap): string {
-  const rows = tablesOf(map).flatMap((one) =>
-    one.rows.map(([, cells]) => cells.filter((cell) => cell !== null)),
-  );
-  const held = rows.filter(
-    (cells) => cells.includes('held') && cells.every((cell) => cell === 'held' || cell === 'unsupported'),
-  );
-  const counts = Object.keys(SIGNS).flatMap((wanted) => {
-    const { length } = rows.flat().filter((cell) => cell === wanted);
-    return length === 0 ? [] : `${length} ${wanted}`;
+function renderCell(status: TrialStatus | null) {
+  const cssClass = status === null ? null : STATUS_STYLES[status].cssClass;
+  const symbol = status === null ? null : STATUS_STYLES[status].symbol;
+  return html`<td class="property ${cssClass}" title="${status}">${symbol}</td>`;
+}
+
+function formatTable({ pointKind, variantNames, rows }: StatusTable): readonly string[] {
+  const textRows = rows.map(({ pointName, statuses }) => {
+    const symbols = statuses.map((status) => (status === null ? '' : STATUS_STYLES[status].symbol));
+    return [pointName.slice(0, MAX_POINT_NAME_LENGTH), ...symbols];
   });
-  return `${held.length} of ${rows.length} points held; trials: ${counts.join(', ') || 'none'}`;
+  return table([pointKind, ...variantNames], textRows);
 }
 
-function headlineOf({ checker, steps, repeated, contrast }: Finding, variants: SweepVariants): string {
-  const other = contrast === null ? '' : `; ${contrast.failed} of ${contrast.of} if ${contrast.says}`;
-  return `${checker} fails ${repeated.failed} of ${repeated.of} times: ${variants.describeTrials(steps)}${other}`;
+/** Creates one table for each kind of fault point: messages, system calls and services. */
+function createStatusTables({ state, trials }: SweepMap): readonly StatusTable[] {
+  const selectedKeys = new Set(trials.map(getTrialKey));
+  const findStatus = (trial: Trial): TrialStatus | null => {
+    const key = getTrialKey(trial);
+    if (!selectedKeys.has(key)) return null;
+    return state.outcomes[key] ?? 'not tried';
+  };
+
+  const trialsByPointKind = Map.groupBy(trials, (trial) => trial.point.kind);
+  return Array.from(trialsByPointKind, ([pointKind, tableTrials]) => {
+    // A trial stores the name of its variant in the field `way`.
+    const variantNames = [...new Set(tableTrials.map((trial) => trial.way))];
+    const points = [...new Set(tableTrials.map((trial) => trial.point))];
+    const sortedPoints = points.toSorted((a, b) => a.name.localeCompare(b.name));
+
+    const rows = sortedPoints.map((point) => ({
+      pointName: point.name,
+      statuses: variantNames.map((variantName) => findStatus({ point, way: variantName })),
+    }));
+    return { pointKind, variantNames, rows };
+  });
 }
 
-function detailsOf({ reasons, logged, alike }: Finding): readonly string[] {
-  return [
-    ...reasons,
-    ...(logged === null ? [] : [`first new error in a log: ${logged}`]),
-    ...(alike.length === 0 ? [] : [`${alike.length} more trials failed alike, such as ${alike[0]}`]),
-  ];
+/** Formats the last line of the report, which counts the points that passed and the trials with each status. */
+function formatSummary(report: SweepMap): string {
+  const rows = createStatusTables(report).flatMap((statusTable) => statusTable.rows);
+  const passedRows = rows.filter(hasPointPassed);
+
+  const allStatuses = rows.flatMap((row) => row.statuses);
+  const statusCounts: string[] = [];
+  for (const countedStatus of Object.keys(STATUS_STYLES)) {
+    const count = allStatuses.filter((status) => status === countedStatus).length;
+    if (count > 0) statusCounts.push(`${count} ${countedStatus}`);
+  }
+
+  const trialSummary = statusCounts.length > 0 ? statusCounts.join(', ') : 'none';
+  return `${passedRows.length} of ${rows.length} points held; trials: ${trialSummary}`;
+}
+
+/** A fault point has passed if at least one of its trials passed, and all its other trials are unsupported. */
+function hasPointPassed(row: StatusRow): boolean {
+  const statuses = row.statuses.filter((status) => status !== null);
+  const hasPassedTrial = statuses.includes('held');
+  return hasPassedTrial && statuses.every((status) => status === 'held' || status === 'unsupported');
+}
+
+/** Formats how often a finding reproduces, and how often the most similar fault fails in comparison. */
+function formatHeadline({ checker, steps, repeated, contrast }: Finding, variants: SweepVariants): string {
+  const comparison = contrast === null ? '' : `; ${contrast.failed} of ${contrast.of} if ${contrast.says}`;
+  const faultDescription = variants.describeTrials(steps);
+  return `${checker} fails ${repeated.failed} of ${repeated.of} times: ${faultDescription}${comparison}`;
+}
+
+function listDetails(finding: Finding): readonly string[] {
+  const { logged: firstLoggedError, alike: similarTrialKeys } = finding;
+
+  const details = [...finding.reasons];
+  if (firstLoggedError !== null) details.push(`first new error in a log: ${firstLoggedError}`);
+  if (similarTrialKeys.length > 0)
+    details.push(`${similarTrialKeys.length} more trials failed alike, such as ${similarTrialKeys[0]}`);
+  return details;
 }

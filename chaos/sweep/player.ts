@@ -1,4 +1,8 @@
-/** Plays the runs of a sweep on one project, which it restarts only after a failure. */
+/**
+ * Executes the runs of a sweep (see ./command.ts) on a real compose project: first the fault-free recording, and then
+ * batches of trials. A trial injects one fault at one fault point, such as one type of message. The runs reuse one
+ * started project, which is restarted only after a failure.
+ */
 import path from 'node:path';
 import { CallTracker } from '../core/history/call.ts';
 import { FAULT_EVENT, LAB_EVENTS } from '../core/history/events.ts';
@@ -32,229 +36,406 @@ import type { Played, State } from './sweep.ts';
 
 export type PlayerOptions = Pick<RunOptions, 'nodes' | 'resultsIn' | 'signal' | 'progress'>;
 
-/** Long enough for the timers of most projects to fire twice. */
-const RECORD_MS = 3_000;
-const RECORD_MS_MAX = 300_000;
-const HEARD_MAX = 20_000;
-/** The clients work this long before the first trial of a run. */
-const CALM_MS = 700;
-/** Between two lines of progress in a run. */
-const QUIET_MS = 20_000;
-/** The claims that are judged only after the recovery. */
-const OF_THE_END = new Set([
+type RunNemesis = Parameters<typeof play>[0];
+type StepOutcome = Played['outcomes'][number];
+
+/** The progress of the trials of one run. The arrays have one entry for each step that has begun or ended. */
+interface BatchProgress {
+  readonly outcomes: StepOutcome[];
+  /** When the project had recovered from each step, on the history's clock. */
+  readonly recoveryTimes: number[];
+  hasHangingCall: boolean;
+}
+
+/** What a recording has learnt about the clients' calls. */
+interface CallSummary {
+  slowestCallMs: number;
+  /** Whether all calls came from a user's workloads, and none from the lab's built-in clients. */
+  hasOnlyCustomCalls: boolean;
+}
+
+/** A recording lasts at least this long, which lets the timers of most projects fire twice. */
+const MIN_RECORDING_MS = 3_000;
+const MAX_RECORDING_MS = 300_000;
+const MAX_REQUESTS_PER_RECORDING = 20_000;
+const MAX_RECORDED_TEXT_LENGTH = 500;
+const RECORDING_POLL_INTERVAL_MS = 100;
+const OPEN_CALLS_POLL_INTERVAL_MS = 10;
+/** The error about a failed fault-free run shows at most this many reasons. */
+const MAX_REPORTED_REASONS = 5;
+/** The clients work for this long before the first trial of a run. */
+const WARM_UP_MS = 700;
+/** The shortest time between two progress messages of a run. */
+const PROGRESS_INTERVAL_MS = 20_000;
+/** The checkers that need the final state, which is read only after the project has recovered. */
+const FINAL_STATE_CHECKERS = new Set([
   'no-lost-items',
   'no-duplicates',
   'all-processed',
-  ...OF_DATA.map(({ name }) => name),
+  ...OF_DATA.map((checker) => checker.name),
 ]);
 
 export class Player {
   readonly #target: Target;
   readonly #options: PlayerOptions & { readonly categories: CheckerCategories };
-  readonly #shared = new SharedCluster(['pass', 'inconclusive']);
-  #runs = 0;
+  /** Keeps the project running after a run with one of these verdicts. */
+  readonly #sharedCluster = new SharedCluster(['pass', 'inconclusive']);
+  #unsharedRunCount = 0;
 
   constructor(target: Target, options: PlayerOptions & { readonly categories: CheckerCategories }) {
     this.#target = target;
     this.#options = options;
   }
 
-  /** Removes the project. @returns all that was ever left behind */
+  /**
+   * Removes the project. A later run starts it again.
+   *
+   * @returns The resources that this or an earlier clean-up has failed to remove.
+   */
   close(): Promise<readonly string[]> {
-    return this.#shared.close();
+    return this.#sharedCluster.close();
   }
 
-  /** Watches a clean run, and then one in which all connections begin anew. @throws NotSteadyError */
-  async record(frame: Frame, seed: number): Promise<Pick<State, 'points' | 'slowestMs' | 'notes'>> {
+  /**
+   * Finds the project's fault points by recording two runs without faults. The second run closes all connections first,
+   * so that their handshakes are recorded too.
+   *
+   * @throws NotSteadyError if the project does not work without faults, or if its workload has no visible effect.
+   */
+  async record(commonFields: Frame, seed: number): Promise<Pick<State, 'points' | 'slowestMs' | 'notes'>> {
     const layout = this.#target.createLayout(this.#options.nodes);
-    const [heard, onFiles, notes] = [[] as Heard[], [] as Point[], [] as string[]];
-    let [slowestMs, isCustomOnly] = [0, false];
-    const clean = await this.#run([], frame, seed, async ({ lab }) => {
+    const requests: Heard[] = [];
+    const fileCallPoints: Point[] = [];
+    const notes: string[] = [];
+    let callSummary: CallSummary = { slowestCallMs: 0, hasOnlyCustomCalls: false };
+
+    const cleanRun = await this.#executeRun([], commonFields, seed, async ({ lab: context }) => {
       this.#options.progress('recording a clean run');
-      ({ slowestMs, isCustomOnly } = await listen(lab, heard, false));
-      const trace = async ({ victim }: Point): Promise<readonly Point[]> => {
-        const { syscalls } = lab.cluster.nodes.find(({ name }) => name === victim) ?? {};
-        const calls = await syscalls?.record(RECORD_MS + slowestMs).catch((error: unknown) => {
-          notes.push(`the system calls of ${victim} are not swept: ${errorMessage(error)}`);
-        });
-        const shown = (file: string): string =>
-          file.replaceAll(/[^/]+/g, (name) => lab.secrets.redact(name).replaceAll(REDACTED, '*'));
-        return syscallPoints(
-          victim,
-          (calls ?? []).map(({ call, file }) => ({ call, file: shown(file) })),
-        );
-      };
-      onFiles.push(...(await Promise.all(servicePoints(layout).map(trace))).flat());
-    });
-    const { verdict, reasons } = clean.results;
-    if (verdict !== 'pass' && !isDecided(clean.results))
-      throw new NotSteadyError(
-        [`the run without a fault is no pass (${verdict})`, ...reasons.slice(0, 5)].join('\n'),
+      callSummary = await recordRequests(context, requests, { closesConnections: false });
+
+      const traceDurationMs = MIN_RECORDING_MS + callSummary.slowestCallMs;
+      const nodeNames = servicePoints(layout).map((point) => point.victim);
+      const pointsByNode = await Promise.all(
+        nodeNames.map((nodeName) => recordSyscallPoints(context, nodeName, traceDurationMs, notes)),
       );
-    // The lab's own clients surely use the project, but may bypass its proxies.
-    if (isCustomOnly && heard.length + onFiles.length === 0)
-      throw new NotSteadyError('the workload caused no message and no write, so faults would prove nothing');
-    if (isCustomOnly && heard.every(({ from }) => layout.nodes.includes(from)))
-      notes.push('the lab has heard no message of the workload; check that it uses this copy of the project');
-    // If this breaks the project, so will the trials of its handshakes.
-    await this.#run([], frame, seed, async ({ lab }) => void (await listen(lab, heard, true)));
-    const { points, omitted } = messagePoints(heard, layout);
-    if (omitted > 0) notes.push(`${omitted} rare kinds of message are not swept`);
-    return { points: [...points, ...servicePoints(layout), ...onFiles], slowestMs, notes };
+      fileCallPoints.push(...pointsByNode.flat());
+    });
+
+    const { verdict, reasons } = cleanRun.results;
+    if (verdict !== 'pass' && !hasPassedAllChecks(cleanRun.results)) {
+      const headline = `the run without a fault is no pass (${verdict})`;
+      throw new NotSteadyError([headline, ...reasons.slice(0, MAX_REPORTED_REASONS)].join('\n'));
+    }
+
+    // A user's workload might be using some other copy of the project. The lab's built-in clients always use this copy,
+    // but they may bypass the recording proxies, so an empty recording is no sign of a mistake for them.
+    if (callSummary.hasOnlyCustomCalls) {
+      if (requests.length === 0 && fileCallPoints.length === 0)
+        throw new NotSteadyError(
+          'the workload caused no message and no write, so faults would prove nothing',
+        );
+
+      const hasOnlyInternalRequests = requests.every((request) => layout.nodes.includes(request.from));
+      if (hasOnlyInternalRequests)
+        notes.push(
+          'the lab has heard no message of the workload; check that it uses this copy of the project',
+        );
+    }
+
+    // The verdict of this run is ignored. If closing connections breaks the project, the handshake trials will show it.
+    await this.#executeRun([], commonFields, seed, async ({ lab: context }) => {
+      await recordRequests(context, requests, { closesConnections: true });
+    });
+
+    const { points, omitted: omittedCount } = messagePoints(requests, layout);
+    if (omittedCount > 0) notes.push(`${omittedCount} rare kinds of message are not swept`);
+    return {
+      points: [...points, ...servicePoints(layout), ...fileCallPoints],
+      slowestMs: callSummary.slowestCallMs,
+      notes,
+    };
   }
 
-  /** Each step waits for the recovery and the calls of the one before. @param goesOn asked between the steps */
+  /**
+   * Executes trials in one run. Each trial begins when the project has recovered from the previous trial, and the calls
+   * that the previous trial has delayed have ended.
+   *
+   * @param trialSteps One scenario step for each trial.
+   * @param shouldContinue Called between the steps. If it returns false, the remaining steps are skipped.
+   */
   async play(
-    given: readonly StepFields[],
-    frame: Frame,
+    trialSteps: readonly StepFields[],
+    commonFields: Frame,
     seed: number,
-    goesOn: () => boolean,
+    shouldContinue: () => boolean,
   ): Promise<Played> {
-    const outcomes: Played['outcomes'][number][] = [];
-    /** by step: when the project had recovered from it */
-    const ends: number[] = [];
-    let hasHung = false;
-    const steps = given.map((step, i) => ({ ...step, after: i === 0 ? CALM_MS : 0 }));
-    const { results, directory } = await this.#run(steps, frame, seed, async (nemesis, planned) => {
-      let [hasDeath, saidAt] = [false, 0];
-      const untilEnded = watchCalls(nemesis.lab, Duration.parse(frame.claims?.['calls-end']));
-      nemesis.lab.history.listen((op) => {
-        hasDeath ||= LAB_EVENTS.died.is(op) && op.value.isExcused !== true;
-        if (FAULT_EVENT.is(op) && op.value.phase === 'unproven') outcomes[op.value.id] = 'not reached';
+    const batch: BatchProgress = { outcomes: [], recoveryTimes: [], hasHangingCall: false };
+    const steps = trialSteps.map((step, index) => ({ ...step, after: index === 0 ? WARM_UP_MS : 0 }));
+
+    const run = await this.#executeRun(steps, commonFields, seed, async (nemesis, scheduledSteps) => {
+      const context = nemesis.lab;
+      const { history } = context;
+      const callLimitMs = Duration.parse(commonFields.claims?.['calls-end']);
+      const waitForOlderCalls = watchCalls(context, callLimitMs);
+
+      let hasNodeCrashed = false;
+      history.listen((op) => {
+        if (!hasNodeCrashed) hasNodeCrashed = LAB_EVENTS.died.is(op) && op.value.isExcused !== true;
+        // The lab could not verify that the fault had an effect, for example because the message was not sent again.
+        if (FAULT_EVENT.is(op) && op.value.phase === 'unproven') batch.outcomes[op.value.id] = 'not reached';
       });
-      for (const step of planned) {
-        if (hasDeath || hasHung || (step.id > 0 && !goesOn())) break;
-        if (nemesis.lab.history.now() > saidAt + QUIET_MS) {
-          saidAt = nemesis.lab.history.now();
-          this.#options.progress(`trial ${step.id + 1} of ${planned.length} in this run`);
+
+      let lastProgressAt = 0;
+      for (const step of scheduledSteps) {
+        if (hasNodeCrashed || batch.hasHangingCall) break;
+        const isFirstStep = step.id === 0;
+        if (!isFirstStep && !shouldContinue()) break;
+
+        if (history.now() > lastProgressAt + PROGRESS_INTERVAL_MS) {
+          lastProgressAt = history.now();
+          this.#options.progress(`trial ${step.id + 1} of ${scheduledSteps.length} in this run`);
         }
+
+        // A supported trial counts as passed (`held`) unless the listener above or a checker shows otherwise.
         const isSupported = nemesis.findUnsupportedReason([step]) === null;
-        outcomes.push(isSupported ? 'held' : 'unsupported');
+        batch.outcomes.push(isSupported ? 'held' : 'unsupported');
         if (isSupported) await play(nemesis, [step]);
-        hasHung = !(await untilEnded());
-        ends.push(nemesis.lab.history.now());
+
+        const haveCallsEnded = await waitForOlderCalls();
+        batch.hasHangingCall = !haveCallsEnded;
+        batch.recoveryTimes.push(history.now());
       }
     });
-    const failed = failedIn(results).toSorted(this.#options.categories.compare);
-    // A call that hangs may have begun before the fault that stranded it, which was the last one.
-    const violations = results.checks.flatMap((check) =>
-      hasHung && check.checker === 'calls-end' ? [] : check.violations,
-    );
-    const firstAt = Math.min(...violations.map(({ at }) => at ?? Infinity));
-    const worst = results.checks.find(({ checker }) => checker === failed[0]);
-    const errors = (results.diagnosis?.nodes ?? []).flatMap(({ node, firstError: one }) =>
-      one ? { node, ...one } : [],
-    );
-    const [error] = errors.toSorted((a, b) => a.at - b.at);
-    const hasEnded = results.aborts.length === 0 && !failed.includes('limits');
-    // A user's check is called what it claims.
-    const isJudgedLate = results.checks.some(
-      ({ checker, claim }) => OF_THE_END.has(checker) || checker === claim,
-    );
+
+    return this.#toTrialRunResult(run, batch);
+  }
+
+  #toTrialRunResult({ results, directory }: Run, batch: BatchProgress): Played {
+    // The most serious failure comes first.
+    const failedCheckers = failedIn(results).toSorted(this.#options.categories.compare);
+    const worstCheck = results.checks.find((check) => check.checker === failedCheckers[0]);
+    const firstViolation = worstCheck?.violations[0];
+
+    let reasons = results.reasons;
+    if (worstCheck !== undefined) {
+      const summary = `${worstCheck.claim}: ${worstCheck.detail}`;
+      reasons = firstViolation === undefined ? [summary] : [summary, firstViolation.what];
+    }
+
+    const isConclusive = failedCheckers.length > 0 || hasPassedAllChecks(results);
     return {
       verdict: results.verdict,
-      failed: results.verdict === 'fail' ? failed : [],
-      outcomes: failed.length > 0 || isDecided(results) ? outcomes : outcomes.map(() => 'not reached'),
-      blamed: Math.min(outcomes.length - 1, ends.filter((at) => at < firstAt).length),
-      isWhole: hasEnded || (results.aborts.length === 0 && !isJudgedLate),
-      reasons: worst
-        ? [`${worst.claim}: ${worst.detail}`, ...worst.violations.slice(0, 1).map(({ what }) => what)]
-        : results.reasons,
-      symptom: `${worst?.checker} ${kindOf(worst?.violations[0]?.what ?? '')}`,
-      logged: error === undefined ? null : `${error.node}: ${error.text}`,
+      failed: results.verdict === 'fail' ? failedCheckers : [],
+      outcomes: isConclusive ? batch.outcomes : batch.outcomes.map(() => 'not reached'),
+      blamed: findSuspectIndex(results, batch),
+      isWhole: hasRunAllChecks(results, failedCheckers),
+      reasons,
+      symptom: `${worstCheck?.checker} ${kindOf(firstViolation?.what ?? '')}`,
+      logged: findFirstLoggedError(results),
       report: path.join(directory, FILES.report),
     };
   }
 
-  async #run(
+  /**
+   * Executes one run of the lab on the shared project.
+   *
+   * @param injectFaults Called when the clients are working. It receives the scheduled steps, and must execute them
+   *   itself, because the run's own schedule is empty.
+   */
+  async #executeRun(
     steps: readonly StepFields[],
-    frame: Frame,
+    commonFields: Frame,
     seed: number,
-    act: (nemesis: Parameters<typeof play>[0], planned: readonly ScheduledStep[]) => Promise<void>,
+    injectFaults: (nemesis: RunNemesis, scheduledSteps: readonly ScheduledStep[]) => Promise<void>,
   ): Promise<Run> {
-    const [target, { nodes, signal, progress }] = [this.#target, this.#options];
-    const fields = toScenarioFields('sweep', { steps, words: 'the trials of a sweep', seed }, frame);
+    const target = this.#target;
+    const { nodes, signal, progress: reportProgress } = this.#options;
+
+    const fields = toScenarioFields('sweep', { steps, words: 'the trials of a sweep', seed }, commonFields);
     const scenario = target.parse(fields, { file: 'sweep', nodes });
-    const fixed = { target, scenario, nodes, seed, rounds: 1, durationMs: null };
-    const schedule = scheduleOf(fixed);
-    // An adapter's keys are the same in every run, so its checks need a project without data.
-    const key = OF_DATA.some(({ name }) => name in scenario.claims) ? String((this.#runs += 1)) : '';
+    const scheduleSettings = { target, scenario, nodes, seed, rounds: 1, durationMs: null };
+    const schedule = scheduleOf(scheduleSettings);
+
+    // Runs with equal sharing keys reuse the project. The lab's built-in clients write the same keys in every run, so
+    // the checkers of their data need an empty project, and each such run gets a sharing key of its own.
+    const needsEmptyProject = OF_DATA.some((checker) => checker.name in scenario.claims);
+    if (needsEmptyProject) this.#unsharedRunCount += 1;
+    const sharingKey = needsEmptyProject ? String(this.#unsharedRunCount) : '';
+
     const options: RunOptions = {
       ...this.#options,
-      ...fixed,
+      ...scheduleSettings,
       scenario: { ...scenario, schedule: () => ({ ...schedule, steps: [] }) },
-      // The proxies record the messages, and then break them.
+      // Every link gets a proxy, which records the messages and later injects faults into them.
       preparation: { faults: [], hasAllProxies: true },
       backend: 'containers',
-      progress: (line) => line.startsWith('building') && progress(line),
-      act: (nemesis) => act(nemesis, schedule.steps),
+      // The sweep reports its own progress, and passes on only the messages about image builds.
+      progress: (line) => {
+        if (line.startsWith('building')) reportProgress(line);
+      },
+      act: (nemesis) => injectFaults(nemesis, schedule.steps),
     };
-    const run = await this.#shared.run(options, key, runAndReport);
+    const run = await this.#sharedCluster.run(options, sharingKey, runAndReport);
     signal.throwIfAborted();
     return run;
   }
 }
 
-/** Whether it was inconclusive only for want of a fault: one was not proven, or no `stop` met an open call. */
-function isDecided({ checks, aborts, verdict }: Results): boolean {
-  const isOpen = ({ checker, verdict: own }: Results['checks'][number]): boolean =>
-    own === 'unknown' && checker !== 'graceful-stop';
-  return ['pass', 'inconclusive'].includes(verdict) && aborts.length === 0 && !checks.some(isOpen);
+/**
+ * Returns whether the run passed, or was inconclusive only because a fault had no effect. That is the case if a fault
+ * could not be verified, or if the checker `graceful-stop` saw no call that was open when a service was stopped.
+ */
+function hasPassedAllChecks({ checks, aborts, verdict }: Results): boolean {
+  const hasUndecidedCheck = checks.some(
+    (check) => check.verdict === 'unknown' && check.checker !== 'graceful-stop',
+  );
+  return ['pass', 'inconclusive'].includes(verdict) && aborts.length === 0 && !hasUndecidedCheck;
+}
+
+/** Returns whether the run got far enough for all of its checkers, including those that need the final state. */
+function hasRunAllChecks(results: Results, failedCheckers: readonly string[]): boolean {
+  if (results.aborts.length > 0) return false;
+
+  // The checker `limits` fails if the run has ended early, for example because the project did not recover.
+  const hasEndedEarly = failedCheckers.includes('limits');
+  const needsFinalState = results.checks.some(({ checker, claim }) => {
+    // Only a user's check has its name as its claim.
+    const isUserCheck = checker === claim;
+    return FINAL_STATE_CHECKERS.has(checker) || isUserCheck;
+  });
+  return !hasEndedEarly || !needsFinalState;
+}
+
+/** Returns the index of the trial during which the first violation happened. The default is the last trial. */
+function findSuspectIndex(results: Results, batch: BatchProgress): number {
+  // A violation of `calls-end` has the time at which the call began, which may precede the fault that made it hang.
+  // That fault is the last one, because a hanging call ends the run, so the times of these violations are ignored.
+  const checks = results.checks.filter((check) => !(batch.hasHangingCall && check.checker === 'calls-end'));
+  const violations = checks.flatMap((check) => check.violations);
+  const firstViolationAt = Math.min(...violations.map((violation) => violation.at ?? Infinity));
+
+  const earlierTrialCount = batch.recoveryTimes.filter((time) => time < firstViolationAt).length;
+  const lastTrialIndex = batch.outcomes.length - 1;
+  return Math.min(lastTrialIndex, earlierTrialCount);
+}
+
+/** Returns the earliest error that any node logged only after a fault, or null if there is none. */
+function findFirstLoggedError(results: Results): string | null {
+  const nodeDiagnoses = results.diagnosis?.nodes ?? [];
+  const errors = nodeDiagnoses.flatMap(({ node, firstError }) =>
+    firstError ? [{ node, ...firstError }] : [],
+  );
+  const [earliestError] = errors.toSorted((a, b) => a.at - b.at);
+  return earliestError === undefined ? null : `${earliestError.node}: ${earliestError.text}`;
 }
 
 /**
- * A later fault could end a call that hangs, and so hide it. @returns a function that waits for the calls that a
- * successful one has overtaken, and says whether they have ended in time
+ * Detects calls that hang. The sweep checks for them after each trial, because the next fault could end a hanging call
+ * and thereby hide it. An open call is suspicious only if a call that began later has already succeeded.
+ *
+ * @returns A function that waits up to `limitMs` for the suspicious calls to end, and resolves with whether they did.
  */
 export function watchCalls(
   { history, signal }: Pick<RunContext, 'history' | 'signal'>,
   limitMs: number,
 ): () => Promise<boolean> {
-  const calls = new CallTracker();
-  let lastOkAt = 0;
+  const tracker = new CallTracker();
+  let latestSuccessInvokedAt = 0;
   history.listen((op) => {
-    const call = calls.add(op);
-    if (call?.outcome === 'ok') lastOkAt = Math.max(lastOkAt, call.invokedAt);
+    const call = tracker.add(op);
+    if (call?.outcome === 'ok') latestSuccessInvokedAt = Math.max(latestSuccessInvokedAt, call.invokedAt);
   });
+
   return async () => {
-    const before = lastOkAt;
-    const haveEnded = async (): Promise<true | null> =>
-      calls.open.every(({ invokedAt }) => invokedAt >= before) || null;
-    return (await poll(haveEnded, { everyMs: 10, budgetMs: limitMs, signal })) !== null;
+    const cutoffTime = latestSuccessInvokedAt;
+    // `poll` calls this function again for as long as it returns null.
+    const checkOpenCalls = async (): Promise<true | null> => {
+      const haveOlderCallsEnded = tracker.open.every((call) => call.invokedAt >= cutoffTime);
+      return haveOlderCallsEnded ? true : null;
+    };
+    const pollResult = await poll(checkOpenCalls, {
+      everyMs: OPEN_CALLS_POLL_INTERVAL_MS,
+      budgetMs: limitMs,
+      signal,
+    });
+    return pollResult !== null;
   };
 }
 
-/** Notes all requests until each kind of call has been made in full. @returns what it saw of the calls */
-async function listen(
+/**
+ * Appends the requests that pass the project's proxies to `requests`. Unless `closesConnections` is set, the recording
+ * lasts until each kind of call that the clients have begun has also completed once.
+ *
+ * @param options.closesConnections Whether all open connections are closed first, so that their handshakes recur.
+ */
+async function recordRequests(
   { cluster, history, secrets, signal }: RunContext,
-  heard: Heard[],
-  isFresh: boolean,
-): Promise<{ slowestMs: number; isCustomOnly: boolean }> {
-  const limit = heard.length + HEARD_MAX;
+  requests: Heard[],
+  { closesConnections }: { readonly closesConnections: boolean },
+): Promise<CallSummary> {
+  // The recorder is a link fault that sees every request and lets it pass.
+  const maxRequestCount = requests.length + MAX_REQUESTS_PER_RECORDING;
   const selectCondition: LinkConditionSelector = (link) => ({
-    fresh: isFresh,
+    fresh: closesConnections,
     decide: async (request) => {
-      if (heard.length < limit)
-        heard.push({ ...link, ...request, text: secrets.redact(request.text.slice(0, 500)), isFresh });
+      if (requests.length < maxRequestCount) {
+        const text = secrets.redact(request.text.slice(0, MAX_RECORDED_TEXT_LENGTH));
+        requests.push({ ...link, ...request, text, isFresh: closesConnections });
+      }
       return null;
     },
   });
-  const fault = cluster.network?.link?.({ kind: 'link', means: 'recording' }, selectCondition);
-  await fault?.inject();
-  const [calls, begun, ended] = [new CallTracker(), new Set<string>(), new Set<string>()];
-  const [startedAt, seen] = [history.now(), { slowestMs: 0, isCustomOnly: true }];
+  const recorder = cluster.network?.link?.({ kind: 'link', means: 'recording' }, selectCondition);
+  await recorder?.inject();
+
+  const tracker = new CallTracker();
+  const begunCallKinds = new Set<string>();
+  const completedCallKinds = new Set<string>();
+  const startedAt = history.now();
+  let slowestCallMs = 0;
+  let hasOnlyCustomCalls = true;
   history.listen((op) => {
-    const call = calls.add(op);
-    if (op.type === 'invoke') begun.add(op.f);
-    if (call === null) return;
-    ended.add(call.f);
-    seen.isCustomOnly &&= isCustom(call);
-    seen.slowestMs = Math.max(seen.slowestMs, call.endedAt - call.invokedAt);
+    const completedCall = tracker.add(op);
+    if (op.type === 'invoke') begunCallKinds.add(op.f);
+    if (completedCall === null) return;
+
+    completedCallKinds.add(completedCall.f);
+    if (hasOnlyCustomCalls) hasOnlyCustomCalls = isCustom(completedCall);
+    slowestCallMs = Math.max(slowestCallMs, completedCall.endedAt - completedCall.invokedAt);
   });
-  const isDone = async (): Promise<true | null> =>
-    (history.now() - startedAt >= RECORD_MS && begun.size > 0 && (isFresh || begun.size === ended.size)) ||
-    null;
-  await poll(isDone, { everyMs: 100, budgetMs: isFresh ? RECORD_MS : RECORD_MS_MAX, signal });
-  await fault?.lift();
-  return { ...seen, slowestMs: Math.round(seen.slowestMs) };
+
+  // `poll` calls this function again for as long as it returns null.
+  const checkRecordingDone = async (): Promise<true | null> => {
+    const hasLastedLongEnough = history.now() - startedAt >= MIN_RECORDING_MS;
+    const hasEachKindCompleted = begunCallKinds.size === completedCallKinds.size;
+    const hasEnoughCalls = begunCallKinds.size > 0 && (closesConnections || hasEachKindCompleted);
+    return hasLastedLongEnough && hasEnoughCalls ? true : null;
+  };
+  const budgetMs = closesConnections ? MIN_RECORDING_MS : MAX_RECORDING_MS;
+  await poll(checkRecordingDone, { everyMs: RECORDING_POLL_INTERVAL_MS, budgetMs, signal });
+
+  await recorder?.lift();
+  return { slowestCallMs: Math.round(slowestCallMs), hasOnlyCustomCalls };
+}
+
+/**
+ * Traces a node's system calls on files, and returns a fault point for each call. If the tracing fails, the reason is
+ * appended to `notes`, and the result is empty.
+ */
+async function recordSyscallPoints(
+  { cluster, secrets }: RunContext,
+  nodeName: string,
+  durationMs: number,
+  notes: string[],
+): Promise<readonly Point[]> {
+  const node = cluster.nodes.find(({ name }) => name === nodeName);
+  const fileCalls = await node?.syscalls?.record(durationMs).catch((error: unknown) => {
+    notes.push(`the system calls of ${nodeName} are not swept: ${errorMessage(error)}`);
+  });
+
+  // A secret in a segment of a path is replaced with a wildcard.
+  const redactPath = (file: string): string =>
+    file.replaceAll(/[^/]+/g, (segment) => secrets.redact(segment).replaceAll(REDACTED, '*'));
+  const redactedCalls = (fileCalls ?? []).map(({ call, file }) => ({ call, file: redactPath(file) }));
+  return syscallPoints(nodeName, redactedCalls);
 }

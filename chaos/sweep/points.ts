@@ -1,4 +1,10 @@
-/** The points of a project. A point is a kind of message on a link, a system call on a file, or a service. */
+/**
+ * Derives the fault points of a project from a recording of a fault-free run. A fault point is a place where a sweep
+ * (see ./command.ts) injects faults: a type of message between two services, a system call on a file, or a service.
+ *
+ * The lab does not parse the project's protocols. It groups messages into types by their HTTP route, or else by their
+ * first words, or else by their size.
+ */
 import { z } from 'zod';
 import type { FileCall } from '../core/cluster.ts';
 import { TEST } from '../core/link.ts';
@@ -7,130 +13,263 @@ import type { Layout } from '../core/scenario/scenario.ts';
 
 export const Point = z.strictObject({
   kind: z.enum(['message', 'syscall', 'service']),
-  /** like `api → db: insert into orders` */
+  /** The name that reports show, such as `api → db: insert into orders`. */
   name: z.string(),
-  /** the service or node that its faults name */
+  /** The service or node into which the faults are injected. */
   victim: z.string(),
-  /** the fields of a step that aim at it */
+  /** The options of a scenario step that restrict a fault to this point, such as a pattern for the message. */
   aim: z.record(z.string(), z.unknown()),
 });
 export type Point = z.infer<typeof Point>;
 
-/** `isFresh`: it came after the lab had closed all connections. */
-export type Heard = LinkEnds & Request & { readonly isFresh: boolean };
+/** A request that a proxy has recorded. */
+export type Heard = LinkEnds &
+  Request & {
+    /** Whether the request was recorded after the lab had closed all connections to provoke new handshakes. */
+    readonly isFresh: boolean;
+  };
 
-/** A kind of message is named by so many words. */
-const WORDS = 3;
-/** Names end up in files that are committed. So they end at such a word, and show only the start of a hash or token. */
-const BEFORE_SECRET = /^(auth|pass|secret|token|login)/i;
-const HASH_SHOWN = 6;
-/** A handshake has at most so many requests. */
-const HANDSHAKE_MAX = 8;
-/** Under TLS, every size is a kind. The most frequent ones are kept. */
-const KINDS_MAX = 24;
-/** Ids and counters vary the size of encrypted messages. One that was heard less often will hardly recur. */
-const SIZE_HEARD_MIN = 3;
-const HTTP = /^([A-Z]+ \/[^\s?]*)\S* HTTP\/1/;
+/** The options of a link fault that select the messages of one type. */
+type MessageMatcher = { readonly http: string } | { readonly bytes: number } | { readonly match: string };
 
-/** Replicas are alike, so the first stands for its service. */
-export function servicePoints({ services }: Layout): readonly Point[] {
-  return Array.from(services, ([name, [victim = name]]) => ({ kind: 'service', name, victim, aim: {} }));
+interface MessageType {
+  readonly name: string;
+  readonly matcher: MessageMatcher;
+  /** Whether these messages occur only at the start of a connection. */
+  readonly isHandshake: boolean;
+  /** Whether such a message is unlikely to occur again, so that a trial would wait for it in vain. */
+  readonly isRare: boolean;
 }
 
-export function syscallPoints(victim: string, calls: readonly FileCall[]): readonly Point[] {
-  return calls.map((aim) => ({
-    kind: 'syscall',
-    name: `${victim}: ${aim.call} ${aim.file}`,
-    victim,
-    aim: { ...aim },
+/** For each token (a sequence of letters, digits and underscores), the number of requests that contain it. */
+type TokenCounts = ReadonlyMap<string, number>;
+
+/** A message type is named after at most this many of its first words. */
+const MAX_WORDS_IN_NAME = 3;
+const MAX_WORD_LENGTH_IN_NAME = 20;
+const MIN_WORD_LENGTH = 3;
+/** In binary data, a token counts as a word only if at least this many requests contain it. */
+const MIN_BINARY_WORD_OCCURRENCES = 3;
+/** A request counts as text if the share of its unprintable characters is smaller than this. */
+const MAX_UNPRINTABLE_SHARE = 0.25;
+const MIN_HASH_LENGTH = 32;
+/**
+ * Matches a word that may be followed by a secret. A name ends at such a word, because names appear in generated files
+ * that users commit.
+ */
+const SECRET_KEYWORD_PATTERN = /^(auth|pass|secret|token|login)/i;
+/** A name shows only this many characters of a hash, because the hash might be an access token. */
+const HASH_PREFIX_LENGTH = 6;
+const MAX_HANDSHAKE_REQUESTS = 8;
+/** Under TLS, every message size is a type of its own, so only the most frequent types of a link are kept. */
+const MAX_MESSAGE_TYPES_PER_LINK = 24;
+/** Ids and counters vary the size of encrypted messages. A size that occurred less often is unlikely to recur. */
+const MIN_SIZE_OCCURRENCES = 3;
+/** Matches the first line of an HTTP request, and captures the method and the path without the query. */
+const HTTP_REQUEST_PATTERN = /^([A-Z]+ \/[^\s?]*)\S* HTTP\/1/;
+/** Matches a segment of a URL's path that has a digit or a redacted secret, unless it is a version such as `v1`. */
+const VARIABLE_SEGMENT_PATTERN = /(?<=\/)(?!v\d+(?:\/|$))[^/]*(?:\d|redacted)[^/]*/g;
+
+/** Returns one point for each service. The replicas of a service are equivalent, so the point uses the first. */
+export function servicePoints({ services }: Layout): readonly Point[] {
+  return Array.from(services, ([name, replicas]) => ({
+    kind: 'service',
+    name,
+    victim: replicas[0] ?? name,
+    aim: {},
   }));
 }
 
-/** @returns also how many rare kinds it has left out */
+/** Returns one point for each of a node's system calls on files. */
+export function syscallPoints(nodeName: string, fileCalls: readonly FileCall[]): readonly Point[] {
+  return fileCalls.map((fileCall) => ({
+    kind: 'syscall',
+    name: `${nodeName}: ${fileCall.call} ${fileCall.file}`,
+    victim: nodeName,
+    aim: { ...fileCall },
+  }));
+}
+
+/**
+ * Returns one point for each type of message on each link. A link is the traffic from one service to one port of
+ * another service.
+ *
+ * @returns The points, and the number of rare message types that got no point.
+ */
 export function messagePoints(
-  heard: readonly Heard[],
+  requests: readonly Heard[],
   { services }: Layout,
 ): { points: readonly Point[]; omitted: number } {
-  const serviceOf = (node: string): string =>
-    [...services].find(([, own]) => own.includes(node))?.[0] ?? node;
-  const isOfWorkload = ({ from, text }: Heard): boolean => from === TEST && HTTP.test(text);
-  // The workload's own HTTP client is not what is tested, unless nothing else talks.
-  const own = heard.every(isOfWorkload) ? heard : heard.filter((one) => !isOfWorkload(one));
-  const known = own.filter(({ from }) => from === TEST || services.has(serviceOf(from)));
-  const links = Map.groupBy(known, ({ from, to, role }) => `${serviceOf(from)} ${serviceOf(to)} ${role}`);
-  let omitted = 0;
-  const points = [...links].flatMap(([ends, messages]) => {
-    const [from = '', victim = '', role = ''] = ends.split(' ');
-    const hasRoles = [...links.keys()].some(
-      (other) => other !== ends && other.startsWith(`${from} ${victim} `),
-    );
-    const kinds = kindsOf(messages);
-    const kept = kinds.filter(({ isRare }) => !isRare).slice(0, KINDS_MAX);
-    omitted += kinds.length - kept.length;
-    return kept.map(({ name, aim }): Point => ({
-      kind: 'message',
-      name: `${from} → ${victim}${hasRoles ? `:${role}` : ''}: ${name}`,
-      victim,
-      aim: { from, ...(hasRoles && { ports: [role] }), ...aim },
-    }));
-  });
-  return { points, omitted };
-}
-
-/** Like `GET /v1/orders/*`; null unless it is a request of HTTP. */
-function routeOf({ text }: Heard): string | null {
-  return HTTP.exec(text)?.[1]?.replaceAll(/(?<=\/)(?!v\d+(?:\/|$))[^/]*(?:\d|redacted)[^/]*/g, '*') ?? null;
-}
-
-/** The kinds of message on one link, the most frequent first. */
-function kindsOf(
-  messages: readonly Heard[],
-): readonly (Pick<Point, 'name' | 'aim'> & { isRare?: boolean })[] {
-  const counts = new Map<string, number>();
-  for (const { text } of messages)
-    for (const token of new Set(text.match(/\w+/g))) counts.set(token, (counts.get(token) ?? 0) + 1);
-  const wordsOf = ({ text }: Heard): readonly string[] => {
-    const isText = text.replaceAll(/[\s -~\0]/g, '').length < text.length / 4;
-    // Ids have digits, but so has a hash that names a script. Encrypted data has letters by chance.
-    const isWord = (token: string): boolean =>
-      /\d/.test(token)
-        ? token.length >= 32 && (counts.get(token) ?? 0) > 1
-        : token.length > 2 && token !== 'redacted' && (isText || (counts.get(token) ?? 0) > 2);
-    const words = (text.match(/\w+/g) ?? []).filter(isWord).slice(0, WORDS);
-    return words
-      .slice(0, words.findIndex((word) => BEFORE_SECRET.test(word)) + 1 || WORDS)
-      .map((word) => (/\d/.test(word) ? word.slice(0, HASH_SHOWN) : word));
+  const getServiceName = (nodeName: string): string => {
+    for (const [serviceName, replicas] of services) if (replicas.includes(nodeName)) return serviceName;
+    return nodeName;
   };
-  const nameOf = (one: Heard): string =>
-    routeOf(one) ??
-    (wordsOf(one)
-      .map((word) => word.slice(0, 20))
-      .join(' ') ||
-      `${one.bytes} bytes`);
-  const isEarly = ({ index }: Heard): boolean => index < HANDSHAKE_MAX;
-  const hasLongConnections = !messages.every(isEarly);
-  const kinds = [...Map.groupBy(messages, nameOf)].toSorted(([, a], [, b]) => b.length - a.length);
-  // A client that pipelines sends some kinds in one piece. That is no kind of its own.
-  const isKind = (words: readonly string[], isStart = false): boolean =>
-    kinds.some(([name]) => (isStart ? name.split(' ')[0] : name) === words.join(' '));
-  return kinds.flatMap(([name, own]) => {
-    const [first] = own;
-    const isHandshake = own.every(isEarly) && (hasLongConnections || own.every(({ isFresh }) => isFresh));
-    if (first === undefined || (!isHandshake && own.every(({ isFresh }) => isFresh))) return [];
-    const named = (aim: object) =>
-      isHandshake ? { name: `${name} (handshake)`, aim: { ...aim, fresh: true } } : { name, aim: { ...aim } };
-    if (routeOf(first) !== null) return named({ http: name });
-    const words = wordsOf(first);
-    if (words.length === 0)
-      return { ...named({ bytes: first.bytes }), isRare: !isHandshake && own.length < SIZE_HEARD_MIN };
-    if (words.some((_, i) => isKind(words.slice(0, i)) && isKind(words.slice(i, i + 1), true))) return [];
-    const [plain, strict] = [
-      words.join('.*'),
-      words.map((word) => `\\b${word}${word.length === HASH_SHOWN ? '' : '\\b'}`).join('.*'),
-    ];
-    const isExact = messages.every(
-      ({ text }) => RegExp(plain, 's').test(text) === RegExp(strict, 's').test(text),
+
+  // The workload's HTTP client is not part of the system under test. Its requests count only if there are no others.
+  const projectRequests = requests.filter((request) => !isWorkloadHttpRequest(request));
+  const relevantRequests = projectRequests.length > 0 ? projectRequests : requests;
+  const requestsWithKnownSender = relevantRequests.filter(
+    ({ from }) => from === TEST || services.has(getServiceName(from)),
+  );
+  const requestsByLink = Map.groupBy(
+    requestsWithKnownSender,
+    ({ from, to, role }) => `${getServiceName(from)} ${getServiceName(to)} ${role}`,
+  );
+
+  const points: Point[] = [];
+  let omittedCount = 0;
+  for (const [linkKey, linkRequests] of requestsByLink) {
+    // A point names the port only if the sender uses several ports of the receiver.
+    const [sender = '', receiver = '', portRole = ''] = linkKey.split(' ');
+    const usesSeveralPorts = [...requestsByLink.keys()].some(
+      (otherKey) => otherKey !== linkKey && otherKey.startsWith(`${sender} ${receiver} `),
     );
-    return named({ match: isExact ? plain : strict });
+    const portSuffix = usesSeveralPorts ? `:${portRole}` : '';
+    const linkOptions = usesSeveralPorts ? { from: sender, ports: [portRole] } : { from: sender };
+
+    const allTypes = listMessageTypes(linkRequests);
+    const frequentTypes = allTypes.filter((type) => !type.isRare).slice(0, MAX_MESSAGE_TYPES_PER_LINK);
+    omittedCount += allTypes.length - frequentTypes.length;
+
+    for (const { name, matcher, isHandshake } of frequentTypes) {
+      const label = isHandshake ? `${name} (handshake)` : name;
+      // The option `fresh` makes a fault close the open connections, so that the handshake occurs again.
+      const handshakeOptions = isHandshake ? { fresh: true } : {};
+      points.push({
+        kind: 'message',
+        name: `${sender} → ${receiver}${portSuffix}: ${label}`,
+        victim: receiver,
+        aim: { ...linkOptions, ...matcher, ...handshakeOptions },
+      });
+    }
+  }
+  return { points, omitted: omittedCount };
+}
+
+function isWorkloadHttpRequest({ from, text }: Heard): boolean {
+  return from === TEST && HTTP_REQUEST_PATTERN.test(text);
+}
+
+/** Groups the requests of one link into message types. The most frequent type comes first. */
+function listMessageTypes(requests: readonly Heard[]): readonly MessageType[] {
+  const tokenCounts = countTokens(requests);
+  const requestsByType = Map.groupBy(requests, (request) => computeTypeName(request, tokenCounts));
+  const typeNames = [...requestsByType.keys()];
+  const groupsByFrequency = [...requestsByType].toSorted(([, a], [, b]) => b.length - a.length);
+  const hasLongConnections = !requests.every(isEarlyInConnection);
+
+  const types: MessageType[] = [];
+  for (const [name, typeRequests] of groupsByFrequency) {
+    const [sample] = typeRequests;
+    if (sample === undefined) continue;
+
+    // If all connections are short, every request is early, so being early does not suffice to identify a handshake.
+    const occursOnlyAfterReconnect = typeRequests.every((request) => request.isFresh);
+    const isHandshake =
+      typeRequests.every(isEarlyInConnection) && (hasLongConnections || occursOnlyAfterReconnect);
+    if (occursOnlyAfterReconnect && !isHandshake) continue;
+
+    const words = extractWords(sample, tokenCounts);
+    if (findHttpRoute(sample) !== null) {
+      types.push({ name, matcher: { http: name }, isHandshake, isRare: false });
+    } else if (words.length === 0) {
+      const isRare = !isHandshake && typeRequests.length < MIN_SIZE_OCCURRENCES;
+      types.push({ name, matcher: { bytes: sample.bytes }, isHandshake, isRare });
+    } else if (!isPipelinedCombination(words, typeNames)) {
+      types.push({
+        name,
+        matcher: { match: createMatchPattern(words, requests) },
+        isHandshake,
+        isRare: false,
+      });
+    }
+  }
+  return types;
+}
+
+/** Returns whether a request came early enough on its connection to be part of a handshake. */
+function isEarlyInConnection(request: Heard): boolean {
+  return request.index < MAX_HANDSHAKE_REQUESTS;
+}
+
+function countTokens(requests: readonly Heard[]): TokenCounts {
+  const counts = new Map<string, number>();
+  for (const { text } of requests) {
+    const distinctTokens = new Set(text.match(/\w+/g));
+    for (const token of distinctTokens) counts.set(token, (counts.get(token) ?? 0) + 1);
+  }
+  return counts;
+}
+
+/** Names the type of a request after its HTTP route, or else after its first words, or else after its size. */
+function computeTypeName(request: Heard, tokenCounts: TokenCounts): string {
+  const route = findHttpRoute(request);
+  if (route !== null) return route;
+
+  const words = extractWords(request, tokenCounts);
+  if (words.length === 0) return `${request.bytes} bytes`;
+  return words.map((word) => word.slice(0, MAX_WORD_LENGTH_IN_NAME)).join(' ');
+}
+
+/** Returns a route such as `GET /v1/orders/*`, with a wildcard for each id. Returns null for other protocols. */
+function findHttpRoute({ text }: Heard): string | null {
+  const methodAndPath = HTTP_REQUEST_PATTERN.exec(text)?.[1];
+  if (methodAndPath === undefined) return null;
+  return methodAndPath.replaceAll(VARIABLE_SEGMENT_PATTERN, '*');
+}
+
+/** Returns the first words of a request, such as `insert`, `into` and `orders`. Ids and secrets are left out. */
+function extractWords({ text }: Heard, tokenCounts: TokenCounts): readonly string[] {
+  // This removes white space, printable ASCII characters and zero bytes.
+  const unprintableCharacters = text.replaceAll(/[\s -~\0]/g, '');
+  const isText = unprintableCharacters.length < text.length * MAX_UNPRINTABLE_SHARE;
+
+  const isWord = (token: string): boolean => {
+    const occurrences = tokenCounts.get(token) ?? 0;
+    // A token with digits is usually an id. The exception is a recurring hash, such as the name of a Redis script.
+    if (hasDigit(token)) return token.length >= MIN_HASH_LENGTH && occurrences > 1;
+    if (token.length < MIN_WORD_LENGTH || token === 'redacted') return false;
+    // Encrypted data contains letters by chance, so a word in binary data must recur.
+    return isText || occurrences >= MIN_BINARY_WORD_OCCURRENCES;
+  };
+
+  const tokens = text.match(/\w+/g) ?? [];
+  const firstWords = tokens.filter(isWord).slice(0, MAX_WORDS_IN_NAME);
+  const secretKeywordIndex = firstWords.findIndex((word) => SECRET_KEYWORD_PATTERN.test(word));
+  const safeWords = secretKeywordIndex === -1 ? firstWords : firstWords.slice(0, secretKeywordIndex + 1);
+  return safeWords.map((word) => (hasDigit(word) ? word.slice(0, HASH_PREFIX_LENGTH) : word));
+}
+
+function hasDigit(token: string): boolean {
+  return /\d/.test(token);
+}
+
+/**
+ * Returns whether the words are the name of one message type, followed by the first word of another. A client that
+ * pipelines its requests sends several messages in one piece, and such a combination is not a type of its own.
+ */
+function isPipelinedCombination(words: readonly string[], typeNames: readonly string[]): boolean {
+  return words.some((word, index) => {
+    const precedingWords = words.slice(0, index).join(' ');
+    return typeNames.includes(precedingWords) && typeNames.some((name) => name.split(' ')[0] === word);
   });
+}
+
+/**
+ * Returns a regular expression that matches the words in this order. Word boundaries make the expression harder to
+ * read, so they are added only if they change which of the link's requests match.
+ */
+function createMatchPattern(words: readonly string[], linkRequests: readonly Heard[]): string {
+  const simplePattern = words.join('.*');
+  const boundedWords = words.map((word) => {
+    // A word of this length may be the prefix of a hash, which does not end at a word boundary.
+    const endBoundary = word.length === HASH_PREFIX_LENGTH ? '' : '\\b';
+    return `\\b${word}${endBoundary}`;
+  });
+  const strictPattern = boundedWords.join('.*');
+
+  const areEquivalent = linkRequests.every(
+    ({ text }) => RegExp(simplePattern, 's').test(text) === RegExp(strictPattern, 's').test(text),
+  );
+  return areEquivalent ? simplePattern : strictPattern;
 }

@@ -1,6 +1,12 @@
 /**
- * Plays each trial once, many in one run. The final checks of a run count for all its trials. If a claim breaks, the
- * trial during which it first did so is examined on a fresh project, and the later ones are played again.
+ * The search loop of a sweep (see ./command.ts). A trial injects one fault at one fault point, such as one type of
+ * message. The loop runs each trial once, in batches that share one run of the lab, so the final checks of a run count
+ * for all of its trials.
+ *
+ * If a checker fails, the trial during which the first violation happened is the suspect. The loop tries to reproduce
+ * the failure on a freshly started project, records a finding, and runs the trials after the suspect again.
+ *
+ * The stored outcome `held` means that a trial passed, and `broke` means that it failed.
  */
 import { z } from 'zod';
 import type { Verdict } from '../core/verdict.ts';
@@ -11,275 +17,422 @@ import { Point } from './points.ts';
 import { getTrialKey, Trial } from './trials.ts';
 import type { SweepVariants } from './trials.ts';
 
-/** What the sweep needs to know of one run. */
+/** The result of one run with one or more trials. */
 export interface Played extends Judged {
-  /** one for each trial that it got to */
+  /** One outcome for each trial that the run has begun. If a checker has failed, the outcomes are provisional. */
   readonly outcomes: readonly ('held' | 'not reached' | 'unsupported')[];
-  /** the trial during which the first violation happened */
+  /** The index of the trial during which the first violation happened. */
   readonly blamed: number;
-  /** the claims about data were judged, if there are any */
+  /** Whether the run got far enough for all of its checkers, including those that need the final data. */
   readonly isWhole: boolean;
-  /** what is wrong, and its first counterexample */
+  /** A description of the failure, followed by its first counterexample. */
   readonly reasons: readonly string[];
-  /** equal for failures that look alike */
+  /** A text that is equal for failures that look the same. */
   readonly symptom: string;
-  /** the first error that a node has logged, and never before the fault */
+  /** The first error that a node logged after the fault and never before it, or null if there is none. */
   readonly logged: string | null;
+  /** The path of the run's HTML report. */
   readonly report: string;
 }
 
-type Broken = Failure<Trial, Played>;
+/** A sequence of trials that has made a checker fail, together with the run in which that happened. */
+type TrialFailure = Failure<Trial, Played>;
 
+/** `not reached` means that the fault had no verifiable effect, or that its run was inconclusive. */
 const Outcome = z.enum(['held', 'broke', 'not reached', 'unsupported']);
 export type Outcome = z.infer<typeof Outcome>;
 
-const Count = z.strictObject({ failed: z.int(), of: z.int() });
+/** How many runs `failed`, out `of` how many. */
+const FailureCount = z.strictObject({ failed: z.int(), of: z.int() });
+
 const Finding = z.strictObject({
   checker: z.string(),
-  /** the fewest trials that break it */
+  /** The shortest known sequence of trials that makes the checker fail. */
   steps: z.array(Trial).readonly(),
   seed: z.int(),
-  repeated: Count,
-  contrast: Count.extend({ says: z.string() }).nullable(),
+  /** How often the failure occurred again when the steps were repeated. */
+  repeated: FailureCount,
+  /**
+   * The result of the control runs, which use the most similar fault. Its description is in `says`. The field is null
+   * unless there is such a fault and it always passed.
+   */
+  contrast: FailureCount.extend({ says: z.string() }).nullable(),
+  /** The affected service and the symptom. Findings with the same cause are merged. */
   cause: z.string(),
-  /** the keys of other trials that failed alike */
+  /** The keys of the other trials that failed with the same cause. */
   alike: z.array(z.string()),
   reasons: z.array(z.string()).readonly(),
+  /** The first new error in a node's log, or null if there is none. */
   logged: z.string().nullable(),
+  /** The path of the failed run's HTML report. */
   report: z.string(),
+  /** The time from the start of the sweep to the first failure. */
   foundAtMs: z.number(),
 });
 export type Finding = z.infer<typeof Finding>;
 
-/** sweep.json: all that a later sweep needs to go on. */
+/** The content of sweep.json, which is everything that is needed to resume a sweep. */
 export const State = z.strictObject({
   version: z.literal(1),
   target: z.string(),
   seed: z.int(),
-  /** of the longest call in the clean run */
+  /** The duration of the slowest call in the fault-free run. */
   slowestMs: z.number(),
   points: z.array(Point).readonly(),
-  /** by the key of a trial */
+  /** The outcomes so far, keyed by `getTrialKey`. */
   outcomes: z.record(z.string(), Outcome),
   findings: z.array(Finding),
-  /** what was left out, and what failed only once */
+  /** Remarks for the report, such as points that were left out and failures that could not be reproduced. */
   notes: z.array(z.string()),
 });
 export type State = z.infer<typeof State>;
 
 export interface SweepOptions {
-  /** the trials of this shard */
+  /** Returns whether this sweep should run the trial. A sweep may be limited to one shard of all trials. */
   readonly isOwn: (trial: Trial) => boolean;
   readonly variants: SweepVariants;
   readonly categories: CheckerCategories;
+  /** How often a failure is run again to measure how reliably it reproduces. */
   readonly repeats: number;
+  /** Whether the sweep stops at its first new finding. */
   readonly failFast: boolean;
-  /** no further run of trials begins after this time; a failure is still examined */
+  /** No new batch begins after this much time has elapsed, but a failure is still examined. */
   readonly budgetMs: number;
-  /** ms since the start */
+  /** Returns the time since the start of the sweep. */
   readonly now: () => number;
-  /** Throws when the sweep is interrupted. A project is never used again after a failure. */
+  /** Executes the trials in one run, and throws if the sweep is interrupted. A failed run's project is not reused. */
   readonly play: (trials: readonly Trial[], seed: number) => Promise<Played>;
-  /** The next run starts a new project. */
+  /** Removes the running project, so that the next run starts a fresh one. */
   readonly refresh: () => Promise<unknown>;
   /** Called whenever the state has changed. */
   readonly save: () => void;
   readonly progress: (line: string) => void;
 }
 
-/** Trials in one run. A failure wastes up to so many. */
-const BATCH = { min: 4, max: 32 };
-/** How often a trial is played in a row, if it does no harm once. Most pools have ten connections. */
-const TIMES_MAX = 12;
-/** If it then breaks a claim at once, that was chance. */
-const TIMES_MIN = 3;
-/** So many trials that fail like an unreliable finding are examined too. */
-const RETRIES_MAX = 2;
-const ERRORS_MAX = 3;
+/** The limits for the number of trials in one run. Larger batches are faster, but a failure wastes more trials. */
+const MIN_BATCH_SIZE = 4;
+const MAX_BATCH_SIZE = 32;
+const INITIAL_BATCH_SIZE = MAX_BATCH_SIZE / 2;
+/**
+ * How often a trial is repeated within one run to reveal damage that accumulates, such as leaked connections. Most
+ * connection pools have ten connections.
+ */
+const MAX_REPETITIONS = 12;
+/** A repeated trial keeps at least this many repetitions, because a failure at the first may have been luck. */
+const MIN_REPETITIONS = 3;
+/** If a finding reproduces unreliably, this many further trials with its cause are examined to find a better one. */
+const MAX_REEXAMINATIONS = 2;
+/** The sweep gives up after this many runs without a usable result. */
+const MAX_RUN_ERRORS = 3;
+/** Seeds are unsigned 32-bit integers. */
+const SEED_MODULUS = 2 ** 32;
 
 export class Sweep {
-  /** why runs have ended without a verdict on the project */
+  /** For each run that ended without a usable result, the reason. */
   readonly errors: string[] = [];
+  /** All selected trials, including those that already have an outcome. */
   readonly trials: readonly Trial[];
   readonly #state: State;
   readonly #options: SweepOptions;
   readonly #reproducer: FailureReproducer<Trial, Played>;
 
-  /** @param state is changed in place */
+  /** @param state The sweep records its outcomes, findings and notes by modifying this object. */
   constructor(state: State, options: SweepOptions) {
     this.#state = state;
     this.#options = options;
     this.#reproducer = new FailureReproducer({
-      ...options,
-      describe: (trials) => this.#describe(trials),
-      attempt: (...given) => this.#playFresh(...given),
+      repeats: options.repeats,
+      progress: options.progress,
+      describe: (trials) => this.#describeTrials(trials),
+      attempt: (trials, seed) => this.#runOnFreshProject(trials, seed),
     });
     this.trials = options.variants.createTrials(state.points).filter(options.isOwn);
   }
 
-  /** As in a gate, at least half of the trials must have proven something. */
+  /** A sweep without findings passes only if all trials were run, and at least half of them passed. */
   get verdict(): Verdict {
     if (this.#state.findings.length > 0) return 'fail';
-    if (this.errors.length >= ERRORS_MAX) return 'error';
-    const held = this.trials.filter((trial) => this.#state.outcomes[getTrialKey(trial)] === 'held').length;
-    return this.left.length === 0 && 2 * held >= Math.max(1, this.trials.length) ? 'pass' : 'inconclusive';
+    if (this.errors.length >= MAX_RUN_ERRORS) return 'error';
+
+    const passedTrials = this.trials.filter((trial) => this.#state.outcomes[getTrialKey(trial)] === 'held');
+    const haveEnoughPassed = passedTrials.length > 0 && passedTrials.length >= this.trials.length / 2;
+    return this.left.length === 0 && haveEnoughPassed ? 'pass' : 'inconclusive';
   }
 
-  async run(): Promise<void> {
-    const { play, save, now, budgetMs, failFast, progress } = this.#options;
-    const { outcomes, findings, seed } = this.#state;
-    const inherited = findings.length;
-    const pace = { ms: 0, trials: 0 };
-    for (
-      let size = BATCH.max / 2;
-      this.left.length > 0 && now() < budgetMs && this.errors.length < ERRORS_MAX;
-    ) {
-      if (failFast && findings.length > inherited) return;
-      const batch = this.left.slice(0, size);
-      const startedAt = now();
-      const played = await play(batch, seed);
-      pace.ms += now() - startedAt;
-      pace.trials += played.outcomes.length;
-      const hasFailed = played.failed.length > 0 && played.outcomes.length > 0;
-      if (!hasFailed && (played.outcomes.length === 0 || !played.isWhole)) {
-        this.errors.push(played.reasons[0] ?? played.verdict);
-        continue;
-      }
-      const settled = hasFailed
-        ? played.outcomes.slice(0, played.isWhole ? played.blamed : 0)
-        : played.outcomes;
-      for (const [i, outcome] of settled.entries()) outcomes[getTrialKey(batch[i] as Trial)] = outcome;
-      save();
-      if (hasFailed) await this.#examine(batch.slice(0, played.outcomes.length), played);
-      save();
-      size = hasFailed ? Math.max(BATCH.min, played.blamed) : Math.min(BATCH.max, 2 * size);
-      const [left, { length }] = [this.left.length, this.trials];
-      const seconds = Math.round((pace.ms * left) / pace.trials / 1_000);
-      progress(`${length - left} of ${length} trials, ${findings.length} findings; about ${seconds} s left`);
-    }
-  }
-
-  /** the trials without an outcome */
+  /** The selected trials that have no outcome yet. */
   get left(): readonly Trial[] {
     return this.trials.filter((trial) => !Object.hasOwn(this.#state.outcomes, getTrialKey(trial)));
   }
 
-  async #examine(batch: readonly Trial[], played: Played): Promise<void> {
-    const { outcomes, findings, notes } = this.#state;
-    const suspect = batch[played.blamed] as Trial;
-    const [checker = ''] = played.failed;
-    const known = findings.find(({ cause }) => cause === causeOf(suspect, played));
-    if (known !== undefined && (shareOf(known) >= RELIABLE_SHARE || known.alike.length >= RETRIES_MAX)) {
-      known.alike.push(getTrialKey(suspect));
-      return void (outcomes[getTrialKey(suspect)] = 'broke');
+  /** Runs batches until all trials have an outcome, the time is up, or too many runs have ended with an error. */
+  async run(): Promise<void> {
+    const options = this.#options;
+    const { findings, seed } = this.#state;
+    const initialFindingCount = findings.length;
+    let batchSize = INITIAL_BATCH_SIZE;
+    let totalRunMs = 0;
+    let executedTrialCount = 0;
+
+    while (this.left.length > 0 && options.now() < options.budgetMs && this.errors.length < MAX_RUN_ERRORS) {
+      if (options.failFast && findings.length > initialFindingCount) return;
+
+      const batch = this.left.slice(0, batchSize);
+      const startedAtMs = options.now();
+      const result = await options.play(batch, seed);
+      totalRunMs += options.now() - startedAtMs;
+      executedTrialCount += result.outcomes.length;
+
+      const hasFailed = result.failed.length > 0;
+      const isUsable = result.outcomes.length > 0 && (hasFailed || result.isWhole);
+      if (!isUsable) {
+        this.errors.push(result.reasons[0] ?? result.verdict);
+        continue;
+      }
+
+      this.#recordFinalOutcomes(batch, result);
+      options.save();
+      if (hasFailed) await this.#examineFailure(batch.slice(0, result.outcomes.length), result);
+      options.save();
+
+      // After a failure, the next batch has as many trials as preceded the suspect. Otherwise the size doubles.
+      batchSize = hasFailed
+        ? Math.max(MIN_BATCH_SIZE, result.blamed)
+        : Math.min(MAX_BATCH_SIZE, 2 * batchSize);
+      this.#reportBatchProgress(totalRunMs, executedTrialCount);
     }
-    const foundAtMs = this.#options.now();
-    this.#options.progress(`${checker} broke: ${this.#describe([suspect])}`);
-    // Each finding has its own seed, which names its files.
-    const seed = (this.#state.seed + findings.length) % 2 ** 32;
-    const found = { checker, steps: batch, seed, attempt: played, repeated: { failed: 0, of: 1 } };
-    const confirmed = await this.#confirm(found, suspect);
-    const mayBeNoise = this.#options.categories.mayBeNoise(checker);
-    const isNoise = confirmed === null && known === undefined && mayBeNoise;
-    if (isNoise || (confirmed?.checker ?? checker) !== checker)
-      notes.push(
-        `${checker} broke at ${this.#describe([suspect])}, but not on a fresh project; see ${played.report}`,
-      );
-    if (isNoise) return void (outcomes[getTrialKey(suspect)] = 'held');
-    const { attempt, ...failure } = confirmed ?? { ...found, steps: batch.slice(0, played.blamed + 1) };
-    const { reasons, logged, report } = attempt;
-    for (const trial of confirmed?.steps ?? [suspect]) outcomes[getTrialKey(trial)] = 'broke';
-    const cause = causeOf(suspect, attempt);
-    const finding = { ...failure, cause, reasons, logged, report, foundAtMs, contrast: null, alike: [] };
-    const kept = this.#keep(finding, suspect);
-    if (kept !== null && confirmed !== null) kept.contrast = await this.#contrast(confirmed);
   }
 
-  /** Of two findings with one cause, the more reliable one stands for both. @returns null if that is the earlier one */
-  #keep(finding: Finding, suspect: Trial): Finding | null {
+  /**
+   * Records the outcomes that need no further examination. After a failure, those are the outcomes of the trials before
+   * the suspect, and only if all checkers were able to run.
+   */
+  #recordFinalOutcomes(batch: readonly Trial[], result: Played): void {
+    let finalOutcomes = result.outcomes;
+    if (result.failed.length > 0)
+      finalOutcomes = result.isWhole ? result.outcomes.slice(0, result.blamed) : [];
+
+    for (const [index, outcome] of finalOutcomes.entries()) this.#setOutcome(batch[index] as Trial, outcome);
+  }
+
+  #setOutcome(trial: Trial, outcome: Outcome): void {
+    this.#state.outcomes[getTrialKey(trial)] = outcome;
+  }
+
+  /** Reports the counts so far, and estimates the remaining time from the average duration of a trial. */
+  #reportBatchProgress(totalRunMs: number, executedTrialCount: number): void {
+    const totalCount = this.trials.length;
+    const pendingCount = this.left.length;
+    const doneCount = totalCount - pendingCount;
+    const findingCount = this.#state.findings.length;
+    const remainingSeconds = Math.round((totalRunMs * pendingCount) / executedTrialCount / 1_000);
+    this.#options.progress(
+      `${doneCount} of ${totalCount} trials, ${findingCount} findings; about ${remainingSeconds} s left`,
+    );
+  }
+
+  /** Tries to reproduce the failure of a run, and records it as a finding unless it was only timing noise. */
+  async #examineFailure(executedTrials: readonly Trial[], result: Played): Promise<void> {
+    const { findings, notes } = this.#state;
+    const suspect = executedTrials[result.blamed] as Trial;
+    const checker = result.failed[0] ?? '';
+
+    const knownFinding = findings.find((finding) => finding.cause === formatCause(suspect, result));
+    if (knownFinding !== undefined && !isWorthReexamining(knownFinding)) {
+      knownFinding.alike.push(getTrialKey(suspect));
+      this.#setOutcome(suspect, 'broke');
+      return;
+    }
+
+    const foundAtMs = this.#options.now();
+    this.#options.progress(`${checker} broke: ${this.#describeTrials([suspect])}`);
+
+    // Each finding has its own seed, because the seed is part of the names of its generated files.
+    const seed = (this.#state.seed + findings.length) % SEED_MODULUS;
+    const original = {
+      checker,
+      steps: executedTrials,
+      seed,
+      attempt: result,
+      repeated: { failed: 0, of: 1 },
+    };
+    const reproduced = await this.#reproduce(original, suspect);
+
+    const mayBeNoise = this.#options.categories.mayBeNoise(checker);
+    const isTimingNoise = reproduced === null && knownFinding === undefined && mayBeNoise;
+    const hasOtherCheckerFailed = reproduced !== null && reproduced.checker !== checker;
+    if (isTimingNoise || hasOtherCheckerFailed) {
+      const description = this.#describeTrials([suspect]);
+      notes.push(`${checker} broke at ${description}, but not on a fresh project; see ${result.report}`);
+    }
+    if (isTimingNoise) {
+      this.#setOutcome(suspect, 'held');
+      return;
+    }
+
+    const failedTrials = reproduced?.steps ?? [suspect];
+    for (const trial of failedTrials) this.#setOutcome(trial, 'broke');
+
+    // A failure that cannot be noise is reported even if it did not recur, with all trials up to the suspect.
+    const failure = reproduced ?? { ...original, steps: executedTrials.slice(0, result.blamed + 1) };
+    const storedFinding = this.#mergeFinding(createFinding(failure, suspect, foundAtMs), suspect);
+    if (storedFinding !== null && reproduced !== null)
+      storedFinding.contrast = await this.#runControlTrials(reproduced);
+  }
+
+  /**
+   * Adds a finding to the state. Of two findings with the same cause, only the one that reproduces more often is kept.
+   *
+   * @returns The stored finding, or null if an earlier finding was kept instead.
+   */
+  #mergeFinding(finding: Finding, suspect: Trial): Finding | null {
     const { findings } = this.#state;
-    const earlier = findings.find(({ cause }) => cause === finding.cause);
-    if (earlier === undefined) {
+    const earlierFinding = findings.find(({ cause }) => cause === finding.cause);
+    if (earlierFinding === undefined) {
       findings.push(finding);
       return finding;
     }
-    if (shareOf(finding) <= shareOf(earlier)) {
-      earlier.alike.push(getTrialKey(suspect));
+
+    if (shareOf(finding) <= shareOf(earlierFinding)) {
+      earlierFinding.alike.push(getTrialKey(suspect));
       return null;
     }
-    const alike = [...earlier.alike, getTrialKey(earlier.steps.at(-1) as Trial)];
-    return Object.assign(earlier, finding, { seed: earlier.seed, alike });
+
+    // The new finding overwrites the earlier one, but inherits its seed and lists its suspect as a similar trial.
+    const earlierSuspect = earlierFinding.steps.at(-1) as Trial;
+    const similarTrialKeys = [...earlierFinding.alike, getTrialKey(earlierSuspect)];
+    Object.assign(earlierFinding, finding, { seed: earlierFinding.seed, alike: similarTrialKeys });
+    return earlierFinding;
   }
 
-  /** @returns the first candidate that always fails, or else the most reliable one; null: none has failed again */
-  async #confirm(found: Broken, suspect: Trial): Promise<Broken | null> {
-    let best: Broken | null = null;
-    for await (const candidate of this.#candidates(found, suspect)) {
-      const repeated = await this.#reproducer.repeat(candidate);
-      if (best === null || shareOf(repeated) > shareOf(best)) best = repeated;
-      if (shareOf(best) === 1) break;
+  /**
+   * Searches for a sequence of trials that reproduces a failure on a fresh project.
+   *
+   * @returns The first candidate that fails in every repeat, or else the candidate that fails most often. Returns null
+   *   if nothing failed again.
+   */
+  async #reproduce(original: TrialFailure, suspect: Trial): Promise<TrialFailure | null> {
+    let mostReliable: TrialFailure | null = null;
+    for await (const candidate of this.#generateCandidates(original, suspect)) {
+      const measured = await this.#reproducer.repeat(candidate);
+      if (mostReliable === null || shareOf(measured) > shareOf(mostReliable)) mostReliable = measured;
+
+      const isFullyReliable = shareOf(mostReliable) === 1;
+      if (isFullyReliable) break;
     }
-    return best;
+    return mostReliable;
   }
 
-  /** The suspect alone, and several times in a row. If that does no harm, the fewest trials of its run that do. */
-  async *#candidates(found: Broken, suspect: Trial): AsyncGenerator<Broken> {
-    const alone = await this.#failing(found, [suspect]);
-    if (alone !== null) yield alone;
-    const failsInARow = yield* this.#inARow(found, suspect);
-    if (alone !== null || failsInARow || found.steps.length === 1) return;
-    const whole = await this.#failing(found, found.steps);
-    if (whole === null) return;
-    const fewest = await this.#reproducer.shrink(whole);
-    yield fewest;
-    if (fewest.steps.length === 1) yield* this.#inARow(found, fewest.steps[0] as Trial);
+  /**
+   * Yields sequences of trials that have failed on a fresh project. It first tries the suspect alone, and then the
+   * suspect several times in a row. If neither fails, it shrinks the original batch to the fewest trials that fail.
+   */
+  async *#generateCandidates(original: TrialFailure, suspect: Trial): AsyncGenerator<TrialFailure> {
+    const singleFailure = await this.#findFailure(original, [suspect]);
+    if (singleFailure !== null) yield singleFailure;
+
+    const failsWhenRepeated = yield* this.#generateRepeatedCandidates(original, suspect);
+    if (singleFailure !== null || failsWhenRepeated || original.steps.length === 1) return;
+
+    const batchFailure = await this.#findFailure(original, original.steps);
+    if (batchFailure === null) return;
+
+    const shrunkFailure = await this.#reproducer.shrink(batchFailure);
+    yield shrunkFailure;
+    if (shrunkFailure.steps.length === 1)
+      yield* this.#generateRepeatedCandidates(original, shrunkFailure.steps[0] as Trial);
   }
 
-  /** For damage that builds up, or comes by chance. @returns whether there is any */
-  async *#inARow(found: Broken, trial: Trial): AsyncGenerator<Broken, boolean> {
-    const times = (length: number): readonly Trial[] => Array.from({ length }, () => trial);
-    const many = await this.#failing(found, times(TIMES_MAX));
-    if (many === null) return false;
-    const needed = Math.max(TIMES_MIN, many.attempt.blamed + 1);
-    if (needed < TIMES_MAX) yield { ...many, steps: times(needed) };
-    yield many;
+  /**
+   * Yields candidates that repeat one trial, the shorter one first. Repetition reveals damage that accumulates, or that
+   * occurs only by chance.
+   *
+   * @returns Whether the repeated trial has failed.
+   */
+  async *#generateRepeatedCandidates(
+    original: TrialFailure,
+    trial: Trial,
+  ): AsyncGenerator<TrialFailure, boolean> {
+    const repeatTrial = (count: number): readonly Trial[] => Array.from({ length: count }, () => trial);
+
+    const failure = await this.#findFailure(original, repeatTrial(MAX_REPETITIONS));
+    if (failure === null) return false;
+
+    const neededRepetitions = Math.max(MIN_REPETITIONS, failure.attempt.blamed + 1);
+    if (neededRepetitions < MAX_REPETITIONS) yield { ...failure, steps: repeatTrial(neededRepetitions) };
+    yield failure;
     return true;
   }
 
-  /** @returns null unless a claim breaks, which need not be the one that did at first */
-  async #failing(found: Broken, steps: readonly Trial[]): Promise<Broken | null> {
-    const attempt = await this.#reproducer.play({ ...found, steps }, 'on a fresh project');
-    const [checker] = attempt.failed;
-    return checker === undefined ? null : { ...found, checker, attempt, steps };
+  /**
+   * Runs the trials once on a fresh project.
+   *
+   * @returns The failure, which may be of another checker than the original failure. Returns null if nothing failed.
+   */
+  async #findFailure(original: TrialFailure, trials: readonly Trial[]): Promise<TrialFailure | null> {
+    const result = await this.#reproducer.play({ ...original, steps: trials }, 'on a fresh project');
+    const [checker] = result.failed;
+    return checker === undefined ? null : { ...original, checker, attempt: result, steps: trials };
   }
 
-  async #playFresh(trials: readonly Trial[], seed: number): Promise<Played> {
+  async #runOnFreshProject(trials: readonly Trial[], seed: number): Promise<Played> {
     await this.#options.refresh();
     return this.#options.play(trials, seed);
   }
 
-  /** @returns null unless the most similar fault always holds. So these runs can share a project */
-  async #contrast({ steps, seed }: Broken): Promise<Finding['contrast']> {
-    const { play, repeats, progress, variants } = this.#options;
-    const others = steps.flatMap((trial) => variants.findContrast(trial) ?? []);
-    const [first] = others;
-    if (first === undefined || new Set(steps.map(getTrialKey)).size > 1) return null;
-    for (let run = 1; run <= repeats; run += 1) {
-      const { failed, outcomes } = await play(others, seed);
-      const holds = failed.length === 0 && outcomes.includes('held');
-      progress(
-        `for contrast, ${run} of ${repeats}: ${this.#describe(others)}: ${holds ? 'holds' : 'does not hold'}`,
-      );
-      if (!holds) return null;
+  /**
+   * Runs the failed trial with the most similar fault instead, for example losing the request instead of the response.
+   * If that always passes, the difference between the two faults explains the failure. These control runs stop at
+   * their first failure, so they can share one project.
+   *
+   * @returns Null if there is no similar fault, or if it does not always pass.
+   */
+  async #runControlTrials({ steps, seed }: TrialFailure): Promise<Finding['contrast']> {
+    const { repeats, variants } = this.#options;
+    const controlTrials = steps.flatMap((trial) => variants.findContrast(trial) ?? []);
+    const [firstControlTrial] = controlTrials;
+    const hasDifferentTrials = new Set(steps.map(getTrialKey)).size > 1;
+    if (firstControlTrial === undefined || hasDifferentTrials) return null;
+
+    for (let runNumber = 1; runNumber <= repeats; runNumber += 1) {
+      const result = await this.#options.play(controlTrials, seed);
+      const hasPassed = result.failed.length === 0 && result.outcomes.includes('held');
+
+      const description = this.#describeTrials(controlTrials);
+      const outcomeText = hasPassed ? 'holds' : 'does not hold';
+      this.#options.progress(`for contrast, ${runNumber} of ${repeats}: ${description}: ${outcomeText}`);
+      if (!hasPassed) return null;
     }
-    return { failed: 0, of: repeats, says: variants.get(first).description };
+    return { failed: 0, of: repeats, says: variants.get(firstControlTrial).description };
   }
 
-  #describe(trials: readonly Trial[]): string {
+  #describeTrials(trials: readonly Trial[]): string {
     return this.#options.variants.describeTrials(trials);
   }
 }
 
-function causeOf({ point }: Trial, { symptom }: Played): string {
-  return `${point.victim} ${symptom}`;
+/** Returns whether another trial with the finding's cause should be examined, because it might fail more reliably. */
+function isWorthReexamining(finding: Finding): boolean {
+  return shareOf(finding) < RELIABLE_SHARE && finding.alike.length < MAX_REEXAMINATIONS;
+}
+
+function createFinding(failure: TrialFailure, suspect: Trial, foundAtMs: number): Finding {
+  const failedRun = failure.attempt;
+  return {
+    checker: failure.checker,
+    steps: failure.steps,
+    seed: failure.seed,
+    repeated: failure.repeated,
+    cause: formatCause(suspect, failedRun),
+    reasons: failedRun.reasons,
+    logged: failedRun.logged,
+    report: failedRun.report,
+    foundAtMs,
+    contrast: null,
+    alike: [],
+  };
+}
+
+/** Two failures count as having the same cause if their faults hit the same service and their symptoms are equal. */
+function formatCause(suspect: Trial, result: Played): string {
+  return `${suspect.point.victim} ${result.symptom}`;
 }

@@ -1,6 +1,7 @@
 /**
- * A trial breaks one point with one variant of a fault. Each trial is a plain step of a scenario, so a finding can be
- * reproduced without the sweep.
+ * Defines the trials of a sweep (see ./command.ts). A trial injects one fault variant at one fault point. A variant is
+ * a kind of fault with fixed options, such as "the response is lost", and a point is a place such as one type of
+ * message. Each trial converts to an ordinary step of a scenario, so a finding can be reproduced without the sweep.
  */
 import { z } from 'zod';
 import type { FaultKind } from '../core/fault-kind.ts';
@@ -9,56 +10,79 @@ import type { ListedVariant, StepFields, SweepVariant } from '../core/search/var
 import { UsageError } from '../core/util/usage-error.ts';
 import { Point } from './points.ts';
 
-/** `way` is the name of the variant. */
-export const Trial = z.strictObject({ point: Point, way: z.string() });
+export const Trial = z.strictObject({
+  point: Point,
+  /** The name of the fault variant. The field keeps this name because it is stored in sweep.json. */
+  way: z.string(),
+});
 export type Trial = z.infer<typeof Trial>;
 
-export function getTrialKey({ point, way }: Trial): string {
-  return `${way} ${point.name}`;
+/** Returns the text that identifies a trial within its sweep. */
+export function getTrialKey(trial: Trial): string {
+  return `${trial.way} ${trial.point.name}`;
 }
 
-/** The variants that a target's kinds of fault declare for the sweep. */
+/** A fault on a message lasts for this multiple of the time that the message may take to occur again. */
+const MESSAGE_WAIT_FACTOR = 2;
+
+/** The fault variants that a sweep can try on a target. Each kind of fault declares its own variants. */
 export class SweepVariants {
-  readonly #variants: ReadonlyMap<string, ListedVariant<SweepVariant, FaultKind>>;
+  readonly #variantsByName: ReadonlyMap<string, ListedVariant<SweepVariant, FaultKind>>;
 
-  constructor(kinds: readonly FaultKind[]) {
-    this.#variants = listVariants(kinds, (kind) => kind.sweepVariants);
+  constructor(faultKinds: readonly FaultKind[]) {
+    this.#variantsByName = listVariants(faultKinds, (kind) => kind.sweepVariants);
   }
 
-  /** Returns all trials of these points, in the order of the variants' ranks. */
+  /** Combines each point with each variant that applies to it. The most promising variants come first. */
   createTrials(points: readonly Point[]): readonly Trial[] {
-    return [...this.#variants.values()].flatMap((variant) =>
-      points.filter(({ kind }) => kind === variant.point).map((point) => ({ point, way: variant.name })),
-    );
+    const variants = [...this.#variantsByName.values()];
+    return variants.flatMap((variant) => {
+      const applicablePoints = points.filter((point) => point.kind === variant.point);
+      return applicablePoints.map((point) => ({ point, way: variant.name }));
+    });
   }
 
-  /** Returns the trial of the same point with the most similar variant, if there is one. */
+  /** Returns the trial that has the same point and the most similar variant, or null if no variant is similar. */
   findContrast(trial: Trial): Trial | null {
-    const { contrast } = this.get(trial);
-    return contrast === undefined ? null : { point: trial.point, way: contrast };
+    const similarVariantName = this.get(trial).contrast;
+    return similarVariantName === undefined ? null : { point: trial.point, way: similarVariantName };
   }
 
   /**
-   * @param waitMs how long a message may take to recur, beyond the seconds that each proof waits
-   * @param latencyMs how long a call may take
+   * Converts a trial into a step of a scenario.
+   *
+   * @param messageIntervalMs How long a message may take to occur again. Pass 0 if the few seconds suffice that the lab
+   *   waits anyway to verify a fault.
+   * @param latencyLimitMs How long a call may take. Some variants last this much longer, to reveal a missing timeout.
    */
-  toStep(trial: Trial, waitMs: number, latencyMs = 0): StepFields {
+  toStep(trial: Trial, messageIntervalMs: number, latencyLimitMs = 0): StepFields {
     const { point } = trial;
     const { verb, fields, holdMs = 0, outlastsCalls = false } = this.get(trial);
-    const totalMs = holdMs + (point.kind === 'message' ? 2 * waitMs : 0) + (outlastsCalls ? latencyMs : 0);
-    return { [verb]: point.victim, ...point.aim, ...fields, for: `${totalMs / 1_000}s` };
+
+    let durationMs = holdMs;
+    if (point.kind === 'message') durationMs += MESSAGE_WAIT_FACTOR * messageIntervalMs;
+    if (outlastsCalls) durationMs += latencyLimitMs;
+
+    // A step has the fault's verb as a key, and the affected service as its value, such as `{ kill: 'db' }`.
+    return { [verb]: point.victim, ...point.aim, ...fields, for: `${durationMs / 1_000}s` };
   }
 
+  /** Describes a sequence of trials for the user. */
   describeTrials(trials: readonly Trial[]): string {
     const descriptions = trials.map((trial) => `[${trial.point.name}] ${this.get(trial).description}`);
     const isRepetition = trials.length > 1 && new Set(trials.map(getTrialKey)).size === 1;
     return isRepetition ? `${descriptions[0]}, ${trials.length} times` : descriptions.join('; then ');
   }
 
-  /** @throws UsageError for the trial of a resumed sweep, if its variant no longer exists */
-  get({ way }: Trial): ListedVariant<SweepVariant, FaultKind> {
-    const variant = this.#variants.get(way);
-    if (variant === undefined) throw new UsageError(`cannot resume: this target has no fault ${way}`);
+  /**
+   * Returns the variant of a trial.
+   *
+   * @throws UsageError if the trial comes from a resumed sweep, and its variant no longer exists.
+   */
+  get(trial: Trial): ListedVariant<SweepVariant, FaultKind> {
+    const variantName = trial.way;
+    const variant = this.#variantsByName.get(variantName);
+    if (variant === undefined) throw new UsageError(`cannot resume: this target has no fault ${variantName}`);
     return variant;
   }
 }

@@ -1,4 +1,11 @@
-/** Claims about the calls of any workload: they end, outlive a graceful stop, are fast, and mostly succeed. */
+/**
+ * Checks claims that apply to the calls of any workload: every call ends, a graceful stop lets open calls finish, calls
+ * are fast enough, and few calls fail. A claim is a property that a scenario requires of the system under test, and a
+ * call is one request of a client together with its outcome.
+ *
+ * The subfolders contain the workloads that make such calls. ./adapter has the lab's built-in clients for key-value
+ * stores, and ./custom runs the workloads that users write.
+ */
 import { z } from 'zod';
 import { createFinding, requireCoverage } from '../core/checker.ts';
 import type { Checker, Finding, Violation } from '../core/checker.ts';
@@ -13,135 +20,209 @@ import type { TargetWorkload } from '../core/workload.ts';
 import { operationOf } from './adapter/adapter-lines.ts';
 import { isCustom } from './custom/history.ts';
 
-const Share = z
+/** Parses a text like `5%` into a fraction like 0.05. */
+const Percentage = z
   .string()
   .regex(/^(100|\d\d?(\.\d+)?)%$/, 'must be a share like 5%')
   .transform((text) => Number.parseFloat(text) / 100);
 
-/** A call needs this long to reach its server, so a later one may be refused by a graceful stop. A guess. */
-const ARRIVAL_MS = 100;
+/**
+ * How long a call may need to reach its server. A graceful stop may refuse a call that began less than this long before
+ * the stop. The value is a guess.
+ */
+const MAX_ARRIVAL_DELAY_MS = 100;
 
-/** By claim: its schema, what it says, and its check. */
+/**
+ * The claims by name. `schema` parses the limit that a scenario gives for the claim, `statement` describes the claim in
+ * reports, and `check` evaluates it.
+ */
 const CLAIMS = {
-  'calls-end': [
-    Budget.describe('longest time that a call may last while no fault is in force'),
-    'every call ends',
-    callsEnd,
-  ],
-  'graceful-stop': [z.boolean().optional(), 'no call that began before a graceful stop fails', gracefulStop],
-  latency: [Budget.describe('longest time of any call'), 'no call takes longer than its limit', latency],
-  'latency-p99': [Budget.describe('99 % of the calls end within it'), '99 % of the calls end in time', p99],
-  'error-rate': [
-    z
-      .union([z.literal(false), Share])
+  'calls-end': {
+    schema: Budget.describe('longest time that a call may last while no fault is in force'),
+    statement: 'every call ends',
+    check: checkCallsEnd,
+  },
+  'graceful-stop': {
+    schema: z.boolean().optional(),
+    statement: 'no call that began before a graceful stop fails',
+    check: checkGracefulStop,
+  },
+  latency: {
+    schema: Budget.describe('longest time of any call'),
+    statement: 'no call takes longer than its limit',
+    check: checkLatency,
+  },
+  'latency-p99': {
+    schema: Budget.describe('99 % of the calls end within it'),
+    statement: '99 % of the calls end in time',
+    check: checkP99Latency,
+  },
+  'error-rate': {
+    schema: z
+      .union([z.literal(false), Percentage])
       .optional()
       .describe('greatest share of calls that are not ok, like 5%'),
-    'the share of errors stays within its limit',
-    errorRate,
-  ],
+    statement: 'the share of errors stays within its limit',
+    check: checkErrorRate,
+  },
 } as const;
 
-/** It has no clients. It judges the calls of an adapter, of a steady probe and of a user's workloads. */
+/**
+ * A workload that has only checkers, and no clients of its own. It checks the calls of the built-in clients (including
+ * their health probes) and the calls of a user's workloads.
+ */
 export const callClaims: TargetWorkload = {
   name: 'calls',
-  claims: Object.fromEntries(Object.entries(CLAIMS).map(([name, [schema]]) => [name, schema])),
-  createCheckers: (claims) =>
-    Object.entries(CLAIMS)
-      .filter(([name]) => name in claims)
-      .map(([name, [, claim, check]]): Checker => ({
-        name,
-        claim,
-        category: name === 'graceful-stop' ? 'safety' : 'calls',
-        begin: (_nodes, share) => {
-          const seen = share(Seen);
-          const hasCalls = () => [seen.calls.length > 0, 'no call was made'] as const;
-          return {
-            add: () => undefined,
-            evaluate: () => requireCoverage(check(seen, findBudgetMs(claims, name) ?? 0), hasCalls()),
-          };
-        },
-      })),
+  claims: Object.fromEntries(Object.entries(CLAIMS).map(([name, { schema }]) => [name, schema])),
+  createCheckers: (claims) => {
+    const claimsOfRun = Object.entries(CLAIMS).filter(([name]) => name in claims);
+    return claimsOfRun.map(([name, { statement, check }]): Checker => ({
+      name,
+      claim: statement,
+      category: name === 'graceful-stop' ? 'safety' : 'calls',
+      begin: (_nodes, getSharedState) => {
+        // All these checkers share one log, which receives the history's operations in their place.
+        const log = getSharedState(CallLog);
+        return {
+          add: () => undefined,
+          evaluate: () => {
+            // The limit is a time in ms, except for `error-rate`, where it is a fraction.
+            const limit = findBudgetMs(claims, name) ?? 0;
+            return requireCoverage(check(log, limit), [log.calls.length > 0, 'no call was made']);
+          },
+        };
+      },
+    }));
+  },
   open: () => null,
 };
 
-/** The calls that ended after the steady state was reached, and the times of the faults. */
-class Seen {
+/** The time during which a fault was active, on the history's clock. */
+interface FaultPeriod {
+  readonly kind: string;
+  readonly begunAt: number;
+  /** Infinity until the fault is healed. */
+  healedAt: number;
+}
+
+/** Collects the periods of the faults, and the calls that ended after the system had first become healthy. */
+class CallLog {
   readonly calls: Call[] = [];
-  readonly faults = new Map<number, { readonly kind: string; readonly from: number; to: number }>();
-  readonly #pairing = new CallTracker();
-  #isSteady = false;
+  readonly faultsById = new Map<number, FaultPeriod>();
+  readonly #tracker = new CallTracker();
+  #hasReachedSteadyState = false;
 
   add(op: Op): void {
-    const call = this.#pairing.add(op);
-    const operation = operationOf(call);
-    // A swap that sees another value has done its work.
-    if (this.#isSteady && call !== null && (isCustom(call) || operation !== null))
-      this.calls.push({ ...call, output: null, ...(operation?.isMismatch && { outcome: 'ok' }) });
-    if (LAB_EVENTS.mark.is(op) && op.value === 'steady') this.#isSteady = true;
+    this.#addCompletedCall(this.#tracker.add(op));
+    if (LAB_EVENTS.mark.is(op) && op.value === 'steady') this.#hasReachedSteadyState = true;
     if (!FAULT_EVENT.is(op)) return;
+
     const { id, phase, spec } = op.value;
-    if (phase === 'begun') this.faults.set(id, { kind: spec.kind, from: op.time, to: Infinity });
-    if (phase === 'lifted') Object.assign(this.faults.get(id) ?? {}, { to: op.time });
+    if (phase === 'begun') this.faultsById.set(id, { kind: spec.kind, begunAt: op.time, healedAt: Infinity });
+    if (phase === 'lifted') {
+      const fault = this.faultsById.get(id);
+      if (fault !== undefined) fault.healedAt = op.time;
+    }
+  }
+
+  /** @param call Null if the operation has not completed a call. */
+  #addCompletedCall(call: Call | null): void {
+    const adapterOperation = operationOf(call);
+    if (!this.#hasReachedSteadyState || call === null) return;
+    if (!isCustom(call) && adapterOperation === null) return;
+
+    // A compare-and-swap that finds an unexpected value has worked correctly, so it is not an error.
+    const outcome = adapterOperation?.isMismatch === true ? 'ok' : call.outcome;
+    // No checker here reads the output, so it is not kept.
+    this.calls.push({ ...call, output: null, outcome });
   }
 }
 
-function callsEnd({ calls, faults }: Seen, limitMs: number): Finding {
-  const violations = calls.flatMap((call) => {
-    const healedAt = [...faults.values()].flatMap(({ from, to }) => (from < call.endedAt ? to : []));
-    const ms = call.endedAt - Math.max(call.invokedAt, ...healedAt);
-    return ms > limitMs ? violation(call, `was still open after ${Math.round(ms)} ms without a fault`) : [];
-  });
+/** Checks that no call stays open for longer than the limit. Time before the last fault is healed does not count. */
+function checkCallsEnd({ calls, faultsById }: CallLog, limitMs: number): Finding {
+  const faults = [...faultsById.values()];
+  const violations: Violation[] = [];
+  for (const call of calls) {
+    const earlierFaults = faults.filter((fault) => fault.begunAt < call.endedAt);
+    const faultFreeSince = Math.max(call.invokedAt, ...earlierFaults.map((fault) => fault.healedAt));
+    const faultFreeMs = call.endedAt - faultFreeSince;
+    if (faultFreeMs > limitMs)
+      violations.push(
+        createViolation(call, `was still open after ${Math.round(faultFreeMs)} ms without a fault`),
+      );
+  }
   return createFinding(violations, `${calls.length} calls`);
 }
 
-function gracefulStop({ calls, faults }: Seen): Finding {
-  const { stops = [], others = [] } = Object.groupBy(faults.values(), ({ kind }) =>
-    kind === 'stop' ? 'stops' : 'others',
+/** Checks that the calls that were open at a graceful stop succeeded. Calls that overlap another fault are ignored. */
+function checkGracefulStop({ calls, faultsById }: CallLog): Finding {
+  const { stops = [], others: otherFaults = [] } = Object.groupBy(faultsById.values(), (fault) =>
+    fault.kind === 'stop' ? 'stops' : 'others',
   );
-  const open = calls.filter(
-    ({ invokedAt, endedAt }) =>
-      stops.some(({ from }) => invokedAt <= from - ARRIVAL_MS && endedAt >= from) &&
-      others.every(({ from, to }) => from > endedAt || to < invokedAt),
+  const wasOpenAtStop = (call: Call): boolean =>
+    stops.some(
+      (stop) => call.invokedAt <= stop.begunAt - MAX_ARRIVAL_DELAY_MS && call.endedAt >= stop.begunAt,
+    );
+  const overlapsOtherFault = (call: Call): boolean =>
+    otherFaults.some((fault) => fault.begunAt <= call.endedAt && fault.healedAt >= call.invokedAt);
+
+  const openCalls = calls.filter((call) => wasOpenAtStop(call) && !overlapsOtherFault(call));
+  const failedCalls = openCalls.filter((call) => call.outcome !== 'ok');
+  const violations = failedCalls.map((call) =>
+    createViolation(call, `began before the stop, and failed: ${call.error}`),
   );
-  const failed = open.filter(({ outcome }) => outcome !== 'ok');
-  return requireCoverage(
-    createFinding(
-      failed.map((call) => violation(call, `began before the stop, and failed: ${call.error}`)),
-      `${open.length} calls were open at a stop`,
-    ),
-    [open.length > 0, `no call had been open for ${ARRIVAL_MS} ms at a step \`stop\`; add a slow call`],
-  );
+
+  const finding = createFinding(violations, `${openCalls.length} calls were open at a stop`);
+  return requireCoverage(finding, [
+    openCalls.length > 0,
+    `no call had been open for ${MAX_ARRIVAL_DELAY_MS} ms at a step \`stop\`; add a slow call`,
+  ]);
 }
 
-function latency({ calls }: Seen, limitMs: number): Finding {
-  const slow = calls.filter((call) => msOf(call) > limitMs).toSorted((a, b) => msOf(b) - msOf(a));
-  const violations = slow.map((call) => violation(call, `took ${msOf(call)} ms`));
+/** Checks that no call exceeds the limit. The slowest call is reported first. */
+function checkLatency({ calls }: CallLog, limitMs: number): Finding {
+  const slowCalls = calls.filter((call) => getDurationMs(call) > limitMs);
+  const slowestFirst = slowCalls.toSorted((a, b) => getDurationMs(b) - getDurationMs(a));
+  const violations = slowestFirst.map((call) => createViolation(call, `took ${getDurationMs(call)} ms`));
   return createFinding(violations, `${calls.length} calls, limit ${limitMs} ms`);
 }
 
-function p99(seen: Seen, limitMs: number): Finding {
-  const ms = seen.calls.length === 0 ? 0 : quantile(seen.calls.map(msOf), 0.99);
-  const detail = `p99 of ${seen.calls.length} calls: ${ms} ms, limit ${limitMs} ms`;
-  return { ...(ms > limitMs ? latency(seen, limitMs) : createFinding([], '')), detail };
+/** Checks the 99th percentile of the calls' durations. If it exceeds the limit, the slowest calls are reported. */
+function checkP99Latency(log: CallLog, limitMs: number): Finding {
+  const p99Ms = log.calls.length === 0 ? 0 : quantile(log.calls.map(getDurationMs), 0.99);
+  const finding = p99Ms > limitMs ? checkLatency(log, limitMs) : createFinding([], '');
+  return { ...finding, detail: `p99 of ${log.calls.length} calls: ${p99Ms} ms, limit ${limitMs} ms` };
 }
 
-/** Its counterexamples are the kinds of error, the most frequent first. */
-function errorRate({ calls }: Seen, limit: number): Finding {
-  const failed = calls.filter(({ outcome }) => outcome !== 'ok');
-  const kinds = [...Map.groupBy(failed, ({ f, error }) => `${f} ${error?.replaceAll(/\d+/g, '')}`).values()];
-  const violations = kinds
-    .toSorted((a, b) => b.length - a.length)
-    .flatMap((all) =>
-      all.slice(0, 1).map((call) => violation(call, `failed ${all.length} times: ${call.error}`)),
-    );
-  const detail = `${failed.length} of ${calls.length} calls failed, limit ${Number((100 * limit).toFixed(6))} %`;
-  return { ...createFinding(failed.length > limit * calls.length ? violations : [], ''), detail };
+/** Checks the share of calls that did not succeed. Each kind of error is reported once, the most frequent first. */
+function checkErrorRate({ calls }: CallLog, maxErrorShare: number): Finding {
+  const failedCalls = calls.filter((call) => call.outcome !== 'ok');
+
+  // Errors are of the same kind if they come from the same function (`f`), and differ only in their numbers.
+  const callsByErrorKind = Map.groupBy(
+    failedCalls,
+    ({ f, error }) => `${f} ${error?.replaceAll(/\d+/g, '')}`,
+  );
+  const groupsByFrequency = [...callsByErrorKind.values()].toSorted((a, b) => b.length - a.length);
+  const violations = groupsByFrequency.map((group) => {
+    const firstCall = group[0] as Call;
+    return createViolation(firstCall, `failed ${group.length} times: ${firstCall.error}`);
+  });
+
+  const isLimitExceeded = failedCalls.length > maxErrorShare * calls.length;
+  const finding = createFinding(isLimitExceeded ? violations : [], '');
+  // The rounding removes floating-point noise from the percentage.
+  const limitPercent = Number((100 * maxErrorShare).toFixed(6));
+  return {
+    ...finding,
+    detail: `${failedCalls.length} of ${calls.length} calls failed, limit ${limitPercent} %`,
+  };
 }
 
-function msOf({ invokedAt, endedAt }: Call): number {
+function getDurationMs({ invokedAt, endedAt }: Call): number {
   return Math.round(endedAt - invokedAt);
 }
 
-function violation({ f, node, invokedAt }: Call, what: string): Violation {
-  return { what: `${f} at ${node} ${what}`, at: invokedAt, node };
+function createViolation(call: Call, problem: string): Violation {
+  return { what: `${call.f} at ${call.node} ${problem}`, at: call.invokedAt, node: call.node };
 }

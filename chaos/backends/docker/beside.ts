@@ -1,36 +1,46 @@
-/** Runs a script beside a container: in a helper container that sees all processes of the engine's machine. */
+/**
+ * Runs a script that can signal or trace the processes of a container from the outside. The script runs in a temporary
+ * helper container that shares the PID namespace of the Docker host. The lab uses this to crash a node, and to run
+ * strace on a node (./strace.ts).
+ */
 import type { ContainerRuntimeClient } from 'testcontainers';
 import { runOnce } from './engine.ts';
+import type { ContainerResult } from './engine.ts';
 import { FAULTS_IMAGE } from './image.ts';
 
 interface RunningContainer {
   readonly id: string;
-  /** The id of its first process on the engine's machine. */
+  /** The process id of the container's main process, as the Docker host sees it. */
   readonly pid: number;
 }
 
 /**
- * The bash script gets `$first` and `$pids`: the first process and all processes of the container. If the container
- * has ended when the script does, the output ends with the line `killed`.
+ * Runs a bash script with access to the processes of `container`. The script can use two variables: `$first` is the id
+ * of the container's main process, and `$pids` lists the ids of all its processes.
+ *
+ * If the container is no longer running when the script ends, the last line of the output is `killed`.
  */
 export function runBeside(
   engine: ContainerRuntimeClient,
   runId: string,
-  { id, pid }: RunningContainer,
+  container: RunningContainer,
   script: string,
-): ReturnType<typeof runOnce> {
-  // If the container has ended in the meantime, another process may have its process id.
-  const findProcesses = `first=${pid}
+): Promise<ContainerResult> {
+  const { id, pid } = container;
+
+  // A process belongs to the container if the name of its control group contains the container's id. The main process
+  // is checked too: if the container has exited in the meantime, another process may have the same process id.
+  const findProcessesScript = `first=${pid}
 grep -qs ${id} /proc/$first/cgroup || { echo 'its processes are in no control group of their own'; exit 1; }
 pids=$(grep -ls ${id} /proc/[0-9]*/cgroup | cut -d / -f 3 | xargs)`;
-  const reportEnd = `grep -qs ${id} /proc/$first/cgroup || echo killed`;
-  const tracing = script.includes('strace') ? ['SYS_PTRACE', 'DAC_READ_SEARCH'] : [];
+  const reportExitScript = `grep -qs ${id} /proc/$first/cgroup || echo killed`;
+  const tracingCapabilities = script.includes('strace') ? ['SYS_PTRACE', 'DAC_READ_SEARCH'] : [];
 
   return runOnce(engine, {
     runId,
     image: FAULTS_IMAGE,
-    script: `${findProcesses}\n(${script})\n${reportEnd}`,
-    capabilities: ['KILL', ...tracing],
+    script: `${findProcessesScript}\n(${script})\n${reportExitScript}`,
+    capabilities: ['KILL', ...tracingCapabilities],
     seesProcesses: true,
   });
 }

@@ -1,6 +1,7 @@
 /**
- * Clocks for nodes in containers, without a change of their image. A volume, filled from the image for network faults,
- * gives every node the library and holds the files that set its time.
+ * Gives each node in a container its own wall clock, so that a fault can make the clock jump or drift. The node's image
+ * does not change. Instead, the node mounts a volume and preloads libfaketime from it. The same volume holds one
+ * settings file per node, from which libfaketime reads the offset and the speed of that node's clock.
  */
 import type { ContainerRuntimeClient } from 'testcontainers';
 import { BackendUnavailableError } from '../../core/cluster.ts';
@@ -8,93 +9,123 @@ import type { NodeClock } from '../../core/cluster.ts';
 import { getRunLabels, runOnce } from './engine.ts';
 import { FAULTS_IMAGE } from './image.ts';
 
+/** The path at which a node must mount the volume from `createClockVolume`. */
 export const CLOCKS_DIRECTORY = '/lab';
-const CLOCK_LIBRARY = `${CLOCKS_DIRECTORY}/libfaketimeMT.so.1`;
+const CLOCK_LIBRARY_PATH = `${CLOCKS_DIRECTORY}/libfaketimeMT.so.1`;
 
-/** Throws BackendUnavailableError where the image does not have the library. */
+/** How often libfaketime reads its settings file. A new setting has no effect until the next read. */
+const SETTINGS_READ_INTERVAL_MS = 1_000;
+
+/** The uncertainty of reading a node's clock with a request, on a busy machine. */
+const MEASUREMENT_ERROR_MS = 100;
+const SAMPLES_PER_MEASUREMENT = 3;
+
+/** The parts of a container node that its clock needs. */
+interface ClockOwner {
+  readonly name: string;
+  /** When the node's process was created, in milliseconds since the epoch. */
+  readonly launchedAt: number;
+  /** Runs a shell script in the node's container. */
+  runInside(script: string): Promise<string>;
+}
+
+/**
+ * Creates a volume and copies libfaketime into it from the image that holds the lab's tools.
+ *
+ * @throws BackendUnavailableError if that image does not contain the library
+ */
 export async function createClockVolume(
   engine: ContainerRuntimeClient,
   runId: string,
   volume: string,
 ): Promise<void> {
   await engine.container.dockerode.createVolume({ Name: volume, Labels: getRunLabels(runId) });
-  const { code } = await runOnce(engine, {
+
+  const copyResult = await runOnce(engine, {
     runId,
     image: FAULTS_IMAGE,
-    // The nodes' user writes their clocks' files there.
+    // The volume is writable for all users, because the settings files are written from inside the nodes' containers.
     script: 'cp /usr/lib/*/faketime/libfaketimeMT.so.1 /volume && chmod 777 /volume',
     volume,
   });
-  if (code !== 0)
+  if (copyResult.code !== 0)
     throw new BackendUnavailableError(
       `${FAULTS_IMAGE} has no libfaketime`,
       'run scripts/bootstrap/base-image.sh',
     );
 }
 
-/** libfaketime reads its file once a second; until then the old clock goes on. */
-const CLOCK_READ_EVERY_MS = 1_000;
-
-/** Makes the node with this name run on its own clock; the monotonic clock stays the machine's. */
-export function getClockEnvironment(name: string): Readonly<Record<string, string>> {
+/** Returns the environment variables that give a node its own wall clock. The monotonic clock is not affected. */
+export function getClockEnvironment(nodeName: string): Readonly<Record<string, string>> {
   return {
-    LD_PRELOAD: CLOCK_LIBRARY,
-    FAKETIME_TIMESTAMP_FILE: `${CLOCKS_DIRECTORY}/${name}`,
-    FAKETIME_CACHE_DURATION: String(CLOCK_READ_EVERY_MS / 1000),
+    LD_PRELOAD: CLOCK_LIBRARY_PATH,
+    FAKETIME_TIMESTAMP_FILE: `${CLOCKS_DIRECTORY}/${nodeName}`,
+    FAKETIME_CACHE_DURATION: String(SETTINGS_READ_INTERVAL_MS / 1000),
     FAKETIME_DONT_FAKE_MONOTONIC: '1',
   };
 }
 
-/** Of reading a node's clock with a request, on a busy machine. */
-const ERROR_MS = 100;
-const SAMPLES = 3;
-
-interface ClockedNode {
-  readonly name: string;
-  /** when its process was created, ms since the epoch */
-  readonly launchedAt: number;
-  runInside(script: string): Promise<string>;
-}
-
 /**
- * The capability `clock` of a container that has `getClockEnvironment`.
- * @param timeOf asks the node for its time, ms since the epoch; null: it does not answer
+ * Creates the object that shifts and measures the clock of a node. The node's container must have the variables from
+ * `getClockEnvironment`.
+ *
+ * @param readNodeTime Returns the node's time in milliseconds since the epoch, or null if the node does not respond.
  */
-export function createFakedClock(node: ClockedNode, timeOf: () => Promise<number | null>): NodeClock {
+export function createFakedClock(node: ClockOwner, readNodeTime: () => Promise<number | null>): NodeClock {
   return {
-    errorMs: ERROR_MS,
-    lagMs: CLOCK_READ_EVERY_MS,
+    errorMs: MEASUREMENT_ERROR_MS,
+    lagMs: SETTINGS_READ_INTERVAL_MS,
     canDrift: true,
     shift: async (jumpMs, drift) => {
-      const [file, text] = [
-        `${CLOCKS_DIRECTORY}/${node.name}`,
-        faketime(jumpMs, drift, Date.now() - node.launchedAt),
-      ];
-      await node.runInside(`echo '${text}' > ${file}.draft && mv ${file}.draft ${file}`);
+      const file = `${CLOCKS_DIRECTORY}/${node.name}`;
+      const setting = faketime(jumpMs, drift, Date.now() - node.launchedAt);
+      // The file is replaced by a rename, so that libfaketime never reads a partly written file.
+      await node.runInside(`echo '${setting}' > ${file}.draft && mv ${file}.draft ${file}`);
     },
-    offsetMs: () => offsetOf(timeOf),
+    offsetMs: () => measureOffsetMs(readNodeTime),
   };
 }
 
 /**
- * The line for libfaketime's file. libfaketime applies a rate from the start of the process. The offset cancels the
- * drift up to now, so that the clock only begins to drift now.
+ * Formats the content of libfaketime's settings file, such as `+5.000 x1.010000`: an offset in seconds and a speed.
+ *
+ * libfaketime applies the speed to all the time since the process started, but the clock should begin to drift only
+ * now. The offset therefore subtracts the drift that libfaketime adds for the past.
+ *
+ * @param jumpMs How far ahead the clock is from now on.
+ * @param drift How many milliseconds the clock gains per millisecond.
  */
-export function faketime(jumpMs: number, drift: number, ageMs: number): string {
-  const offset = (jumpMs - drift * ageMs) / 1000;
-  const sign = offset < 0 ? '-' : '+';
-  // Always write a rate, or libfaketime keeps the previous one.
-  return `${sign}${Math.abs(offset).toFixed(3)} x${(1 + drift).toFixed(6)}`;
+export function faketime(jumpMs: number, drift: number, processAgeMs: number): string {
+  const pastDriftMs = drift * processAgeMs;
+  const offsetSeconds = (jumpMs - pastDriftMs) / 1000;
+  const sign = offsetSeconds < 0 ? '-' : '+';
+  const speed = 1 + drift;
+
+  // The speed is written even if it is 1, because libfaketime would otherwise keep the previous speed.
+  return `${sign}${Math.abs(offsetSeconds).toFixed(3)} x${speed.toFixed(6)}`;
 }
 
-/** Of a few answers, the quickest has the smallest error. @returns NaN if it does not answer */
-async function offsetOf(timeOf: () => Promise<number | null>): Promise<number> {
-  let best = { tookMs: Infinity, offMs: Number.NaN };
-  for (let sample = 0; sample < SAMPLES; sample += 1) {
-    const asked = Date.now();
-    const said = await timeOf();
-    const tookMs = Date.now() - asked;
-    if (said !== null && tookMs < best.tookMs) best = { tookMs, offMs: said - asked - tookMs / 2 };
+/**
+ * Measures how far the node's clock is ahead of the lab's clock. The function takes several samples and uses the sample
+ * with the shortest round trip, which has the smallest error.
+ *
+ * @returns NaN if the node never responds
+ */
+async function measureOffsetMs(readNodeTime: () => Promise<number | null>): Promise<number> {
+  let shortestRoundTripMs = Infinity;
+  let bestOffsetMs = Number.NaN;
+
+  for (let sample = 0; sample < SAMPLES_PER_MEASUREMENT; sample += 1) {
+    const requestedAt = Date.now();
+    const nodeTime = await readNodeTime();
+    const roundTripMs = Date.now() - requestedAt;
+
+    if (nodeTime !== null && roundTripMs < shortestRoundTripMs) {
+      shortestRoundTripMs = roundTripMs;
+      // Assume that the node read its clock halfway through the round trip.
+      bestOffsetMs = nodeTime - requestedAt - roundTripMs / 2;
+    }
   }
-  return best.offMs;
+
+  return bestOffsetMs;
 }

@@ -1,88 +1,153 @@
-/** Creates a container like one that compose made. Compose itself cannot give one replica settings of its own. */
+/**
+ * Creates a copy of a container with some changes, such as another image or further environment variables. The lab
+ * needs this because Docker Compose cannot give one replica of a service its own settings.
+ */
 import { isDeepStrictEqual } from 'node:util';
 import type { ContainerRuntimeClient } from 'testcontainers';
 import type { Container, ContainerInspection } from './engine.ts';
 
+/** The ways in which a clone differs from the original container. */
 export interface ContainerChanges {
-  /** default: the original's, which must be gone by then */
+  /** The name of the clone. By default the clone takes the name of the original, which must have been removed first. */
   readonly name?: string;
   readonly image?: string;
   readonly entrypoint?: readonly string[];
   readonly command?: readonly string[];
-  /** added to the original's */
+  /** Environment variables that are added to the variables of the original. */
   readonly env?: Readonly<Record<string, string>>;
-  /** added to the original's */
+  /** Labels that are added to the labels of the original. */
   readonly labels?: Readonly<Record<string, string>>;
-  /** by path in the container: the volume that is mounted there instead */
+  /** Maps a path in the container to the volume to mount there. The volume replaces any original mount at that path. */
   readonly volumes?: Readonly<Record<string, string>>;
 }
 
-const ANONYMOUS_VOLUME = /^[0-9a-f]{64}:/;
+type ContainerConfig = Partial<ContainerInspection['Config']>;
 
-/** The clone does not run yet. Its anonymous volumes are new. */
+/** Matches a bind (`source:target`) whose source is an anonymous volume. Such a volume is named by 64 hex digits. */
+const ANONYMOUS_VOLUME_BIND = /^[0-9a-f]{64}:/;
+
+/** Creates a clone of the container, but does not start it. The clone gets new, empty anonymous volumes. */
 export async function cloneContainer(
   engine: ContainerRuntimeClient,
   original: ContainerInspection,
   changes: ContainerChanges,
 ): Promise<Container> {
   const { dockerode } = engine.container;
-  const oldName = original.Name.slice(1);
-  const { name = oldName, image, entrypoint, command, env = {}, labels, volumes = {} } = changes;
-  const config =
-    image === undefined
-      ? original.Config
-      : withoutDefaults(original.Config, (await dockerode.getImage(original.Image).inspect()).Config);
-  const { Binds, Mounts } = original.HostConfig;
-  // Podman lists an anonymous volume as a bind. Given by its name, it would outlive the clone.
-  const { anonymous = [], named = [] } = Object.groupBy(Binds ?? [], (bind) =>
-    ANONYMOUS_VOLUME.test(bind) ? 'anonymous' : 'named',
-  );
-  const anonymousMounts = anonymous.map((bind) => ({
-    Type: 'volume' as const,
-    Source: '',
-    Target: bind.split(':')[1] ?? '',
-  }));
-  const stays = (target = ''): boolean => !Object.hasOwn(volumes, target);
-  const networks = Object.entries(original.NetworkSettings.Networks).map(([network, joined]) => {
-    const aliases = (joined.Aliases ?? []) as readonly string[];
-    const Aliases = aliases.filter((alias) => alias !== oldName && !original.Id.startsWith(alias));
-    return [network, { Aliases, IPAMConfig: joined.IPAMConfig as object }] as const;
-  });
+  // The engine reports a container's name with a leading slash.
+  const originalName = original.Name.slice(1);
+  const { name = originalName, image, entrypoint, command, env = {}, labels, volumes = {} } = changes;
+
+  let config: ContainerConfig = original.Config;
+  if (image !== undefined) {
+    const originalImage = await dockerode.getImage(original.Image).inspect();
+    config = removeImageDefaults(original.Config, originalImage.Config);
+  }
+
+  const overrides: { Hostname?: string; Entrypoint?: string[]; Cmd?: string[] } = {};
+  // An empty host name makes the engine choose a new host name for the clone.
+  if (name !== originalName) overrides.Hostname = '';
+  if (entrypoint !== undefined) overrides.Entrypoint = [...entrypoint];
+  if (command !== undefined) overrides.Cmd = [...command];
+
   return dockerode.createContainer({
     ...config,
     name,
     Image: image ?? original.Config.Image,
-    ...(name !== oldName && { Hostname: '' }),
-    ...(entrypoint !== undefined && { Entrypoint: [...entrypoint] }),
-    ...(command !== undefined && { Cmd: [...command] }),
-    Env: [
-      ...(config.Env ?? []).filter((line) => !Object.hasOwn(env, line.split('=', 1)[0] ?? '')),
-      ...Object.entries(env).map((pair) => pair.join('=')),
-    ],
+    ...overrides,
+    Env: mergeEnvironment(config.Env ?? [], env),
     Labels: { ...config.Labels, ...labels },
-    HostConfig: {
-      ...original.HostConfig,
-      Binds: named.filter((bind) => stays(bind.split(':')[1])),
-      Mounts: [
-        ...[...(Mounts ?? []), ...anonymousMounts].filter(({ Target }) => stays(Target)),
-        ...Object.entries(volumes).map(([Target, Source]) => ({ Type: 'volume' as const, Source, Target })),
-      ],
-    },
-    NetworkingConfig: { EndpointsConfig: Object.fromEntries(networks) },
+    HostConfig: createHostConfig(original, volumes),
+    NetworkingConfig: { EndpointsConfig: createNetworkEndpoints(original, originalName) },
   });
 }
 
-type Config = Partial<ContainerInspection['Config']>;
+/**
+ * Removes the settings that came from the original image. The engine has merged these settings into the container's
+ * configuration, where they would override the defaults of the clone's new image.
+ */
+function removeImageDefaults(
+  config: ContainerConfig,
+  imageConfig: Pick<ContainerConfig, 'Env' | 'Labels'>,
+): ContainerConfig {
+  const imageVariables = imageConfig.Env ?? [];
+  const containerVariables = config.Env ?? [];
 
-/** The engine has merged the image's settings into the container's. Another image must bring its own. */
-function withoutDefaults(config: Config, image: Pick<Config, 'Env' | 'Labels'>): Config {
-  const own = <T extends object>(all: T, defaults: object): Partial<T> =>
-    Object.fromEntries(
-      Object.entries(all).filter(([key, value]) => !isDeepStrictEqual(value, Reflect.get(defaults, key))),
-    ) as Partial<T>;
   return {
-    ...own(config, image),
-    Env: (config.Env ?? []).filter((line) => image.Env?.includes(line) !== true),
-    Labels: own(config.Labels ?? {}, image.Labels ?? {}) as Record<string, string>,
+    ...omitDefaultValues(config, imageConfig),
+    Env: containerVariables.filter((variable) => !imageVariables.includes(variable)),
+    Labels: omitDefaultValues(config.Labels ?? {}, imageConfig.Labels ?? {}) as Record<string, string>,
   };
+}
+
+/** Returns the properties of `values` that differ from the property of the same name in `defaults`. */
+function omitDefaultValues<T extends object>(values: T, defaults: object): Partial<T> {
+  const changedEntries = Object.entries(values).filter(
+    ([key, value]) => !isDeepStrictEqual(value, Reflect.get(defaults, key)),
+  );
+  return Object.fromEntries(changedEntries) as Partial<T>;
+}
+
+/** Adds variables to a list of `NAME=value` lines. An added variable replaces an original variable of the same name. */
+function mergeEnvironment(
+  originalLines: readonly string[],
+  addedVariables: Readonly<Record<string, string>>,
+): string[] {
+  const keptLines = originalLines.filter((line) => {
+    const [variableName = ''] = line.split('=', 1);
+    return !Object.hasOwn(addedVariables, variableName);
+  });
+  const addedLines = Object.entries(addedVariables).map((nameAndValue) => nameAndValue.join('='));
+  return [...keptLines, ...addedLines];
+}
+
+/** Copies the host configuration of the original, and mounts the given volumes in place of the original's mounts. */
+function createHostConfig(
+  original: ContainerInspection,
+  volumesByPath: Readonly<Record<string, string>>,
+): ContainerInspection['HostConfig'] {
+  const isPathReplaced = (containerPath: string): boolean => Object.hasOwn(volumesByPath, containerPath);
+  const binds = original.HostConfig.Binds ?? [];
+
+  // Podman lists an anonymous volume as a bind with a generated name. If the clone mounted the volume by that name, the
+  // volume would not be removed with the clone. A mount without a source creates a new anonymous volume instead.
+  const { anonymous: anonymousBinds = [], named: namedBinds = [] } = Object.groupBy(binds, (bind) =>
+    ANONYMOUS_VOLUME_BIND.test(bind) ? 'anonymous' : 'named',
+  );
+  const anonymousMounts = anonymousBinds.map((bind) => ({
+    Type: 'volume' as const,
+    Source: '',
+    Target: getBindTarget(bind),
+  }));
+
+  const originalMounts = original.HostConfig.Mounts ?? [];
+  const keptMounts = [...originalMounts, ...anonymousMounts].filter((mount) => !isPathReplaced(mount.Target));
+  const replacementMounts = Object.entries(volumesByPath).map(([containerPath, volume]) => ({
+    Type: 'volume' as const,
+    Source: volume,
+    Target: containerPath,
+  }));
+
+  return {
+    ...original.HostConfig,
+    Binds: namedBinds.filter((bind) => !isPathReplaced(getBindTarget(bind))),
+    Mounts: [...keptMounts, ...replacementMounts],
+  };
+}
+
+/** Returns the path in the container from a bind of the form `source:target[:options]`. */
+function getBindTarget(bind: string): string {
+  return bind.split(':')[1] ?? '';
+}
+
+/**
+ * Returns the settings with which the clone joins the networks of the original, by network name. The clone keeps all
+ * DNS aliases except the name and the short id of the original.
+ */
+function createNetworkEndpoints(original: ContainerInspection, originalName: string) {
+  const entries = Object.entries(original.NetworkSettings.Networks).map(([networkName, endpoint]) => {
+    const aliases = (endpoint.Aliases ?? []) as readonly string[];
+    const keptAliases = aliases.filter((alias) => alias !== originalName && !original.Id.startsWith(alias));
+    return [networkName, { Aliases: keptAliases, IPAMConfig: endpoint.IPAMConfig as object }] as const;
+  });
+  return Object.fromEntries(entries);
 }

@@ -1,7 +1,14 @@
 /**
- * A compose project as a cluster, which a target extends with what it knows about its nodes. Testcontainers starts
- * the project. A side container per container shares its network namespace, for faults and probes. The engine's events
- * report starts and exits that the lab did not cause.
+ * Runs a Docker Compose project as a cluster into which the lab can inject faults. `ComposeCluster` starts and removes
+ * the project, and follows the Docker engine's events to notice starts and exits that the lab did not cause. Each
+ * target (a system under test) extends the class, and decides which of the containers are its nodes.
+ *
+ * This is the main file of the backend for containers. Read these files next:
+ *
+ * - ./node.ts starts, stops and freezes one container.
+ * - ./sidecar.ts is the helper container that shares a node's network namespace, to inject faults and send probes.
+ * - ./network-rules.ts and ./network/ implement the network faults.
+ * - ./engine.ts connects to the engine, and removes the resources of a run.
  */
 import assert from 'node:assert/strict';
 import path from 'node:path';
@@ -16,6 +23,7 @@ import { compose, composeError, writeComposeFile } from './compose.ts';
 import type { ComposeProject } from './compose.ts';
 import { Disks } from './disks.ts';
 import { NUMBER_LABEL, PROJECT_LABEL, removeRun, SERVICE_LABEL } from './engine.ts';
+import type { ContainerInspection } from './engine.ts';
 import { detectEngineFeatures } from './engine-features.ts';
 import type { EngineFeatures } from './engine-features.ts';
 import { watchContainers } from './events.ts';
@@ -25,62 +33,96 @@ import { networkOf } from './network/network.ts';
 import { ContainerNode } from './node.ts';
 import { registerWithRyuk } from './ryuk.ts';
 
-/** A container of the project. */
+/** One container of a service of the Compose project. */
 export interface Replica {
+  /** The id of the container. */
   readonly id: string;
   readonly serviceName: string;
-  /** from 1 */
+  /** The number of the replica within its service, starting at 1. */
   readonly number: number;
   readonly image: string;
 }
 
 export interface UpOptions {
-  /** compose files that run as they are */
+  /** The paths of Compose files that are used unchanged. */
   readonly files: readonly string[];
-  /** a further compose file, as JSON; it must give everything the run's labels */
+  /**
+   * The content of a further Compose file, which is applied last. It must put the labels from `getRunLabels` on every
+   * resource, so that the clean-up finds them.
+   */
   readonly override: ComposeProject;
-  /** for the variables in the files */
+  /** The values of the variables that the Compose files use. */
   readonly env: Readonly<Record<string, string>>;
-  /** replicas by service, as `--scale` */
+  /** The number of replicas by service name, as in Compose's option `--scale`. */
   readonly scale?: Readonly<Record<string, number>>;
-  /** compose builds the images first */
+  /** Whether Compose builds the images before it creates the containers. Default: false. */
   readonly builds?: boolean;
-  /** The containers exist, and none has run. The place to call `recreate` of a node. */
+  /**
+   * Called when all containers have been created and none has started. This is the time to call a node's `recreate`.
+   */
   readonly beforeStart?: () => Promise<void>;
   /**
-   * Rules are in force, and must be there before the first connection. These services start before all others, and the
-   * others get their rules as soon as the engine reports their start.
+   * The services to start before all others. Set this option if firewall rules are already active, and must be loaded
+   * before the first connection to these services. The other services get their rules as soon as the engine reports
+   * their start.
    */
   readonly first?: readonly string[] | undefined;
-  /** when a node has started; default: as soon as it runs */
+  /** Creates the condition under which a node counts as started. By default, a node has started as soon as it runs. */
   readonly waitFor?: () => WaitStrategy;
   readonly signal?: AbortSignal | undefined;
 }
 
-const START_LIMIT_MS = 60_000;
-const SUPERVISE_EVERY_MS = 250;
-const BUILD_PROJECT = 'aethel-target';
+/** A replica together with its network mode. */
+interface ProjectContainer extends Replica {
+  /** The id of the container whose network namespace this container has joined, or undefined if it has joined none. */
+  readonly joinedContainerId: string | undefined;
+  readonly hasOwnNetwork: boolean;
+}
+
+/** The arguments that all Compose commands of one start have in common. */
+interface ComposeInvocation {
+  readonly files: string[];
+  readonly env: Record<string, string>;
+  /** The flags of `docker compose up`. */
+  readonly upFlags: readonly string[];
+}
+
+const START_TIMEOUT_MS = 60_000;
+
+/** How often the lab checks whether it must give up a start that is in progress. */
+const START_CHECK_INTERVAL_MS = 250;
+
+/**
+ * The project name under which images are built. Compose labels an image with the name of its project, so with the
+ * run's own project name, every run would leave a new image behind.
+ */
+const BUILD_PROJECT_NAME = 'aethel-target';
 
 export abstract class ComposeCluster<Node extends ContainerNode = ContainerNode> implements Cluster {
   readonly backend = 'containers';
   readonly engine: ContainerRuntimeClient;
   readonly runId: string;
-  /** compose's name for it */
+  /** The name of the Compose project. */
   readonly project: string;
+  /** The firewall rules of the active network faults. Each network namespace gets them through its owning container. */
   readonly rules: NetworkRules = new NetworkRules(() =>
-    this.#containers.filter((one) => one.networkOwner === one),
+    this.#allContainers.filter((container) => container.networkOwner === container),
   );
   readonly disks: Disks;
+  /** The names by which faults refer to the nodes' ports, such as `http`. */
   abstract readonly portRoles: readonly string[];
+  /** The nodes of the target. */
   protected members: Node[] = [];
-  /** The project's other containers. A cut must reach them too. */
-  #unlisted: readonly ContainerNode[] = [];
+  /** The containers of the project that the target does not list as nodes. A partition must apply to them too. */
+  #unlistedContainers: readonly ContainerNode[] = [];
   #replicas: readonly Replica[] = [];
   #features: EngineFeatures | undefined;
+  /** The separate process that undoes the faults if the lab is killed. */
   #reaper: Reaper | null = null;
-  #unwatch: (() => void) | undefined;
+  #stopWatchingEvents: (() => void) | undefined;
+  /** Whether the containers were already running, instead of being started by the lab. See `adopt`. */
   #isAdopted = false;
-  #closed: Promise<CloseReport> | null = null;
+  #closeResult: Promise<CloseReport> | null = null;
 
   constructor(engine: ContainerRuntimeClient, runId: string, project = `aethel-lab-${runId}`) {
     this.engine = engine;
@@ -98,221 +140,347 @@ export abstract class ComposeCluster<Node extends ContainerNode = ContainerNode>
     return this.#features;
   }
 
-  /** The names of the images that the nodes started with. */
+  /** The names of the images with which the nodes were started. */
   get images(): readonly string[] {
-    const services = new Set(this.members.map(({ serviceName }) => serviceName));
-    return [
-      ...new Set(
-        this.#replicas.flatMap(({ serviceName, image }) => (services.has(serviceName) ? image : [])),
-      ),
-    ];
+    const nodeServices = new Set(this.members.map((node) => node.serviceName));
+    const nodeReplicas = this.#replicas.filter((replica) => nodeServices.has(replica.serviceName));
+    const imageNames = new Set(nodeReplicas.map((replica) => replica.image));
+    return [...imageNames];
   }
 
+  /** The factory of the network faults that this cluster supports. */
   get network(): Network {
     const hooks = this.createNetworkHooks();
-    const findUnsupportedReason: NetworkHooks['findUnsupportedReason'] = (spec) =>
-      (spec['how'] === 'reset' ? this.features.missing.reset : null) ??
-      hooks.findUnsupportedReason?.(spec) ??
-      null;
+    const findUnsupportedReason: NetworkHooks['findUnsupportedReason'] = (spec) => {
+      // A partition that resets connections needs a kernel module that may be missing.
+      const needsReset = spec['how'] === 'reset';
+      const engineReason = needsReset ? this.features.missing.reset : null;
+      return engineReason ?? hooks.findUnsupportedReason?.(spec) ?? null;
+    };
     return networkOf(this.rules, { ...hooks, findUnsupportedReason });
   }
 
-  explainMissingCapability(capability: Capability, _names?: readonly string[]): string | null {
-    return capability === 'disk' ? this.disks.lack : (this.features.missing[capability] ?? null);
+  /**
+   * Returns the reason why a capability, such as freezing a node, is not available. Returns null if it is available.
+   */
+  explainMissingCapability(capability: Capability, _nodeNames?: readonly string[]): string | null {
+    if (capability === 'disk') return this.disks.lack;
+    return this.features.missing[capability] ?? null;
   }
 
-  refuseOtherDiskUsers(names: readonly string[]): Promise<void> {
-    return this.disks.refuseOtherUsers(this.members.filter(({ name }) => names.includes(name)));
+  /** Rejects with a FaultError if any other running container uses a disk of the named nodes. */
+  refuseOtherDiskUsers(nodeNames: readonly string[]): Promise<void> {
+    const namedNodes = this.members.filter((node) => nodeNames.includes(node.name));
+    return this.disks.refuseOtherUsers(namedNodes);
   }
 
-  /** Removes everything that has the run's labels, and checks that it is gone. Idempotent; never throws. */
+  /** Removes every resource that has the run's labels, and checks that they are gone. Idempotent, and never throws. */
   close(): Promise<CloseReport> {
-    this.#closed ??= (async () => {
-      if (this.#isAdopted) await this.#healAll();
-      this.#unwatch?.();
-      this.rules.close();
-      await Promise.allSettled(this.#containers.map((node) => node.abandon()));
-      return removeRun(this.engine, this.runId, this.#reaper);
-    })();
-    return this.#closed;
+    this.#closeResult ??= this.#tearDown();
+    return this.#closeResult;
   }
 
-  /** @param replicas in the order of their numbers. @returns those that are nodes */
+  /**
+   * Creates a node for each replica that the target treats as a node.
+   *
+   * @param replicas The containers of the project, in the order of their replica numbers.
+   */
   protected abstract createNodes(replicas: readonly Replica[]): Node[];
 
+  /** A subclass overrides this method to adapt the network faults to its target. */
   protected createNetworkHooks(): NetworkHooks {
     return {};
   }
 
-  /** Starts the project. Call `close` also when this fails. @throws BadFileError, or the signal's reason */
+  /**
+   * Creates and starts the containers of the project. The caller must call `close` even if this method fails.
+   *
+   * @throws BadFileError if Compose fails, or the signal's reason if the start is aborted
+   */
   protected async up(options: UpOptions): Promise<void> {
-    const { scale = {}, builds = false, first, waitFor, signal } = options;
-    const hasRyuk = await registerWithRyuk(this.engine, this.runId);
+    const isRyukAvailable = await registerWithRyuk(this.engine, this.runId);
     this.#reaper = Reaper.start('containers', this.runId);
     this.#features = await detectEngineFeatures(this.engine, this.runId);
-    // Tunnels replace ports that are not local. If the engine reported such a port late, testcontainers would give up.
-    const override = writeComposeFile(options.override, { publishesTcp: this.#features.hasLocalPorts });
+
+    // If published ports are not reachable on the lab's loopback interface, the lab uses tunnels instead. TCP ports are
+    // then not published at all, because the engine may report them late, which makes testcontainers give up.
+    const overrideFile = writeComposeFile(options.override, { publishesTcp: this.#features.hasLocalPorts });
     try {
-      const files = [...options.files, ...override.files];
-      // With the user's COMPOSE_PROJECT_NAME, compose would replace the user's project.
-      const env = { ...options.env, ...override.env, COMPOSE_PROJECT_NAME: this.project };
-      const args = ['-p', this.project, ...files.flatMap((file) => ['-f', file])];
-      const flags = ['--no-build', ...Object.entries(scale).flatMap((one) => ['--scale', one.join('=')])];
-      // Compose labels an image with the name of its project. With the run's name, each run would leave a new image.
-      if (builds)
-        await compose([...args.with(1, BUILD_PROJECT), 'build'], { env, ...(signal && { signal }) });
-      // Not abortable: the engine would go on creating containers after an interrupt, and the clean-up would miss them.
-      await compose([...args, 'up', '--no-start', '--quiet-pull', ...flags], { env });
-      await this.#find({ hasUnlisted: true });
+      const scaleEntries = Object.entries(options.scale ?? {});
+      const scaleFlags = scaleEntries.flatMap((serviceAndCount) => ['--scale', serviceAndCount.join('=')]);
+      const invocation: ComposeInvocation = {
+        files: [...options.files, ...overrideFile.files],
+        // If the user's own COMPOSE_PROJECT_NAME were inherited, Compose would replace the user's project.
+        env: { ...options.env, ...overrideFile.env, COMPOSE_PROJECT_NAME: this.project },
+        upFlags: ['--no-build', ...scaleFlags],
+      };
+
+      await this.#createContainers(invocation, options);
+      await this.#discoverContainers({ includesUnlisted: true });
       await options.beforeStart?.();
-      if (first !== undefined) {
-        // Not with their own `start`: that pauses them, which the engine takes for a failed health check.
-        const leaves = this.members.filter(({ serviceName }) => first.includes(serviceName));
-        await allOrFirstError(leaves.map(({ id }) => this.engine.container.getById(id).start()));
-        await this.#follow();
-      }
-      signal?.throwIfAborted();
-      const { DockerComposeEnvironment, Wait } = await import('testcontainers');
-      const environment = new DockerComposeEnvironment(path.dirname(files[0] ?? ''), files)
-        .withProjectName(this.project)
-        .withEnvironment(env)
-        .withClientOptions({ commandOptions: ['--no-recreate', ...flags] })
-        .withAutoCleanup(hasRyuk)
-        .withStartupTimeout(START_LIMIT_MS)
-        .withDefaultWaitStrategy(Wait.forAll([]));
-      if (waitFor !== undefined)
-        for (const { serviceName, number } of this.#replicas)
-          if (this.members.some((node) => node.serviceName === serviceName))
-            environment.withWaitStrategy(`${serviceName}-${number}`, waitFor());
-      await this.#start(environment, options);
+      if (options.first !== undefined) await this.#startFirstServices(options.first);
+      options.signal?.throwIfAborted();
+
+      const environment = await this.#createComposeEnvironment(invocation, options, isRyukAvailable);
+      await this.#startContainers(environment, options);
     } finally {
-      override[Symbol.dispose]();
+      overrideFile[Symbol.dispose]();
     }
-    await this.#follow();
+
+    await this.#trackContainers();
   }
 
   /**
-   * Takes containers that already run. The lab may be one of the project's services, so cuts spare the unlisted ones.
-   * @param containers their ids, by service; default: those of the project. @throws BadFileError
+   * Uses containers that are already running, instead of starting the project. Partitions then affect only the nodes
+   * and not the project's other containers, because the lab itself may run in one of those containers.
+   *
+   * @param containerIdsByService The containers to use. By default, the running containers of the project are used.
+   * @throws BadFileError if a given container is not running or is not suitable for faults
    */
-  protected async adopt(containers?: Readonly<Record<string, readonly string[]>>): Promise<void> {
+  protected async adopt(containerIdsByService?: Readonly<Record<string, readonly string[]>>): Promise<void> {
     this.#reaper = Reaper.start('containers', this.runId);
     this.#features = await detectEngineFeatures(this.engine, this.runId);
-    if (containers === undefined) await this.#find({ hasUnlisted: false });
-    else {
-      const found = Object.entries(containers).flatMap(([serviceName, ids]) =>
-        ids.map(async (id, i): Promise<Replica> => {
-          const info = await this.engine.container
-            .getById(id)
-            .inspect()
-            .catch(() => null);
-          if (info?.State.Running !== true)
-            throw new BadFileError(`the container ${id} of ${serviceName} does not run`);
-          if (
-            info.HostConfig.AutoRemove === true ||
-            /^(host$|container:)/.test(info.HostConfig.NetworkMode ?? '')
-          )
-            throw new BadFileError(
-              `${serviceName} must have a network of its own, and must not be removed when it stops`,
-            );
-          return { id: info.Id, serviceName, number: i + 1, image: info.Config.Image };
-        }),
+
+    let eventFilters: Record<string, string[]> | undefined;
+    if (containerIdsByService === undefined) {
+      await this.#discoverContainers({ includesUnlisted: false });
+    } else {
+      const pendingReplicas = Object.entries(containerIdsByService).flatMap(([serviceName, ids]) =>
+        ids.map((id, index) => this.#inspectAdoptedReplica(id, serviceName, index + 1)),
       );
-      this.#replicas = await Promise.all(found);
+      this.#replicas = await Promise.all(pendingReplicas);
       this.members = this.createNodes(this.#replicas);
+      eventFilters = { container: this.#replicas.map((replica) => replica.id) };
     }
+
     this.#isAdopted = true;
-    await this.#follow(containers && { container: this.#replicas.map(({ id }) => id) });
+    await this.#trackContainers(eventFilters);
   }
 
-  /** Adopted containers stay, so they must be as before. */
-  async #healAll(): Promise<void> {
-    await this.rules.withdrawAll().catch(() => undefined);
-    // The state may not show a freeze that is under way. Both calls wait for it, and do nothing if they need not.
-    await Promise.allSettled(this.members.map((node) => node.thaw().then(() => node.start())));
+  get #allContainers(): readonly ContainerNode[] {
+    return [...this.members, ...this.#unlistedContainers];
   }
 
-  get #containers(): readonly ContainerNode[] {
-    return [...this.members, ...this.#unlisted];
+  /** Builds the images if the options request it, and creates the containers without starting them. */
+  async #createContainers(invocation: ComposeInvocation, options: UpOptions): Promise<void> {
+    const { files, env, upFlags } = invocation;
+    const fileArguments = files.flatMap((file) => ['-f', file]);
+    const getProjectArguments = (projectName: string): string[] => ['-p', projectName, ...fileArguments];
+
+    if (options.builds === true) {
+      const buildArguments = [...getProjectArguments(BUILD_PROJECT_NAME), 'build'];
+      await compose(buildArguments, { env, signal: options.signal });
+    }
+
+    // This command gets no abort signal. After an interrupt, the engine would go on creating containers, and the
+    // clean-up would miss them.
+    const upArguments = [
+      ...getProjectArguments(this.project),
+      'up',
+      '--no-start',
+      '--quiet-pull',
+      ...upFlags,
+    ];
+    await compose(upArguments, { env });
   }
 
-  #list(all: boolean) {
-    const filters = { label: [`${PROJECT_LABEL}=${this.project}`] };
-    return this.engine.container.dockerode.listContainers({ all, filters });
+  /** Starts the nodes of these services, and waits until their firewall rules are loaded. */
+  async #startFirstServices(serviceNames: readonly string[]): Promise<void> {
+    const firstNodes = this.members.filter((node) => serviceNames.includes(node.serviceName));
+
+    // The containers are started directly through the engine. `ContainerNode.start` would pause them while it loads the
+    // rules, and the engine treats a pause as a failed health check.
+    await allOrFirstError(firstNodes.map((node) => this.engine.container.getById(node.id).start()));
+    await this.#trackContainers();
   }
 
-  async #find({ hasUnlisted }: { readonly hasUnlisted: boolean }): Promise<void> {
-    // Podman's list of containers lacks their network mode.
-    const listed = await this.#list(hasUnlisted);
-    const inspections = await Promise.all(
-      listed.map(({ Id }) => this.engine.container.getById(Id).inspect()),
+  /** Configures testcontainers to start the containers that `#createContainers` has created. */
+  async #createComposeEnvironment(
+    invocation: ComposeInvocation,
+    options: UpOptions,
+    isRyukAvailable: boolean,
+  ): Promise<DockerComposeEnvironment> {
+    const { files, env, upFlags } = invocation;
+    const { waitFor } = options;
+
+    const { DockerComposeEnvironment, Wait } = await import('testcontainers');
+    const projectDirectory = path.dirname(files[0] ?? '');
+    const environment = new DockerComposeEnvironment(projectDirectory, files)
+      .withProjectName(this.project)
+      .withEnvironment(env)
+      .withClientOptions({ commandOptions: ['--no-recreate', ...upFlags] })
+      .withAutoCleanup(isRyukAvailable)
+      .withStartupTimeout(START_TIMEOUT_MS)
+      // An empty list of conditions means that testcontainers does not wait for a container.
+      .withDefaultWaitStrategy(Wait.forAll([]));
+
+    if (waitFor !== undefined) {
+      for (const { serviceName, number } of this.#replicas) {
+        const isNodeService = this.members.some((node) => node.serviceName === serviceName);
+        if (isNodeService) environment.withWaitStrategy(`${serviceName}-${number}`, waitFor());
+      }
+    }
+
+    return environment;
+  }
+
+  /** Starts all containers through testcontainers, and waits until they have started. */
+  async #startContainers(environment: DockerComposeEnvironment, options: UpOptions): Promise<void> {
+    // After a failure, testcontainers removes the containers together with their logs, so the lab records the logs.
+    const recordingStoppers = await Promise.all(this.members.map((node) => node.recordLogs()));
+
+    const pendingFailure = environment.up().then(
+      () => null,
+      (error: unknown) => composeError(errorMessage(error)),
     );
-    const found = inspections
-      .map(({ Id, Config, HostConfig: { NetworkMode = '' } }) => ({
-        id: Id,
-        serviceName: Config.Labels[SERVICE_LABEL] ?? '',
-        number: Number(Config.Labels[NUMBER_LABEL]),
-        image: Config.Image,
-        joined: /^container:(.*)/.exec(NetworkMode)?.[1],
-        hasNetwork: !/^(none$|container:)/.test(NetworkMode),
-      }))
-      .toSorted((a, b) => a.number - b.number);
-    this.#replicas = found;
-    this.members = this.createNodes(found);
-    this.#unlisted = found
-      .filter(
-        ({ id, hasNetwork }) => hasUnlisted && hasNetwork && !this.members.some((node) => node.id === id),
-      )
-      .map(
-        ({ id, serviceName, number }) =>
-          new ContainerNode(this, {
-            id,
-            serviceName,
-            name: `${serviceName}-${number}`,
-            ports: {},
-            isUnlisted: true,
-          }),
+    for (;;) {
+      const outcome = await Promise.race([pendingFailure, delay(START_CHECK_INTERVAL_MS, 'waiting')]);
+      if (outcome !== 'waiting') break;
+      await this.#cancelStartIfNecessary(options);
+    }
+
+    const failure = await pendingFailure;
+    const shouldKeepLogs = failure !== null;
+    for (const stopRecording of recordingStoppers) stopRecording(shouldKeepLogs);
+
+    options.signal?.throwIfAborted();
+    if (failure !== null) throw failure;
+  }
+
+  /**
+   * Makes testcontainers give up if the start was aborted, or if a container keeps restarting. Testcontainers cannot be
+   * interrupted and would wait until its timeout, but it does give up when a container has exited.
+   */
+  async #cancelStartIfNecessary(options: UpOptions): Promise<void> {
+    const summaries = await this.#listProjectContainers({ includesStopped: false }).catch(() => []);
+
+    for (const summary of summaries) {
+      const isAborted = options.signal?.aborted === true;
+      const isStuckRestarting = options.waitFor !== undefined && summary.State === 'restarting';
+      if (isAborted || isStuckRestarting) {
+        const container = this.engine.container.getById(summary.Id);
+        await container.kill().catch(() => undefined);
+      }
+    }
+  }
+
+  #listProjectContainers({ includesStopped }: { readonly includesStopped: boolean }) {
+    const filters = { label: [`${PROJECT_LABEL}=${this.project}`] };
+    return this.engine.container.dockerode.listContainers({ all: includesStopped, filters });
+  }
+
+  /**
+   * Finds the containers of the project, and creates the objects that represent them. With `includesUnlisted`, this
+   * also covers stopped containers, and containers that the target does not list as nodes.
+   */
+  async #discoverContainers({ includesUnlisted }: { readonly includesUnlisted: boolean }): Promise<void> {
+    const summaries = await this.#listProjectContainers({ includesStopped: includesUnlisted });
+    // Each container is inspected, because Podman's list of containers does not include their network mode.
+    const inspections = await Promise.all(
+      summaries.map((summary) => this.engine.container.getById(summary.Id).inspect()),
+    );
+    const containers = inspections.map(toProjectContainer).toSorted((a, b) => a.number - b.number);
+
+    this.#replicas = containers;
+    this.members = this.createNodes(containers);
+    this.#unlistedContainers = includesUnlisted ? this.#createUnlistedContainers(containers) : [];
+    this.#assignNetworkOwners(containers);
+  }
+
+  /** Creates an object for each container that is not a node and that has its own network namespace. */
+  #createUnlistedContainers(containers: readonly ProjectContainer[]): ContainerNode[] {
+    const nodeIds = new Set(this.members.map((node) => node.id));
+    const unlistedContainers = containers.filter(
+      ({ id, hasOwnNetwork }) => hasOwnNetwork && !nodeIds.has(id),
+    );
+
+    return unlistedContainers.map(({ id, serviceName, number }) => {
+      const name = `${serviceName}-${number}`;
+      return new ContainerNode(this, { id, serviceName, name, ports: {}, isUnlisted: true });
+    });
+  }
+
+  /** Links each node that has joined another container's network namespace with the owner of that namespace. */
+  #assignNetworkOwners(containers: readonly ProjectContainer[]): void {
+    for (const owner of this.#allContainers) {
+      owner.sharers = this.members.filter(
+        (node) => node !== owner && getNetworkOwnerId(node.id, containers) === owner.id,
       );
-    const ownerOf = (id: string): string => {
-      const joined = found.find((one) => one.id === id)?.joined;
-      return joined === undefined ? id : ownerOf(joined);
-    };
-    for (const owner of this.#containers) {
-      owner.sharers = this.members.filter((node) => node !== owner && ownerOf(node.id) === owner.id);
       for (const node of owner.sharers) node.networkOwner = owner;
     }
   }
 
-  /**
-   * Testcontainers cannot be interrupted, and waits to its limit for a container that keeps restarting. But it gives up
-   * when the container has exited. After a failure it removes the containers with their logs.
-   */
-  async #start(environment: DockerComposeEnvironment, { waitFor, signal }: UpOptions): Promise<void> {
-    const recordings = await Promise.all(this.members.map((node) => node.recordLogs()));
-    const starting = environment.up().then(
-      () => null,
-      (error: unknown) => composeError(errorMessage(error)),
-    );
-    while ((await Promise.race([starting, delay(SUPERVISE_EVERY_MS, 'waiting')])) === 'waiting')
-      for (const { Id, State } of await this.#list(false).catch(() => []))
-        if (signal?.aborted === true || (waitFor !== undefined && State === 'restarting'))
-          await this.engine.container
-            .getById(Id)
-            .kill()
-            .catch(() => undefined);
-    const failure = await starting;
-    for (const end of recordings) end(failure !== null);
-    signal?.throwIfAborted();
-    if (failure !== null) throw failure;
+  /** Describes a running container as a replica. Throws BadFileError if the lab cannot inject faults into it. */
+  async #inspectAdoptedReplica(id: string, serviceName: string, number: number): Promise<Replica> {
+    const container = this.engine.container.getById(id);
+    const inspection = await container.inspect().catch(() => null);
+    if (inspection?.State.Running !== true)
+      throw new BadFileError(`the container ${id} of ${serviceName} does not run`);
+
+    const isRemovedWhenStopped = inspection.HostConfig.AutoRemove === true;
+    const sharesNetwork = /^(host$|container:)/.test(inspection.HostConfig.NetworkMode ?? '');
+    if (isRemovedWhenStopped || sharesNetwork)
+      throw new BadFileError(
+        `${serviceName} must have a network of its own, and must not be removed when it stops`,
+      );
+
+    return { id: inspection.Id, serviceName, number, image: inspection.Config.Image };
   }
 
-  async #follow(
-    which: Readonly<Record<string, string[]>> = { label: [`${PROJECT_LABEL}=${this.project}`] },
+  /**
+   * Updates every node from the current state of its container, and does so again whenever the engine reports a start
+   * or an exit.
+   *
+   * @param eventFilters Selects the containers whose events are followed. The default is all containers of the project.
+   */
+  async #trackContainers(
+    eventFilters: Readonly<Record<string, string[]>> = { label: [`${PROJECT_LABEL}=${this.project}`] },
   ): Promise<void> {
-    this.#unwatch ??= await watchContainers(this.engine, which, (id, exitCode) => {
-      const node = this.#containers.find((one) => one.id === id);
+    this.#stopWatchingEvents ??= await watchContainers(this.engine, eventFilters, (id, exitCode) => {
+      const node = this.#allContainers.find((container) => container.id === id);
       node?.refresh(exitCode).catch(() => undefined);
     });
-    await allOrFirstError(this.#containers.map((node) => node.refresh()));
+    await allOrFirstError(this.#allContainers.map((node) => node.refresh()));
   }
+
+  async #tearDown(): Promise<CloseReport> {
+    if (this.#isAdopted) await this.#restoreAdoptedContainers();
+
+    this.#stopWatchingEvents?.();
+    this.rules.close();
+    await Promise.allSettled(this.#allContainers.map((node) => node.abandon()));
+
+    return removeRun(this.engine, this.runId, this.#reaper);
+  }
+
+  /** Undoes all faults. Adopted containers keep running after the run, so the lab must leave them as it found them. */
+  async #restoreAdoptedContainers(): Promise<void> {
+    await this.rules.withdrawAll().catch(() => undefined);
+
+    // Every node is thawed and started, because a node's state does not show a freeze that is still in progress. Both
+    // calls wait for such a freeze, and do nothing if the node is already running.
+    const restorations = this.members.map((node) => node.thaw().then(() => node.start()));
+    await Promise.allSettled(restorations);
+  }
+}
+
+function toProjectContainer(inspection: ContainerInspection): ProjectContainer {
+  const { Labels: labels, Image: image } = inspection.Config;
+  const { NetworkMode: networkMode = '' } = inspection.HostConfig;
+
+  return {
+    id: inspection.Id,
+    serviceName: labels[SERVICE_LABEL] ?? '',
+    number: Number(labels[NUMBER_LABEL]),
+    image,
+    joinedContainerId: /^container:(.*)/.exec(networkMode)?.[1],
+    hasOwnNetwork: !/^(none$|container:)/.test(networkMode),
+  };
+}
+
+/** Returns the id of the container that owns the network namespace in which the given container runs. */
+function getNetworkOwnerId(containerId: string, containers: readonly ProjectContainer[]): string {
+  const joinedContainerId = containers.find(({ id }) => id === containerId)?.joinedContainerId;
+  if (joinedContainerId === undefined) return containerId;
+  return getNetworkOwnerId(joinedContainerId, containers);
 }

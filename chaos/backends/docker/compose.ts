@@ -1,4 +1,7 @@
-/** Runs `docker compose`, and hands it a project without writing any of the project's values to a file. */
+/**
+ * Runs the command `docker compose` for the lab. Also writes temporary Compose files in a form that keeps the values of
+ * the project, which may be secrets, off the disk.
+ */
 import { spawn } from 'node:child_process';
 import { once } from 'node:events';
 import { writeFileSync } from 'node:fs';
@@ -8,15 +11,20 @@ import { BadFileError } from '../../core/util/files.ts';
 import { makeScratchDirectory, removeLabDirectory } from '../processes/run-file.ts';
 
 export interface ComposeOptions {
-  /** added to the environment of this process */
+  /** Variables that the command gets in addition to the environment of this process. */
   readonly env?: Readonly<Record<string, string>>;
-  /** without it, not even Ctrl-C ends the command */
-  readonly signal?: AbortSignal;
+  /** Aborts the command. Without a signal, the command runs detached, so that not even Ctrl-C interrupts it. */
+  readonly signal?: AbortSignal | undefined;
 }
 
-const LINES_KEPT = 20;
+/** How many lines of Compose's output an error message includes. */
+const MAX_ERROR_LINES = 20;
 
-/** @returns what it printed. @throws BadFileError */
+/**
+ * Runs `docker compose` with these arguments, and returns its standard output.
+ *
+ * @throws BadFileError if the command cannot be started, is aborted or fails
+ */
 export async function compose(args: readonly string[], { env, signal }: ComposeOptions): Promise<string> {
   const child = spawn('docker', ['compose', ...args], {
     env: { ...process.env, ...env },
@@ -24,66 +32,100 @@ export async function compose(args: readonly string[], { env, signal }: ComposeO
     signal,
     detached: signal === undefined,
   });
-  const [output, complaints] = [text(child.stdout), text(child.stderr)];
-  const [code] = (await once(child, 'close').catch((cause: unknown) => {
+  const pendingOutput = text(child.stdout);
+  const pendingErrorOutput = text(child.stderr);
+
+  const closeEventArguments = await once(child, 'close').catch((cause: unknown) => {
     throw new BadFileError(`docker compose: ${(cause as Error).message}`, { cause });
-  })) as [number | null];
-  if (code === 0) return output;
-  throw composeError(`${await output}\n${await complaints}`);
+  });
+  const [exitCode] = closeEventArguments as [number | null];
+  if (exitCode === 0) return pendingOutput;
+
+  const output = await pendingOutput;
+  const errorOutput = await pendingErrorOutput;
+  throw composeError(`${output}\n${errorOutput}`);
 }
 
-/** Keeps the last lines of compose's output. */
+/** Creates an error whose message contains the last lines of Compose's output. */
 export function composeError(output: string): BadFileError {
-  return new BadFileError(`docker compose: ${output.trim().split('\n').slice(-LINES_KEPT).join('\n')}`);
+  const lastLines = output.trim().split('\n').slice(-MAX_ERROR_LINES);
+  return new BadFileError(`docker compose: ${lastLines.join('\n')}`);
 }
 
-/** A compose file as JSON, as far as this module reads it. */
+/** The content of a Compose file. The type declares only the fields that the backend needs to know. */
 export interface ComposeProject {
-  readonly services: Readonly<
-    Record<string, { readonly labels?: unknown; readonly ports?: readonly PublishedPort[] | undefined }>
-  >;
+  readonly services: Readonly<Record<string, ComposeService>>;
+}
+
+interface ComposeService {
+  readonly labels?: unknown;
+  readonly ports?: readonly PublishedPort[] | undefined;
 }
 
 interface PublishedPort {
   readonly protocol?: string | undefined;
 }
 
+/** A project that has been written to temporary files. Disposing of this object deletes the files. */
 export interface ComposeFile extends Disposable {
-  /** in the order in which compose must read them */
+  /** The paths of the files, in the order in which Compose must read them. */
   readonly files: readonly string[];
-  /** compose needs these variables to read the files */
+  /** The environment variables that Compose needs to read the files. */
   readonly env: Readonly<Record<string, string>>;
 }
 
 /**
- * Testcontainers takes only files, and any value of a project may be a secret. So the temporary file has a variable in
- * place of each text, and the texts travel in compose's environment.
+ * Writes a project to a temporary Compose file, because testcontainers accepts only files. Any string in a project may
+ * be a secret, so the file contains a variable in place of each string. The strings themselves reach Compose through
+ * its environment.
  *
- * @param project as `docker compose config` prints it: a dollar sign is doubled
- * @param publishesTcp if false, the services publish only the UDP ports of `project`, whatever earlier files say
+ * @param project The project in the form that `docker compose config` prints, in which a literal `$` is written `$$`.
+ * @param options If `publishesTcp` is false, the services publish only the UDP ports of `project`, even if earlier
+ *   Compose files list other ports.
  */
-export function writeComposeFile(project: ComposeProject, { publishesTcp = true } = {}): ComposeFile {
-  const values: string[] = [];
-  const json = JSON.stringify(project, (_key, value: unknown) =>
-    typeof value === 'string' ? `\${LAB_TEXT_${values.push(value.replaceAll('$$', '$')) - 1}}` : value,
-  );
+export function writeComposeFile(
+  project: ComposeProject,
+  options: { publishesTcp?: boolean } = {},
+): ComposeFile {
+  const { publishesTcp = true } = options;
+
+  const extractedStrings: string[] = [];
+  const json = JSON.stringify(project, (_key, value: unknown) => {
+    if (typeof value !== 'string') return value;
+
+    const index = extractedStrings.length;
+    // Compose does not interpolate the value of a variable, so the dollar signs are unescaped here.
+    extractedStrings.push(value.replaceAll('$$', '$'));
+    return `\${LAB_TEXT_${index}}`;
+  });
+
   const directory = makeScratchDirectory('compose');
-  const file = path.join(directory, 'compose.json');
-  writeFileSync(file, json);
-  const portsFile = path.join(directory, 'ports.yml');
-  if (!publishesTcp) writeFileSync(portsFile, renderUdpPortsOnly(project));
+  const projectFile = path.join(directory, 'compose.json');
+  writeFileSync(projectFile, json);
+  const files = [projectFile];
+
+  if (!publishesTcp) {
+    const portsFile = path.join(directory, 'ports.yml');
+    writeFileSync(portsFile, renderUdpPortsOnly(project));
+    files.push(portsFile);
+  }
+
   return {
-    files: publishesTcp ? [file] : [file, portsFile],
-    env: Object.fromEntries(values.map((value, i) => [`LAB_TEXT_${i}`, value])),
+    files,
+    env: Object.fromEntries(extractedStrings.map((value, index) => [`LAB_TEXT_${index}`, value])),
     [Symbol.dispose]: () => removeLabDirectory(directory),
   };
 }
 
-/** Compose merges the ports of its files. Only the YAML tag `!override` removes some, and JSON has no tags. */
-function renderUdpPortsOnly({ services }: ComposeProject): string {
-  const lines = Object.entries(services).map(([name, { ports = [] }]) => {
-    const udpPorts = ports.filter(({ protocol }) => protocol === 'udp');
-    return `  ${JSON.stringify(name)}: { ports: !override ${JSON.stringify(udpPorts)} }\n`;
+/**
+ * Renders a Compose file that leaves each service only its UDP ports. Compose normally merges the ports from all its
+ * files, and only the YAML tag `!override` can remove a port. JSON has no tags, so this file is YAML.
+ */
+function renderUdpPortsOnly(project: ComposeProject): string {
+  const lines = Object.entries(project.services).map(([serviceName, service]) => {
+    const { ports = [] } = service;
+    const udpPorts = ports.filter((port) => port.protocol === 'udp');
+    return `  ${JSON.stringify(serviceName)}: { ports: !override ${JSON.stringify(udpPorts)} }\n`;
   });
   return `services:\n${lines.join('')}`;
 }

@@ -1,6 +1,9 @@
 /**
- * Disks for containers, through the Docker API alone. A privileged helper container makes a disk (../disk.ts) and keeps
- * it mounted. A volume gives the same device to the nodes. Removing the run's containers and volumes frees everything.
+ * Creates the disks on which containers keep their data during a run with disk faults, using only the Docker API.
+ *
+ * For each disk, a privileged helper container creates a file system on a loop device (../disk.ts) and keeps it
+ * mounted. A Docker volume makes the same device available to the nodes. Removing the containers and volumes of the run
+ * frees all these resources.
  */
 import type { ContainerRuntimeClient } from 'testcontainers';
 import { errorMessage } from '../../core/util/error-message.ts';
@@ -11,23 +14,26 @@ import { REMEDIES } from './engine-features.ts';
 import { getRunLabels } from './engine.ts';
 import { FAULTS_IMAGE } from './image.ts';
 
+/** The path at which the helper container mounts its disk. */
 const MOUNT_POINT = '/images/disk';
-const UNPREPARED = 'the cluster was opened without separate disks for the nodes';
 
-interface User {
-  /** of its container */
+const NO_DISKS_REQUESTED_REASON = 'the cluster was opened without separate disks for the nodes';
+
+/** A node that may keep its data on one of the disks. */
+interface DiskUser {
+  /** The id of the node's container. */
   readonly id: string;
   readonly disk: Disk | null;
 }
 
 /** The disks of one run. */
 export class Disks {
-  /** why the run has no disks, or not all that it needs; null: it has */
-  lack: string | null = UNPREPARED;
+  /** The reason why disk faults cannot be injected in this run, or null if the run has all the disks that it needs. */
+  lack: string | null = NO_DISKS_REQUESTED_REASON;
   readonly #engine: ContainerRuntimeClient;
   readonly #runId: string;
-  readonly #byVolume = new Map<string, Disk>();
-  #count = 0;
+  readonly #disksByVolume = new Map<string, Disk>();
+  #lastDiskNumber = 0;
 
   constructor(engine: ContainerRuntimeClient, runId: string) {
     this.#engine = engine;
@@ -35,67 +41,103 @@ export class Disks {
   }
 
   /**
-   * Creates a volume on a disk of its own.
-   * @param from a volume whose files it gets
-   * @returns its name; null if the engine cannot do it, and `lack` then says why
+   * Creates a new disk, and a volume through which a node can mount it.
+   *
+   * @param sourceVolume A volume whose files are copied to the new disk. By default, the disk is empty.
+   * @returns the name of the new volume, or null if the engine cannot create a disk. In that case, `unavailableReason`
+   *   gives the reason.
    */
-  async create(from?: string): Promise<string | null> {
-    if (this.lack === UNPREPARED) this.lack = null;
-    const volume = `aethel-lab-${this.#runId}-disk-${(this.#count += 1)}`;
+  async create(sourceVolume?: string): Promise<string | null> {
+    if (this.lack === NO_DISKS_REQUESTED_REASON) this.lack = null;
+    this.#lastDiskNumber += 1;
+    const volume = `aethel-lab-${this.#runId}-disk-${this.#lastDiskNumber}`;
+
     try {
-      this.#byVolume.set(volume, await this.#make(volume, from));
+      const disk = await this.#createDiskAndVolume(volume, sourceVolume);
+      this.#disksByVolume.set(volume, disk);
       return volume;
     } catch (error) {
-      const [reason] = errorMessage(error).trim().split('\n');
-      this.lack = `the engine cannot create a disk (${reason}); ${REMEDIES.disk}`;
+      const [firstErrorLine] = errorMessage(error).trim().split('\n');
+      this.lack = `the engine cannot create a disk (${firstErrorLine}); ${REMEDIES.disk}`;
       return null;
     }
   }
 
+  /** Returns the disk behind a volume, or null if `volume` is null or was not created by this class. */
   findByVolume(volume: string | null): Disk | null {
-    return this.#byVolume.get(volume ?? '') ?? null;
+    return this.#disksByVolume.get(volume ?? '') ?? null;
   }
 
-  /** A disk can lose its power only if every container lets go of it. @throws FaultError */
-  async refuseOtherUsers(nodes: readonly User[]): Promise<void> {
-    const volumes = [...this.#byVolume].filter(([, disk]) => nodes.some((node) => node.disk === disk));
-    const filters = { volume: volumes.map(([name]) => name) };
-    const running = await this.#engine.container.dockerode.listContainers({ filters });
-    const other = running.find(({ Id }) => !nodes.some(({ id }) => id === Id));
-    if (other !== undefined)
-      throw new FaultError(`the container ${other.Names[0]?.slice(1)} also uses the disk`);
+  /**
+   * Checks that only these nodes use their disks. A power loss can be simulated only after every container has
+   * unmounted the disk.
+   *
+   * @throws FaultError if another running container uses one of the disks
+   */
+  async refuseOtherUsers(nodes: readonly DiskUser[]): Promise<void> {
+    const volumes: string[] = [];
+    for (const [volume, disk] of this.#disksByVolume) {
+      if (nodes.some((node) => node.disk === disk)) volumes.push(volume);
+    }
+
+    const filters = { volume: volumes };
+    const containersWithVolume = await this.#engine.container.dockerode.listContainers({ filters });
+    const nodeIds = new Set(nodes.map((node) => node.id));
+    const otherContainer = containersWithVolume.find((container) => !nodeIds.has(container.Id));
+    if (otherContainer === undefined) return;
+
+    // The engine reports a container's name with a leading slash.
+    const containerName = otherContainer.Names[0]?.slice(1);
+    throw new FaultError(`the container ${containerName} also uses the disk`);
   }
 
-  async #make(volume: string, from: string | undefined): Promise<Disk> {
-    const { container } = this.#engine;
-    const Labels = getRunLabels(this.#runId);
-    const helper = await container.dockerode.createContainer({
+  async #createDiskAndVolume(volume: string, sourceVolume: string | undefined): Promise<Disk> {
+    const containerClient = this.#engine.container;
+    const labels = getRunLabels(this.#runId);
+
+    const helper = await containerClient.dockerode.createContainer({
       name: volume,
       Image: FAULTS_IMAGE,
-      Labels,
+      Labels: labels,
       Volumes: { '/images': {} },
       HostConfig: {
         Privileged: true,
         NetworkMode: 'none',
         Init: true,
-        Binds: from ? [`${from}:/from:ro`] : [],
+        Binds: sourceVolume ? [`${sourceVolume}:/from:ro`] : [],
       },
     });
     await helper.start();
-    const bash: Bash = async (script, ...args) => {
-      const { exitCode, output } = await container.exec(helper, ['bash', '-ec', script, 'disk', ...args]);
+
+    const runInHelper: Bash = async (script, ...args) => {
+      // The first argument after the script becomes $0, so `args` start at $1.
+      const command = ['bash', '-ec', script, 'disk', ...args];
+      const { exitCode, output } = await containerClient.exec(helper, command);
       if (exitCode !== 0) throw new FaultError(output.trim());
       return output.trim();
     };
-    // A container's own /dev lacks the loop devices that the kernel adds later.
-    await bash('mount -t devtmpfs devtmpfs /dev; mkdir "$1"', MOUNT_POINT);
-    const disk = await Disk.mount(bash, MOUNT_POINT);
-    // The volume must not name /dev/loopN: after a reboot, a leftover container would mount whatever has that number
-    // then. A path through the helper's root ends with the helper.
-    const link = 'ln -s ".$(findmnt --noheadings --output SOURCE "$1")" "/$2"';
-    await bash(`${link}; if [ -d /from ]; then cp -a /from/. "$1"; fi`, MOUNT_POINT, volume);
-    const device = `/proc/${(await helper.inspect()).State.Pid}/root/${volume}`;
-    await container.dockerode.createVolume({ Name: volume, Labels, DriverOpts: { type: 'ext4', device } });
+
+    // A container's own /dev does not show the loop devices that the kernel adds after the container has started.
+    await runInHelper('mount -t devtmpfs devtmpfs /dev; mkdir "$1"', MOUNT_POINT);
+    const disk = await Disk.mount(runInHelper, MOUNT_POINT);
+
+    // The volume must not refer to /dev/loopN directly. After a reboot, a leftover container would mount whichever
+    // device has that number then. The volume refers to a symbolic link inside the helper container instead, and that
+    // path stops existing when the helper ends. The same script also copies the files of the source volume.
+    const createLinkCommand = 'ln -s ".$(findmnt --noheadings --output SOURCE "$1")" "/$2"';
+    await runInHelper(
+      `${createLinkCommand}; if [ -d /from ]; then cp -a /from/. "$1"; fi`,
+      MOUNT_POINT,
+      volume,
+    );
+    const helperInspection = await helper.inspect();
+    const device = `/proc/${helperInspection.State.Pid}/root/${volume}`;
+
+    await containerClient.dockerode.createVolume({
+      Name: volume,
+      Labels: labels,
+      DriverOpts: { type: 'ext4', device },
+    });
     return disk;
   }
 }

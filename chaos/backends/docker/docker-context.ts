@@ -1,6 +1,7 @@
 /**
- * Makes testcontainers use the engine that the `docker` command uses. The command follows the current Docker context,
- * as Docker Desktop, Colima and rootless Docker set it. Testcontainers knows only DOCKER_HOST and some usual sockets.
+ * Finds the Docker engine that the `docker` command uses, so that ./engine.ts can point testcontainers at the same
+ * engine. The command follows the current Docker context, which Docker Desktop, Colima and rootless Docker set.
+ * Testcontainers ignores contexts, and knows only DOCKER_HOST and some common socket paths.
  *
  * @see https://docs.docker.com/engine/manage-resources/contexts/
  * @see https://github.com/testcontainers/testcontainers-java/issues/5034
@@ -13,7 +14,7 @@ import { z } from 'zod';
 import { BackendUnavailableError } from '../../core/cluster.ts';
 import { jsonOrText } from '../../core/util/json.ts';
 
-/** The variables that name an engine, for the `docker` command and for testcontainers alike. */
+/** The environment variables that select an engine. Both the `docker` command and testcontainers read them. */
 interface EngineVariables {
   readonly DOCKER_HOST: string;
   readonly DOCKER_TLS_VERIFY?: string;
@@ -26,7 +27,7 @@ export interface SelectedEngine {
   readonly variables: EngineVariables;
 }
 
-/** The output of `docker context inspect`, as far as the lab reads it. */
+/** The fields that the lab reads from the output of `docker context inspect`, which is a list with one context. */
 const ContextList = z.tuple([
   z.object({
     Name: z.string(),
@@ -36,48 +37,76 @@ const ContextList = z.tuple([
   }),
 ]);
 
-/** The command only reads files, so this limit matters only if a wrapper around it hangs. */
+/** `docker context inspect` only reads files, so this timeout matters only if a wrapper around `docker` hangs. */
 const INSPECT_TIMEOUT_MS = 20_000;
 
+/** Extracts `context "name"` from the error that `docker` prints if the selected context does not exist. */
+const MISSING_CONTEXT_PATTERN = /context "[^"]*"(?=:? (context not found|does not exist))/;
+
+const execFileAsync = promisify(execFile);
+
 /**
- * Finds the engine that the user has selected. As in the `docker` command, DOCKER_HOST comes before any context.
+ * Finds the engine that the user has selected. As in the `docker` command, DOCKER_HOST takes precedence over contexts.
  *
- * @returns null if DOCKER_HOST is unset, and there is no `docker` command that knows contexts
+ * @returns null if DOCKER_HOST is unset, and the `docker` command is missing or does not support contexts
  * @throws BackendUnavailableError if the selected context does not exist
  */
 export async function findSelectedEngine(env: NodeJS.ProcessEnv): Promise<SelectedEngine | null> {
   const address = env['DOCKER_HOST']?.trim() ?? '';
-  if (address !== '')
-    return { context: null, variables: { DOCKER_HOST: toUrlSafeAddress(address), ...getTlsVariables(env) } };
+  if (address !== '') {
+    const variables = { DOCKER_HOST: toUrlSafeAddress(address), ...getTlsVariables(env) };
+    return { context: null, variables };
+  }
 
-  const [context] = ContextList.safeParse(jsonOrText(await inspectCurrentContext(env))).data ?? [];
-  if (context === undefined) return null;
+  const inspectOutput = await inspectCurrentContext(env);
+  const parseResult = ContextList.safeParse(jsonOrText(inspectOutput));
+  if (!parseResult.success) return null;
 
-  const hasCertificates = (context.TLSMaterial?.docker ?? []).length > 0;
-  const tls = { DOCKER_TLS_VERIFY: '1', DOCKER_CERT_PATH: path.join(context.Storage.TLSPath, 'docker') };
-  const variables = {
-    DOCKER_HOST: toUrlSafeAddress(context.Endpoints.docker.Host),
-    ...(hasCertificates && tls),
+  const [context] = parseResult.data;
+  const hostVariables = { DOCKER_HOST: toUrlSafeAddress(context.Endpoints.docker.Host) };
+  const certificateFiles = context.TLSMaterial?.docker ?? [];
+  if (certificateFiles.length === 0) return { context: context.Name, variables: hostVariables };
+
+  const certificateDirectory = path.join(context.Storage.TLSPath, 'docker');
+  return {
+    context: context.Name,
+    variables: { ...hostVariables, DOCKER_TLS_VERIFY: '1', DOCKER_CERT_PATH: certificateDirectory },
   };
-  return { context: context.Name, variables };
 }
 
-/** The `docker` command takes any value for yes, and has a default for the directory. Testcontainers does neither. */
+/**
+ * Translates the user's TLS variables for testcontainers. The `docker` command enables TLS for any non-empty value of
+ * DOCKER_TLS_VERIFY, and has a default certificate directory. Testcontainers needs the value 1 and an explicit
+ * directory.
+ */
 function getTlsVariables(env: NodeJS.ProcessEnv): Omit<EngineVariables, 'DOCKER_HOST'> {
   if (!env['DOCKER_TLS_VERIFY']) return {};
-  const directory = env['DOCKER_CERT_PATH'] || env['DOCKER_CONFIG'] || path.join(homedir(), '.docker');
-  return { DOCKER_TLS_VERIFY: '1', DOCKER_CERT_PATH: directory };
+
+  const configuredDirectory = [env['DOCKER_CERT_PATH'], env['DOCKER_CONFIG']].find(isNonEmpty);
+  const certificateDirectory = configuredDirectory ?? path.join(homedir(), '.docker');
+  return { DOCKER_TLS_VERIFY: '1', DOCKER_CERT_PATH: certificateDirectory };
 }
 
+function isNonEmpty(value: string | undefined): boolean {
+  return value !== undefined && value.length > 0;
+}
+
+/**
+ * Returns the output of `docker context inspect`.
+ *
+ * @returns an empty string if the command fails for any reason other than a missing context
+ * @throws BackendUnavailableError if the selected context does not exist
+ */
 async function inspectCurrentContext(env: NodeJS.ProcessEnv): Promise<string> {
   try {
     const options = { env, timeout: INSPECT_TIMEOUT_MS };
-    const { stdout } = await promisify(execFile)('docker', ['context', 'inspect'], options);
+    const { stdout } = await execFileAsync('docker', ['context', 'inspect'], options);
     return stdout;
   } catch (error) {
     const { stderr = '' } = error as { readonly stderr?: string };
-    const missingContext = /context "[^"]*"(?=:? (context not found|does not exist))/.exec(stderr)?.[0];
+    const missingContext = MISSING_CONTEXT_PATTERN.exec(stderr)?.[0];
     if (missingContext === undefined) return '';
+
     throw new BackendUnavailableError(
       `the Docker ${missingContext} does not exist`,
       'select another one with `docker context use`, or correct DOCKER_CONTEXT',
@@ -86,8 +115,9 @@ async function inspectCurrentContext(env: NodeJS.ProcessEnv): Promise<string> {
 }
 
 /**
- * Testcontainers parses an address as a URL, which removes the dot from a named pipe such as `//./pipe/docker_engine`.
- * Windows accepts backslashes in that path, and a URL keeps them.
+ * Rewrites the address of a Windows named pipe with backslashes. Testcontainers parses the address as a URL, which
+ * would remove the dot from `//./pipe/docker_engine`. Windows also accepts backslashes in that path, and the URL parser
+ * leaves that form unchanged.
  */
 function toUrlSafeAddress(address: string): string {
   return address.replace(/^npipe:\/\/\/\/\.\/pipe\//, 'npipe:////.\\pipe\\');

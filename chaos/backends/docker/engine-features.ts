@@ -1,6 +1,6 @@
 /**
- * Finds out what a container engine and its kernel can do, by trying it on a test container. A fault that needs a
- * missing feature is then unsupported, instead of failing in the middle of a run.
+ * Finds out which faults a container engine and its kernel support, by trying each feature on a test container. The lab
+ * can then report a fault as unsupported before a run, instead of failing in the middle of the run.
  */
 import { randomUUID } from 'node:crypto';
 import { readFile } from 'node:fs/promises';
@@ -13,92 +13,113 @@ import { untilAborted } from '../../core/util/poll.ts';
 import { allOrFirstError } from '../../core/util/settle.ts';
 import { runBeside } from './beside.ts';
 import { getRunLabels, pauseContainer, removeContainer } from './engine.ts';
-import type { Container, ContainerInspection } from './engine.ts';
+import type { Container, ContainerInspection, ContainerResult } from './engine.ts';
 import { FAULTS_IMAGE } from './image.ts';
 import type { Block } from './nft.ts';
 import { renderTable } from './nft.ts';
 import { openShell } from './shell.ts';
 import type { Shell } from './shell.ts';
 
-/** `reset` is the variant of `cut` that rejects packets instead of dropping them. */
+/**
+ * Something that a fault needs from the engine, such as `cut` (a network partition) or `freeze`. `reset` is the variant
+ * of `cut` that rejects packets instead of dropping them.
+ */
 type Feature = Capability | 'reset';
 
 export interface EngineFeatures {
   /**
-   * Whether a published port is on the lab's own loopback as soon as its container runs. That is not so if the engine
-   * is in a virtual machine or on another host, or if the lab is in a container.
+   * Whether a published port is reachable on the lab's loopback interface as soon as its container runs. This is false
+   * if the engine runs in a virtual machine or on another host, or if the lab itself runs in a container.
    */
   readonly hasLocalPorts: boolean;
-  /** For each capability that the engine lacks: the reason, followed by the remedy. */
+  /** Maps each feature that the engine lacks to a message with the reason and the remedy. */
   readonly missing: Readonly<Partial<Record<Feature, string>>>;
 }
 
-const KERNEL_MODULES = 'run the engine on a kernel that has';
-const CONTROL_GROUPS =
+const KERNEL_REMEDY_PREFIX = 'run the engine on a kernel that has';
+const CONTROL_GROUPS_REMEDY =
   'give the engine control groups (rootless: cgroup v2 with delegation, see https://rootlesscontaine.rs)';
 
-/** What a user can do if a capability does not work. */
+/** What a user can do if a feature does not work. */
 export const REMEDIES: Readonly<Partial<Record<Feature, string>>> = {
-  cut: `${KERNEL_MODULES} nf_tables`,
-  reset: `${KERNEL_MODULES} nft_reject_inet`,
-  loss: `${KERNEL_MODULES} nf_tables`,
-  dns: `${KERNEL_MODULES} nf_tables`,
-  delay: `${KERNEL_MODULES} nft_nat, nft_redir and nft_reject_inet`,
-  link: `${KERNEL_MODULES} nft_nat, nft_redir and nft_reject_inet`,
-  freeze: CONTROL_GROUPS,
-  crash: `allow containers with --pid=host, and ${CONTROL_GROUPS}`,
-  syscalls: `allow containers with --pid=host and SYS_PTRACE, and ${CONTROL_GROUPS}`,
+  cut: `${KERNEL_REMEDY_PREFIX} nf_tables`,
+  reset: `${KERNEL_REMEDY_PREFIX} nft_reject_inet`,
+  loss: `${KERNEL_REMEDY_PREFIX} nf_tables`,
+  dns: `${KERNEL_REMEDY_PREFIX} nf_tables`,
+  delay: `${KERNEL_REMEDY_PREFIX} nft_nat, nft_redir and nft_reject_inet`,
+  link: `${KERNEL_REMEDY_PREFIX} nft_nat, nft_redir and nft_reject_inet`,
+  freeze: CONTROL_GROUPS_REMEDY,
+  crash: `allow containers with --pid=host, and ${CONTROL_GROUPS_REMEDY}`,
+  syscalls: `allow containers with --pid=host and SYS_PTRACE, and ${CONTROL_GROUPS_REMEDY}`,
   disk: 'use an engine that runs as root, allows privileged containers and has loop devices',
   clock: `install libfaketime in the image ${FAULTS_IMAGE}`,
 };
 
-const PAIRS = [{ peer: '192.0.2.1', port: 9000 }];
-const PROXY: Block = {
+/** The sample rules use an address that is reserved for documentation, so they affect no real traffic. */
+const SAMPLE_PAIRS = [{ peer: '192.0.2.1', port: 9000 }];
+const SAMPLE_PROXY_RULES: Block = {
   kind: 'proxy',
   routes: [{ id: '', port: 9000, listen: 9001, sources: [], condition: {} }],
   gateways: ['192.0.2.1'],
 };
-/** One rule of each sort that the capabilities load. */
-const RULES: readonly (readonly [Feature, Block])[] = [
-  ['cut', { kind: 'pairs', how: 'drop', pairs: PAIRS }],
-  ['reset', { kind: 'pairs', how: 'reset', pairs: PAIRS }],
-  ['loss', { kind: 'loss', pairs: PAIRS, percent: 20 }],
+
+/** For each network feature, a sample of the nftables rules that the feature loads. */
+const SAMPLE_RULES: readonly (readonly [Feature, Block])[] = [
+  ['cut', { kind: 'pairs', how: 'drop', pairs: SAMPLE_PAIRS }],
+  ['reset', { kind: 'pairs', how: 'reset', pairs: SAMPLE_PAIRS }],
+  ['loss', { kind: 'loss', pairs: SAMPLE_PAIRS, percent: 20 }],
   ['dns', { kind: 'dns' }],
-  ['delay', PROXY],
-  ['link', PROXY],
+  ['delay', SAMPLE_PROXY_RULES],
+  ['link', SAMPLE_PROXY_RULES],
 ];
+const SAMPLE_RULES_LEASE_SECONDS = 60;
 
 const TEST_PORT = 8000;
-/** A random id that the kernel draws at boot. Two machines, or a machine and its guest, have different ones. */
+
+/** Contains a random id that the kernel generates at boot. Each machine, real or virtual, has a different id. */
 const BOOT_ID_FILE = '/proc/sys/kernel/random/boot_id';
-/** Listens, and leaves a child behind that sends the boot id and its argument to the first client. */
-const TEST_SERVER = `my $server = IO::Socket::INET->new(LocalPort => ${TEST_PORT}, Listen => 1) or die $@;
+
+/**
+ * A Perl program that listens on the test port, forks and returns. The child process sends the boot id and the
+ * program's argument to the first client.
+ */
+const TEST_SERVER_PROGRAM = `my $server = IO::Socket::INET->new(LocalPort => ${TEST_PORT}, Listen => 1) or die $@;
 exit if fork; my $client = $server->accept; print $client \`cat ${BOOT_ID_FILE}\`, $ARGV[0]`;
-/** A local port responds within milliseconds. Giving up too early is harmless, because the lab then uses tunnels. */
+
+/**
+ * A local port responds within milliseconds. Giving up too early is harmless, because the lab then reaches the
+ * containers through tunnels (../proxy/tunnel.ts).
+ */
 const RESPONSE_TIMEOUT_MS = 2_000;
 
-/** The reason why a capability does not work, or null if it does. */
-type Finding = readonly [feature: Feature, problem: string | null];
+interface FeatureTestResult {
+  readonly feature: Feature;
+  /** The reason why the feature does not work, or null if it works. */
+  readonly problem: string | null;
+}
 
 const featuresByEngine = new WeakMap<ContainerRuntimeClient, EngineFeatures>();
 
 /**
- * Takes about a second at the first call in a process. Later calls return the same result. The engine must have the
- * image of the side containers.
+ * Returns the features of the engine. The first call in a process takes about a second, and later calls return the
+ * cached result. The engine must already have the image with the lab's tools (see `ensureFaultsImage`).
  *
- * @param runId labels the test containers, which are gone when this function returns
- * @throws the engine's error if it cannot run a container at all
+ * @param runId The run with whose labels the test containers are created. They are removed before the function returns.
+ * @throws the engine's error if the engine cannot run a container at all
  */
 export async function detectEngineFeatures(
   engine: ContainerRuntimeClient,
   runId: string,
 ): Promise<EngineFeatures> {
-  const features = featuresByEngine.get(engine) ?? (await tryFeatures(engine, runId));
+  const cachedFeatures = featuresByEngine.get(engine);
+  if (cachedFeatures !== undefined) return cachedFeatures;
+
+  const features = await testFeatures(engine, runId);
   featuresByEngine.set(engine, features);
   return features;
 }
 
-async function tryFeatures(engine: ContainerRuntimeClient, runId: string): Promise<EngineFeatures> {
+async function testFeatures(engine: ContainerRuntimeClient, runId: string): Promise<EngineFeatures> {
   const container = await engine.container.dockerode.createContainer({
     Image: FAULTS_IMAGE,
     Labels: getRunLabels(runId),
@@ -109,41 +130,57 @@ async function tryFeatures(engine: ContainerRuntimeClient, runId: string): Promi
       PortBindings: { [`${TEST_PORT}/tcp`]: [{ HostIp: '127.0.0.1', HostPort: '' }] },
     },
   });
+
   try {
     await container.start();
     const inspection = await container.inspect();
     const shell = await openShell(container);
 
-    const hasLocalPorts = await isPortLocal(engine, inspection, shell);
-    const findings = await allOrFirstError([tryCommands(shell), tryProcessAccess(engine, runId, inspection)]);
+    const hasLocalPorts = await isTestPortLocal(engine, inspection, shell);
+    const resultLists = await allOrFirstError([
+      testRulesAndClockLibrary(shell),
+      testProcessAccess(engine, runId, inspection),
+    ]);
     shell.close();
-    const problems = [...findings.flat(), await tryFreezer(container)].filter(
-      ([, problem]) => problem !== null,
-    );
-    const missing = problems.map(([feature, problem]) => [feature, `${problem}; ${REMEDIES[feature]}`]);
-    return { hasLocalPorts, missing: Object.fromEntries(missing) as EngineFeatures['missing'] };
+    const freezeResult = await testFreezing(container);
+
+    const missing: Partial<Record<Feature, string>> = {};
+    for (const { feature, problem } of [...resultLists.flat(), freezeResult]) {
+      if (problem !== null) missing[feature] = `${problem}; ${REMEDIES[feature]}`;
+    }
+    return { hasLocalPorts, missing };
   } finally {
     await removeContainer(container);
   }
 }
 
-/** A virtual machine may forward this one port in time and the next one seconds late, so it never counts as local. */
-async function isPortLocal(
+/**
+ * Returns whether the published port of the test container responds on the lab's loopback interface, and the container
+ * runs on the same kernel as the lab.
+ *
+ * The second condition excludes an engine in a virtual machine, which may forward this port in time and the next port
+ * seconds late.
+ */
+async function isTestPortLocal(
   engine: ContainerRuntimeClient,
   inspection: ContainerInspection,
   shell: Shell,
 ): Promise<boolean> {
-  const port = inspection.NetworkSettings.Ports[`${TEST_PORT}/tcp`]?.[0]?.HostPort;
-  // Under WSL 2, Docker Desktop shares the kernel with the lab, but still forwards ports.
-  const isDesktop = engine.info.containerRuntime.operatingSystem === 'Docker Desktop';
-  if (port === undefined || isDesktop || process.platform !== 'linux') return false;
+  const portBindings = inspection.NetworkSettings.Ports[`${TEST_PORT}/tcp`];
+  const hostPort = portBindings?.[0]?.HostPort;
+  // Docker Desktop is excluded by name. Under WSL 2, it shares the kernel with the lab, but still forwards ports.
+  const isDockerDesktop = engine.info.containerRuntime.operatingSystem === 'Docker Desktop';
+  if (hostPort === undefined || isDockerDesktop || process.platform !== 'linux') return false;
 
+  // The nonce proves that the response comes from the test container, and not from another local server.
   const nonce = randomUUID();
-  await shell.run(['perl', '-MIO::Socket::INET', '-e', TEST_SERVER, nonce]);
-  const socket = net.connect(Number(port), '127.0.0.1');
+  await shell.run(['perl', '-MIO::Socket::INET', '-e', TEST_SERVER_PROGRAM, nonce]);
+
+  const socket = net.connect(Number(hostPort), '127.0.0.1');
   try {
     const response = await untilAborted(text(socket), AbortSignal.timeout(RESPONSE_TIMEOUT_MS));
-    return response === (await readFile(BOOT_ID_FILE, 'utf8')) + nonce;
+    const localBootId = await readFile(BOOT_ID_FILE, 'utf8');
+    return response === localBootId + nonce;
   } catch {
     return false;
   } finally {
@@ -151,56 +188,70 @@ async function isPortLocal(
   }
 }
 
-async function tryCommands(shell: Shell): Promise<readonly Finding[]> {
-  const findings: Finding[] = [];
-  for (const [feature, block] of RULES) {
-    const rules = renderTable('aethel_lab_test', block, 60);
-    const { exitCode, output } = await shell.run(['bash', '-c', 'nft -f - <<<"$0"', rules]);
-    findings.push([feature, exitCode === 0 ? null : describeRefusedRule(output)]);
+/** Tests whether the kernel accepts each kind of nftables rule, and whether the image contains libfaketime. */
+async function testRulesAndClockLibrary(shell: Shell): Promise<readonly FeatureTestResult[]> {
+  const results: FeatureTestResult[] = [];
+
+  for (const [feature, block] of SAMPLE_RULES) {
+    const ruleset = renderTable('aethel_lab_test', block, SAMPLE_RULES_LEASE_SECONDS);
+    const { exitCode, output } = await shell.run(['bash', '-c', 'nft -f - <<<"$0"', ruleset]);
+    results.push({ feature, problem: exitCode === 0 ? null : describeRefusedRule(output) });
   }
 
-  const { exitCode } = await shell.run(['bash', '-c', 'ls /usr/lib/*/faketime/libfaketimeMT.so.1']);
-  findings.push(['clock', exitCode === 0 ? null : 'the side containers have no libfaketime']);
-  return findings;
+  const libraryListing = await shell.run(['bash', '-c', 'ls /usr/lib/*/faketime/libfaketimeMT.so.1']);
+  const hasLibrary = libraryListing.exitCode === 0;
+  results.push({ feature: 'clock', problem: hasLibrary ? null : 'the side containers have no libfaketime' });
+
+  return results;
 }
 
-/** nft prints its error, the rule, and a line of carets that mark the refused part of the rule. */
-function describeRefusedRule(output: string): string {
-  const [error = '', rule = '', marks = ''] = output.trim().split('\n');
-  const refusedPart = rule.slice(marks.indexOf('^'), marks.lastIndexOf('^') + 1);
-  const reason = error.replace(/^.*Error: /, '');
-  return `the kernel refuses ${refusedPart === '' ? 'a rule' : `"${refusedPart}"`} of nftables (${reason})`;
+/**
+ * Summarises an error of `nft`. The output has three lines: the error message, the rule, and carets (^) below the part
+ * of the rule that was refused.
+ */
+function describeRefusedRule(nftOutput: string): string {
+  const [errorLine = '', ruleLine = '', caretLine = ''] = nftOutput.trim().split('\n');
+  const refusedPart = ruleLine.slice(caretLine.indexOf('^'), caretLine.lastIndexOf('^') + 1);
+  const refusedDescription = refusedPart === '' ? 'a rule' : `"${refusedPart}"`;
+  const reason = errorLine.replace(/^.*Error: /, '');
+  return `the kernel refuses ${refusedDescription} of nftables (${reason})`;
 }
 
-async function tryProcessAccess(
+/** Tests whether a helper container can send signals to the test container's process, and attach strace to it. */
+async function testProcessAccess(
   engine: ContainerRuntimeClient,
   runId: string,
-  { Id: id, State }: ContainerInspection,
-): Promise<readonly Finding[]> {
+  inspection: ContainerInspection,
+): Promise<readonly FeatureTestResult[]> {
+  // The first line tests signals. The second line starts strace, prints the first line of its output, and ends it.
   const script = `kill -0 $first 2>/dev/null && echo can-signal
 exec 3< <(exec timeout 30 strace -p $first 2>&1); read -r -u 3 line; kill $!; echo "$line"`;
-  const { code, output } = await runBeside(engine, runId, { id, pid: State.Pid }, script).catch(
-    (error: unknown) => ({
-      code: 1,
-      output: errorMessage(error).trim(),
-    }),
-  );
+  const container = { id: inspection.Id, pid: inspection.State.Pid };
+  const { code, output } = await runBeside(engine, runId, container, script).catch(toFailedResult);
 
-  const unreachable = code === 0 ? null : `the lab cannot reach into a container: ${output}`;
-  const cannotSignal = output.includes('can-signal') ? null : 'one container may not signal another';
-  const cannotTrace = /Process \d+ attached/.test(output) ? null : 'ptrace is not allowed';
+  const accessProblem = code === 0 ? null : `the lab cannot reach into a container: ${output}`;
+  const signalProblem = output.includes('can-signal') ? null : 'one container may not signal another';
+  const tracingProblem = /Process \d+ attached/.test(output) ? null : 'ptrace is not allowed';
   return [
-    ['crash', unreachable ?? cannotSignal],
-    ['syscalls', unreachable ?? cannotSignal ?? cannotTrace],
+    { feature: 'crash', problem: accessProblem ?? signalProblem },
+    { feature: 'syscalls', problem: accessProblem ?? signalProblem ?? tracingProblem },
   ];
 }
 
-async function tryFreezer(container: Container): Promise<Finding> {
+function toFailedResult(error: unknown): ContainerResult {
+  return { code: 1, output: errorMessage(error).trim() };
+}
+
+async function testFreezing(container: Container): Promise<FeatureTestResult> {
   try {
     await pauseContainer(container);
   } catch (error) {
-    return ['freeze', `the engine cannot pause a container (${errorMessage(error).trim()})`];
+    return {
+      feature: 'freeze',
+      problem: `the engine cannot pause a container (${errorMessage(error).trim()})`,
+    };
   }
+
   await container.unpause();
-  return ['freeze', null];
+  return { feature: 'freeze', problem: null };
 }

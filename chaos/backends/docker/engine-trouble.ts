@@ -1,7 +1,10 @@
 /**
- * Finds out why no Docker engine answers, and what to do about it: a wrong address, a missing or forbidden socket, or a
- * host where nothing listens. testcontainers tries several ways and does not report the reasons. Worse, if
- * `DOCKER_HOST` names a missing socket, it uses the machine's own engine, while the docker command line does not.
+ * Finds out why no Docker engine responds, and what the user can do about it. Typical causes are a wrong address, a
+ * missing socket, a socket that the user may not access, and a host where nothing listens.
+ *
+ * ./engine.ts needs this diagnosis because testcontainers tries several addresses and does not report why they fail.
+ * Worse, if DOCKER_HOST names a missing socket, testcontainers silently uses the machine's default engine, whereas the
+ * `docker` command does not.
  */
 import { existsSync, readFileSync, statSync } from 'node:fs';
 import { request } from 'node:http';
@@ -9,172 +12,258 @@ import type { RequestOptions } from 'node:http';
 import { homedir } from 'node:os';
 import path from 'node:path';
 
+/** A reason why the engine cannot be used, in words for the user. */
 export interface EngineTrouble {
   readonly what: string;
+  /** What the user can do about the problem. */
   readonly remedy: string;
 }
 
-type Env = Readonly<Record<string, string | undefined>>;
-
-const EXAMPLES = 'like unix:///var/run/docker.sock or tcp://192.0.2.1:2375';
-const UNSET = 'correct DOCKER_HOST, or unset it to use the engine of this machine';
-const OTHER_CONTEXT = 'start that engine, or select another one with `docker context use`';
-const INSTALL = 'start Docker, or install it (https://docs.docker.com/engine/install/)';
-const ANSWER_MS = 5_000;
-
-/**
- * @param context the Docker context from which `DOCKER_HOST` was taken, if the user has not set that variable
- * @returns null if `DOCKER_HOST` is unset, or if an engine answers there
- */
-export async function troubleWithDockerHost(
-  env: Env,
-  context?: string | null,
-): Promise<EngineTrouble | null> {
-  const address = env['DOCKER_HOST'];
-  if (address === undefined || address.trim() === '') return null;
-  const origin = context ? `the engine of the Docker context ${context}` : 'DOCKER_HOST';
-  const place = parseAddress(address, origin);
-  if ('what' in place) return place;
-  const trouble = await troubleAt(place.options, place.shown, env);
-  if (trouble === null) return null;
-  if (context === 'default') {
-    const what = `no Docker engine at ${place.shown}: ${trouble.what}`;
-    return { what, remedy: trouble.remedy ?? INSTALL };
-  }
-  const remedy = context ? OTHER_CONTEXT : (trouble.remedy ?? UNSET);
-  return { what: `${origin} is ${place.shown}: ${trouble.what}`, remedy };
+/** A reason why an address does not respond. If there is no specific remedy, the caller adds a general remedy. */
+interface ConnectionProblem {
+  readonly reason: string;
+  readonly remedy?: string;
 }
 
-/** Explains why no engine was found when `DOCKER_HOST` is unset. */
-export async function troubleHere(env: Env): Promise<EngineTrouble> {
-  const sockets = socketsOf(env);
-  const socketPath = sockets.find((socket) => existsSync(socket));
-  if (socketPath === undefined) {
-    const what = `no Docker engine: there is no socket at ${sockets[0] ?? 'the usual places'}`;
-    return { what, remedy: INSTALL };
+type EnvironmentVariables = Readonly<Record<string, string | undefined>>;
+type ConnectionOptions = Pick<RequestOptions, 'socketPath' | 'host' | 'port'>;
+
+interface EngineAddress {
+  readonly options: ConnectionOptions;
+  /** The address as it appears in messages. The text never contains a password. */
+  readonly displayText: string;
+}
+
+const ADDRESS_EXAMPLES = 'like unix:///var/run/docker.sock or tcp://192.0.2.1:2375';
+const DOCKER_HOST_REMEDY = 'correct DOCKER_HOST, or unset it to use the engine of this machine';
+const CONTEXT_REMEDY = 'start that engine, or select another one with `docker context use`';
+const INSTALL_REMEDY = 'start Docker, or install it (https://docs.docker.com/engine/install/)';
+
+const PING_TIMEOUT_MS = 5_000;
+const DEFAULT_ENGINE_PORT = 2375;
+const MAX_DISPLAYED_ADDRESS_LENGTH = 200;
+
+/**
+ * Checks whether an engine responds at the address in DOCKER_HOST.
+ *
+ * @param context The name of the Docker context from which the address was taken. Null or undefined means that the user
+ *   has set DOCKER_HOST directly.
+ * @returns null if an engine responds, or if DOCKER_HOST is unset
+ */
+export async function troubleWithDockerHost(
+  env: EnvironmentVariables,
+  context?: string | null,
+): Promise<EngineTrouble | null> {
+  const addressText = env['DOCKER_HOST'];
+  if (addressText === undefined || addressText.trim() === '') return null;
+
+  const addressSource = context ? `the engine of the Docker context ${context}` : 'DOCKER_HOST';
+  const addressOrTrouble = parseAddress(addressText, addressSource);
+  if ('what' in addressOrTrouble) return addressOrTrouble;
+
+  const { displayText } = addressOrTrouble;
+  const problem = await findConnectionProblem(addressOrTrouble, env);
+  if (problem === null) return null;
+
+  // A user with the default context has not selected anything, so the message does not mention contexts.
+  if (context === 'default') {
+    return {
+      what: `no Docker engine at ${displayText}: ${problem.reason}`,
+      remedy: problem.remedy ?? INSTALL_REMEDY,
+    };
   }
-  const trouble = await troubleAt({ socketPath }, socketPath, env);
-  const unusable = `the one at ${socketPath} answers, but testcontainers cannot use it`;
+
+  const remedy = context ? CONTEXT_REMEDY : (problem.remedy ?? DOCKER_HOST_REMEDY);
+  return { what: `${addressSource} is ${displayText}: ${problem.reason}`, remedy };
+}
+
+/** Explains why testcontainers has found no engine at its default sockets, which it uses if DOCKER_HOST is unset. */
+export async function troubleHere(env: EnvironmentVariables): Promise<EngineTrouble> {
+  const defaultSockets = listDefaultSockets(env);
+  const socketPath = defaultSockets.find((socket) => existsSync(socket));
+  if (socketPath === undefined) {
+    return {
+      what: `no Docker engine: there is no socket at ${defaultSockets[0] ?? 'the usual places'}`,
+      remedy: INSTALL_REMEDY,
+    };
+  }
+
+  const problem = await findConnectionProblem({ options: { socketPath }, displayText: socketPath }, env);
+  const fallbackReason = `the one at ${socketPath} answers, but testcontainers cannot use it`;
+  const reason = problem?.reason ?? `${fallbackReason} (DEBUG=testcontainers* says why)`;
   return {
-    what: `no Docker engine: ${trouble?.what ?? `${unusable} (DEBUG=testcontainers* says why)`}`,
-    remedy: trouble?.remedy ?? 'start it (systemctl start docker)',
+    what: `no Docker engine: ${reason}`,
+    remedy: problem?.remedy ?? 'start it (systemctl start docker)',
   };
 }
 
-type Place = Pick<RequestOptions, 'socketPath' | 'host' | 'port'>;
+/**
+ * Parses the address of an engine, or returns what is wrong with the address.
+ *
+ * @param source Describes for messages where the address came from.
+ */
+function parseAddress(address: string, source: string): EngineAddress | EngineTrouble {
+  const mayContainPassword = address.includes('@');
+  const displayText = mayContainPassword
+    ? 'an address with a user'
+    : JSON.stringify(address.slice(0, MAX_DISPLAYED_ADDRESS_LENGTH));
 
-/** Parses an address, or says what is wrong with it. Messages never include its password. */
-function parseAddress(
-  address: string,
-  origin: string,
-): { readonly options: Place; readonly shown: string } | EngineTrouble {
   const url = URL.parse(address);
-  const shown = address.includes('@') ? 'an address with a user' : JSON.stringify(address.slice(0, 200));
-  if (url === null || !/^\w+:\/\//.test(address))
-    return { what: `${origin} is ${shown}, which is not an address ${EXAMPLES}`, remedy: UNSET };
+  const startsWithScheme = /^\w+:\/\//.test(address);
+  if (url === null || !startsWithScheme) {
+    return {
+      what: `${source} is ${displayText}, which is not an address ${ADDRESS_EXAMPLES}`,
+      remedy: DOCKER_HOST_REMEDY,
+    };
+  }
+
   switch (url.protocol) {
     case 'unix:':
-    case 'npipe:':
+    case 'npipe:': {
+      // A path needs at least one character after its leading slash.
       if (url.pathname.length < 2)
-        return { what: `${origin} is ${shown}, which names no socket`, remedy: UNSET };
-      // Testcontainers would look for the encoded path.
-      if (!address.endsWith(url.pathname) && url.pathname.includes('%'))
+        return { what: `${source} is ${displayText}, which names no socket`, remedy: DOCKER_HOST_REMEDY };
+
+      // The URL parser percent-encodes special characters, and testcontainers would look for the encoded path.
+      const wasPathEncoded = !address.endsWith(url.pathname) && url.pathname.includes('%');
+      if (wasPathEncoded) {
         return {
-          what: `${origin} is ${shown}, and the lab cannot use a path with blanks or special characters`,
+          what: `${source} is ${displayText}, and the lab cannot use a path with blanks or special characters`,
           remedy: 'link that socket to a plain path, and name the link in DOCKER_HOST',
         };
-      return { options: { socketPath: url.pathname }, shown };
+      }
+
+      return { options: { socketPath: url.pathname }, displayText };
+    }
     case 'tcp:':
     case 'http:':
-    case 'https:':
-      if (url.hostname === '') return { what: `${origin} is ${shown}, which names no host`, remedy: UNSET };
-      return { options: { host: url.hostname.replace(/^\[|\]$/g, ''), port: url.port || 2375 }, shown };
+    case 'https:': {
+      if (url.hostname === '')
+        return { what: `${source} is ${displayText}, which names no host`, remedy: DOCKER_HOST_REMEDY };
+
+      // A URL has brackets around an IPv6 address, which the HTTP client does not accept.
+      const host = url.hostname.replace(/^\[|\]$/g, '');
+      const port = url.port.length > 0 ? url.port : DEFAULT_ENGINE_PORT;
+      return { options: { host, port }, displayText };
+    }
     default:
       return {
-        what: `${origin} is ${shown}, and the lab cannot reach an engine by ${url.protocol}//`,
-        remedy: `use an address ${EXAMPLES}`,
+        what: `${source} is ${displayText}, and the lab cannot reach an engine by ${url.protocol}//`,
+        remedy: `use an address ${ADDRESS_EXAMPLES}`,
       };
   }
 }
 
-/** @returns null when an engine answers there */
-async function troubleAt(
-  place: Place,
-  shown: string,
-  env: Env,
-): Promise<{ readonly what: string; readonly remedy?: string } | null> {
-  const answer = await ping(place);
-  if (answer === 'OK') return null;
-  const { socketPath, host, port } = place;
-  switch (answer) {
+/**
+ * Pings the address, and explains a failure. Returns null if an engine responds, or if a server that needs TLS does.
+ */
+async function findConnectionProblem(
+  address: EngineAddress,
+  env: EnvironmentVariables,
+): Promise<ConnectionProblem | null> {
+  const outcome = await pingEngine(address.options);
+  if (outcome === 'OK') return null;
+
+  const { socketPath, host, port } = address.options;
+  switch (outcome) {
     case 'ENOENT':
-      return { what: 'that socket is not there' };
+      return { reason: 'that socket is not there' };
     case 'EACCES':
-    case 'EPERM':
+    case 'EPERM': {
+      const userId = process.getuid?.() ?? '';
+      const group = readOwningGroupName(socketPath);
       return {
-        what: `user ${process.getuid?.() ?? ''} may not use ${socketPath ?? shown}`,
-        remedy: `join the group that owns it (sudo usermod -aG ${groupOf(socketPath)} $USER, then log in anew)`,
+        reason: `user ${userId} may not use ${socketPath ?? address.displayText}`,
+        remedy: `join the group that owns it (sudo usermod -aG ${group} $USER, then log in anew)`,
       };
+    }
     case 'ECONNREFUSED':
-      if (socketPath === undefined) return { what: `nobody listens at ${host}:${port}` };
-      if (!isSocket(socketPath)) return { what: `${socketPath} is not a socket` };
-      return { what: `nobody listens at ${socketPath}`, remedy: 'start the engine (systemctl start docker)' };
+      if (socketPath === undefined) return { reason: `nobody listens at ${host}:${port}` };
+      if (!isSocket(socketPath)) return { reason: `${socketPath} is not a socket` };
+      return {
+        reason: `nobody listens at ${socketPath}`,
+        remedy: 'start the engine (systemctl start docker)',
+      };
     case 'ENOTFOUND':
     case 'EAI_AGAIN':
-      return { what: `the name ${host} does not resolve` };
+      return { reason: `the name ${host} does not resolve` };
     case 'timeout':
-      return { what: `no answer within ${ANSWER_MS / 1000} s` };
-    default:
-      // The engine uses TLS. Leave the check to testcontainers, which has the certificates.
-      if (env['DOCKER_TLS_VERIFY'] === '1' || shown.startsWith('"https:')) return null;
-      if (answer === '400')
+      return { reason: `no answer within ${PING_TIMEOUT_MS / 1000} s` };
+    default: {
+      // The ping uses plain HTTP. If the user has configured TLS, testcontainers must do the check, because it has the
+      // certificates. The display text of an address begins with a quotation mark.
+      const isTlsConfigured = env['DOCKER_TLS_VERIFY'] === '1' || address.displayText.startsWith('"https:');
+      if (isTlsConfigured) return null;
+
+      // An engine that requires TLS responds to plain HTTP with the status 400.
+      if (outcome === '400') {
         return {
-          what: 'the server there wants TLS',
+          reason: 'the server there wants TLS',
           remedy: 'set DOCKER_TLS_VERIFY=1 and DOCKER_CERT_PATH',
         };
-      return { what: `the server there is not a Docker engine (${answer})` };
+      }
+      return { reason: `the server there is not a Docker engine (${outcome})` };
+    }
   }
 }
 
-/** @returns 'OK', the status as text, 'timeout', or the system's error code */
-function ping(place: Place): Promise<string> {
+/**
+ * Sends the Docker API's ping request over plain HTTP.
+ *
+ * @returns 'OK' if an engine responds. Otherwise the result is the HTTP status as a string, 'timeout', or the operating
+ *   system's error code.
+ */
+function pingEngine(options: ConnectionOptions): Promise<string> {
   const { promise, resolve } = Promise.withResolvers<string>();
-  const asked = request({ ...place, path: '/_ping', agent: false });
-  const late = setTimeout(() => {
+  const pingRequest = request({ ...options, path: '/_ping', agent: false });
+  const timeoutTimer = setTimeout(() => {
     resolve('timeout');
-    asked.destroy();
-  }, ANSWER_MS);
-  asked.once('response', (response) => {
+    pingRequest.destroy();
+  }, PING_TIMEOUT_MS);
+
+  pingRequest.once('response', (response) => {
     response.resume();
     const isEngine = response.statusCode === 200 && response.headers['api-version'] !== undefined;
     resolve(isEngine ? 'OK' : String(response.statusCode));
   });
-  asked.on('error', (error: NodeJS.ErrnoException) => resolve(error.code ?? error.message));
-  asked.end();
+  pingRequest.on('error', (error: NodeJS.ErrnoException) => resolve(error.code ?? error.message));
+  pingRequest.end();
+
   return promise.finally(() => {
-    clearTimeout(late);
-    asked.destroy();
+    clearTimeout(timeoutTimer);
+    pingRequest.destroy();
   });
 }
 
-/** Where testcontainers looks without `DOCKER_HOST`. */
-function socketsOf(env: Env): readonly string[] {
-  const runtime = env['XDG_RUNTIME_DIR'];
-  return [
-    '/var/run/docker.sock',
-    ...(runtime === undefined ? [] : [path.join(runtime, 'docker.sock')]),
+/** Lists the socket paths that testcontainers tries if DOCKER_HOST is unset. */
+function listDefaultSockets(env: EnvironmentVariables): readonly string[] {
+  const sockets = ['/var/run/docker.sock'];
+
+  const runtimeDirectory = env['XDG_RUNTIME_DIR'];
+  if (runtimeDirectory !== undefined) sockets.push(path.join(runtimeDirectory, 'docker.sock'));
+
+  const userId = process.getuid?.() ?? 0;
+  sockets.push(
     path.join(homedir(), '.docker', 'run', 'docker.sock'),
     path.join(homedir(), '.docker', 'desktop', 'docker.sock'),
-    `/run/user/${process.getuid?.() ?? 0}/docker.sock`,
-  ];
+    `/run/user/${userId}/docker.sock`,
+  );
+  return sockets;
 }
 
 function isSocket(file: string): boolean {
   return statSync(file, { throwIfNoEntry: false })?.isSocket() ?? false;
 }
 
-function groupOf(socketPath: string | undefined): string {
-  const gid = statSync(socketPath ?? '', { throwIfNoEntry: false })?.gid;
-  const groups = existsSync('/etc/group') ? readFileSync('/etc/group', 'utf8').split('\n') : [];
-  return groups.map((line) => line.split(':')).find(([, , id]) => id === String(gid))?.[0] ?? 'docker';
+/** Returns the name of the group that owns the socket. If the group cannot be found, the usual name is returned. */
+function readOwningGroupName(socketPath: string | undefined): string {
+  const socketGroupId = statSync(socketPath ?? '', { throwIfNoEntry: false })?.gid;
+  const groupLines = existsSync('/etc/group') ? readFileSync('/etc/group', 'utf8').split('\n') : [];
+
+  for (const line of groupLines) {
+    // Each line has the form name:password:id:members.
+    const [groupName, , groupId] = line.split(':');
+    if (groupName !== undefined && groupId === String(socketGroupId)) return groupName;
+  }
+  return 'docker';
 }

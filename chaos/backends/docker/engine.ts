@@ -1,4 +1,8 @@
-/** What the lab needs from Docker beyond testcontainers: finding and removing its own resources by their labels. */
+/**
+ * The lab's helpers for the container engine (Docker or Podman), for the tasks that testcontainers does not cover. They
+ * connect to the engine and run commands in containers. They also find and remove the containers, networks and volumes
+ * of a run, which all carry the labels from `getRunLabels`.
+ */
 import type { ContainerRuntimeClient } from 'testcontainers';
 import { findSelectedEngine } from './docker-context.ts';
 import { troubleHere, troubleWithDockerHost } from './engine-trouble.ts';
@@ -7,58 +11,81 @@ import { BackendUnavailableError } from '../../core/cluster.ts';
 import type { CloseReport } from '../../core/cluster.ts';
 import { PID_SPACE, type Owner } from '../pid-space.ts';
 
-/** value: the run's id */
+/** This label holds the id of the run to which a resource belongs. */
 const RUN_LABEL = 'aethel.lab';
-/** value: process id of the lab that started it, on the machine that runs it */
-const HARNESS_LABEL = 'aethel.lab.harness';
-/** value: where that process id is valid */
+/** This label holds the process id of the lab that started the run. */
+const LAB_PID_LABEL = 'aethel.lab.harness';
+/** This label identifies the machine and the PID namespace in which that process id is valid. */
 const PID_SPACE_LABEL = 'aethel.lab.pid-space';
-/** Ryuk removes what has this label, see ./ryuk.ts */
+/** Ryuk, the clean-up container of testcontainers, finds the resources to remove by this label. See ./ryuk.ts. */
 const SESSION_LABEL = 'org.testcontainers.session-id';
+
+// Docker Compose puts these labels on the containers that it creates.
 export const PROJECT_LABEL = 'com.docker.compose.project';
 export const SERVICE_LABEL = 'com.docker.compose.service';
 export const NUMBER_LABEL = 'com.docker.compose.container-number';
 
-/** Testcontainers has one engine for the life of a process, so its components are requested once. */
-let engineComponents: readonly { readonly Name: string }[] | undefined;
+const MAX_PAUSE_ATTEMPTS = 3;
 
+/** How often `removeRun` looks for remaining resources. A container that was still being created appears late. */
+const MAX_REMOVAL_ROUNDS = 40;
+
+const FRAME_HEADER_BYTES = 8;
+const FRAME_LENGTH_OFFSET = 4;
+
+/**
+ * The components that the engine reports with its version. The list is requested only once, because testcontainers uses
+ * the same engine for as long as the process runs.
+ */
+let cachedEngineComponents: readonly { readonly Name: string }[] | undefined;
+
+/** Returns the labels that every container, network and volume of the run must have, so that it is cleaned up. */
 export function getRunLabels(runId: string): Record<string, string> {
   return {
     [RUN_LABEL]: runId,
     [SESSION_LABEL]: runId,
-    [HARNESS_LABEL]: String(process.pid),
+    [LAB_PID_LABEL]: String(process.pid),
     [PID_SPACE_LABEL]: PID_SPACE,
   };
 }
 
 /**
- * Connects to the engine that the `docker` command uses. Afterwards DOCKER_HOST names that engine in the environment of
- * this process, so that Compose and the lab's child processes cannot end up on another one.
+ * Connects to the engine that the `docker` command uses. The function also sets DOCKER_HOST in the environment of this
+ * process, so that Compose and the lab's other child processes use the same engine.
  *
  * @throws BackendUnavailableError with the reason and a remedy, if that engine does not respond
  */
 export async function connectEngine(): Promise<ContainerRuntimeClient> {
-  const selected = await findSelectedEngine(process.env);
-  const trouble = await troubleWithDockerHost({ ...process.env, ...selected?.variables }, selected?.context);
-  if (trouble !== null) throw unavailable(trouble);
-  Object.assign(process.env, selected?.variables);
+  const selectedEngine = await findSelectedEngine(process.env);
+  const selectedEnvironment = { ...process.env, ...selectedEngine?.variables };
+  const trouble = await troubleWithDockerHost(selectedEnvironment, selectedEngine?.context);
+  if (trouble !== null) throw toBackendUnavailableError(trouble);
+  Object.assign(process.env, selectedEngine?.variables);
 
-  // Loaded only here: the process cluster works without it, and it takes half a second.
+  // Testcontainers is loaded only here. Loading takes half a second, and a cluster of plain processes does not need it.
   const { getContainerRuntimeClient } = await import('testcontainers');
   const engine = await getContainerRuntimeClient().catch(async () => {
-    throw selected === null ? unavailable(await troubleHere(process.env)) : createUnusableEngineError();
+    if (selectedEngine !== null) throw createUnusableEngineError();
+    throw toBackendUnavailableError(await troubleHere(process.env));
   });
 
-  const address = getEngineAddress(engine);
-  if (selected !== null && !isSameAddress(address, selected.variables.DOCKER_HOST))
+  const connectedAddress = getEngineAddress(engine);
+  if (selectedEngine === null) {
+    process.env['DOCKER_HOST'] = connectedAddress;
+  } else if (!isSameAddress(connectedAddress, selectedEngine.variables.DOCKER_HOST)) {
     throw createUnusableEngineError();
-  if (selected === null) process.env['DOCKER_HOST'] = address;
-  // Podman has no BuildKit. The docker command would start one in a container, which cannot see Podman's images.
+  }
+
+  // Podman has no BuildKit. The `docker` command would start BuildKit in a container, which cannot see Podman's images.
   if (await isPodman(engine)) process.env['DOCKER_BUILDKIT'] = '0';
+
   return engine;
 }
 
-/** If testcontainers cannot use the selected engine, it does not say why, and tries others. */
+/**
+ * Creates the error for a selected engine that testcontainers does not use. Testcontainers reports no reason and
+ * silently tries other engines, so the remedy names the most likely cause.
+ */
 function createUnusableEngineError(): BackendUnavailableError {
   const remedy =
     process.env['DOCKER_TLS_VERIFY'] === '1'
@@ -70,7 +97,11 @@ function createUnusableEngineError(): BackendUnavailableError {
   );
 }
 
-/** @returns the address at which testcontainers has found the engine, in the form of DOCKER_HOST, without a password */
+function toBackendUnavailableError(trouble: EngineTrouble): BackendUnavailableError {
+  return new BackendUnavailableError(trouble.what, trouble.remedy);
+}
+
+/** Returns the address to which testcontainers is connected, in the format of DOCKER_HOST and without a password. */
 export function getEngineAddress(engine: ContainerRuntimeClient): string {
   const { socketPath, host, port } = engine.container.dockerode.modem as {
     readonly socketPath?: string;
@@ -78,80 +109,105 @@ export function getEngineAddress(engine: ContainerRuntimeClient): string {
     readonly port?: string;
   };
   if (host) return port ? `tcp://${host}:${port}` : `tcp://${host}`;
-  return `${process.platform === 'win32' ? 'npipe' : 'unix'}://${socketPath}`;
+
+  const scheme = process.platform === 'win32' ? 'npipe' : 'unix';
+  return `${scheme}://${socketPath}`;
 }
 
 function isSameAddress(first: string, second: string): boolean {
-  const getPlace = (address: string): string => {
-    const url = new URL(address.replace(/^https?:/, 'tcp:'));
-    return url.host || url.pathname.replace('//.\\pipe\\', '//pipe/');
-  };
-  return getPlace(first) === getPlace(second);
+  return normalizeAddress(first) === normalizeAddress(second);
 }
 
-function unavailable({ what, remedy }: EngineTrouble): BackendUnavailableError {
-  return new BackendUnavailableError(what, remedy);
+/**
+ * Reduces an engine's address to its host and port, or to its socket path, so that different spellings compare equal.
+ */
+function normalizeAddress(address: string): string {
+  const url = new URL(address.replace(/^https?:/, 'tcp:'));
+  if (url.host.length > 0) return url.host;
+
+  // The path of a Windows named pipe has two spellings. See `toUrlSafeAddress` in ./docker-context.ts.
+  return url.pathname.replace('//.\\pipe\\', '//pipe/');
 }
 
-/** @returns a text such as `Docker 26.1.5, kernel 6.12.0` */
+/** Returns a text such as `Docker 26.1.5, kernel 6.12.0`. */
 export async function describeEngineVersion(engine: ContainerRuntimeClient): Promise<string> {
   const { Version, KernelVersion } = await engine.container.dockerode.version();
-  return `${(await isPodman(engine)) ? 'Podman' : 'Docker'} ${Version}, kernel ${KernelVersion}`;
+  const productName = (await isPodman(engine)) ? 'Podman' : 'Docker';
+  return `${productName} ${Version}, kernel ${KernelVersion}`;
 }
 
 export async function isPodman(engine: ContainerRuntimeClient): Promise<boolean> {
-  engineComponents ??= (await engine.container.dockerode.version()).Components ?? [];
-  return engineComponents.some(({ Name }) => Name === 'Podman Engine');
+  if (cachedEngineComponents === undefined) {
+    const version = await engine.container.dockerode.version();
+    cachedEngineComponents = version.Components ?? [];
+  }
+  return cachedEngineComponents.some((component) => component.Name === 'Podman Engine');
 }
 
+/** A handle to a container, from dockerode, the Docker client that testcontainers uses. */
 export type Container = ReturnType<ContainerRuntimeClient['container']['getById']>;
+
+/** The data that `docker inspect` reports about a container. */
 export type ContainerInspection = Awaited<ReturnType<Container['inspect']>>;
 
-/** Runs a command in it, as its user. @returns what it printed, when it has ended */
+/** Runs a command in a running container as the container's user, and returns the command's standard output. */
 export async function executeIn(container: Container, command: readonly string[]): Promise<string> {
-  const exec = await container.exec({ Cmd: [...command], AttachStdout: true });
-  const stream = await exec.start({});
+  const execution = await container.exec({ Cmd: [...command], AttachStdout: true });
+  const outputStream = await execution.start({});
+
   const chunks: Buffer[] = [];
-  for await (const chunk of stream) if (Buffer.isBuffer(chunk)) chunks.push(chunk);
+  for await (const chunk of outputStream) {
+    if (Buffer.isBuffer(chunk)) chunks.push(chunk);
+  }
   return demultiplexed(Buffer.concat(chunks)).trim();
 }
 
-/** A script to run in a temporary container. */
-interface Errand {
+/** Describes a bash script, and the temporary container in which it runs. */
+interface ScriptOptions {
   readonly runId: string;
   readonly image: string;
   readonly script: string;
-  /** a volume, mounted at /volume */
+  /** The name of a volume to mount at /volume. */
   readonly volume?: string;
+  /** The Linux capabilities that the script needs. All other capabilities are dropped. */
   readonly capabilities?: readonly string[];
-  /** shares the PID namespace of the engine's machine */
+  /** Whether the script sees all processes of the Docker host. Default: false. */
   readonly seesProcesses?: boolean;
 }
 
-/** Without a network. @returns its exit code, and what it wrote to both outputs */
+/** The result of a container that has exited. */
+export interface ContainerResult {
+  readonly code: number;
+  /** What the container wrote to its standard output and its standard error. */
+  readonly output: string;
+}
+
+/** Runs a bash script in a new container that has no network, and removes the container afterwards. */
 export async function runOnce(
   engine: ContainerRuntimeClient,
-  { runId, image, script, volume, capabilities = [], seesProcesses = false }: Errand,
-): Promise<{ readonly code: number; readonly output: string }> {
+  options: ScriptOptions,
+): Promise<ContainerResult> {
+  const { runId, image, script, volume, capabilities = [], seesProcesses = false } = options;
+
+  const hostConfig: ContainerInspection['HostConfig'] = {
+    CapDrop: ['ALL'],
+    CapAdd: [...capabilities],
+    NetworkMode: 'none',
+  };
+  if (seesProcesses) hostConfig.PidMode = 'host';
+  if (volume !== undefined) hostConfig.Binds = [`${volume}:/volume`];
+
   const container = await engine.container.dockerode.createContainer({
     Image: image,
     Cmd: ['bash', '-c', script],
     Labels: getRunLabels(runId),
-    HostConfig: {
-      CapDrop: ['ALL'],
-      CapAdd: [...capabilities],
-      NetworkMode: 'none',
-      ...(seesProcesses && { PidMode: 'host' }),
-      ...(volume === undefined ? {} : { Binds: [`${volume}:/volume`] }),
-    },
+    HostConfig: hostConfig,
   });
   return runToEnd(container);
 }
 
-/** Starts it, and removes it when it has ended. @returns as `runOnce` */
-export async function runToEnd(
-  container: Container,
-): Promise<{ readonly code: number; readonly output: string }> {
+/** Starts a container, waits until it exits, and then removes it together with its anonymous volumes. */
+export async function runToEnd(container: Container): Promise<ContainerResult> {
   try {
     await container.start();
     const { StatusCode } = (await container.wait()) as { readonly StatusCode: number };
@@ -162,6 +218,29 @@ export async function runToEnd(
   }
 }
 
+/**
+ * Pauses a container, with retries. With cgroup v1, runc gives up after a moment if a process is in a long system call,
+ * and leaves the container running.
+ */
+export async function pauseContainer(
+  container: Container,
+  remainingAttempts = MAX_PAUSE_ATTEMPTS,
+): Promise<void> {
+  await container.pause().catch((error: Error) => {
+    const shouldRetry = remainingAttempts > 1 && error.message.includes('unable to freeze');
+    if (!shouldRetry) throw error;
+    return pauseContainer(container, remainingAttempts - 1);
+  });
+}
+
+/** Removes a container immediately, together with its anonymous volumes. */
+export async function removeContainer(container: Container): Promise<void> {
+  // The container is killed first, because Podman's forced removal sends SIGTERM and then waits for ten seconds.
+  await container.kill().catch(() => undefined);
+  await container.remove({ force: true, v: true });
+}
+
+/** A container, network or volume that belongs to a run of the lab. */
 export interface Labelled extends Owner {
   readonly kind: 'container' | 'network' | 'volume';
   readonly id: string;
@@ -169,80 +248,27 @@ export interface Labelled extends Owner {
   readonly run: string;
 }
 
-/** @param runId null: of every run */
+/** Lists the containers, networks and volumes of one run, or of all runs if `runId` is null. */
 export async function listLabelled(
   engine: ContainerRuntimeClient,
   runId: string | null,
 ): Promise<readonly Labelled[]> {
   const { dockerode } = engine.container;
-  const filters = { label: [runId === null ? RUN_LABEL : `${RUN_LABEL}=${runId}`] };
+  const labelFilter = runId === null ? RUN_LABEL : `${RUN_LABEL}=${runId}`;
+  const filters = { label: [labelFilter] };
+
   const containers = await dockerode.listContainers({ all: true, filters });
   const networks = await dockerode.listNetworks({ filters });
-  const volumes = await dockerode.listVolumes({ filters: JSON.stringify(filters) });
+  const { Volumes: volumes } = await dockerode.listVolumes({ filters: JSON.stringify(filters) });
+
   return [
-    ...containers.map((found) => labelled('container', found.Id, found.Names[0] ?? found.Id, found.Labels)),
-    ...networks.map((found) => labelled('network', found.Id, found.Name, found.Labels ?? {})),
-    ...volumes.Volumes.map((found) => labelled('volume', found.Name, found.Name, found.Labels)),
+    ...containers.map(({ Id, Names, Labels }) => toRunResource('container', Id, Names[0] ?? Id, Labels)),
+    ...networks.map(({ Id, Name, Labels }) => toRunResource('network', Id, Name, Labels ?? {})),
+    ...volumes.map(({ Name, Labels }) => toRunResource('volume', Name, Name, Labels)),
   ];
 }
 
-/** Removes these; containers with their anonymous volumes. What is already gone is fine. */
-export async function removeLabelled(
-  engine: ContainerRuntimeClient,
-  things: readonly Labelled[],
-): Promise<void> {
-  const { dockerode } = engine.container;
-  const containers = things.filter((thing) => thing.kind === 'container');
-  await Promise.allSettled(containers.map(({ id }) => removeContainer(dockerode.getContainer(id))));
-  // A network or a volume can be removed only after everything that uses it has gone.
-  const networks = things.filter((thing) => thing.kind === 'network');
-  await Promise.allSettled(networks.map(({ id }) => dockerode.getNetwork(id).remove()));
-  const volumes = things.filter((thing) => thing.kind === 'volume');
-  await Promise.allSettled(volumes.map(({ id }) => dockerode.getVolume(id).remove()));
-}
-
-/** With cgroup v1, runc gives up after a moment if a process is in a long system call, and thaws the container. */
-export async function pauseContainer(container: Container, triesLeft = 3): Promise<void> {
-  await container.pause().catch((error: Error) => {
-    if (triesLeft <= 1 || !error.message.includes('unable to freeze')) throw error;
-    return pauseContainer(container, triesLeft - 1);
-  });
-}
-
-/** Removes it at once, with its anonymous volumes. */
-export async function removeContainer(container: Container): Promise<void> {
-  // For a forced removal, Podman first waits ten seconds for SIGTERM to end the container.
-  await container.kill().catch(() => undefined);
-  await container.remove({ force: true, v: true });
-}
-
-/** How often leftovers are looked for again: a container whose creation was under way appears late. */
-const SWEEPS_MAX = 40;
-
-/** Removes everything of a run, checks that it is gone, and dismisses its reaper. Never throws. */
-export async function removeRun(
-  engine: ContainerRuntimeClient,
-  runId: string,
-  reaper: { dismiss(): Promise<boolean> } | null,
-): Promise<CloseReport> {
-  const removed = new Set<string>();
-  let left: readonly string[] = [];
-  try {
-    for (let sweep = 0; sweep < SWEEPS_MAX; sweep += 1) {
-      const things = await listLabelled(engine, runId);
-      left = things.map((thing) => `${thing.kind} ${thing.name}`);
-      if (things.length === 0) break;
-      for (const thing of things) removed.add(thing.id);
-      await removeLabelled(engine, things);
-    }
-  } catch (error) {
-    left = [...left, `the engine did not answer: ${String(error)}`];
-  }
-  if ((await reaper?.dismiss()) === false) left = [...left, 'the reaper did not leave'];
-  return { leftovers: left, removed: removed.size };
-}
-
-function labelled(
+function toRunResource(
   kind: Labelled['kind'],
   id: string,
   name: string,
@@ -251,22 +277,85 @@ function labelled(
   return {
     kind,
     id,
+    // The engine reports a container's name with a leading slash.
     name: name.replace(/^\//, ''),
     run: labels[RUN_LABEL] ?? '',
-    harness: Number(labels[HARNESS_LABEL] ?? 0),
+    harness: Number(labels[LAB_PID_LABEL] ?? 0),
     pidSpace: labels[PID_SPACE_LABEL] ?? null,
   };
 }
 
-/** Docker's log frames: stream (1 byte), three zero bytes, length (4 bytes, big-endian), text. */
+/**
+ * Removes the resources, including the anonymous volumes of the containers. Errors are ignored, because a resource may
+ * already be gone.
+ */
+export async function removeLabelled(
+  engine: ContainerRuntimeClient,
+  resources: readonly Labelled[],
+): Promise<void> {
+  const { dockerode } = engine.container;
+
+  // The containers go first, because a network or a volume cannot be removed while a container uses it.
+  const containers = resources.filter((resource) => resource.kind === 'container');
+  await Promise.allSettled(containers.map(({ id }) => removeContainer(dockerode.getContainer(id))));
+
+  const networks = resources.filter((resource) => resource.kind === 'network');
+  await Promise.allSettled(networks.map(({ id }) => dockerode.getNetwork(id).remove()));
+
+  const volumes = resources.filter((resource) => resource.kind === 'volume');
+  await Promise.allSettled(volumes.map(({ id }) => dockerode.getVolume(id).remove()));
+}
+
+/**
+ * Removes all resources of a run, and checks that they are gone. The function never throws, but lists any problems in
+ * the report.
+ *
+ * @param reaper The process that would have undone the run's faults if the lab had been killed (../reaper.ts), or null
+ *   if none was started. The reaper is dismissed at the end.
+ */
+export async function removeRun(
+  engine: ContainerRuntimeClient,
+  runId: string,
+  reaper: { dismiss(): Promise<boolean> } | null,
+): Promise<CloseReport> {
+  const removedIds = new Set<string>();
+  let leftovers: string[] = [];
+
+  try {
+    for (let round = 0; round < MAX_REMOVAL_ROUNDS; round += 1) {
+      const resources = await listLabelled(engine, runId);
+      leftovers = resources.map((resource) => `${resource.kind} ${resource.name}`);
+      if (resources.length === 0) break;
+
+      for (const resource of resources) removedIds.add(resource.id);
+      await removeLabelled(engine, resources);
+    }
+  } catch (error) {
+    leftovers.push(`the engine did not answer: ${String(error)}`);
+  }
+
+  const hasReaperExited = await reaper?.dismiss();
+  if (hasReaperExited === false) leftovers.push('the reaper did not leave');
+
+  return { leftovers, removed: removedIds.size };
+}
+
+/**
+ * Extracts the text from the output of a container. Docker sends the output in frames. Each frame has a header of eight
+ * bytes, followed by the text: one byte for the stream, three zero bytes, and four bytes for the length of the text
+ * (big-endian).
+ */
 export function demultiplexed(frames: Buffer): string {
-  // A container with a terminal sends plain text.
+  // A container with a terminal sends plain text, which has no zero byte at the position where a header has one.
   if (frames[1] !== 0) return frames.toString();
+
   const texts: string[] = [];
-  for (let offset = 0; offset + 8 <= frames.length;) {
-    const length = frames.readUInt32BE(offset + 4);
-    texts.push(frames.toString('utf8', offset + 8, offset + 8 + length));
-    offset += 8 + length;
+  let frameStart = 0;
+  while (frameStart + FRAME_HEADER_BYTES <= frames.length) {
+    const textStart = frameStart + FRAME_HEADER_BYTES;
+    const textEnd = textStart + frames.readUInt32BE(frameStart + FRAME_LENGTH_OFFSET);
+    texts.push(frames.toString('utf8', textStart, textEnd));
+    frameStart = textEnd;
   }
   return texts.join('');
 }

@@ -1,4 +1,7 @@
-/** Describes where a run took place: source, machine, engine and images. Part of every report. */
+/**
+ * Describes where a run took place: the Git commit, the machine, the container engine and the images. Every report of
+ * the lab includes this description.
+ */
 import { execFile } from 'node:child_process';
 import os from 'node:os';
 import { promisify } from 'node:util';
@@ -7,55 +10,67 @@ import { FAULTS_IMAGE, inspectImage, SOURCE_LABEL } from './image.ts';
 import type { LabBackend } from '../../core/cluster.ts';
 import type { Environment } from '../../core/run/results.ts';
 
+type EngineDescription = Pick<Environment, 'engine' | 'images'>;
+
+/** The description for a run without containers, and for an engine that does not respond. */
+const NO_ENGINE: EngineDescription = { engine: null, images: [] };
+
+const MAX_REPORTED_IMAGES = 20;
+
+const execFileAsync = promisify(execFile);
+
 /**
- * @param images those that the nodes run
- * @param checkout a directory of the project under test, whose commit the reports name
+ * Collects the description of the environment. The commit is null if Git cannot report it.
+ *
+ * @param imageNames The images that the nodes run.
+ * @param checkoutDirectory A directory in the Git repository of the system under test.
  */
 export async function describeEnvironment(
   backend: LabBackend,
-  images: readonly string[] = [],
-  checkout = process.cwd(),
+  imageNames: readonly string[] = [],
+  checkoutDirectory = process.cwd(),
 ): Promise<Environment> {
-  const [commit, changes, docker] = await Promise.all([
-    git(checkout, 'rev-parse', 'HEAD'),
-    git(checkout, 'status', '--porcelain'),
-    backend === 'containers' ? describeEngine(images).catch(() => NO_ENGINE) : NO_ENGINE,
+  const [commit, uncommittedChanges, engineDescription] = await Promise.all([
+    runGit(checkoutDirectory, 'rev-parse', 'HEAD'),
+    runGit(checkoutDirectory, 'status', '--porcelain'),
+    backend === 'containers' ? describeEngine(imageNames).catch(() => NO_ENGINE) : NO_ENGINE,
   ]);
-  const cores = os.cpus();
+  const cpus = os.cpus();
+
   return {
     commit,
-    dirty: changes !== null && changes !== '',
+    dirty: uncommittedChanges !== null && uncommittedChanges !== '',
     node: process.version,
     platform: `${process.platform} ${process.arch}`,
     kernel: `${os.type()} ${os.release()}`,
-    cpu: cores[0]?.model ?? 'unknown',
-    cores: cores.length,
+    cpu: cpus[0]?.model ?? 'unknown',
+    cores: cpus.length,
     memoryBytes: os.totalmem(),
-    ...docker,
+    ...engineDescription,
   };
 }
 
-const NO_ENGINE: Pick<Environment, 'engine' | 'images'> = { engine: null, images: [] };
-
-async function describeEngine(images: readonly string[]): Promise<Pick<Environment, 'engine' | 'images'>> {
+/** Describes the engine, the nodes' images and the image with the lab's tools. Missing images are left out. */
+async function describeEngine(imageNames: readonly string[]): Promise<EngineDescription> {
   const engine = await connectEngine();
   const version = await describeEngineVersion(engine);
-  const found = await Promise.all(
-    [...images, FAULTS_IMAGE]
-      .slice(0, 20)
-      .map(async (name) => ({ name, image: await inspectImage(engine, name) })),
-  );
-  return {
-    engine: version,
-    images: found.flatMap(({ name, image }) =>
-      image === null ? [] : [{ name, id: image.id, source: image.labels[SOURCE_LABEL] ?? '' }],
-    ),
-  };
+
+  const reportedNames = [...imageNames, FAULTS_IMAGE].slice(0, MAX_REPORTED_IMAGES);
+  const pendingDescriptions = reportedNames.map(async (name) => {
+    const image = await inspectImage(engine, name);
+    if (image === null) return null;
+    return { name, id: image.id, source: image.labels[SOURCE_LABEL] ?? '' };
+  });
+  const descriptions = await Promise.all(pendingDescriptions);
+
+  return { engine: version, images: descriptions.filter((description) => description !== null) };
 }
 
-async function git(cwd: string, ...args: readonly string[]): Promise<string | null> {
+/** Returns the output of a Git command, or null if the command fails. */
+async function runGit(directory: string, ...args: readonly string[]): Promise<string | null> {
   try {
-    return (await promisify(execFile)('git', [...args], { cwd })).stdout.trim();
+    const { stdout } = await execFileAsync('git', [...args], { cwd: directory });
+    return stdout.trim();
   } catch {
     return null;
   }

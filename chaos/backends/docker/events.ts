@@ -1,4 +1,7 @@
-/** Follows the engine's events about some containers: each start and each end. */
+/**
+ * Subscribes to the Docker engine's events about containers. ./cluster.ts uses them to notice when a container starts
+ * or exits without the lab having caused it.
+ */
 import assert from 'node:assert/strict';
 import { createInterface } from 'node:readline';
 import { Readable } from 'node:stream';
@@ -6,27 +9,40 @@ import type { ContainerRuntimeClient } from 'testcontainers';
 import { z } from 'zod';
 import { jsonOrText } from '../../core/util/json.ts';
 
+/** The fields that the lab reads from an event. The engine calls the affected container the event's actor. */
 const ContainerEvent = z.object({
   Actor: z.object({ ID: z.string(), Attributes: z.object({ exitCode: z.coerce.number().optional() }) }),
 });
 
-/** @param which the engine's filters. @param tell gets an exit code for an end. @returns how to stop listening */
+/**
+ * Reports every start and every exit of the selected containers.
+ *
+ * @param filters Selects the containers, in the format of the filters of `docker events`.
+ * @param onStartOrExit Called for each event. The exit code is undefined if the container has started.
+ * @returns a function that ends the subscription
+ */
 export async function watchContainers(
   engine: ContainerRuntimeClient,
-  which: Readonly<Record<string, string[]>>,
-  tell: (id: string, exitCode: number | undefined) => void,
+  filters: Readonly<Record<string, string[]>>,
+  onStartOrExit: (containerId: string, exitCode: number | undefined) => void,
 ): Promise<() => void> {
   const stream = await engine.container.dockerode.getEvents({
-    filters: { type: ['container'], event: ['start', 'die'], ...which },
+    filters: { type: ['container'], event: ['start', 'die'], ...filters },
   });
   assert(stream instanceof Readable, "the engine's answer is a stream that can be destroyed");
-  // Either we closed the stream, or the engine is gone and every other call fails too.
+
+  // Errors are ignored. Either the lab has closed the stream, or the engine is gone and all other calls fail too.
   stream.on('error', () => undefined);
-  createInterface({ input: stream })
-    .on('error', () => undefined)
-    .on('line', (line) => {
-      const actor = ContainerEvent.safeParse(jsonOrText(line)).data?.Actor;
-      if (actor !== undefined) tell(actor.ID, actor.Attributes.exitCode);
-    });
+  const lineReader = createInterface({ input: stream });
+  lineReader.on('error', () => undefined);
+
+  lineReader.on('line', (line) => {
+    const parseResult = ContainerEvent.safeParse(jsonOrText(line));
+    if (!parseResult.success) return;
+
+    const container = parseResult.data.Actor;
+    onStartOrExit(container.ID, container.Attributes.exitCode);
+  });
+
   return () => stream.destroy();
 }

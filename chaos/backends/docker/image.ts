@@ -1,6 +1,6 @@
 /**
- * Makes sure that an image was built from the present source. The image has a label with a hash of all its inputs,
- * and is built again if that hash differs.
+ * Builds the Docker images that a run needs, unless they are up to date. Each image has a label with a hash of all the
+ * inputs of its build. The image is built again if the current inputs have a different hash.
  */
 import { spawn } from 'node:child_process';
 import { createHash } from 'node:crypto';
@@ -10,102 +10,150 @@ import { fileURLToPath } from 'node:url';
 import type { ContainerRuntimeClient } from 'testcontainers';
 import { BackendUnavailableError } from '../../core/cluster.ts';
 
-/** The side container's image: chaos/backends/docker/faults.Dockerfile. */
+/** The image of the lab's helper containers, with tools such as nftables and strace. See ./faults.Dockerfile. */
 export const FAULTS_IMAGE = process.env['AETHEL_FAULTS_IMAGE'] ?? 'aethel/faults:1';
+
+/** This label holds the hash of the inputs from which an image was built. */
 export const SOURCE_LABEL = 'aethel.source';
-const LOCAL_BASE = 'aethel/base:24';
-const PUBLIC_BASE = 'node:24-bookworm-slim';
-const OUTPUT_LINES_KEPT = 30;
 
-interface Recipe {
+/** The base image that scripts/bootstrap/base-image.sh creates on a machine that cannot reach a registry. */
+const LOCAL_BASE_IMAGE = 'aethel/base:24';
+const PUBLIC_BASE_IMAGE = 'node:24-bookworm-slim';
+
+const SOURCE_HASH_HEX_DIGITS = 16;
+
+/** How many lines of the output of a failed build the error message includes. */
+const MAX_ERROR_LINES = 30;
+
+interface ImageDefinition {
   readonly name: string;
+  /** The directory that is the build context. */
   readonly context: string;
-  /** the files and directories of the context that it is built from */
+  /** The files and directories from which the image is built, relative to the build context. */
   readonly ingredients: readonly string[];
-  /** for `docker build` */
+  /** Further arguments for `docker build`. */
   readonly args: readonly string[];
-}
-
-/** @returns the id of the image. @throws BackendUnavailableError where it cannot be built */
-export async function ensureImage(
-  engine: ContainerRuntimeClient,
-  { name, context, ingredients, args }: Recipe,
-  progress: (line: string) => void,
-  signal: AbortSignal | undefined,
-): Promise<string> {
-  const base = await baseImage(engine);
-  const source = hashOf(base, context, ingredients);
-  const present = await inspectImage(engine, name);
-  if (present !== null && present.labels[SOURCE_LABEL] === source) return present.id;
-  progress(`building ${name} on ${base.name}`);
-  const names = ['--label', `${SOURCE_LABEL}=${source}`, '--tag', name];
-  await buildOnBase(base, [...names, ...args, context], signal);
-  const built = await inspectImage(engine, name);
-  if (built === null)
-    throw new BackendUnavailableError(`${name} is not there after its build`, 'see docker images');
-  return built.id;
-}
-
-/**
- * Builds the image of the side containers if it is missing, or comes from another Dockerfile. An image that the user
- * has named is taken as it is. Throws BackendUnavailableError.
- */
-export async function ensureFaultsImage(
-  engine: ContainerRuntimeClient,
-  progress: (line: string) => void,
-  signal: AbortSignal | undefined,
-): Promise<void> {
-  const file = fileURLToPath(new URL('faults.Dockerfile', import.meta.url));
-  // scripts/bootstrap/base-image.sh sets the same label.
-  const source = createHash('sha256').update(readFileSync(file)).digest('hex');
-  const present = await inspectImage(engine, FAULTS_IMAGE);
-  if (present !== null && (present.labels[SOURCE_LABEL] === source || 'AETHEL_FAULTS_IMAGE' in process.env))
-    return;
-  progress(`building ${FAULTS_IMAGE}`);
-  const base = await localBaseImage(engine);
-  const from = base === null ? [] : ['--network', 'host', '--build-arg', `BASE=${base}`];
-  const names = ['--label', `${SOURCE_LABEL}=${source}`, '--tag', FAULTS_IMAGE];
-  await dockerBuild([...from, ...names, '--file', file, path.dirname(file)], signal);
-}
-
-/** The base image for a machine without a registry: AETHEL_BASE_IMAGE, or that of scripts/bootstrap/base-image.sh. */
-export async function localBaseImage(engine: ContainerRuntimeClient): Promise<string | null> {
-  return (
-    process.env['AETHEL_BASE_IMAGE'] ??
-    ((await inspectImage(engine, LOCAL_BASE)) === null ? null : LOCAL_BASE)
-  );
 }
 
 interface BaseImage {
   readonly name: string;
+  /** The id of the image, or an empty string if the engine has not pulled the image yet. */
   readonly id: string;
 }
 
-export async function baseImage(engine: ContainerRuntimeClient): Promise<BaseImage> {
-  const name = (await localBaseImage(engine)) ?? PUBLIC_BASE;
-  return { name, id: (await inspectImage(engine, name))?.id ?? '' };
+interface ImageDetails {
+  readonly id: string;
+  readonly labels: Readonly<Record<string, string>>;
+  /** The ports that the image exposes, such as `80/tcp`. */
+  readonly ports: readonly string[];
 }
 
-/** `docker build`, with the certificates that this process trusts. Throws BackendUnavailableError. */
+/**
+ * Builds the image if it is missing or if its inputs have changed, and returns the id of the image.
+ *
+ * @throws BackendUnavailableError if the image cannot be built
+ */
+export async function ensureImage(
+  engine: ContainerRuntimeClient,
+  definition: ImageDefinition,
+  reportProgress: (line: string) => void,
+  signal: AbortSignal | undefined,
+): Promise<string> {
+  const { name, context, ingredients, args } = definition;
+
+  const base = await baseImage(engine);
+  const sourceHash = computeSourceHash(base, context, ingredients);
+  const existingImage = await inspectImage(engine, name);
+  if (existingImage !== null && existingImage.labels[SOURCE_LABEL] === sourceHash) return existingImage.id;
+
+  reportProgress(`building ${name} on ${base.name}`);
+  const labelAndTagArguments = ['--label', `${SOURCE_LABEL}=${sourceHash}`, '--tag', name];
+  await buildOnBase(base, [...labelAndTagArguments, ...args, context], signal);
+
+  const builtImage = await inspectImage(engine, name);
+  if (builtImage === null)
+    throw new BackendUnavailableError(`${name} is not there after its build`, 'see docker images');
+  return builtImage.id;
+}
+
+/**
+ * Builds the image of the lab's helper containers if it is missing, or if its Dockerfile has changed. An existing image
+ * that the user has named in AETHEL_FAULTS_IMAGE is never rebuilt.
+ *
+ * @throws BackendUnavailableError if the image cannot be built
+ */
+export async function ensureFaultsImage(
+  engine: ContainerRuntimeClient,
+  reportProgress: (line: string) => void,
+  signal: AbortSignal | undefined,
+): Promise<void> {
+  const dockerfile = fileURLToPath(new URL('faults.Dockerfile', import.meta.url));
+  // scripts/bootstrap/base-image.sh also builds this image, and computes the same hash for its label.
+  const sourceHash = createHash('sha256').update(readFileSync(dockerfile)).digest('hex');
+
+  const existingImage = await inspectImage(engine, FAULTS_IMAGE);
+  if (existingImage !== null) {
+    const isUpToDate = existingImage.labels[SOURCE_LABEL] === sourceHash;
+    const isNamedByUser = 'AETHEL_FAULTS_IMAGE' in process.env;
+    if (isUpToDate || isNamedByUser) return;
+  }
+
+  reportProgress(`building ${FAULTS_IMAGE}`);
+  const localBase = await localBaseImage(engine);
+  const baseArguments = localBase === null ? [] : ['--network', 'host', '--build-arg', `BASE=${localBase}`];
+  const labelAndTagArguments = ['--label', `${SOURCE_LABEL}=${sourceHash}`, '--tag', FAULTS_IMAGE];
+  const context = path.dirname(dockerfile);
+  await runDockerBuild([...baseArguments, ...labelAndTagArguments, '--file', dockerfile, context], signal);
+}
+
+/**
+ * Finds the base image of a machine that cannot reach a registry. This is the image in AETHEL_BASE_IMAGE, or else the
+ * image that scripts/bootstrap/base-image.sh has created.
+ *
+ * @returns the name of the image, or null if there is no local base image
+ */
+export async function localBaseImage(engine: ContainerRuntimeClient): Promise<string | null> {
+  const configuredName = process.env['AETHEL_BASE_IMAGE'];
+  if (configuredName !== undefined) return configuredName;
+
+  const bootstrapImage = await inspectImage(engine, LOCAL_BASE_IMAGE);
+  return bootstrapImage === null ? null : LOCAL_BASE_IMAGE;
+}
+
+/** Returns the local base image if there is one, and otherwise the public Node.js image. */
+export async function baseImage(engine: ContainerRuntimeClient): Promise<BaseImage> {
+  const localName = await localBaseImage(engine);
+  const name = localName ?? PUBLIC_BASE_IMAGE;
+  const image = await inspectImage(engine, name);
+  return { name, id: image?.id ?? '' };
+}
+
+/**
+ * Runs `docker build` with the base image as the build argument BASE_IMAGE. If this process trusts additional CA
+ * certificates, the build gets them as a secret.
+ *
+ * @throws BackendUnavailableError if the build fails
+ */
 export function buildOnBase(
   base: BaseImage,
   args: readonly string[],
   signal: AbortSignal | undefined,
 ): Promise<void> {
-  const ca = process.env['NODE_EXTRA_CA_CERTS'];
-  const canPassSecrets = process.env['DOCKER_BUILDKIT'] !== '0';
-  const secrets = canPassSecrets && ca !== undefined && existsSync(ca) ? ['--secret', `id=ca,src=${ca}`] : [];
-  return dockerBuild(['--build-arg', `BASE_IMAGE=${base.name}`, ...secrets, ...args], signal);
+  const certificatesFile = process.env['NODE_EXTRA_CA_CERTS'];
+  const isBuildKitEnabled = process.env['DOCKER_BUILDKIT'] !== '0';
+  // Only BuildKit supports secrets.
+  const canPassCertificates =
+    isBuildKitEnabled && certificatesFile !== undefined && existsSync(certificatesFile);
+  const secretArguments = canPassCertificates ? ['--secret', `id=ca,src=${certificatesFile}`] : [];
+
+  return runDockerBuild(['--build-arg', `BASE_IMAGE=${base.name}`, ...secretArguments, ...args], signal);
 }
 
-interface Image {
-  readonly id: string;
-  readonly labels: Readonly<Record<string, string>>;
-  /** those that it exposes, like `80/tcp` */
-  readonly ports: readonly string[];
-}
-
-export async function inspectImage(engine: ContainerRuntimeClient, name: string): Promise<Image | null> {
+/** Returns the details of an image, or null if the engine does not have the image or does not respond. */
+export async function inspectImage(
+  engine: ContainerRuntimeClient,
+  name: string,
+): Promise<ImageDetails | null> {
   try {
     const image = await engine.container.dockerode.getImage(name).inspect();
     return {
@@ -118,47 +166,59 @@ export async function inspectImage(engine: ContainerRuntimeClient, name: string)
   }
 }
 
-/** Hashes the base image and every file, by name and content, in a fixed order. */
-function hashOf(base: BaseImage, context: string, ingredients: readonly string[]): string {
+/** Hashes the base image, and the path and content of every input file, in a fixed order. */
+function computeSourceHash(base: BaseImage, context: string, inputPaths: readonly string[]): string {
   const hash = createHash('sha256').update(`${base.name} ${base.id}\n`);
-  for (const file of ingredients.flatMap((name) => filesOf(context, name)).toSorted()) {
-    const content = createHash('sha256')
-      .update(readFileSync(path.join(context, file)))
-      .digest('hex');
-    hash.update(`${file.replaceAll(path.sep, '/')} ${content}\n`);
+  const files = inputPaths.flatMap((inputPath) => listInputFiles(context, inputPath));
+
+  for (const file of files.toSorted()) {
+    const content = readFileSync(path.join(context, file));
+    const contentHash = createHash('sha256').update(content).digest('hex');
+    const portablePath = file.replaceAll(path.sep, '/');
+    hash.update(`${portablePath} ${contentHash}\n`);
   }
-  return hash.digest('hex').slice(0, 16);
+
+  return hash.digest('hex').slice(0, SOURCE_HASH_HEX_DIGITS);
 }
 
-function filesOf(context: string, name: string): readonly string[] {
-  if (statSync(path.join(context, name)).isFile()) return [name];
-  return readdirSync(path.join(context, name), { recursive: true, withFileTypes: true })
-    .filter((entry) => entry.isFile() && !entry.name.endsWith('.test.ts'))
-    .map((entry) => path.relative(context, path.join(entry.parentPath, entry.name)))
-    .filter((file) => !file.startsWith(path.join(name, 'test', path.sep)));
+/** Lists the files at or below an input path, relative to the build context. Tests in a directory are left out. */
+function listInputFiles(context: string, inputPath: string): readonly string[] {
+  const fullPath = path.join(context, inputPath);
+  if (statSync(fullPath).isFile()) return [inputPath];
+
+  const entries = readdirSync(fullPath, { recursive: true, withFileTypes: true });
+  const fileEntries = entries.filter((entry) => entry.isFile() && !entry.name.endsWith('.test.ts'));
+  const files = fileEntries.map((entry) => path.relative(context, path.join(entry.parentPath, entry.name)));
+
+  const testDirectory = path.join(inputPath, 'test', path.sep);
+  return files.filter((file) => !file.startsWith(testDirectory));
 }
 
-async function dockerBuild(args: readonly string[], signal: AbortSignal | undefined): Promise<void> {
-  const lines: string[] = [];
+async function runDockerBuild(args: readonly string[], signal: AbortSignal | undefined): Promise<void> {
   const child = spawn('docker', ['build', ...args], {
     env: process.env,
     stdio: ['ignore', 'pipe', 'pipe'],
-    ...(signal === undefined ? {} : { signal }),
+    signal,
   });
+
+  let lastLines: string[] = [];
   for (const stream of [child.stdout, child.stderr]) {
     stream.setEncoding('utf8').on('data', (text: string) => {
-      lines.push(...text.split('\n').filter((line) => line.trim() !== ''));
-      lines.splice(0, lines.length - OUTPUT_LINES_KEPT);
+      const newLines = text.split('\n').filter((line) => line.trim() !== '');
+      lastLines = [...lastLines, ...newLines].slice(-MAX_ERROR_LINES);
     });
   }
-  const code = await new Promise<number | null>((resolve, reject) => {
+
+  const pendingExitCode = new Promise<number | null>((resolve, reject) => {
     child.on('error', reject);
     child.on('close', resolve);
-  }).catch(() => null);
+  });
+  const exitCode = await pendingExitCode.catch(() => null);
   signal?.throwIfAborted();
-  if (code === 0) return;
+  if (exitCode === 0) return;
+
   throw new BackendUnavailableError(
-    `docker build failed\n${lines.join('\n')}\nthe image cannot be built`,
+    `docker build failed\n${lastLines.join('\n')}\nthe image cannot be built`,
     'without a registry, set AETHEL_BASE_IMAGE to a local image',
   );
 }

@@ -1,8 +1,13 @@
 /**
- * All network faults in force in the nodes' namespaces. Three things need to know all of them: renewing the leases,
- * without which the rules expire; loading the rules again after a node has restarted, since a restart makes a new
- * namespace and may change addresses; and the matrix of probes, which must find exactly what all faults together
- * intend.
+ * Keeps track of the firewall rules of all active network faults in a cluster of containers. Each fault has one
+ * nftables table (./nft.ts) in the network namespace of every node that it affects. The lab reaches a namespace through
+ * the node's sidecar, a helper container that shares the namespace (./sidecar.ts).
+ *
+ * One class knows all active faults, because three tasks concern all of them:
+ *
+ * - Renewing leases. Rules expire unless the lab renews them, so that a fault ends by itself if the lab dies.
+ * - Loading the rules again after a node has restarted. A restart creates a new namespace, and may change addresses.
+ * - Probing the connections between all nodes. The results must match what all active faults together should block.
  */
 import type { Endpoint } from '../../core/cluster.ts';
 import { FaultError } from '../../core/fault.ts';
@@ -16,521 +21,715 @@ import type { Block, NftTableListing } from './nft.ts';
 import { Serial } from '../../core/util/serial.ts';
 import type { Sidecar } from './sidecar.ts';
 
+/** A node, with the properties that network faults need. */
 export interface RuledNode {
   readonly name: string;
   readonly serviceName: string;
+  /** `running`, `frozen` or `stopped`. */
   readonly state: string;
-  /** its first address; never cached, since a restart may change it */
+  /** The node's first IP address. Do not cache the value, because a restart may change it. */
   readonly address: string;
-  /** its addresses by network name, for a node that may be in several networks or share none with a peer */
+  /** The node's IP addresses by network name. If this property is absent, all peers reach the node at `address`. */
   readonly networks?: ReadonlyMap<string, readonly string[]>;
-  /** the IPv4 addresses of this machine in its networks */
+  /** The IPv4 addresses that the Docker host has in the node's networks. */
   readonly gateways?: readonly string[];
-  /** the ports on which it listens, by role */
+  /** The ports on which the node listens, by role. A role is a name such as `http`. */
   readonly ports: Readonly<Record<string, Port>>;
-  /** the containers that use its network instead of one of their own */
+  /** The other containers that run in this node's network namespace. */
   readonly sharers?: readonly Pick<RuledNode, 'ports'>[];
-  /** the roles of the ports that may carry no traffic for seconds */
+  /** The roles of the ports that may carry no traffic for several seconds. */
   readonly idlePorts?: readonly string[];
-  /** Some of its ports may be closed. A refused connection then also shows that packets pass */
+  /**
+   * Whether nothing may be listening on some of the ports. If so, a refused connection also shows that packets pass.
+   */
   readonly mayRefuse?: boolean;
-  /** a container of the project that is no node of the target */
+  /** Whether this is a container of the Compose project that the system under test does not list as a node. */
   readonly isUnlisted?: boolean;
+  /** The helper container in the node's current namespace. Reading this property throws while the node is stopped. */
   readonly sidecar: Sidecar;
-  /** Notices an exit or a start that has just happened. */
+  /** Updates `state`, in case the node has just exited or started. */
   refresh?(): Promise<void>;
-  /** Waits while its restart policy is bringing it back. */
+  /** Waits while the engine is restarting the node because of its restart policy. */
   awaitRestart?(): Promise<void>;
 }
 
-/** The addresses at which `other` can reach `node`. */
-export function addressesOf(node: RuledNode, other: RuledNode): readonly string[] {
-  if (node.networks === undefined) return [node.address];
-  return [...node.networks].flatMap(([name, addresses]) =>
-    other.networks?.has(name) === true ? addresses : [],
-  );
-}
-
-/** The ports in the node's network, each with its role. */
-export function portsAt(node: RuledNode): readonly (readonly [role: string, port: Port])[] {
-  return [node, ...(node.sharers ?? [])].flatMap(({ ports }) => Object.entries(ports));
-}
-
+/** Describes which rules a fault needs on each node, and what effect the rules have. */
 export interface RuleRequirement {
-  /** the rules that the node's namespace needs now; null: none */
-  findBlock(node: RuledNode, running: readonly RuledNode[]): Block | null;
-  /** the probe results that this fault allows for the pair; null: it does not affect the pair */
+  /** Returns the rules that the node's namespace needs now, or null if the fault needs no rules there. */
+  findBlock(node: RuledNode, runningNodes: readonly RuledNode[]): Block | null;
+  /** Returns the outcomes that this fault allows for a connection attempt, or null if the fault does not affect it. */
   findExpectedReach(from: RuledNode, to: RuledNode, port: number): readonly ProbeReach[] | null;
-  /** whether it stops packets between the two, which other faults then do not see */
+  /** Returns whether the fault blocks the packets between two nodes. Only partitions have this method. */
   cuts?(a: RuledNode, b: RuledNode): boolean;
 }
 
-/** A lease survives two late renewals. When the lab is dead, the rules expire with it. */
-const LEASE_SECONDS = 45;
-const RENEW_EVERY_MS = 15_000;
-
-export class NetworkRules {
-  readonly #nodes: () => readonly RuledNode[];
-  readonly #active = new Map<RuleRequirement, Enforced>();
-  /** pending calls of `reassert` and `keepProof` */
-  readonly #pending = new Set<Promise<void>>();
-  #timer: NodeJS.Timeout | null = null;
-  #count = 0;
-
-  readonly #renewEveryMs: number;
-
-  constructor(nodes: () => readonly RuledNode[], renewEveryMs = RENEW_EVERY_MS) {
-    this.#nodes = nodes;
-    this.#renewEveryMs = renewEveryMs;
-  }
-
-  /** the nodes that have a namespace, including frozen ones */
-  get running(): readonly RuledNode[] {
-    return this.#nodes().filter(({ state }) => state !== 'stopped');
-  }
-
-  get areActive(): boolean {
-    return this.#active.size > 0;
-  }
-
-  get hasCut(): boolean {
-    return [...this.#active.keys()].some((demand) => demand.cuts !== undefined);
-  }
-
-  /** Waits for the nodes that have exited and that their restart policy is bringing back. */
-  async awaitRestarts(): Promise<void> {
-    await Promise.all(this.#nodes().map(async (node) => node.isUnlisted === true || node.awaitRestart?.()));
-  }
-
-  /** @param mayBeEmpty no node need have rules now. @throws FaultError */
-  async enforce(demand: RuleRequirement, mayBeEmpty = false): Promise<InjectionTimes> {
-    this.#count += 1;
-    const enforced = new Enforced(`${TABLE_PREFIX}_${this.#count}`);
-    for (const [other, { overlapping }] of this.#active) {
-      overlapping.push(demand);
-      enforced.overlapping.push(other);
-    }
-    this.#active.set(demand, enforced);
-    this.#timer ??= setInterval(() => void this.#renew(), this.#renewEveryMs).unref();
-    const beganAt = Date.now();
-    const loaded = await enforced.serial.run(() => this.#load(enforced, this.#blocks(demand)));
-    if (loaded === 0 && !mayBeEmpty)
-      throw new FaultError('it is in force nowhere: no node that it concerns runs');
-    return { beganAt, completeAt: Date.now() };
-  }
-
-  /**
-   * Removes the fault's rules, and checks that they are gone.
-   * @returns when the last rule was removed, which is when recovery can begin. Throws FaultError.
-   */
-  async withdraw(demand: RuleRequirement): Promise<number> {
-    const enforced = this.#active.get(demand);
-    if (enforced === undefined) return Date.now();
-    return enforced.serial.run(async () => {
-      const lifted = await Promise.allSettled(
-        this.#ruled(enforced).map((node) =>
-          within(node, async (sidecar) => {
-            const at = await sidecar.unload(enforced.table);
-            if (enforced.rendered.get(node.name)?.kind === 'proxy')
-              await (await sidecar.proxy()).set(enforced.table, []);
-            return at;
-          }),
-        ),
-      );
-      const times = lifted.flatMap((result) => {
-        if (result.status === 'rejected')
-          throw new FaultError('a rule could not be lifted', { cause: result.reason });
-        return result.value ?? [];
-      });
-      this.#active.delete(demand);
-      if (this.#active.size === 0) this.close();
-      return times.length === 0 ? Date.now() : Math.max(...times);
-    });
-  }
-
-  /** Removes all rules, for a cluster that outlives the lab. A rule that cannot be removed expires with its lease. */
-  async withdrawAll(): Promise<void> {
-    await Promise.allSettled([...this.#active.keys()].map((demand) => this.withdraw(demand)));
-    this.close();
-  }
-
-  /**
-   * The fault's rules and total counts, by node; for a node that has ended, as they were at its end. Waits for
-   * restarted nodes to get their rules first.
-   */
-  async read(demand: RuleRequirement): Promise<readonly NodeRuleState[]> {
-    const enforced = this.#active.get(demand);
-    if (enforced === undefined) return [];
-    for (;;) {
-      // oxlint-disable-next-line no-await-in-loop -- one look after the other; it ends when no more nodes come
-      const standings = await this.#look(demand, enforced);
-      if (this.#pending.size === 0) return standings;
-      // oxlint-disable-next-line no-await-in-loop -- as above
-      await Promise.allSettled(this.#pending);
-    }
-  }
-
-  async #look(demand: RuleRequirement, enforced: Enforced): Promise<readonly NodeRuleState[]> {
-    return enforced.serial.run(async () => {
-      const { running } = this;
-      const standings = await Promise.all(
-        running.map(async (node) => {
-          const block = demand.findBlock(node, running);
-          if (block === null && !enforced.rendered.has(node.name)) return null;
-          return within(node, (sidecar) => enforced.read(node, sidecar, block));
-        }),
-      );
-      const present = standings.filter((standing) => standing !== null);
-      const ended = [...enforced.ended.values()].filter(
-        (old) => !present.some(({ node }) => node === old.node),
-      );
-      return [...present, ...ended];
-    });
-  }
-
-  /** Whether another fault has cut the two apart at some time while this one was in force. */
-  wasCutByAnother(demand: RuleRequirement, a: RuledNode, b: RuledNode): boolean {
-    return this.#active.get(demand)?.overlapping.some((other) => other.cuts?.(a, b) === true) ?? false;
-  }
-
-  /** Events while the fault was in force: expired leases and restarted nodes. */
-  getPastChecks(demand: RuleRequirement): readonly EvidenceCheck[] {
-    return this.#active.get(demand)?.history ?? [];
-  }
-
-  /** Reads the node's rules and counters one last time. Call it when it has ended, with its old side container. */
-  keepProof(node: RuledNode, sidecar: Sidecar): Promise<void> {
-    return this.#track(async () => {
-      for (const enforced of this.#active.values())
-        await enforced.serial.run(async () => {
-          if (!enforced.rendered.has(node.name)) return;
-          const standing = await enforced.read(node, sidecar, null).catch(() => null);
-          if (standing !== null) enforced.ended.set(node.name, standing);
-          enforced.rendered.delete(node.name);
-        });
-    });
-  }
-
-  /** Reloads all rules. Call it as soon as a node has a new namespace. @param sinceMs when the node started */
-  reassert(name: string, sinceMs: number): Promise<void> {
-    return this.#track(() => this.#reassert(name, sinceMs));
-  }
-
-  async #track(work: () => Promise<void>): Promise<void> {
-    const pending = work();
-    this.#pending.add(pending);
-    try {
-      await pending;
-    } finally {
-      this.#pending.delete(pending);
-    }
-  }
-
-  async #reassert(name: string, sinceMs: number): Promise<void> {
-    for (const [demand, enforced] of this.#active) {
-      await enforced.serial.run(async () => {
-        if (this.#active.get(demand) !== enforced) return;
-        const blocks = this.#blocks(demand);
-        const old = blocks.filter(({ node }) => node.name !== name);
-        await Promise.all(
-          old.map(({ node }) =>
-            within(node, async (sidecar) =>
-              enforced.note(node.name, sidecar, await sidecar.readTable(enforced.table)),
-            ),
-          ),
-        );
-        await this.#load(enforced, blocks);
-        enforced.history.push({
-          claim: `${name} restarted meanwhile: rules loaded again after ${Date.now() - sinceMs} ms`,
-          holds: true,
-        });
-      });
-    }
-  }
-
-  /**
-   * Every node probes every other on all TCP ports. The results must match what the active faults allow together.
-   * @returns null if there is nothing to probe, as when all nodes but one are down
-   */
-  async checkProbeMatrix(): Promise<EvidenceCheck | null> {
-    let cells: readonly Cell[] = [];
-    const check = await checkProbeMatrix(
-      async () => (cells = await this.#cells()),
-      'every ordered pair, every port',
-    );
-    return cells.length === 0 ? null : check;
-  }
-
-  /**
-   * These nodes dial all running others on all ports, so that a fault on a silent link has something to drop. The
-   * outcome does not matter. UDP has no replies, so the others send the datagrams.
-   */
-  async dial(names: readonly string[]): Promise<void> {
-    const { running } = this;
-    await Promise.all(
-      running.map((from) =>
-        within(from, async (sidecar) => {
-          const datagrams = running
-            .filter(({ name }) => names.includes(name))
-            .flatMap((to) => targetsOf(from, [to], () => udpPortsAt(from, to)));
-          if (datagrams.length > 0) await sidecar.sendDatagrams(datagrams);
-          if (names.includes(from.name)) await sidecar.probe(targetsOf(from, running));
-        }),
-      ),
-    );
-  }
-
-  close(): void {
-    if (this.#timer !== null) clearInterval(this.#timer);
-    this.#timer = null;
-  }
-
-  /** Leaves out the probes from and to nodes that ended meanwhile. */
-  async #cells(): Promise<readonly Cell[]> {
-    await Promise.allSettled(this.#pending);
-    const { running } = this;
-    const lives = new Lives(running);
-    const rows = running.map((from) =>
-      within(from, async (sidecar) => {
-        const targets = targetsOf(from, running).map((target) => ({
-          ...target,
-          wanted: this.#wanted(from, target.to, target.port),
-        }));
-        const reaches = await sidecar.probe(targets);
-        return targets.map(({ to, port, wanted }, i) => {
-          const reach = reaches[i] ?? 'refused';
-          const found = `${from.name}→${to.name}:${port} ${reach}, not ${wanted.join(' or ')}`;
-          return { from, to, isAsWanted: wanted.includes(reach), found };
-        });
-      }),
-    );
-    const cells = (await Promise.all(rows)).flatMap((row) => row ?? []);
-    if (cells.some(({ isAsWanted }) => !isAsWanted))
-      await Promise.allSettled(running.map(async (node) => node.refresh?.()));
-    return cells.filter(({ from, to }) => lives.continues(from) && lives.continues(to));
-  }
-
-  #wanted(from: RuledNode, to: RuledNode, port: number): readonly ProbeReach[] {
-    const touched = [...this.#active.keys()].flatMap((demand) => {
-      const reach = demand.findExpectedReach(from, to, port);
-      return reach === null ? [] : [reach];
-    });
-    // A fault that closes the path overrides one that leaves it open. If several close it, any of them may act first.
-    const closed = touched.filter((reach) => !reach.includes('open'));
-    if (closed.length > 0) return [...new Set(closed.flat())];
-    return [
-      ...new Set<ProbeReach>([
-        'open',
-        ...touched.flat(),
-        ...(to.mayRefuse === true ? (['refused'] as const) : []),
-      ]),
-    ];
-  }
-
-  #blocks(demand: RuleRequirement): readonly { readonly node: RuledNode; readonly block: Block }[] {
-    const { running } = this;
-    return running.flatMap((node) => {
-      const block = demand.findBlock(node, running);
-      return block === null ? [] : [{ node, block }];
-    });
-  }
-
-  /** The running nodes that have the fault's table. */
-  #ruled({ rendered }: Enforced): readonly RuledNode[] {
-    return this.running.filter(({ name }) => rendered.has(name));
-  }
-
-  /** @returns how many nodes have the rules now */
-  async #load(
-    enforced: Enforced,
-    blocks: readonly { readonly node: RuledNode; readonly block: Block }[],
-  ): Promise<number> {
-    const { table, rendered, namesOf } = enforced;
-    const names = new Map(
-      this.running.flatMap((node) => addressesOf(node, node).map((address) => [address, node.name])),
-    );
-    const loaded = await Promise.all(
-      blocks.map(({ node, block }) =>
-        within(node, async (sidecar) => {
-          rendered.set(node.name, block);
-          namesOf.set(node.name, names);
-          if (block.kind === 'proxy') await (await sidecar.proxy()).set(table, block.routes, masksOf(block));
-          const own =
-            block.kind === 'proxy' ? { ...block, matchesSockets: await sidecar.matchesSockets() } : block;
-          await sidecar.load(renderTable(table, own, LEASE_SECONDS));
-          enforced.beginAnew(node.name);
-          return true;
-        }),
-      ),
-    );
-    return loaded.filter(Boolean).length;
-  }
-
-  async #renew(): Promise<void> {
-    for (const [demand, enforced] of this.#active) {
-      await enforced.serial.run(async () => {
-        if (this.#active.get(demand) !== enforced) return;
-        for (const node of this.#ruled(enforced)) await this.#renewOne(enforced, node);
-      });
-    }
-  }
-
-  async #renewOne(enforced: Enforced, node: RuledNode): Promise<void> {
-    try {
-      await within(node, (sidecar) => sidecar.load(renderRenewal(enforced.table, LEASE_SECONDS)));
-    } catch {
-      enforced.history.push({ claim: `${node.name}: the lease of the rules never expired`, holds: false });
-      const block = enforced.rendered.get(node.name);
-      if (block !== undefined) await this.#load(enforced, [{ node, block }]).catch(() => undefined);
-    }
-  }
-}
-
-function targetsOf(
-  from: RuledNode,
-  running: readonly RuledNode[],
-  portsOf = tcpPortsAt,
-): readonly (Endpoint & { readonly to: RuledNode })[] {
-  return running
-    .filter((to) => to.name !== from.name)
-    .flatMap((to) =>
-      addressesOf(to, from).flatMap((host) => [...new Set(portsOf(to))].map((port) => ({ to, host, port }))),
-    );
-}
-
-function tcpPortsAt(node: RuledNode): readonly number[] {
-  return portsAt(node).flatMap(([, port]) => (isTcp(port) ? port : []));
-}
-
-function udpPortsAt(...nodes: readonly RuledNode[]): readonly number[] {
-  return nodes.flatMap(portsAt).flatMap(([, port]) => (isTcp(port) ? [] : numberOf(port)));
-}
-
-/** Remembers which process each node has now. A new side container means a new process. */
-export class Lives {
-  readonly #sidecars: ReadonlyMap<RuledNode, Sidecar>;
-
-  constructor(running: readonly RuledNode[]) {
-    this.#sidecars = new Map(running.map((node) => [node, node.sidecar]));
-  }
-
-  continues(node: RuledNode): boolean {
-    return node.state !== 'stopped' && this.#sidecars.get(node) === node.sidecar;
-  }
-}
-
-/**
- * Does something in a node's namespace.
- * @returns null if the node stops meanwhile, which removes its namespace
- */
-export async function within<T>(node: RuledNode, work: (sidecar: Sidecar) => Promise<T>): Promise<T | null> {
-  if (node.state === 'stopped') return null;
-  const { sidecar } = node;
-  try {
-    return await work(sidecar);
-  } catch (error) {
-    if (node.state === 'stopped' || node.sidecar !== sidecar) return null;
-    throw error;
-  }
-}
-
+/** The rules and the counters of one fault on one node. */
 export interface NodeRuleState {
   readonly node: RuledNode;
-  /** as it would be rendered for the nodes that run now; null: none is needed now */
+  /** The rules that the node needs, given the nodes that run now. Null means that the node needs no rules now. */
   readonly block: Block | null;
-  /** as it was last loaded, so it may name nodes that have stopped since; null: never loaded */
+  /**
+   * The rules that were loaded last, which may name nodes that have stopped since. Null means that none were loaded.
+   */
   readonly rendered: Block | null;
-  /** null: the table is not there */
+  /** The fault's table as the kernel reports it, or null if the table does not exist. */
   readonly listing: NftTableListing | null;
   readonly stopped: BlockedTraffic;
 }
 
-/** The traffic that a node's rules have blocked in total, across reloads of the table. */
+/** The traffic that a fault's rules have blocked on one node. */
 interface BlockedTraffic {
-  /** packets, by the name of the sender */
+  /** The number of blocked packets, by the name of the node that sent them. */
   readonly from: ReadonlyMap<string, number>;
-  /** packets per counting rule, in order; for a loss: seen, then dropped */
+  /** The packet count of each rule that has a counter. Packet loss has two: all packets, and the dropped packets. */
   readonly rules: readonly number[];
   readonly packets: number;
   readonly bytes: number;
 }
 
-/** The table of one fault and its counters over time: loading a table again resets the kernel's counters. */
-class Enforced {
-  readonly table: string;
-  /** by node, what was loaded last */
-  readonly rendered = new Map<string, Block>();
-  /** by node: the owner of each address when its table was loaded; restarted nodes may swap addresses */
-  readonly namesOf = new Map<string, ReadonlyMap<string, string>>();
-  /** by node, its standing when it last ended */
-  readonly ended = new Map<string, NodeRuleState>();
-  /** the other faults that were in force at the same time */
-  readonly overlapping: RuleRequirement[] = [];
-  readonly serial = new Serial();
-  readonly history: EvidenceCheck[] = [];
-  /** by node: the counts of earlier tables, and of the current one */
-  readonly #past = new Map<string, BlockedTraffic>();
-  readonly #present = new Map<string, BlockedTraffic & { readonly sidecar: Sidecar }>();
+/** The rules that one node needs for a fault. */
+interface RuleAssignment {
+  readonly node: RuledNode;
+  readonly block: Block;
+}
 
-  constructor(table: string) {
-    this.table = table;
+/** An address and a port to probe, and the node that they belong to. */
+interface ProbeDestination extends Endpoint {
+  readonly to: RuledNode;
+}
+
+/** The result of a probe, together with the two nodes involved. */
+interface NodePairProbeResult extends Cell {
+  readonly from: RuledNode;
+  readonly to: RuledNode;
+}
+
+/** A lease lasts for three renewal intervals, so the rules survive two late renewals. */
+const LEASE_SECONDS = 45;
+const DEFAULT_RENEWAL_INTERVAL_MS = 15_000;
+
+const NO_BLOCKED_TRAFFIC: BlockedTraffic = { from: new Map(), rules: [], packets: 0, bytes: 0 };
+
+export class NetworkRules {
+  readonly #listNodes: () => readonly RuledNode[];
+  readonly #renewalIntervalMs: number;
+  readonly #activeFaults = new Map<RuleRequirement, ActiveFault>();
+  /** The calls of `reloadAfterRestart` and `saveFinalState` that are still in progress. */
+  readonly #pendingUpdates = new Set<Promise<void>>();
+  #renewalTimer: NodeJS.Timeout | null = null;
+  #lastTableNumber = 0;
+
+  constructor(listNodes: () => readonly RuledNode[], renewalIntervalMs = DEFAULT_RENEWAL_INTERVAL_MS) {
+    this.#listNodes = listNodes;
+    this.#renewalIntervalMs = renewalIntervalMs;
   }
 
-  async read(node: RuledNode, sidecar: Sidecar, block: Block | null): Promise<NodeRuleState> {
-    const { name } = node;
-    const listing = await sidecar.readTable(this.table);
-    this.note(name, sidecar, listing);
-    const rendered = this.rendered.get(name) ?? null;
-    return { node, block, rendered, listing, stopped: this.stopped(name) };
+  /** The nodes that currently have a network namespace. This includes frozen nodes. */
+  get running(): readonly RuledNode[] {
+    return this.#listNodes().filter((node) => node.state !== 'stopped');
   }
 
-  note(name: string, sidecar: Sidecar, listing: NftTableListing | null): void {
-    const last = this.#present.get(name);
-    const now = stoppedOf(listing, this.namesOf.get(name) ?? new Map<string, string>());
-    // A lower count or a new namespace means that the counters were reset.
-    if (last !== undefined && (last.sidecar !== sidecar || now.packets < last.packets))
-      this.#past.set(name, sum(this.#past.get(name) ?? NOTHING, last));
-    this.#present.set(name, { ...now, sidecar });
+  get areActive(): boolean {
+    return this.#activeFaults.size > 0;
   }
 
-  /** Moves the node's current counts to the past ones, after its table was reloaded. */
-  beginAnew(name: string): void {
-    this.#past.set(name, this.stopped(name));
-    this.#present.delete(name);
+  /** Whether any active fault is a network partition. */
+  get hasCut(): boolean {
+    const requirements = [...this.#activeFaults.keys()];
+    return requirements.some((requirement) => requirement.cuts !== undefined);
   }
 
-  stopped(name: string): BlockedTraffic {
-    return sum(this.#past.get(name) ?? NOTHING, this.#present.get(name) ?? NOTHING);
+  /** Waits for the nodes that have exited and that the engine is restarting. Unlisted containers are not awaited. */
+  async awaitRestarts(): Promise<void> {
+    const listedNodes = this.#listNodes().filter((node) => node.isUnlisted !== true);
+    await Promise.all(listedNodes.map(async (node) => node.awaitRestart?.()));
+  }
+
+  /**
+   * Loads the rules of a fault on all nodes that need them, and keeps the rules active until `withdraw` is called.
+   *
+   * @param mayAffectNoNode Whether it is acceptable that no running node needs rules at this moment.
+   * @throws FaultError if the rules cannot be loaded, or if no node gets rules and that is not acceptable
+   */
+  async enforce(requirement: RuleRequirement, mayAffectNoNode = false): Promise<InjectionTimes> {
+    this.#lastTableNumber += 1;
+    const fault = new ActiveFault(`${TABLE_PREFIX}_${this.#lastTableNumber}`);
+
+    for (const [otherRequirement, otherFault] of this.#activeFaults) {
+      otherFault.overlappingRequirements.push(requirement);
+      fault.overlappingRequirements.push(otherRequirement);
+    }
+    this.#activeFaults.set(requirement, fault);
+    this.#startRenewingLeases();
+
+    const beganAt = Date.now();
+    const loadedNodeCount = await fault.queue.run(() =>
+      this.#loadRules(fault, this.#assignRules(requirement)),
+    );
+    if (loadedNodeCount === 0 && !mayAffectNoNode)
+      throw new FaultError('it is in force nowhere: no node that it concerns runs');
+
+    return { beganAt, completeAt: Date.now() };
+  }
+
+  /**
+   * Removes the rules of a fault, and checks that they are gone.
+   *
+   * @returns the time at which the last rule was removed, in milliseconds since the epoch. Recovery can begin then.
+   * @throws FaultError if a rule cannot be removed
+   */
+  async withdraw(requirement: RuleRequirement): Promise<number> {
+    const fault = this.#activeFaults.get(requirement);
+    if (fault === undefined) return Date.now();
+
+    return fault.queue.run(async () => {
+      const removals = this.#listNodesWithRules(fault).map((node) =>
+        within(node, (sidecar) => fault.removeRules(node, sidecar)),
+      );
+
+      const removalTimes: number[] = [];
+      for (const result of await Promise.allSettled(removals)) {
+        if (result.status === 'rejected')
+          throw new FaultError('a rule could not be lifted', { cause: result.reason });
+        if (result.value !== null) removalTimes.push(result.value);
+      }
+
+      this.#activeFaults.delete(requirement);
+      if (this.#activeFaults.size === 0) this.close();
+
+      return removalTimes.length === 0 ? Date.now() : Math.max(...removalTimes);
+    });
+  }
+
+  /**
+   * Removes the rules of all faults, for containers that keep running after the lab has ended. Errors are ignored,
+   * because a rule that cannot be removed expires with its lease.
+   */
+  async withdrawAll(): Promise<void> {
+    const requirements = [...this.#activeFaults.keys()];
+    await Promise.allSettled(requirements.map((requirement) => this.withdraw(requirement)));
+    this.close();
+  }
+
+  /**
+   * Reads the rules and the total counters of a fault from every affected node. For a node that has stopped, the result
+   * has the last state before the stop. If a node restarts meanwhile, the method waits for the node to get its rules,
+   * and reads again.
+   */
+  async read(requirement: RuleRequirement): Promise<readonly NodeRuleState[]> {
+    const fault = this.#activeFaults.get(requirement);
+    if (fault === undefined) return [];
+
+    for (;;) {
+      // oxlint-disable-next-line no-await-in-loop -- each read must follow the updates that outdated the previous read
+      const nodeStates = await fault.queue.run(() => this.#readNodeStatesOnce(requirement, fault));
+      if (this.#pendingUpdates.size === 0) return nodeStates;
+      // oxlint-disable-next-line no-await-in-loop -- the next read must wait for these updates
+      await Promise.allSettled(this.#pendingUpdates);
+    }
+  }
+
+  /** Returns whether another fault has partitioned the two nodes at any time while the given fault was active. */
+  wasCutByAnother(requirement: RuleRequirement, a: RuledNode, b: RuledNode): boolean {
+    const otherRequirements = this.#activeFaults.get(requirement)?.overlappingRequirements ?? [];
+    return otherRequirements.some((other) => other.cuts?.(a, b) === true);
+  }
+
+  /** Returns the evidence that was recorded while the fault was active, about expired leases and restarted nodes. */
+  getPastChecks(requirement: RuleRequirement): readonly EvidenceCheck[] {
+    return this.#activeFaults.get(requirement)?.pastChecks ?? [];
+  }
+
+  /**
+   * Reads the rules and counters of a node that has just stopped, so that they remain available as evidence.
+   *
+   * @param sidecar The node's old sidecar, which still keeps the old namespace alive.
+   */
+  keepProof(node: RuledNode, sidecar: Sidecar): Promise<void> {
+    return this.#trackUpdate(async () => {
+      for (const fault of this.#activeFaults.values()) {
+        await fault.queue.run(() => fault.recordNodeStop(node, sidecar));
+      }
+    });
+  }
+
+  /**
+   * Loads the rules of all faults again on all nodes, because the restarted node has an empty namespace and may have a
+   * new address. Call this method as soon as the node has its new namespace.
+   *
+   * @param startedAt When the node started, in milliseconds since the epoch.
+   */
+  reassert(nodeName: string, startedAt: number): Promise<void> {
+    return this.#trackUpdate(async () => {
+      for (const [requirement, fault] of this.#activeFaults) {
+        await fault.queue.run(async () => {
+          if (this.#hasBeenWithdrawn(requirement, fault)) return;
+
+          await this.#reloadRules(requirement, fault, nodeName);
+          fault.pastChecks.push({
+            claim: `${nodeName} restarted meanwhile: rules loaded again after ${Date.now() - startedAt} ms`,
+            holds: true,
+          });
+        });
+      }
+    });
+  }
+
+  /**
+   * Tries to connect from every node to every TCP port of every other node, and checks that the outcomes match what the
+   * active faults together allow.
+   *
+   * @returns null if there is nothing to probe, for example because only one node is running
+   */
+  async checkProbeMatrix(): Promise<EvidenceCheck | null> {
+    let lastProbeCount = 0;
+    const runProbes = async (): Promise<readonly Cell[]> => {
+      const results = await this.#probeAllPairs();
+      lastProbeCount = results.length;
+      return results;
+    };
+
+    const check = await checkProbeMatrix(runProbes, 'every ordered pair, every port');
+    return lastProbeCount === 0 ? null : check;
+  }
+
+  /**
+   * Sends packets between the named nodes and all other running nodes, so that a fault on an idle link has something to
+   * drop. The outcome does not matter.
+   *
+   * For TCP, the named nodes connect to all ports of their peers, which makes packets travel in both directions. UDP
+   * has no replies, so the peers send datagrams to the named nodes.
+   */
+  async dial(nodeNames: readonly string[]): Promise<void> {
+    const nodes = this.running;
+    const namedNodes = nodes.filter((node) => nodeNames.includes(node.name));
+
+    const sendPackets = async (from: RuledNode, sidecar: Sidecar): Promise<void> => {
+      const udpDestinations = listDestinations(from, namedNodes, (to) => listUdpPorts(from, to));
+      if (udpDestinations.length > 0) await sidecar.sendDatagrams(udpDestinations);
+      if (nodeNames.includes(from.name)) await sidecar.probe(listDestinations(from, nodes, listTcpPorts));
+    };
+    await Promise.all(nodes.map((from) => within(from, (sidecar) => sendPackets(from, sidecar))));
+  }
+
+  /** Stops renewing the leases. Rules that are still loaded then expire by themselves. */
+  close(): void {
+    if (this.#renewalTimer !== null) clearInterval(this.#renewalTimer);
+    this.#renewalTimer = null;
+  }
+
+  /** Runs an update after a node's start or stop, and registers it, so that reads and probes can wait for it. */
+  async #trackUpdate(runUpdate: () => Promise<void>): Promise<void> {
+    const update = runUpdate();
+    this.#pendingUpdates.add(update);
+    try {
+      await update;
+    } finally {
+      this.#pendingUpdates.delete(update);
+    }
+  }
+
+  /** A fault may be withdrawn while a task waits in the fault's queue, so such a task checks this first. */
+  #hasBeenWithdrawn(requirement: RuleRequirement, fault: ActiveFault): boolean {
+    return this.#activeFaults.get(requirement) !== fault;
+  }
+
+  /** Lists the running nodes that need rules for the fault, each with its rules. */
+  #assignRules(requirement: RuleRequirement): readonly RuleAssignment[] {
+    const nodes = this.running;
+    const assignments: RuleAssignment[] = [];
+    for (const node of nodes) {
+      const block = requirement.findBlock(node, nodes);
+      if (block !== null) assignments.push({ node, block });
+    }
+    return assignments;
+  }
+
+  /** Lists the running nodes on which the fault's table has been loaded. */
+  #listNodesWithRules(fault: ActiveFault): readonly RuledNode[] {
+    return this.running.filter((node) => fault.loadedBlockByNode.has(node.name));
+  }
+
+  /** Loads the rules on all assigned nodes at once, and returns the number of nodes that have received them. */
+  async #loadRules(fault: ActiveFault, assignments: readonly RuleAssignment[]): Promise<number> {
+    const nodeNameByAddress = new Map<string, string>();
+    for (const node of this.running) {
+      // A node shares all its networks with itself, so this call lists all its addresses.
+      for (const address of addressesOf(node, node)) nodeNameByAddress.set(address, node.name);
+    }
+
+    const loads = assignments.map((assignment) =>
+      within(assignment.node, async (sidecar) => {
+        await fault.loadRules(assignment, sidecar, nodeNameByAddress);
+        return true;
+      }),
+    );
+    const outcomes = await Promise.all(loads);
+    return outcomes.filter((outcome) => outcome === true).length;
+  }
+
+  async #reloadRules(
+    requirement: RuleRequirement,
+    fault: ActiveFault,
+    restartedNodeName: string,
+  ): Promise<void> {
+    const assignments = this.#assignRules(requirement);
+
+    // Loading a table resets its counters, so the counters of the nodes that have not restarted are saved first.
+    const otherNodes = assignments.map(({ node }) => node).filter((node) => node.name !== restartedNodeName);
+    const counterReads = otherNodes.map((node) =>
+      within(node, async (sidecar) => {
+        const listing = await sidecar.readTable(fault.tableName);
+        fault.updateCounters(node.name, sidecar, listing);
+      }),
+    );
+    await Promise.all(counterReads);
+
+    await this.#loadRules(fault, assignments);
+  }
+
+  async #readNodeStatesOnce(
+    requirement: RuleRequirement,
+    fault: ActiveFault,
+  ): Promise<readonly NodeRuleState[]> {
+    const nodes = this.running;
+    const reads = nodes.map(async (node) => {
+      const neededBlock = requirement.findBlock(node, nodes);
+      const isAffected = neededBlock !== null || fault.loadedBlockByNode.has(node.name);
+      if (!isAffected) return null;
+      return within(node, (sidecar) => fault.readNodeState(node, sidecar, neededBlock));
+    });
+    const readResults = await Promise.all(reads);
+    const currentStates = readResults.filter((state) => state !== null);
+
+    const nodesWithCurrentState = new Set(currentStates.map((state) => state.node));
+    const finalStates = [...fault.finalStateByNode.values()];
+    const stoppedNodeStates = finalStates.filter((state) => !nodesWithCurrentState.has(state.node));
+    return [...currentStates, ...stoppedNodeStates];
+  }
+
+  /** Runs every probe once. The result leaves out probes from and to nodes that have stopped or restarted meanwhile. */
+  async #probeAllPairs(): Promise<readonly Cell[]> {
+    await Promise.allSettled(this.#pendingUpdates);
+    const nodes = this.running;
+    const incarnations = new Lives(nodes);
+
+    const resultsByNode = await Promise.all(
+      nodes.map((from) => within(from, (sidecar) => this.#probePeers(from, sidecar, nodes))),
+    );
+    const results = resultsByNode.flatMap((nodeResults) => nodeResults ?? []);
+
+    // An unexpected result may come from a node that has just exited, which the lab has not noticed yet.
+    const hasUnexpectedResult = results.some((result) => !result.isAsWanted);
+    if (hasUnexpectedResult) await Promise.allSettled(nodes.map(async (node) => node.refresh?.()));
+
+    return results.filter(({ from, to }) => incarnations.continues(from) && incarnations.continues(to));
+  }
+
+  async #probePeers(
+    from: RuledNode,
+    sidecar: Sidecar,
+    nodes: readonly RuledNode[],
+  ): Promise<readonly NodePairProbeResult[]> {
+    const probes = listDestinations(from, nodes, listTcpPorts).map((destination) => ({
+      ...destination,
+      allowedOutcomes: this.#listAllowedOutcomes(from, destination.to, destination.port),
+    }));
+    const outcomes = await sidecar.probe(probes);
+
+    return probes.map(({ to, port, allowedOutcomes }, index) => {
+      const outcome = outcomes[index] ?? 'refused';
+      return {
+        from,
+        to,
+        isAsWanted: allowedOutcomes.includes(outcome),
+        found: `${from.name}→${to.name}:${port} ${outcome}, not ${allowedOutcomes.join(' or ')}`,
+      };
+    });
+  }
+
+  /** Lists the outcomes that a connection attempt may have, given all active faults. */
+  #listAllowedOutcomes(from: RuledNode, to: RuledNode, port: number): readonly ProbeReach[] {
+    const outcomesByFault = [...this.#activeFaults.keys()]
+      .map((requirement) => requirement.findExpectedReach(from, to, port))
+      .filter((outcomes) => outcomes !== null);
+
+    // A fault that blocks the connection overrides a fault that may let it through. If several faults block the
+    // connection, any of them may act first.
+    const outcomesByBlockingFault = outcomesByFault.filter((outcomes) => !outcomes.includes('open'));
+    if (outcomesByBlockingFault.length > 0) return [...new Set(outcomesByBlockingFault.flat())];
+
+    const allowedOutcomes = new Set<ProbeReach>(['open', ...outcomesByFault.flat()]);
+    if (to.mayRefuse === true) allowedOutcomes.add('refused');
+    return [...allowedOutcomes];
+  }
+
+  #startRenewingLeases(): void {
+    if (this.#renewalTimer !== null) return;
+
+    this.#renewalTimer = setInterval(() => {
+      void this.#renewAllLeases();
+    }, this.#renewalIntervalMs);
+    this.#renewalTimer.unref();
+  }
+
+  async #renewAllLeases(): Promise<void> {
+    for (const [requirement, fault] of this.#activeFaults) {
+      await fault.queue.run(async () => {
+        if (this.#hasBeenWithdrawn(requirement, fault)) return;
+        for (const node of this.#listNodesWithRules(fault)) await this.#renewLease(fault, node);
+      });
+    }
+  }
+
+  async #renewLease(fault: ActiveFault, node: RuledNode): Promise<void> {
+    try {
+      await within(node, (sidecar) => sidecar.load(renderRenewal(fault.tableName, LEASE_SECONDS)));
+    } catch {
+      // The renewal fails if the lease has already expired. Record that the fault was interrupted, and restore it.
+      fault.pastChecks.push({ claim: `${node.name}: the lease of the rules never expired`, holds: false });
+      const block = fault.loadedBlockByNode.get(node.name);
+      if (block !== undefined) await this.#loadRules(fault, [{ node, block }]).catch(() => undefined);
+    }
   }
 }
 
-const NOTHING: BlockedTraffic = { from: new Map(), rules: [], packets: 0, bytes: 0 };
+/**
+ * Remembers the current incarnation (the process since the last start) of some nodes, to detect later whether a node
+ * has stopped or restarted. A node gets a new sidecar at every start, so the sidecar identifies the incarnation.
+ */
+export class Lives {
+  readonly #sidecarByNode: ReadonlyMap<RuledNode, Sidecar>;
 
-function stoppedOf(listing: NftTableListing | null, names: ReadonlyMap<string, string>): BlockedTraffic {
-  if (listing === null) return NOTHING;
-  const from = new Map<string, number>();
+  constructor(nodes: readonly RuledNode[]) {
+    this.#sidecarByNode = new Map(nodes.map((node) => [node, node.sidecar]));
+  }
+
+  /** Returns whether the node is part of the snapshot, and has neither stopped nor restarted since. */
+  continues(node: RuledNode): boolean {
+    return node.state !== 'stopped' && this.#sidecarByNode.get(node) === node.sidecar;
+  }
+}
+
+/**
+ * Lists the addresses at which `peer` can reach `node`. These are the addresses in the networks that both have joined.
+ */
+export function addressesOf(node: RuledNode, peer: RuledNode): readonly string[] {
+  if (node.networks === undefined) return [node.address];
+
+  const reachableAddresses: string[] = [];
+  for (const [networkName, addresses] of node.networks) {
+    if (peer.networks?.has(networkName) === true) reachableAddresses.push(...addresses);
+  }
+  return reachableAddresses;
+}
+
+/** Lists the ports of all containers in the node's network namespace, each with its role. */
+export function portsAt(node: RuledNode): readonly (readonly [role: string, port: Port])[] {
+  const otherContainers = node.sharers ?? [];
+  return [node, ...otherContainers].flatMap((container) => Object.entries(container.ports));
+}
+
+/**
+ * Runs a task with the sidecar of a node.
+ *
+ * @returns the task's result. The result is null if the node is stopped, or if the task fails because the node has
+ *   stopped or restarted meanwhile, which removes its namespace.
+ */
+export async function within<T>(
+  node: RuledNode,
+  runTask: (sidecar: Sidecar) => Promise<T>,
+): Promise<T | null> {
+  if (node.state === 'stopped') return null;
+
+  const { sidecar } = node;
+  try {
+    return await runTask(sidecar);
+  } catch (error) {
+    const isNamespaceGone = node.state === 'stopped' || node.sidecar !== sidecar;
+    if (isNamespaceGone) return null;
+    throw error;
+  }
+}
+
+/** Lists every combination of address and port at which `from` can reach the other given nodes. */
+function listDestinations(
+  from: RuledNode,
+  nodes: readonly RuledNode[],
+  listPorts: (to: RuledNode) => readonly number[],
+): readonly ProbeDestination[] {
+  const peers = nodes.filter((node) => node.name !== from.name);
+
+  const destinations: ProbeDestination[] = [];
+  for (const to of peers) {
+    for (const host of addressesOf(to, from)) {
+      for (const port of new Set(listPorts(to))) destinations.push({ to, host, port });
+    }
+  }
+  return destinations;
+}
+
+function listTcpPorts(node: RuledNode): readonly number[] {
+  const ports = portsAt(node).map(([, port]) => port);
+  return ports.filter(isTcp);
+}
+
+function listUdpPorts(...nodes: readonly RuledNode[]): readonly number[] {
+  const ports = nodes.flatMap(portsAt).map(([, port]) => port);
+  return ports.filter((port) => !isTcp(port)).map(numberOf);
+}
+
+/**
+ * The state of one active fault: its nftables table on each node, and the traffic that the table has blocked. The class
+ * adds up the counters itself, because the kernel resets them whenever the table is loaded again.
+ */
+class ActiveFault {
+  readonly tableName: string;
+  /** Runs the operations on this fault's tables one after the other. */
+  readonly queue = new Serial();
+  /** The rules that were loaded last, by node name. */
+  readonly loadedBlockByNode = new Map<string, Block>();
+  /** The state that each node had when it last stopped, by node name. */
+  readonly finalStateByNode = new Map<string, NodeRuleState>();
+  /** The other faults that have been active at the same time as this fault. */
+  readonly overlappingRequirements: RuleRequirement[] = [];
+  /** The evidence about expired leases and restarted nodes. */
+  readonly pastChecks: EvidenceCheck[] = [];
+  /**
+   * For each node name, the owner of each IP address at the time when that node's table was loaded. The owners are
+   * remembered because restarted nodes may swap addresses.
+   */
+  readonly #addressOwnersByNode = new Map<string, ReadonlyMap<string, string>>();
+  /** The total counters of each node's earlier tables, by node name. */
+  readonly #earlierTrafficByNode = new Map<string, BlockedTraffic>();
+  /** The last counters that were read from each node's current table, by node name. */
+  readonly #lastReadingByNode = new Map<
+    string,
+    { readonly traffic: BlockedTraffic; readonly sidecar: Sidecar }
+  >();
+
+  constructor(tableName: string) {
+    this.tableName = tableName;
+  }
+
+  /** Loads the fault's table on one node. If the rules redirect traffic to a proxy, the proxy is configured first. */
+  async loadRules(
+    { node, block }: RuleAssignment,
+    sidecar: Sidecar,
+    nodeNameByAddress: ReadonlyMap<string, string>,
+  ): Promise<void> {
+    this.loadedBlockByNode.set(node.name, block);
+    this.#addressOwnersByNode.set(node.name, nodeNameByAddress);
+
+    let blockToRender = block;
+    if (block.kind === 'proxy') {
+      const proxy = await sidecar.proxy();
+      await proxy.set(this.tableName, block.routes, masksOf(block));
+      blockToRender = { ...block, matchesSockets: await sidecar.matchesSockets() };
+    }
+    await sidecar.load(renderTable(this.tableName, blockToRender, LEASE_SECONDS));
+
+    // The new table counts from zero.
+    this.#earlierTrafficByNode.set(node.name, this.#computeTotalTraffic(node.name));
+    this.#lastReadingByNode.delete(node.name);
+  }
+
+  /** Removes the fault's table and its proxy routes from one node, and returns the time when the table was deleted. */
+  async removeRules(node: RuledNode, sidecar: Sidecar): Promise<number> {
+    const deletedAt = await sidecar.unload(this.tableName);
+
+    if (this.loadedBlockByNode.get(node.name)?.kind === 'proxy') {
+      const proxy = await sidecar.proxy();
+      await proxy.set(this.tableName, []);
+    }
+    return deletedAt;
+  }
+
+  /** Reads the fault's table from a node. `neededBlock` is only passed through to the result. */
+  async readNodeState(node: RuledNode, sidecar: Sidecar, neededBlock: Block | null): Promise<NodeRuleState> {
+    const listing = await sidecar.readTable(this.tableName);
+    this.updateCounters(node.name, sidecar, listing);
+
+    return {
+      node,
+      block: neededBlock,
+      rendered: this.loadedBlockByNode.get(node.name) ?? null,
+      listing,
+      stopped: this.#computeTotalTraffic(node.name),
+    };
+  }
+
+  /** Saves the last state of a node that has stopped, and notes that the node no longer has the rules. */
+  async recordNodeStop(node: RuledNode, sidecar: Sidecar): Promise<void> {
+    if (!this.loadedBlockByNode.has(node.name)) return;
+
+    const finalState = await this.readNodeState(node, sidecar, null).catch(() => null);
+    if (finalState !== null) this.finalStateByNode.set(node.name, finalState);
+    this.loadedBlockByNode.delete(node.name);
+  }
+
+  /** Stores the counters from a listing that has just been read from a node. */
+  updateCounters(nodeName: string, sidecar: Sidecar, listing: NftTableListing | null): void {
+    const nodeNameByAddress = this.#addressOwnersByNode.get(nodeName) ?? new Map<string, string>();
+    const traffic = countBlockedTraffic(listing, nodeNameByAddress);
+
+    const lastReading = this.#lastReadingByNode.get(nodeName);
+    if (lastReading !== undefined) {
+      // A new namespace or a lower count means that the kernel's counters have been reset since the last reading.
+      const wereCountersReset =
+        lastReading.sidecar !== sidecar || traffic.packets < lastReading.traffic.packets;
+      if (wereCountersReset) this.#earlierTrafficByNode.set(nodeName, this.#computeTotalTraffic(nodeName));
+    }
+
+    this.#lastReadingByNode.set(nodeName, { traffic, sidecar });
+  }
+
+  #computeTotalTraffic(nodeName: string): BlockedTraffic {
+    const earlierTraffic = this.#earlierTrafficByNode.get(nodeName) ?? NO_BLOCKED_TRAFFIC;
+    const currentTraffic = this.#lastReadingByNode.get(nodeName)?.traffic ?? NO_BLOCKED_TRAFFIC;
+    return addTraffic(earlierTraffic, currentTraffic);
+  }
+}
+
+/** Computes from the counters of a table how much traffic the table has blocked. */
+function countBlockedTraffic(
+  listing: NftTableListing | null,
+  nodeNameByAddress: ReadonlyMap<string, string>,
+): BlockedTraffic {
+  if (listing === null) return NO_BLOCKED_TRAFFIC;
+
+  const packetsBySender = new Map<string, number>();
   for (const { peer, packets } of listing.pairs) {
-    const name = names.get(peer);
-    if (name !== undefined) from.set(name, (from.get(name) ?? 0) + packets);
+    const senderName = nodeNameByAddress.get(peer);
+    if (senderName === undefined) continue;
+    packetsBySender.set(senderName, (packetsBySender.get(senderName) ?? 0) + packets);
   }
-  const counters = [...listing.chains.values()].flat().filter((counter) => counter !== null);
-  // For a loss, the first counter is all packets seen, so skip it. A rate limit has one counter per direction.
-  const stopping = [...listing.pairs, ...(listing.chains.has('lossy') ? counters.slice(1) : counters)];
+
+  const ruleCounters = [...listing.chains.values()].flat().filter((counter) => counter !== null);
+  // In a table for packet loss, the first rule counts all packets, including the packets that pass.
+  const isLossTable = listing.chains.has('lossy');
+  const blockingRuleCounters = isLossTable ? ruleCounters.slice(1) : ruleCounters;
+  const blockingCounters = [...listing.pairs, ...blockingRuleCounters];
+
   return {
-    from,
-    rules: counters.map(({ packets }) => packets),
-    packets: stopping.reduce((all, { packets }) => all + packets, 0),
-    bytes: stopping.reduce((all, { bytes }) => all + bytes, 0),
+    from: packetsBySender,
+    rules: ruleCounters.map((counter) => counter.packets),
+    packets: blockingCounters.reduce((total, counter) => total + counter.packets, 0),
+    bytes: blockingCounters.reduce((total, counter) => total + counter.bytes, 0),
   };
 }
 
-function sum(a: BlockedTraffic, b: BlockedTraffic): BlockedTraffic {
-  const names = new Set([...a.from.keys(), ...b.from.keys()]);
-  const longer = a.rules.length > b.rules.length ? a.rules : b.rules;
-  return {
-    from: new Map([...names].map((name) => [name, (a.from.get(name) ?? 0) + (b.from.get(name) ?? 0)])),
-    rules: longer.map((_, i) => (a.rules[i] ?? 0) + (b.rules[i] ?? 0)),
-    packets: a.packets + b.packets,
-    bytes: a.bytes + b.bytes,
-  };
+function addTraffic(a: BlockedTraffic, b: BlockedTraffic): BlockedTraffic {
+  const senderTotals = new Map(a.from);
+  for (const [senderName, packets] of b.from) {
+    senderTotals.set(senderName, (senderTotals.get(senderName) ?? 0) + packets);
+  }
+
+  const ruleCount = Math.max(a.rules.length, b.rules.length);
+  const ruleTotals: number[] = [];
+  for (let index = 0; index < ruleCount; index += 1) {
+    ruleTotals.push((a.rules[index] ?? 0) + (b.rules[index] ?? 0));
+  }
+
+  return { from: senderTotals, rules: ruleTotals, packets: a.packets + b.packets, bytes: a.bytes + b.bytes };
 }

@@ -1,54 +1,71 @@
 /**
- * Renders a fault as one nftables table for a node's network namespace. The table is loaded atomically and lifted by
- * deleting it. Packets are dropped as they arrive, before any redirect: a drop on the way out would tell the sender,
- * which makes recovery look faster than it is. Every rule first checks a lease, a set whose elements expire, so that
- * the fault ends by itself when the lab is dead. Dropped packets are counted per pair. A `proxy` block drops nothing:
- * it redirects what other containers dial to the proxy in the same namespace.
+ * Renders a network fault as an nftables table for the network namespace of one node, and parses the table's counters
+ * back. ./network-rules.ts loads a table in one atomic step to inject the fault, and deletes the table to lift it.
+ *
+ * - Packets are dropped when they arrive, before any redirect. If they were dropped on the way out, the sender would
+ *   get an error at once, and recovery would look faster than it is.
+ * - Every fault has a lease: an nftables set whose elements expire unless the lab renews them. The rules match only
+ *   while the set has its elements, so the fault ends by itself if the lab dies.
+ * - A partition counts the dropped packets for each pair of peer address and port.
+ * - A table for a proxy drops nothing. It redirects the connections of other containers to a proxy that runs in the
+ *   same namespace (../proxy/proxy-program.ts).
  */
 import { isIP } from 'node:net';
 import { isTcp, numberOf } from '../../core/util/port.ts';
 import type { Port } from '../../core/util/port.ts';
 import type { Route } from '../proxy/remote-proxy.ts';
 
-/** Prefix of the lab's tables. The lab touches no other table, such as those with Docker's DNS rules. */
+/** The names of the lab's tables begin with this prefix. The lab never changes other tables, such as Docker's own. */
 export const TABLE_PREFIX = 'aethel_lab';
 
-/** Matches packets from this peer with this source or destination port, because either end may have dialled. */
+/**
+ * Matches the packets that come from an address and have the port as their source or destination port. Both ports are
+ * compared because either node may have opened the connection.
+ */
 export interface Pair {
+  /** The IP address of the sender. */
   readonly peer: string;
   readonly port: Port;
 }
 
-/** As the port of a pair in a cut: all other TCP and UDP packets of this peer. */
+/** A wildcard for the port of a pair in a partition. It matches all remaining TCP and UDP packets from the address. */
 export const OTHER_PORTS = -1;
 
-export type Block =
-  | { readonly kind: 'pairs'; readonly how: 'drop' | 'reset'; readonly pairs: readonly Pair[] }
-  | { readonly kind: 'loss'; readonly pairs: readonly Pair[]; readonly percent: number }
-  | ProxyBlock
-  | { readonly kind: 'dns' };
+/** The rules that one fault needs on one node. */
+export type Block = PartitionBlock | LossBlock | ProxyBlock | DnsBlock;
 
+/** Blocks all packets that match one of the pairs. */
+interface PartitionBlock {
+  readonly kind: 'pairs';
+  /** `drop` discards packets silently. `reset` rejects TCP packets with a reset, and drops UDP packets. */
+  readonly how: 'drop' | 'reset';
+  readonly pairs: readonly Pair[];
+}
+
+/** Drops a random share of the packets that match one of the pairs. */
+interface LossBlock {
+  readonly kind: 'loss';
+  readonly pairs: readonly Pair[];
+  readonly percent: number;
+}
+
+/** Redirects incoming TCP connections to the proxy in the node's namespace. */
 interface ProxyBlock {
   readonly kind: 'proxy';
   readonly routes: readonly Route[];
-  /** Of the node's networks. A client must share the first two bytes of its address with one. */
+  /** The IPv4 gateways of the node's networks. Only clients in the same /16 network as a gateway are redirected. */
   readonly gateways: readonly string[];
   /**
-   * The kernel can match sockets, so nothing is redirected while the node does not listen. A proxy that accepts for a
-   * dying node may lose its network before it has told the client.
+   * Whether the kernel supports the `socket` expression. If so, connections are redirected only while the node is
+   * listening. Without that check, the proxy may accept a connection for a node that is exiting, and then lose its
+   * network before it can notify the client.
    */
   readonly matchesSockets?: boolean;
 }
 
-/**
- * A server must see its client's address, for its access rules or to find its peers. So the proxy dials from a loopback
- * address that ends as the client's does, and a rule puts the first two bytes back.
- * @returns by these two bytes: those of the loopback address
- */
-export function masksOf({ gateways }: ProxyBlock): Readonly<Record<string, string>> {
-  return Object.fromEntries(
-    gateways.map((one, i) => [address(one).split('.', 2).join('.'), `127.${128 + i}`]),
-  );
+/** Drops all responses of DNS servers. */
+interface DnsBlock {
+  readonly kind: 'dns';
 }
 
 interface TrafficCounter {
@@ -56,86 +73,126 @@ interface TrafficCounter {
   readonly bytes: number;
 }
 
-/** A table as the kernel has it. */
+/** The current state of a table, as the kernel reports it. */
 export interface NftTableListing {
-  /** until the rules let everything pass; 0: the lease has expired */
+  /** The time until the lease expires and the rules let everything pass. 0 means that the lease has expired. */
   readonly leaseSeconds: number;
   readonly pairs: readonly (Pair & TrafficCounter)[];
-  /** per chain the counters of its rules, in order; null for a rule that counts nothing itself */
+  /** The counters of the rules in each chain, by chain name. A rule without a counter has the entry null. */
   readonly chains: ReadonlyMap<string, readonly (TrafficCounter | null)[]>;
 }
 
-/** The address of a container's resolver depends on the engine, so its responses are recognised by this port. */
+/** The protocol of the ports in a set. Null means that the set holds only addresses, and so matches all ports. */
+type SetProtocol = 'tcp' | 'udp' | null;
+
+/** A named nftables set with the pairs of one protocol and one IP version. */
+interface PairSet {
+  readonly name: string;
+  /** The nftables data type of the elements. */
+  readonly type: string;
+  /** The nftables keyword for the IP version: `ip` or `ip6`. */
+  readonly ipKeyword: string;
+  readonly protocol: SetProtocol;
+  readonly elements: readonly string[];
+}
+
+/** The address of a container's resolver depends on the engine, so DNS responses are recognised by their port. */
 const DNS_PORT = 53;
-/** `meta random` is a number below this one. Unlike `numgen`, it needs no module that a small kernel may lack. */
+
+/**
+ * The expression `meta random` yields a number below this limit. The rules use `meta random` instead of `numgen`,
+ * because `numgen` needs a module that a small kernel may lack.
+ */
 const RANDOM_RANGE = 2 ** 32;
-/** A set holds addresses of one family. */
-const FAMILIES = [
-  { version: 4, ip: 'ip', suffix: '' },
-  { version: 6, ip: 'ip6', suffix: '6' },
+
+/** An nftables set holds addresses of only one IP version, so each kind of set exists once per version. */
+const IP_FAMILIES = [
+  { version: 4, ipKeyword: 'ip', setNameSuffix: '' },
+  { version: 6, ipKeyword: 'ip6', setNameSuffix: '6' },
 ] as const;
-/** The sets of pairs: addresses with TCP ports, with UDP ports, and alone. */
-const SETS = [
+
+/** The kinds of sets: addresses with TCP ports, addresses with UDP ports, and addresses without a port. */
+const SET_KINDS = [
   { name: 'pairs', protocol: 'tcp' },
   { name: 'pairs_udp', protocol: 'udp' },
   { name: 'apart', protocol: null },
 ] as const;
-const NAME = /^aethel_lab_[a-z0-9_]{1,32}$/;
-const LEASE_SECONDS_MAX = 3_600;
 
-/** @param leaseSeconds 1–3600. Throws RangeError on anything that is not exactly an address, a port or a number. */
+/** Each set needs two rules: one per port of a packet, or, for a set without ports, one for TCP and one for UDP. */
+const RULES_PER_SET = 2;
+
+/**
+ * The proxy's loopback addresses are in 127.128.0.0/16 for the node's first network, 127.129.0.0/16 for the second, and
+ * so on.
+ */
+const FIRST_LOOPBACK_SECOND_BYTE = 128;
+
+const TABLE_NAME_PATTERN = /^aethel_lab_[a-z0-9_]{1,32}$/;
+const MAX_LEASE_SECONDS = 3_600;
+const MAX_LOSS_PERCENT = 99;
+const MAX_PORT = 65_535;
+
+/**
+ * Renders an nftables script that creates the table, and replaces any existing table of that name. `nft -f` applies the
+ * whole script atomically.
+ *
+ * @param leaseSeconds How long the rules stay active without a renewal, from 1 to 3600.
+ * @throws RangeError if the table name, an address, a port or a number is invalid
+ */
 export function renderTable(table: string, block: Block, leaseSeconds: number): string {
-  // Adding before deleting makes the deletion safe where there is no table yet; the file takes effect as a whole.
   return `${renderRemoval(table)}table inet ${table} {
   set lease {
     type inet_proto
     flags timeout
-    elements = { ${leases(leaseSeconds)} }
+    elements = { ${renderLeaseElements(leaseSeconds)} }
   }
 ${renderBlock(block)}}
 `;
 }
 
-/** Fails on purpose if the lease has expired, because then the fault was not in force for a while. */
+/**
+ * Renders a script that renews the lease of a table. The script deliberately fails if the lease has already expired,
+ * because the lab must know that the fault was inactive for a while.
+ */
 export function renderRenewal(table: string, leaseSeconds: number): string {
-  return `delete element inet ${named(table)} lease { tcp, udp }
-add element inet ${table} lease { ${leases(leaseSeconds)} }
+  return `delete element inet ${validateTableName(table)} lease { tcp, udp }
+add element inet ${table} lease { ${renderLeaseElements(leaseSeconds)} }
 `;
 }
 
-/** Deletes the table; works whether or not it is there. */
+/** Renders a script that deletes a table. The script adds the table first, so that it succeeds if there is no table. */
 export function renderRemoval(table: string): string {
-  return `add table inet ${named(table)}\ndelete table inet ${table}\n`;
+  return `add table inet ${validateTableName(table)}\ndelete table inet ${table}\n`;
 }
 
-/** The number of rules in the chain `input`. */
+/** Returns the number of rules that the chain `input` of the rendered table has. */
 export function ruleCountOf(block: Block): number {
   if (block.kind === 'dns' || block.kind === 'proxy') return 1;
-  // Each set has two rules: for both ports of a packet, or for TCP and UDP.
-  return 2 * setsOf(block.pairs).length;
+  return RULES_PER_SET * groupPairsIntoSets(block.pairs).length;
+}
+
+/**
+ * Assigns a loopback prefix to each network of the node, for example `{ '172.18': '127.128' }`.
+ *
+ * A server must see the address of its real client, for its access rules or to find its peers. For the client
+ * 172.18.0.5, the proxy therefore connects to the server from 127.128.0.5, and a NAT rule changes the first two bytes
+ * back to 172.18.
+ */
+export function masksOf(block: ProxyBlock): Readonly<Record<string, string>> {
+  const entries = block.gateways.map((gateway, index) => {
+    const networkPrefix = validateAddress(gateway).split('.', 2).join('.');
+    const loopbackPrefix = `127.${FIRST_LOOPBACK_SECOND_BYTE + index}`;
+    return [networkPrefix, loopbackPrefix] as const;
+  });
+  return Object.fromEntries(entries);
 }
 
 function renderBlock(block: Block): string {
   switch (block.kind) {
-    case 'pairs': {
-      // Let incoming resets pass, or only one of the two ends would learn of the cut.
-      const [only, verdict] =
-        block.how === 'drop' ? ['', 'drop'] : ['tcp flags & rst == 0 ', 'reject with tcp reset'];
-      const stop = (protocol: string, match: string): string =>
-        protocol === 'tcp' ? `${only}${match} ${verdict}` : `${match} drop`;
-      const rules = setsOf(block.pairs).flatMap(({ name, ip, protocol }) =>
-        protocol === null
-          ? ['tcp', 'udp'].map((one) => `meta l4proto ${one} ${stop(one, `${ip} saddr @${name}`)}`)
-          : ['dport', 'sport'].map((end) => stop(protocol, `${ip} saddr . ${protocol} ${end} @${name}`)),
-      );
-      return renderPairs(block.pairs, '    counter\n') + renderHook(rules);
-    }
+    case 'pairs':
+      return renderPartition(block);
     case 'loss':
-      return `${renderPairs(block.pairs)}${renderChain(block.pairs, 'lossy')}  chain lossy {
-    counter
-    meta random < ${Math.round((whole(block.percent, 99) / 100) * RANDOM_RANGE)} counter drop
-  }
-`;
+      return renderLoss(block);
     case 'proxy':
       return renderProxy(block);
     case 'dns':
@@ -147,172 +204,283 @@ function renderBlock(block: Block): string {
   }
 }
 
-/** Connections from this machine come from the gateway, and go straight to the node. */
-function renderProxy(block: ProxyBlock): string {
-  const masks = Object.entries(masksOf(block));
-  const listens = [...new Map(block.routes.map((route) => [port(route.port), port(route.listen)]))];
-  const ofPeers =
-    `meta l4proto @lease iif != "lo" ip saddr { ${masks.map(([prefix]) => `${prefix}.0.0/16`).join(', ')} } ` +
-    `ip saddr != { ${block.gateways.join(', ')} }`;
-  const ifOpen = block.matchesSockets === true ? ' socket transparent 0' : '';
-  const detours = listens.map(
-    ([to, listen]) => `    ${ofPeers} tcp dport ${to}${ifOpen} redirect to :${listen}\n`,
-  );
-  const unmasks = masks.map(
-    ([prefix, mask]) => `    ip saddr ${mask}.0.0/16 snat ip to ip saddr & 0.0.255.255 | ${prefix}.0.0\n`,
-  );
-  // A connection that is older than the table still has the node's port. It is reset, so that its client dials again.
-  return `  chain detour {
-    type nat hook prerouting priority -100; policy accept;
-${detours.join('')}  }
-  chain unmask {
-    type nat hook postrouting priority 100; policy accept;
-${unmasks.join('')}  }
-  chain input {
-    type filter hook input priority -10; policy accept;
-    ${ofPeers} tcp dport { ${listens.map(([to]) => to).join(', ')} } reject with tcp reset
+function renderPartition(block: PartitionBlock): string {
+  const isSilentDrop = block.how === 'drop';
+  // A partition with resets lets incoming resets pass. Otherwise only one end of a connection would notice the fault.
+  const tcpCondition = isSilentDrop ? '' : 'tcp flags & rst == 0 ';
+  const tcpVerdict = isSilentDrop ? 'drop' : 'reject with tcp reset';
+  const renderBlockingRule = (protocol: string, match: string): string =>
+    protocol === 'tcp' ? `${tcpCondition}${match} ${tcpVerdict}` : `${match} drop`;
+
+  const sets = groupPairsIntoSets(block.pairs);
+  const rules = sets.flatMap(({ name, ipKeyword, protocol }) => {
+    if (protocol === null) {
+      const addressMatch = `${ipKeyword} saddr @${name}`;
+      return ['tcp', 'udp'].map(
+        (transport) => `meta l4proto ${transport} ${renderBlockingRule(transport, addressMatch)}`,
+      );
+    }
+
+    return ['dport', 'sport'].map((portField) =>
+      renderBlockingRule(protocol, `${ipKeyword} saddr . ${protocol} ${portField} @${name}`),
+    );
+  });
+
+  return renderSets(sets, '    counter\n') + renderInputChain(rules);
+}
+
+/** Sends the matching packets to the chain `lossy`, which counts all of them and then drops a random share. */
+function renderLoss(block: LossBlock): string {
+  const sets = groupPairsIntoSets(block.pairs);
+  const jumpRules = sets.flatMap((set) => renderJumpRules(set, 'lossy'));
+  const lossShare = validatePositiveInteger(block.percent, MAX_LOSS_PERCENT) / 100;
+  const dropThreshold = Math.round(lossShare * RANDOM_RANGE);
+
+  return `${renderSets(sets)}${renderInputChain(jumpRules)}  chain lossy {
+    counter
+    meta random < ${dropThreshold} counter drop
   }
 `;
 }
 
-/** Empty sets are left out. */
-function setsOf(pairs: readonly Pair[]) {
-  if (pairs.length === 0) throw new RangeError('nothing to stop');
-  for (const { peer } of pairs) address(peer);
-  const sets = SETS.flatMap(({ name, protocol }) =>
-    FAMILIES.map(({ version, ip, suffix }) => ({
-      name: `${name}${suffix}`,
-      type: `ipv${version}_addr${protocol === null ? '' : ' . inet_service'}`,
-      ip,
-      protocol,
-      elements: pairs
-        .filter((pair) => isIP(pair.peer) === version && protocolOf(pair) === protocol)
-        .map((pair) => (protocol === null ? pair.peer : `${pair.peer} . ${port(numberOf(pair.port))}`)),
-    })),
+/** Renders the rules that send the packets that match a set to another chain. */
+function renderJumpRules({ name, ipKeyword, protocol }: PairSet, chainName: string): string[] {
+  return ['dport', 'sport'].map(
+    (portField) => `${ipKeyword} saddr . ${protocol} ${portField} @${name} goto ${chainName}`,
   );
-  return sets.filter(({ elements }) => elements.length > 0);
 }
 
-function protocolOf(pair: Pair): 'tcp' | 'udp' | null {
+/**
+ * Renders the three chains that put the proxy in front of a node:
+ *
+ * - `detour` redirects new connections from other containers to the proxy.
+ * - `unmask` gives the proxy's connections to the node the address of the real client. See `computeLoopbackPrefixes`.
+ * - `input` resets connections that are older than the table. They still go straight to the node's port, and the reset
+ *   makes their clients reconnect through the proxy.
+ */
+function renderProxy(block: ProxyBlock): string {
+  const prefixPairs = Object.entries(masksOf(block));
+  const proxyPortByNodePort = new Map(
+    block.routes.map((route) => [formatPort(route.port), formatPort(route.listen)]),
+  );
+  const nodePorts = [...proxyPortByNodePort.keys()];
+
+  // Connections from the Docker host come from a gateway's address. They are not redirected.
+  const peerNetworks = prefixPairs.map(([networkPrefix]) => `${networkPrefix}.0.0/16`);
+  const peerCondition =
+    `meta l4proto @lease iif != "lo" ip saddr { ${peerNetworks.join(', ')} } ` +
+    `ip saddr != { ${block.gateways.join(', ')} }`;
+  const listeningCondition = block.matchesSockets === true ? ' socket transparent 0' : '';
+
+  const redirectRules = [...proxyPortByNodePort].map(
+    ([nodePort, proxyPort]) =>
+      `    ${peerCondition} tcp dport ${nodePort}${listeningCondition} redirect to :${proxyPort}\n`,
+  );
+  const sourceNatRules = prefixPairs.map(
+    ([networkPrefix, loopbackPrefix]) =>
+      `    ip saddr ${loopbackPrefix}.0.0/16 snat ip to ip saddr & 0.0.255.255 | ${networkPrefix}.0.0\n`,
+  );
+
+  return `  chain detour {
+    type nat hook prerouting priority -100; policy accept;
+${redirectRules.join('')}  }
+  chain unmask {
+    type nat hook postrouting priority 100; policy accept;
+${sourceNatRules.join('')}  }
+  chain input {
+    type filter hook input priority -10; policy accept;
+    ${peerCondition} tcp dport { ${nodePorts.join(', ')} } reject with tcp reset
+  }
+`;
+}
+
+/** Groups the pairs by protocol and IP version. Sets that would be empty are left out. */
+function groupPairsIntoSets(pairs: readonly Pair[]): readonly PairSet[] {
+  if (pairs.length === 0) throw new RangeError('nothing to stop');
+  for (const pair of pairs) validateAddress(pair.peer);
+
+  const sets: PairSet[] = [];
+  for (const { name, protocol } of SET_KINDS) {
+    for (const { version, ipKeyword, setNameSuffix } of IP_FAMILIES) {
+      const matchingPairs = pairs.filter(
+        (pair) => isIP(pair.peer) === version && getSetProtocol(pair) === protocol,
+      );
+      if (matchingPairs.length === 0) continue;
+
+      const portType = protocol === null ? '' : ' . inet_service';
+      sets.push({
+        name: `${name}${setNameSuffix}`,
+        type: `ipv${version}_addr${portType}`,
+        ipKeyword,
+        protocol,
+        elements: matchingPairs.map(renderSetElement),
+      });
+    }
+  }
+  return sets;
+}
+
+function getSetProtocol(pair: Pair): SetProtocol {
   if (pair.port === OTHER_PORTS) return null;
   return isTcp(pair.port) ? 'tcp' : 'udp';
 }
 
-function renderPairs(pairs: readonly Pair[], counter = ''): string {
-  return setsOf(pairs)
-    .map(
-      ({ name, type, elements }) => `  set ${name} {
+function renderSetElement(pair: Pair): string {
+  if (pair.port === OTHER_PORTS) return pair.peer;
+  return `${pair.peer} . ${formatPort(numberOf(pair.port))}`;
+}
+
+/**
+ * Renders the definitions of the sets. `counterLine` is the line that gives each element a counter, if that is wanted.
+ */
+function renderSets(sets: readonly PairSet[], counterLine = ''): string {
+  const definitions = sets.map(
+    ({ name, type, elements }) => `  set ${name} {
     type ${type}
-${counter}    elements = { ${elements.join(', ')} }
+${counterLine}    elements = { ${elements.join(', ')} }
   }
 `,
-    )
-    .join('');
-}
-
-/** Everything from the others passes through the chain `to`. */
-function renderChain(pairs: readonly Pair[], to: string): string {
-  const rules = setsOf(pairs).flatMap(({ name, ip, protocol }) =>
-    ['dport', 'sport'].map((end) => `${ip} saddr . ${protocol} ${end} @${name} goto ${to}`),
   );
-  return renderHook(rules);
+  return definitions.join('');
 }
 
-function renderHook(rules: readonly string[]): string {
+/**
+ * Renders the chain that filters arriving packets. Each rule applies only during the lease, and not to loopback
+ * traffic.
+ */
+function renderInputChain(rules: readonly string[]): string {
+  const ruleLines = rules.map((rule) => `    meta l4proto @lease iif != "lo" ${rule}\n`);
   return `  chain input {
     type filter hook prerouting priority -150; policy accept;
-${rules.map((rule) => `    meta l4proto @lease iif != "lo" ${rule}\n`).join('')}  }
+${ruleLines.join('')}  }
 `;
 }
 
-function whole(number: number, max: number): number {
-  if (!Number.isInteger(number) || number < 1 || number > max)
-    throw new RangeError(`${number} is not within 1 to ${max}`);
-  return number;
-}
-
-function leases(seconds: number): string {
-  if (!Number.isInteger(seconds) || seconds < 1 || seconds > LEASE_SECONDS_MAX)
+/** Renders the elements of the set `lease`: the two protocols that the rules match, each with a timeout. */
+function renderLeaseElements(seconds: number): string {
+  if (!Number.isInteger(seconds) || seconds < 1 || seconds > MAX_LEASE_SECONDS)
     throw new RangeError(`a lease of ${seconds} s`);
   return `tcp timeout ${seconds}s, udp timeout ${seconds}s`;
 }
 
-function named(table: string): string {
-  if (!NAME.test(table)) throw new RangeError(`not a table of the lab: ${table}`);
+function validatePositiveInteger(value: number, max: number): number {
+  if (!Number.isInteger(value) || value < 1 || value > max)
+    throw new RangeError(`${value} is not within 1 to ${max}`);
+  return value;
+}
+
+function validateTableName(table: string): string {
+  if (!TABLE_NAME_PATTERN.test(table)) throw new RangeError(`not a table of the lab: ${table}`);
   return table;
 }
 
-function address(text: string): string {
+function validateAddress(text: string): string {
+  // `isIP` accepts an IPv6 address with a zone after a percent sign, which must not get into a script.
   if (isIP(text) === 0 || text.includes('%')) throw new RangeError(`not an address: ${text}`);
   return text;
 }
 
-function port(number: number): string {
-  if (!Number.isInteger(number) || number < 1 || number > 65_535)
-    throw new RangeError(`not a port: ${number}`);
-  return String(number);
+function formatPort(port: number): string {
+  if (!Number.isInteger(port) || port < 1 || port > MAX_PORT) throw new RangeError(`not a port: ${port}`);
+  return String(port);
 }
 
-/** nft wraps an element in `elem` if it has a counter or a timeout, and else lists the plain value. */
-interface ListedElement {
-  readonly concat?: readonly unknown[];
-  readonly elem?: {
-    readonly val?: { readonly concat?: readonly unknown[] } | number | string;
-    readonly expires?: number;
-    readonly counter?: { readonly packets?: number; readonly bytes?: number };
-  };
-}
-
+/** An entry in the JSON output of `nft`. The lab reads only the entries that describe a set or a rule. */
 interface ListedObject {
   readonly set?: { readonly name?: string; readonly elem?: readonly ListedElement[] };
   readonly rule?: {
     readonly chain?: string;
-    readonly expr?: readonly { readonly counter?: { readonly packets?: number; readonly bytes?: number } }[];
+    readonly expr?: readonly { readonly counter?: ListedCounter }[];
   };
 }
 
-/** Reads `nft -j list table` back. Throws SyntaxError when it is not such a listing. */
+/**
+ * An element of a set in the JSON output of `nft`. An element with a counter or a timeout is wrapped in `elem`, and any
+ * other element is listed directly. A pair of address and port is an array named `concat`.
+ */
+interface ListedElement {
+  readonly concat?: readonly unknown[];
+  readonly elem?: {
+    readonly val?: { readonly concat?: readonly unknown[] } | number | string;
+    /** The seconds until the element expires. */
+    readonly expires?: number;
+    readonly counter?: ListedCounter;
+  };
+}
+
+interface ListedCounter {
+  readonly packets?: number;
+  readonly bytes?: number;
+}
+
+/**
+ * Parses the output of `nft -j list table`.
+ *
+ * @throws SyntaxError if the text is not such a listing
+ */
 export function parseTable(json: string): NftTableListing {
   const listing = JSON.parse(json) as { readonly nftables?: readonly ListedObject[] };
   if (!Array.isArray(listing.nftables)) throw new SyntaxError('no nftables listing');
   const objects: readonly ListedObject[] = listing.nftables;
-  const elementsOf = (name: string): readonly ListedElement[] =>
-    objects.flatMap(({ set }) => (set?.name === name ? (set.elem ?? []) : []));
-  const expiries = elementsOf('lease').map(({ elem }) => elem?.expires ?? 0);
-  const chains = new Map<string, (TrafficCounter | null)[]>();
-  for (const { rule } of objects) {
-    if (rule?.chain === undefined) continue;
-    const counter = rule.expr?.find((part) => part.counter !== undefined)?.counter;
-    const counters = chains.get(rule.chain) ?? [];
-    counters.push(counter === undefined ? null : countedOf(counter));
-    chains.set(rule.chain, counters);
-  }
+
+  const leaseElements = listSetElements(objects, 'lease');
+  const remainingSeconds = leaseElements.map((element) => element.elem?.expires ?? 0);
+
   return {
-    leaseSeconds: expiries.length === 0 ? 0 : Math.min(...expiries),
-    pairs: SETS.flatMap(({ name, protocol }) =>
-      FAMILIES.flatMap(({ suffix }) => elementsOf(name + suffix)).flatMap(({ elem, concat }) => {
-        const [peer, number] =
-          typeof elem?.val === 'object' ? (elem.val.concat ?? []) : (concat ?? [elem?.val, OTHER_PORTS]);
-        if (typeof peer !== 'string' || typeof number !== 'number') return [];
-        return [
-          {
-            peer,
-            port: protocol === 'udp' ? (`${number}/udp` as const) : number,
-            ...countedOf(elem?.counter ?? {}),
-          },
-        ];
-      }),
-    ),
-    chains,
+    leaseSeconds: remainingSeconds.length === 0 ? 0 : Math.min(...remainingSeconds),
+    pairs: parsePairs(objects),
+    chains: parseRuleCounters(objects),
   };
 }
 
-function countedOf({
-  packets = 0,
-  bytes = 0,
-}: {
-  readonly packets?: number;
-  readonly bytes?: number;
-}): TrafficCounter {
+function listSetElements(objects: readonly ListedObject[], setName: string): readonly ListedElement[] {
+  const matchingObjects = objects.filter((object) => object.set?.name === setName);
+  return matchingObjects.flatMap((object) => object.set?.elem ?? []);
+}
+
+function parsePairs(objects: readonly ListedObject[]): NftTableListing['pairs'] {
+  const pairs: (Pair & TrafficCounter)[] = [];
+
+  for (const { name, protocol } of SET_KINDS) {
+    const elements = IP_FAMILIES.flatMap((family) => listSetElements(objects, name + family.setNameSuffix));
+    for (const element of elements) {
+      const [peer, portNumber] = getAddressAndPort(element);
+      if (typeof peer !== 'string' || typeof portNumber !== 'number') continue;
+
+      const port: Port = protocol === 'udp' ? `${portNumber}/udp` : portNumber;
+      pairs.push({ peer, port, ...toTrafficCounter(element.elem?.counter ?? {}) });
+    }
+  }
+
+  return pairs;
+}
+
+/** Returns the address and the port of a set's element. The caller must check their types. */
+function getAddressAndPort(element: ListedElement): readonly unknown[] {
+  const wrappedValue = element.elem?.val;
+  if (typeof wrappedValue === 'object') return wrappedValue.concat ?? [];
+  if (element.concat !== undefined) return element.concat;
+
+  // The element is only an address, so it matches all ports.
+  return [wrappedValue, OTHER_PORTS];
+}
+
+function parseRuleCounters(objects: readonly ListedObject[]): NftTableListing['chains'] {
+  const countersByChain = new Map<string, (TrafficCounter | null)[]>();
+
+  for (const { rule } of objects) {
+    if (rule?.chain === undefined) continue;
+
+    const counterExpression = rule.expr?.find((expression) => expression.counter !== undefined);
+    const counter = counterExpression?.counter;
+    const chainCounters = countersByChain.get(rule.chain) ?? [];
+    chainCounters.push(counter === undefined ? null : toTrafficCounter(counter));
+    countersByChain.set(rule.chain, chainCounters);
+  }
+
+  return countersByChain;
+}
+
+function toTrafficCounter({ packets = 0, bytes = 0 }: ListedCounter): TrafficCounter {
   return { packets, bytes };
 }

@@ -1,7 +1,13 @@
 /**
- * One container of a compose project. The lab knows its ports by role, and nothing of what runs in it. Every start may
- * change its namespace, addresses, published ports and side container, so these are looked up again after each one,
- * whoever started it. All times come from the lab's clock; the engine may have another one.
+ * Controls one container of a Compose project as a node of the cluster: starts, stops, kills and freezes it, and tracks
+ * its state. `ComposeCluster` (./cluster.ts) creates these nodes, and each target (a system under test) extends the
+ * class. This class knows only the node's ports, and nothing about the program in the container.
+ *
+ * While the node runs, it has a sidecar: a helper container in the same network namespace, which loads the firewall
+ * rules of network faults. Every start may change the node's namespace, addresses and published ports. The class
+ * therefore looks them up again and starts a new sidecar after each start, even if the lab did not cause the start.
+ *
+ * All times are in milliseconds since the epoch, and come from the lab's clock, which may differ from the engine's.
  */
 import type { Readable } from 'node:stream';
 import type { ContainerRuntimeClient } from 'testcontainers';
@@ -42,200 +48,272 @@ import type { NetworkRules, RuledNode } from './network-rules.ts';
 import { Sidecar } from './sidecar.ts';
 import { syscallsOf } from './strace.ts';
 
+/** The parts of the cluster that a node uses. */
 export interface ContainerNodeContext {
   readonly engine: ContainerRuntimeClient;
   readonly runId: string;
+  /** The firewall rules of the active network faults. */
   readonly rules: NetworkRules;
   readonly features: EngineFeatures;
 }
 
 export interface ContainerNodeOptions {
   readonly name: string;
-  /** of its container */
+  /** The id of the node's container. */
   readonly id: string;
   readonly serviceName: string;
+  /** The ports on which the node listens, by role. A role is a name such as `http`. */
   readonly ports: Readonly<Record<string, Port>>;
-  /** it belongs to a service that the target does not list */
+  /** Whether the container belongs to a service that the target does not list. Default: false. */
   readonly isUnlisted?: boolean;
-  /** Called when it exits without the lab ending it, even if its restart policy has already brought it back. */
+  /** Called when the container exits without the lab having stopped it, even if the engine has already restarted it. */
   readonly onDeath?: (death: Death) => void;
 }
 
-/** The maximum number of commands running at once. The engine cannot cancel a command that has timed out. */
-const COMMANDS_MAX = 16;
-/** The engine gives out the first free address, which is the old one. A placeholder container takes it meanwhile. */
-const MOVES_MAX = 4;
-/** The exit code of a process that SIGKILL ended. */
-const KILLED = 137;
-/** The engine doubles its delay with each early exit, from 100 ms on. This covers eight in a row. */
-const RESTART = { everyMs: 50, budgetMs: 30_000 };
+/** The location of a node's state directory in a Docker volume. */
+interface StateVolume {
+  /** The name of the volume. */
+  readonly volume: string;
+  /** The path at which the volume is mounted in the container. */
+  readonly at: string;
+  /** The path of the state directory, relative to the root of the volume. */
+  readonly subpath: string;
+}
+
+/** The engine cannot cancel a command that has timed out, so this limit keeps hanging commands from piling up. */
+const MAX_CONCURRENT_COMMANDS = 16;
+
+/** How often the lab restarts a node to give it a different IP address. */
+const MAX_ADDRESS_CHANGE_ATTEMPTS = 4;
+
+/** The exit code of a process that was ended by SIGKILL. */
+const SIGKILL_EXIT_CODE = 137;
+
+/** The engine reports the process id 0 for a stopped container, and 1 is the init process of the Docker host. */
+const MIN_CONTAINER_PID = 2;
+
+const NANOSECONDS_PER_MS = 1e6;
+
+/**
+ * How long to wait for the engine to restart a container. The engine's delay starts at 100 ms and doubles with each
+ * early exit, so this budget covers eight early exits in a row.
+ */
+const RESTART_POLLING = { everyMs: 50, budgetMs: 30_000 };
 
 export class ContainerNode implements RuledNode, ClusterNode {
   readonly name: string;
   readonly serviceName: string;
   readonly ports: Readonly<Record<string, Port>>;
   readonly isUnlisted: boolean;
-  /** the lab's disk that holds its state; null: none */
+  /** The disk that the lab has created for the node's state, or null if the node has no such disk. */
   disk: Disk | null = null;
-  /** with `network_mode: service:x`, the container of x */
+  /**
+   * The container whose network namespace this node uses. This is the node itself, unless the Compose file has
+   * `network_mode: service:x`.
+   */
   networkOwner: ContainerNode = this;
-  /** the containers whose `networkOwner` it is */
+  /** The other containers that have this node as their `networkOwner`. */
   sharers: readonly ContainerNode[] = [];
-  readonly syscalls: Syscalls = syscallsOf((script, mayEnd) =>
-    this.#serial.run(() => this.#beside(script, mayEnd)),
+  /** Records the node's system calls on files, and injects faults into them. */
+  readonly syscalls: Syscalls = syscallsOf((script, mayKillNode) =>
+    this.#operationQueue.run(() => this.#runScriptOnProcesses(script, { mayKillNode })),
   );
   protected readonly modules: ContainerNodeContext;
   readonly #onDeath: ContainerNodeOptions['onDeath'];
-  readonly #serial = new Serial();
-  #id: string;
-  /** of the process that runs now; null: none */
-  #info: ContainerInspection | null = null;
+  /** Runs the operations that change the node's state one after the other. */
+  readonly #operationQueue = new Serial();
+  #containerId: string;
+  /** What the engine reported about the container at its latest start, or null while the node is stopped. */
+  #inspection: ContainerInspection | null = null;
   #sidecar: Sidecar | null = null;
-  /** leads to the TCP ports that the engine has not published on the lab's loopback */
+  /** Forwards the TCP ports that the engine has not published on the lab's loopback interface. */
   #tunnel: Tunnel | null = null;
   #state: NodeState = 'stopped';
-  #frozenBy: FreezeMethod = 'cgroup';
+  /** How the node was frozen. The value matters only while the state is `frozen`. */
+  #freezeMethod: FreezeMethod = 'cgroup';
   #launchedAt = 0;
-  /** the engine's count of restarts by policy, as last seen */
-  #restarts = 0;
-  /** it has exited, and its restart policy is bringing it back */
+  /** How often the engine had restarted the container because of its restart policy, when the lab last checked. */
+  #knownRestartCount = 0;
+  /** Whether the container has exited and the engine is restarting it. */
   #isRestarting = false;
-  /** The engine forgets it at a restart. */
-  #exitCode: number | null = null;
-  #commands = 0;
+  /** The exit code from the engine's latest exit event. The lab keeps it because the engine forgets it at a restart. */
+  #lastExitCode: number | null = null;
+  #runningCommandCount = 0;
   #isAbandoned = false;
-  /** logs of its removed containers */
-  #oldLogs = '';
+  /** The logs of the node's earlier containers, which have been removed. */
+  #removedContainerLogs = '';
 
-  constructor(modules: ContainerNodeContext, options: ContainerNodeOptions) {
-    this.modules = modules;
+  constructor(context: ContainerNodeContext, options: ContainerNodeOptions) {
+    this.modules = context;
     this.name = options.name;
     this.serviceName = options.serviceName;
     this.ports = options.ports;
     this.isUnlisted = options.isUnlisted ?? false;
     this.#onDeath = options.onDeath;
-    this.#id = options.id;
+    this.#containerId = options.id;
   }
 
+  /** The id of the node's current container. `recreate` changes it. */
   get id(): string {
-    return this.#id;
+    return this.#containerId;
   }
 
   get state(): NodeState {
     return this.#state;
   }
 
-  /** Whether clients can send it requests. After a start, this is true before `state` becomes `running`. */
+  /** Whether clients can send requests to the node. After a start, this is true before `state` becomes `running`. */
   get isUp(): boolean {
-    return this.#info !== null;
+    return this.#inspection !== null;
   }
 
-  /** of its first process, on the engine's machine; null: it does not run */
+  /** The id of the container's main process on the Docker host, or null while the node is stopped. */
   get pid(): number | null {
-    return this.#info?.State.Pid ?? null;
+    return this.#inspection?.State.Pid ?? null;
   }
 
+  /** Whether `abandon` has been called. */
   get isAbandoned(): boolean {
     return this.#isAbandoned;
   }
 
-  /** when the lab started it, or noticed its start; ms since the epoch */
+  /** The time at which the lab last started the node, or noticed that the node had started. */
   get launchedAt(): number {
     return this.#launchedAt;
   }
 
-  /** Where its data is, as a path in the container; null: unknown. */
+  /** The directory in the container that holds the node's data, or null if it is unknown. Subclasses override this. */
   get stateDirectory(): string | null {
     return null;
   }
 
-  /** An image may expose ports on which nothing listens. */
+  /** True by default, because an image may expose ports on which nothing listens. */
   get mayRefuse(): boolean {
     return true;
   }
 
+  /** The node's IPv4 and IPv6 addresses, by network name. */
   get networks(): ReadonlyMap<string, readonly string[]> {
-    const joined = Object.entries(this.networkOwner.#info?.NetworkSettings.Networks ?? {});
-    return new Map(
-      joined.map(([name, one]) => [name, [one.IPAddress, one.GlobalIPv6Address].filter(Boolean)]),
-    );
+    const addressesByNetwork = new Map<string, readonly string[]>();
+    for (const [networkName, settings] of Object.entries(this.#settingsByNetwork)) {
+      const addresses = [settings.IPAddress, settings.GlobalIPv6Address].filter(Boolean);
+      addressesByNetwork.set(networkName, addresses);
+    }
+    return addressesByNetwork;
   }
 
+  /** The IPv4 addresses that the Docker host has in the node's networks. */
   get gateways(): readonly string[] {
-    const joined = Object.values(this.networkOwner.#info?.NetworkSettings.Networks ?? {});
-    // An internal network names none, but has one at its first address.
-    return joined.flatMap(({ Gateway, IPAddress }) => Gateway || IPAddress.replace(/\d+$/, '1') || []);
+    const gatewayAddresses = Object.values(this.#settingsByNetwork).map((settings) => {
+      if (settings.Gateway) return settings.Gateway;
+      // For an internal network, the engine reports no gateway, but the host still has the network's first address.
+      return settings.IPAddress.replace(/\d+$/, '1');
+    });
+    return gatewayAddresses.filter(Boolean);
   }
 
+  /** The node's first IP address, or an empty string while the node has no network. */
   get address(): string {
-    return [...this.networks.values()].flat()[0] ?? '';
+    const addresses = [...this.networks.values()].flat();
+    return addresses[0] ?? '';
   }
 
+  /** The node's current sidecar. Reading this property throws while the node is stopped. */
   get sidecar(): Sidecar {
-    return this.#whileRunning(this.#sidecar);
+    return this.#requireRunning(this.#sidecar);
   }
 
-  /** SIGSTOP needs a shell and an init process in the container. */
+  /**
+   * Only pausing the control group is offered by default, because SIGSTOP needs a shell and an init process in the
+   * container.
+   */
   get freezeMethods(): readonly FreezeMethod[] {
     return this.#canPause ? ['cgroup'] : [];
   }
 
-  /** The role of the port that clients use. */
+  /** The role of the port that clients use. By default, this is the first port. */
   get clientRole(): string {
     return Object.keys(this.ports)[0] ?? '';
   }
 
+  /** Returns the host and port at which the lab reaches the port with this role. A restart may change the result. */
   endpoint(role = this.clientRole): Endpoint {
     const port = Object.hasOwn(this.ports, role) ? this.ports[role] : undefined;
     if (port === undefined) throw new RangeError(`${this.name} has no port ${role}`);
+
     const owner = this.networkOwner;
-    const info = owner.#whileRunning(owner.#info);
-    const tunnelled = isTcp(port) ? owner.#tunnel?.findEndpoint(port) : undefined;
-    // No tunnel carries UDP. An unpublished UDP port is in reach only if the lab shares the engine's network.
-    return tunnelled ?? findPublishedEndpoint(info, port) ?? { host: this.address, port: numberOf(port) };
+    const inspection = owner.#requireRunning(owner.#inspection);
+
+    // Tunnels carry only TCP.
+    const tunnelEndpoint = isTcp(port) ? owner.#tunnel?.findEndpoint(port) : undefined;
+    if (tunnelEndpoint !== undefined) return tunnelEndpoint;
+
+    const publishedEndpoint = findPublishedEndpoint(inspection, port);
+    if (publishedEndpoint !== undefined) return publishedEndpoint;
+
+    // An unpublished UDP port is reachable only if the lab runs in the network of the Docker host.
+    return { host: this.address, port: numberOf(port) };
   }
 
   inspect(): Promise<ContainerInspection> {
     return this.#container.inspect();
   }
 
+  /** Queries the engine for the container's state. The start time identifies the node's current incarnation. */
   async status(): Promise<ProcessStatus> {
     const { State } = await this.inspect();
     if (!isRunning(State)) return { state: 'stopped', life: null };
-    // The engine knows nothing of SIGSTOP.
-    const isFrozen = State.Paused || (this.#state === 'frozen' && this.#frozenBy === 'sigstop');
+
+    // The engine does not know about a freeze with SIGSTOP.
+    const isFrozenBySignal = this.#state === 'frozen' && this.#freezeMethod === 'sigstop';
+    const isFrozen = State.Paused || isFrozenBySignal;
     return { state: isFrozen ? 'frozen' : 'running', life: State.StartedAt };
   }
 
-  async probe(_limitMs: number): Promise<PortReaction | null> {
+  /** Tests whether the node responds to a request. This class knows no request to send, so it returns null. */
+  async probe(_timeoutMs: number): Promise<PortReaction | null> {
     return null;
   }
 
-  /** The volume that holds its state, where that is mounted, and the state's path in it. @throws FaultError */
-  async findStateVolume(): Promise<{
-    readonly volume: string;
-    readonly at: string;
-    readonly subpath: string;
-  }> {
-    const [{ Mounts, HostConfig }, path] = [await this.inspect(), this.stateDirectory];
-    if (path === null) throw new FaultError(`the target names no disk for ${this.name}`);
-    const mount = Mounts.filter(({ Destination }) => `${path}/`.startsWith(`${Destination}/`)).toSorted(
-      (a, b) => b.Destination.length - a.Destination.length,
-    )[0];
-    if (mount?.Name === undefined || Mounts.some(({ Destination }) => Destination.startsWith(`${path}/`)))
-      throw new FaultError(`${path} of ${this.name} is not in one volume`);
-    const at = mount.Destination;
-    const root = HostConfig.Mounts?.find(({ Target }) => Target === at)?.VolumeOptions?.Subpath ?? '.';
-    return { volume: mount.Name, at, subpath: root + path.slice(at.length) };
+  /**
+   * Finds the volume that holds the node's state directory.
+   *
+   * @throws FaultError if the state directory is unknown, or is not entirely in one volume
+   */
+  async findStateVolume(): Promise<StateVolume> {
+    const { Mounts: mounts, HostConfig: hostConfig } = await this.inspect();
+    const directory = this.stateDirectory;
+    if (directory === null) throw new FaultError(`the target names no disk for ${this.name}`);
+
+    const enclosingMounts = mounts.filter((mount) => `${directory}/`.startsWith(`${mount.Destination}/`));
+    const [innermostMount] = enclosingMounts.toSorted((a, b) => b.Destination.length - a.Destination.length);
+    const containsOtherMount = mounts.some((mount) => mount.Destination.startsWith(`${directory}/`));
+    // Only a volume has a name. A bind mount has none.
+    if (innermostMount?.Name === undefined || containsOtherMount)
+      throw new FaultError(`${directory} of ${this.name} is not in one volume`);
+
+    // The container may mount only a subdirectory of the volume.
+    const mountPath = innermostMount.Destination;
+    const mountSettings = hostConfig.Mounts?.find((mount) => mount.Target === mountPath);
+    const mountedSubdirectory = mountSettings?.VolumeOptions?.Subpath ?? '.';
+    const pathBelowMount = directory.slice(mountPath.length);
+    return { volume: innermostMount.Name, at: mountPath, subpath: mountedSubdirectory + pathBelowMount };
   }
 
-  /** Runs a bash script in its state directory, as root of another container. @throws FaultError */
+  /**
+   * Runs a bash script in the node's state directory, and returns its output. The script runs as root in a temporary
+   * container that mounts the same volume.
+   *
+   * @throws FaultError if the script fails
+   */
   async runInStateDirectory(script: string): Promise<string> {
     const { volume, subpath } = await this.findStateVolume();
+    const escapedSubpath = subpath.replaceAll("'", String.raw`'\''`);
+
     const { code, output } = await runOnce(this.modules.engine, {
       runId: this.modules.runId,
       image: FAULTS_IMAGE,
-      script: `set -e; cd '/volume/${subpath.replaceAll("'", String.raw`'\''`)}'; ${script}`,
+      script: `set -e; cd '/volume/${escapedSubpath}'; ${script}`,
       volume,
       capabilities: ['CHOWN', 'DAC_OVERRIDE', 'FOWNER'],
     });
@@ -243,357 +321,542 @@ export class ContainerNode implements RuledNode, ClusterNode {
     return output;
   }
 
+  /** Wipes, backs up or restores the files in the node's state directory. */
   changeState(change: StateChange): Promise<StateChecksums> {
     return changeFiles(this, change);
   }
 
+  /** Runs a command in the container. Rejects if too many earlier commands are still running. */
   async exec(command: readonly string[]): Promise<{ readonly exitCode: number; readonly output: string }> {
-    if (this.#commands >= COMMANDS_MAX) throw new Error(`${COMMANDS_MAX} commands still run on ${this.name}`);
-    this.#commands += 1;
-    const executing = this.modules.engine.container.exec(this.#container, [...command], { log: false });
-    return executing.finally(() => (this.#commands -= 1));
+    if (this.#runningCommandCount >= MAX_CONCURRENT_COMMANDS)
+      throw new Error(`${MAX_CONCURRENT_COMMANDS} commands still run on ${this.name}`);
+
+    this.#runningCommandCount += 1;
+    const execution = this.modules.engine.container.exec(this.#container, [...command], { log: false });
+    return execution.finally(() => {
+      this.#runningCommandCount -= 1;
+    });
   }
 
+  /** Runs a script with `sh` in the container, and returns the script's standard output. */
   runInside(script: string): Promise<string> {
     return executeIn(this.#container, ['sh', '-c', script]);
   }
 
-  /** Since its start. */
+  /** Returns the CPU time that the container has used since its start, or 0 while it is stopped. */
   async cpuMs(): Promise<number> {
     if (this.state === 'stopped') return 0;
-    const { cpu_stats: cpu } = await this.#container.stats({ stream: false, 'one-shot': true });
-    return cpu.cpu_usage.total_usage / 1e6;
+    const statistics = await this.#container.stats({ stream: false, 'one-shot': true });
+    return statistics.cpu_stats.cpu_usage.total_usage / NANOSECONDS_PER_MS;
   }
 
-  /** Everything that it has written, over all its starts. */
+  /** Returns everything that the node has logged, across all its starts and all its containers. */
   async logs(): Promise<string> {
+    const earlierLogs = this.#removedContainerLogs;
     const options = { follow: false, stdout: true, stderr: true, timestamps: true } as const;
-    return this.#oldLogs + demultiplexed(await this.#container.logs(options).catch(() => Buffer.alloc(0)));
+    const frames = await this.#container.logs(options).catch(() => Buffer.alloc(0));
+    return earlierLogs + demultiplexed(frames);
   }
 
-  /** Collects its output, in case somebody removes the container. @returns how to stop, and whether to keep it */
-  async recordLogs(): Promise<(isKept: boolean) => void> {
-    // Podman cannot attach to a container before the owner of its network has started.
-    if (this.networkOwner !== this && (await isPodman(this.modules.engine))) return () => undefined;
-    const stream = (await this.#container.attach({ stream: true, stdout: true, stderr: true })) as unknown;
+  /**
+   * Starts to record the container's output, so that the output is not lost if testcontainers removes the container.
+   *
+   * @returns a function that stops the recording. If its argument is true, the recording becomes part of the node's
+   *   logs.
+   */
+  async recordLogs(): Promise<(shouldKeep: boolean) => void> {
+    // Podman cannot attach to a container before the owner of its network namespace has started.
+    const usesOtherNamespace = this.networkOwner !== this;
+    if (usesOtherNamespace && (await isPodman(this.modules.engine))) return () => undefined;
+
+    const attachment: unknown = await this.#container.attach({ stream: true, stdout: true, stderr: true });
+    const output = attachment as Readable;
     const chunks: Buffer[] = [];
-    const output = (stream as Readable).on('data', (chunk: Buffer) => chunks.push(chunk));
+    output.on('data', (chunk: Buffer) => chunks.push(chunk));
     output.on('error', () => undefined);
-    return (isKept) => {
+
+    return (shouldKeep) => {
       output.destroy();
-      if (isKept) this.#oldLogs += demultiplexed(Buffer.concat(chunks));
+      if (shouldKeep) this.#removedContainerLogs += demultiplexed(Buffer.concat(chunks));
     };
   }
 
   /**
-   * Starts it on the state that it had. Does nothing if it runs.
-   * @param before runs once it has a side container, while its program is still paused
+   * Starts the node with the data that it had before. Does nothing if the node is running or has been abandoned.
+   *
+   * @param onPaused Called when the node has its sidecar, while the node's program is still paused. The callback is
+   *   skipped if the container could not be paused.
    */
-  start(before?: () => Promise<void>): Promise<{ readonly launchedAt: number }> {
-    return this.#serial.run(async () => {
-      await this.#catchUp();
-      if (this.#info !== null || this.#isAbandoned) return { launchedAt: this.#launchedAt };
-      this.#refuseStartThroughCut();
-      await this.#awaitNetwork();
+  start(onPaused?: () => Promise<void>): Promise<{ readonly launchedAt: number }> {
+    return this.#operationQueue.run(async () => {
+      await this.#syncWithEngine();
+      if (this.#inspection !== null || this.#isAbandoned) return { launchedAt: this.#launchedAt };
+
+      this.#refuseUnpausedStartDuringPartition();
+      await this.#waitForNetworkOwner();
+
       const launchedAt = Date.now();
-      await this.#container.start().catch(unlessUnchanged);
-      this.#restarts = 0;
-      // Otherwise it would pass through a cut until its new namespace has the rules.
-      const waits = before !== undefined || this.modules.rules.areActive;
-      const isPaused =
-        waits && this.#canPause && (await pauseContainer(this.#container).then(() => true, unlessUnchanged));
-      await this.#enter(await this.inspect(), launchedAt);
+      await this.#container.start().catch(ignoreWrongStateError);
+      this.#knownRestartCount = 0;
+
+      // During a network fault, the node stays paused until its new namespace has the rules. Otherwise its first
+      // packets would pass through a partition.
+      const needsPause = onPaused !== undefined || this.modules.rules.areActive;
+      let isPaused = false;
+      if (needsPause && this.#canPause) isPaused = await tryToPause(this.#container);
+
+      await this.#handleStart(await this.inspect(), launchedAt);
       if (isPaused) {
-        await before?.();
-        await this.#thaw();
+        await onPaused?.();
+        await this.#resumeIfFrozen();
       }
       return { launchedAt };
     });
   }
 
-  /** Through the engine, which then suspends the restart policy. @returns when the lab asked, ms since the epoch */
+  /**
+   * Sends SIGKILL through the engine, which then does not apply the restart policy. Returns the time of the request.
+   */
   kill(): Promise<number> {
-    return this.#end((container) => container.kill({ signal: 'SIGKILL' }));
+    return this.#terminate((container) => container.kill({ signal: 'SIGKILL' }));
   }
 
-  /** With its stop signal and grace period. */
+  /** Stops the container with its configured stop signal. The engine kills the container after its grace period. */
   async stop(): Promise<StopReport> {
-    const at = await this.#end((container) => container.stop());
-    const { ExitCode: exitCode } = (await this.inspect()).State;
-    return { tookMs: Date.now() - at, exitCode, graceful: exitCode !== KILLED };
+    const requestedAt = await this.#terminate((container) => container.stop());
+    const inspection = await this.inspect();
+    const exitCode = inspection.State.ExitCode;
+    return { tookMs: Date.now() - requestedAt, exitCode, graceful: exitCode !== SIGKILL_EXIT_CODE };
   }
 
-  /** Kills it the way the OOM killer would, so that its restart policy applies. @returns when, ms since the epoch */
+  /**
+   * Kills the main process directly, as the OOM killer would, so that the engine applies the restart policy. Returns
+   * the time of the request.
+   */
   crash(): Promise<number> {
-    return this.#serial.run(async () => {
-      const at = Date.now();
-      await this.#beside('kill -KILL $first && echo killed', true);
-      return at;
+    return this.#operationQueue.run(async () => {
+      const requestedAt = Date.now();
+      await this.#runScriptOnProcesses('kill -KILL $first && echo killed', { mayKillNode: true });
+      return requestedAt;
     });
   }
 
-  /** @returns when the lab asked; the engine needs some tens of milliseconds more */
-  freeze(how: FreezeMethod = 'cgroup'): Promise<number> {
-    return this.#serial.run(async () => {
-      const at = Date.now();
-      if (this.#state !== 'running') return at;
-      await (how === 'cgroup' ? pauseContainer(this.#container) : this.runInside('kill -STOP -1'));
-      [this.#state, this.#frozenBy] = ['frozen', how];
-      return at;
+  /**
+   * Suspends the node's processes, and returns the time of the request. The engine needs some tens of milliseconds more
+   * to complete the freeze.
+   */
+  freeze(method: FreezeMethod = 'cgroup'): Promise<number> {
+    return this.#operationQueue.run(async () => {
+      const requestedAt = Date.now();
+      if (this.#state !== 'running') return requestedAt;
+
+      if (method === 'cgroup') await pauseContainer(this.#container);
+      else await this.runInside('kill -STOP -1');
+
+      this.#state = 'frozen';
+      this.#freezeMethod = method;
+      return requestedAt;
     });
   }
 
+  /** Resumes a frozen node, and returns the time from which it runs again. */
   thaw(): Promise<number> {
-    return this.#serial.run(() => this.#thaw());
+    return this.#operationQueue.run(() => this.#resumeIfFrozen());
   }
 
-  /** Kills the node and restarts it while a placeholder holds its old address. @returns both addresses */
+  /**
+   * Kills the node and restarts it with a different IP address. The engine assigns the first free address, which would
+   * be the node's old address, so a placeholder container occupies that address during the restart.
+   *
+   * @returns the time of the start, the old address (`from`) and the new address (`to`)
+   * @throws NodeStartError if the node keeps getting its old address
+   */
   async startElsewhere(): Promise<{
     readonly launchedAt: number;
     readonly from: string;
     readonly to: string;
   }> {
-    const from = this.address;
-    const [network = ''] = this.networks.keys();
-    const holders: Container[] = [];
+    const oldAddress = this.address;
+    const [networkName = ''] = this.networks.keys();
+    const placeholders: Container[] = [];
+
     try {
-      for (let move = 0; move < MOVES_MAX; move += 1) {
+      for (let attempt = 0; attempt < MAX_ADDRESS_CHANGE_ATTEMPTS; attempt += 1) {
         await this.kill();
-        const holder = await this.modules.engine.container.dockerode.createContainer({
+
+        const placeholder = await this.modules.engine.container.dockerode.createContainer({
           Image: FAULTS_IMAGE,
           Labels: getRunLabels(this.modules.runId),
-          HostConfig: { NetworkMode: network, CapDrop: ['ALL'], Init: true },
+          HostConfig: { NetworkMode: networkName, CapDrop: ['ALL'], Init: true },
         });
-        holders.push(holder);
-        await holder.start();
+        placeholders.push(placeholder);
+        await placeholder.start();
+
         const { launchedAt } = await this.start();
-        if (this.address !== from) return { launchedAt, from, to: this.address };
+        if (this.address !== oldAddress) return { launchedAt, from: oldAddress, to: this.address };
       }
     } finally {
-      await Promise.allSettled(holders.map((holder) => holder.remove({ force: true })));
+      await Promise.allSettled(placeholders.map((placeholder) => placeholder.remove({ force: true })));
     }
-    throw new NodeStartError(this.name, `it kept getting its old address ${from}`, '');
+
+    throw new NodeStartError(this.name, `it kept getting its old address ${oldAddress}`, '');
   }
 
-  /** Runs the hogs in the node's own container, so that they compete for its CPU share. */
+  /** Starts CPU hogs (processes that run a busy loop) in the node's container, where they compete for its CPU share. */
   async startCpuHogs(count: number): Promise<CpuHogs> {
-    const spin = `timeout ${HOG_SECONDS_MAX} sh -c 'while :; do :; done' >/dev/null 2>&1 & echo $!`;
-    const started = await this.runInside(`for i in $(seq ${count}); do ${spin}; done`);
-    const pids = started.split(/\s+/).filter((pid) => /^\d+$/.test(pid));
-    // The loop is a child of GNU's timeout, but replaces that of BusyBox.
-    const isHog = (pid: number): boolean => pids.includes(String(pid));
-    const running = async (): Promise<readonly ProcStat[]> =>
-      (await this.runInside('cat /proc/[0-9]*/stat 2>/dev/null; true'))
-        .split('\n')
-        .map(parseProcStat)
-        .filter(({ pid, parent, isZombie }) => !isZombie && (isHog(pid) || isHog(parent)));
+    const startHogCommand = `timeout ${HOG_SECONDS_MAX} sh -c 'while :; do :; done' >/dev/null 2>&1 & echo $!`;
+    const output = await this.runInside(`for i in $(seq ${count}); do ${startHogCommand}; done`);
+    const hogPids = output.split(/\s+/).filter((word) => /^\d+$/.test(word));
+    const isHogPid = (pid: number): boolean => hogPids.includes(String(pid));
+
+    // The ids are those of the `timeout` commands. GNU's `timeout` runs the busy loop as a child process, whereas
+    // BusyBox's `timeout` is replaced by the loop. So the children count too.
+    const listHogsAndChildren = async (): Promise<readonly ProcStat[]> => {
+      const processes = await this.#listLiveProcesses();
+      return processes.filter((stat) => isHogPid(stat.pid) || isHogPid(stat.parent));
+    };
+
     return {
-      countAlive: async () => (await running()).filter(({ pid }) => isHog(pid)).length,
-      cpuMs: async () => (await running()).reduce((sum, { usedMs }) => sum + usedMs, 0),
-      stop: async () => void (await this.runInside(`kill -TERM ${pids.join(' ')} 2>/dev/null; true`)),
+      countAlive: async () => {
+        const processes = await listHogsAndChildren();
+        return processes.filter((stat) => isHogPid(stat.pid)).length;
+      },
+      cpuMs: async () => {
+        const processes = await listHogsAndChildren();
+        return processes.reduce((totalMs, stat) => totalMs + stat.usedMs, 0);
+      },
+      stop: async () => {
+        await this.runInside(`kill -TERM ${hogPids.join(' ')} 2>/dev/null; true`);
+      },
     };
   }
 
-  /** Replaces the container of a stopped node with one that has these changes. Named volumes stay. */
+  /** Replaces the container of a stopped node with a copy that has these changes. Named volumes keep their data. */
   recreate(changes: Omit<ContainerChanges, 'name'>): Promise<void> {
-    return this.#serial.run(async () => {
+    return this.#operationQueue.run(async () => {
       if (this.#isAbandoned) return;
+
       const original = await this.inspect();
-      this.#oldLogs = await this.logs();
+      this.#removedContainerLogs = await this.logs();
       await this.#container.remove({ v: true });
-      this.#id = (await cloneContainer(this.modules.engine, original, changes)).id;
-      this.#restarts = 0;
+
+      const clone = await cloneContainer(this.modules.engine, original, changes);
+      this.#containerId = clone.id;
+      this.#knownRestartCount = 0;
     });
   }
 
-  /** Removes its container for good. */
+  /** Stops the node and removes its container permanently. The node's logs remain available. */
   async remove(): Promise<void> {
     await this.stop();
     await this.abandon();
-    this.#oldLogs = await this.logs();
+    this.#removedContainerLogs = await this.logs();
     await this.#container.remove({ force: true, v: true });
   }
 
-  /** Catches up with the container: it may have started or ended by itself. @param exitCode from the engine's event */
+  /**
+   * Updates this object from the state of the container, which may have started or exited by itself.
+   *
+   * @param exitCode The exit code, if the call is caused by an exit event of the engine.
+   */
   async refresh(exitCode?: number): Promise<void> {
-    this.#exitCode = exitCode ?? this.#exitCode;
-    await this.#serial.run(async () => this.#isAbandoned || this.#catchUp());
+    this.#lastExitCode = exitCode ?? this.#lastExitCode;
+    await this.#operationQueue.run(async () => {
+      if (!this.#isAbandoned) await this.#syncWithEngine();
+    });
   }
 
-  /** Waits while its restart policy is bringing it back. */
+  /** Waits while the engine is restarting the container because of its restart policy. */
   async awaitRestart(): Promise<void> {
-    await poll(async () => (this.#isRestarting && !this.#isAbandoned ? null : true), RESTART);
+    await pollUntil(() => !this.#isRestarting || this.#isAbandoned);
   }
 
-  /** Creates and starts nothing from now on. Resolves when nothing is under way. */
+  /**
+   * Prepares the node for the clean-up: from now on, the node neither creates nor starts any container. Resolves when
+   * the operations that are in progress have finished.
+   */
   abandon(): Promise<void> {
     this.#isAbandoned = true;
-    return this.#serial.run(async () => this.#tunnel?.close());
+    return this.#operationQueue.run(async () => this.#tunnel?.close());
   }
 
-  /** What its log says about its end. */
+  /** Returns the part of a log that explains why the node has exited. By default, this is the end of the log. */
   protected extractExitMessage(log: string): string {
     return endOfLog(log);
   }
 
+  /** Reports that the node has exited unexpectedly. */
   protected reportDeath(death: Death): void {
     this.#onDeath?.(death);
   }
 
   get #container(): Container {
-    return this.modules.engine.container.getById(this.#id);
+    return this.modules.engine.container.getById(this.#containerId);
   }
 
   get #canPause(): boolean {
     return this.modules.features.missing.freeze === undefined;
   }
 
-  #whileRunning<T>(part: T | null): T {
-    if (part === null) throw new Error(`${this.name} does not run`);
-    return part;
+  /** The engine's settings for each network of the node's namespace. Empty while the namespace's owner is stopped. */
+  get #settingsByNetwork(): ContainerInspection['NetworkSettings']['Networks'] {
+    return this.networkOwner.#inspection?.NetworkSettings.Networks ?? {};
   }
 
-  /** A node that cannot be paused would run for a moment without its rules, and a checker could blame it for that. */
-  #refuseStartThroughCut(): void {
-    const reason = this.modules.features.missing.freeze;
-    if (reason !== undefined && this.modules.rules.hasCut)
-      throw new FaultError(`${this.name} cannot be started during a partition, because ${reason}`);
+  /** Returns a value that exists only while the node runs, and throws if the value is null. */
+  #requireRunning<T>(value: T | null): T {
+    if (value === null) throw new Error(`${this.name} does not run`);
+    return value;
   }
 
-  /** The engine starts a container only while the owner of its network runs. Both may be starting now. */
-  async #awaitNetwork(): Promise<void> {
+  /**
+   * Throws if a partition is active and the engine cannot pause containers. The node would run for a moment without its
+   * firewall rules, and a checker could then report a failure that the lab has caused.
+   */
+  #refuseUnpausedStartDuringPartition(): void {
+    const cannotPauseReason = this.modules.features.missing.freeze;
+    if (cannotPauseReason !== undefined && this.modules.rules.hasCut)
+      throw new FaultError(`${this.name} cannot be started during a partition, because ${cannotPauseReason}`);
+  }
+
+  /**
+   * Waits until the owner of the node's network namespace runs, because the engine cannot start the node before that.
+   * The owner may be starting at the same time.
+   */
+  async #waitForNetworkOwner(): Promise<void> {
     const owner = this.networkOwner;
-    const isThere = async (): Promise<true | null> => owner.isUp || this.#isAbandoned || null;
-    if (owner !== this && (await poll(isThere, RESTART)) === null)
+    if (owner === this) return;
+
+    const canContinue = await pollUntil(() => owner.isUp || this.#isAbandoned);
+    if (!canContinue)
       throw new FaultError(`${this.name} cannot start while ${owner.name} is down, whose network it uses`);
   }
 
-  #end(how: (container: Container) => Promise<unknown>): Promise<number> {
-    return this.#serial.run(async () => {
-      await this.#catchUp();
-      await this.#thaw();
-      const at = Date.now();
-      await how(this.#container).catch(unlessUnchanged);
+  async #listLiveProcesses(): Promise<readonly ProcStat[]> {
+    const output = await this.runInside('cat /proc/[0-9]*/stat 2>/dev/null; true');
+    const processes = output.split('\n').map(parseProcStat);
+    return processes.filter((stat) => !stat.isZombie);
+  }
+
+  /** Ends the container with the given request, waits until it has exited, and returns the time of the request. */
+  #terminate(requestExit: (container: Container) => Promise<unknown>): Promise<number> {
+    return this.#operationQueue.run(async () => {
+      await this.#syncWithEngine();
+      await this.#resumeIfFrozen();
+
+      const requestedAt = Date.now();
+      await requestExit(this.#container).catch(ignoreWrongStateError);
       await this.#container.wait();
-      await this.#leave();
-      await this.#catchUp({ isExpected: true });
-      return at;
+
+      await this.#handleExit();
+      await this.#syncWithEngine({ isExitExpected: true });
+      return requestedAt;
     });
   }
 
-  /** Runs a script that sees the machine's processes; see ./strace.ts. @param mayEnd its end meanwhile is no death */
-  async #beside(script: string, mayEnd: boolean): Promise<string> {
+  /**
+   * Runs a script that can signal and trace the node's processes from outside the container, and returns its output. If
+   * `mayKillNode` is true, an exit of the node during the script is not reported as unexpected.
+   */
+  async #runScriptOnProcesses(
+    script: string,
+    { mayKillNode }: { readonly mayKillNode: boolean },
+  ): Promise<string> {
     const { engine, runId } = this.modules;
-    const { Pid } = (await this.#catchUp()).State;
-    if (Pid < 2) throw new FaultError(`${this.name} does not run`);
-    const life = this.#info?.State.StartedAt;
-    const { code, output } = await runBeside(engine, runId, { id: this.#id, pid: Pid }, script);
+    const inspection = await this.#syncWithEngine();
+    const pid = inspection.State.Pid;
+    if (pid < MIN_CONTAINER_PID) throw new FaultError(`${this.name} does not run`);
+
+    const incarnationBefore = this.#inspection?.State.StartedAt;
+    const { code, output } = await runBeside(engine, runId, { id: this.#containerId, pid }, script);
     if (code !== 0) throw new FaultError(`${this.name} is out of reach: ${output}`);
-    if (mayEnd && /^killed$/m.test(output))
-      await poll(async () => ((await this.status()).life === life ? null : true), RESTART);
-    await this.#catchUp({ isExpected: mayEnd });
+
+    const wasKilled = /^killed$/m.test(output);
+    if (mayKillNode && wasKilled) {
+      // Wait until the engine has noticed the exit.
+      await pollUntil(async () => {
+        const currentStatus = await this.status();
+        return currentStatus.life !== incarnationBefore;
+      });
+    }
+
+    await this.#syncWithEngine({ isExitExpected: mayKillNode });
     return output;
   }
 
-  async #thaw(): Promise<number> {
+  async #resumeIfFrozen(): Promise<number> {
     if (this.#state === 'frozen') {
-      await (this.#frozenBy === 'cgroup' ? this.#container.unpause() : this.runInside('kill -CONT -1'));
+      if (this.#freezeMethod === 'cgroup') await this.#container.unpause();
+      else await this.runInside('kill -CONT -1');
       this.#state = 'running';
     }
     return Date.now();
   }
 
-  async #catchUp({ isExpected = false } = {}): Promise<ContainerInspection> {
-    const info = await this.inspect();
-    const { State, RestartCount } = info;
-    if (isRunning(State) && State.StartedAt === this.#info?.State.StartedAt) return info;
-    // The count also reveals a life that was too short to be seen.
-    const hasDied = !isExpected && (this.#info !== null || RestartCount > this.#restarts);
-    this.#restarts = RestartCount;
-    this.#isRestarting = State.Running;
-    if (hasDied) await this.#reportDeath(isRunning(State) ? this.#exitCode : State.ExitCode);
-    await this.#leave();
-    if (isRunning(State) && !this.#isAbandoned) await this.#enter(info, Date.now());
-    return info;
+  /** Inspects the container, and handles any exit or start that has happened since the last inspection. */
+  async #syncWithEngine({ isExitExpected = false } = {}): Promise<ContainerInspection> {
+    const inspection = await this.inspect();
+    const { State: containerState, RestartCount: restartCount } = inspection;
+    if (isStillRunningSince(containerState, this.#inspection)) return inspection;
+
+    // A higher restart count reveals an exit even if the container ran too briefly for the lab to see it running.
+    const hasExited = this.#inspection !== null || restartCount > this.#knownRestartCount;
+    this.#recordRestartState(inspection);
+    if (hasExited && !isExitExpected) await this.#reportUnexpectedExit(containerState);
+
+    await this.#handleExit();
+    if (isRunning(containerState) && !this.#isAbandoned) await this.#handleStart(inspection, Date.now());
+    return inspection;
   }
 
-  async #reportDeath(exitCode: number | null): Promise<void> {
-    this.reportDeath({ node: this.name, exitCode, said: this.extractExitMessage(await this.logs()) });
+  /** Call this after an exit. If the engine still reports the container as running, the engine is restarting it. */
+  #recordRestartState(inspection: ContainerInspection): void {
+    this.#knownRestartCount = inspection.RestartCount;
+    this.#isRestarting = inspection.State.Running;
   }
 
-  /** Starts the side container in the new namespace, and loads the rules that are in force. */
-  async #enter(info: ContainerInspection, launchedAt: number): Promise<void> {
-    const { engine, runId, rules } = this.modules;
-    const name = `${info.Name.slice(1)}-faults`;
-    const sidecar = Promise.withResolvers<Sidecar>();
-    this.#tunnel = await this.#openTunnel(info, sidecar.promise);
-    [this.#info, this.#launchedAt] = [info, launchedAt];
+  async #reportUnexpectedExit(containerState: ContainerInspection['State']): Promise<void> {
+    // If the container is already running again, only the engine's exit event has the exit code.
+    const exitCode = isRunning(containerState) ? this.#lastExitCode : containerState.ExitCode;
+    const log = await this.logs();
+    this.reportDeath({ node: this.name, exitCode, said: this.extractExitMessage(log) });
+  }
+
+  /** Sets up a container that has just started: opens the tunnel, starts the sidecar and loads the active rules. */
+  async #handleStart(inspection: ContainerInspection, launchedAt: number): Promise<void> {
+    const { runId, rules } = this.modules;
+    // The engine reports a container's name with a leading slash.
+    const sidecarName = `${inspection.Name.slice(1)}-faults`;
+
+    // The tunnel opens before the sidecar has started, so that clients can connect as early as possible.
+    const pendingSidecar = Promise.withResolvers<Sidecar>();
+    this.#tunnel = await this.#openTunnel(inspection, pendingSidecar.promise);
+    this.#inspection = inspection;
+    this.#launchedAt = launchedAt;
+
     try {
-      sidecar.resolve(Sidecar.start(this.name, name, info, getRunLabels(runId)));
-      this.#sidecar = await sidecar.promise;
+      pendingSidecar.resolve(Sidecar.start(this.name, sidecarName, inspection, getRunLabels(runId)));
+      this.#sidecar = await pendingSidecar.promise;
     } catch (error) {
-      this.#info = null;
+      this.#inspection = null;
       this.#tunnel.close();
-      const { State, RestartCount } = await this.inspect();
-      if (isRunning(State) && State.StartedAt === info.State.StartedAt) throw error;
-      // It ended at once, for example because it cannot read its data. That is a finding, not a failure of the lab.
-      [this.#restarts, this.#isRestarting] = [RestartCount, State.Running];
-      await this.#reportDeath(isRunning(State) ? this.#exitCode : State.ExitCode);
-      await engine.container
-        .getById(name)
-        .remove({ force: true })
-        .catch(() => undefined);
+      await this.#handleSidecarFailure(error, inspection, sidecarName);
       return;
     }
-    [this.#state, this.#frozenBy] = [info.State.Paused ? 'frozen' : 'running', 'cgroup'];
+
+    this.#state = inspection.State.Paused ? 'frozen' : 'running';
+    this.#freezeMethod = 'cgroup';
     this.#isRestarting = false;
     await rules.reassert(this.name, launchedAt);
   }
 
   /**
-   * Forwards the ports that the lab cannot reach directly. Even a local engine may report a port late, and it publishes
-   * none of an internal network.
-   * @param sidecar connections that arrive before it has started wait for it
+   * Handles a sidecar that could not start. If the node is still running, the lab has failed, and the error is thrown
+   * again. Otherwise the node has exited right after its start, for example because it cannot read its data, and that
+   * is reported as a problem of the node.
    */
-  async #openTunnel(info: ContainerInspection, sidecar: Promise<Sidecar>): Promise<Tunnel> {
-    const tunnel = new Tunnel(async () => (await sidecar).startTunnelServer());
-    // A server may treat the loopback differently from the address that its real clients use.
-    const networks = Object.values(info.NetworkSettings.Networks ?? {});
-    const host = networks.find(({ IPAddress }) => IPAddress)?.IPAddress ?? '127.0.0.1';
-    const ports = this.networkOwner === this ? portsAt(this).map(([, port]) => port) : [];
+  async #handleSidecarFailure(
+    error: unknown,
+    inspectionAtStart: ContainerInspection,
+    sidecarName: string,
+  ): Promise<void> {
+    const inspection = await this.inspect();
+    if (isStillRunningSince(inspection.State, inspectionAtStart)) throw error;
 
+    this.#recordRestartState(inspection);
+    await this.#reportUnexpectedExit(inspection.State);
+
+    const sidecarContainer = this.modules.engine.container.getById(sidecarName);
+    await sidecarContainer.remove({ force: true }).catch(() => undefined);
+  }
+
+  /**
+   * Forwards the TCP ports that the lab cannot reach directly. Even a local engine may report a published port late,
+   * and it publishes no ports of an internal network.
+   *
+   * @param pendingSidecar The tunnel ends in this sidecar. Connections that arrive before it has started wait for it.
+   */
+  async #openTunnel(inspection: ContainerInspection, pendingSidecar: Promise<Sidecar>): Promise<Tunnel> {
+    const tunnel = new Tunnel(async () => {
+      const sidecar = await pendingSidecar;
+      return sidecar.startTunnelServer();
+    });
+
+    // The tunnel connects to the address that real clients use, because a server may treat loopback differently.
+    const networkSettings = Object.values(inspection.NetworkSettings.Networks ?? {});
+    const host = networkSettings.find((settings) => Boolean(settings.IPAddress))?.IPAddress ?? '127.0.0.1';
+
+    // The owner of a network namespace forwards the ports of all containers in the namespace.
+    const ports = this.networkOwner === this ? portsAt(this).map(([, port]) => port) : [];
     for (const port of new Set(ports.filter(isTcp))) {
-      const isLocal = this.modules.features.hasLocalPorts && findPublishedEndpoint(info, port) !== undefined;
-      if (!isLocal) await tunnel.forward({ host, port });
+      const isDirectlyReachable =
+        this.modules.features.hasLocalPorts && findPublishedEndpoint(inspection, port) !== undefined;
+      if (!isDirectlyReachable) await tunnel.forward({ host, port });
     }
     return tunnel;
   }
 
-  /** The side container keeps the old namespace alive, so the rules' counters can be read one last time. */
-  async #leave(): Promise<void> {
+  /** Marks the node as stopped, and removes its tunnel and its sidecar. */
+  async #handleExit(): Promise<void> {
     const sidecar = this.#sidecar;
-    [this.#info, this.#sidecar, this.#state] = [null, null, 'stopped'];
+    this.#inspection = null;
+    this.#sidecar = null;
+    this.#state = 'stopped';
     if (sidecar === null) return;
+
+    // The sidecar keeps the old namespace alive, so the counters of the rules can be read one last time.
     await this.modules.rules.keepProof(this, sidecar);
     this.#tunnel?.close();
     await sidecar.remove();
   }
 }
 
-function findPublishedEndpoint({ NetworkSettings }: ContainerInspection, port: Port): Endpoint | undefined {
-  const published = NetworkSettings.Ports[isTcp(port) ? `${port}/tcp` : port]?.[0]?.HostPort;
-  return published ? { host: '127.0.0.1', port: Number(published) } : undefined;
+/** Returns the local address at which the engine has published a port, or undefined if the port is not published. */
+function findPublishedEndpoint(inspection: ContainerInspection, port: Port): Endpoint | undefined {
+  const portKey = isTcp(port) ? `${port}/tcp` : port;
+  const hostPort = inspection.NetworkSettings.Ports[portKey]?.[0]?.HostPort;
+  return hostPort ? { host: '127.0.0.1', port: Number(hostPort) } : undefined;
 }
 
-/** The engine also calls a container running while it waits to restart it. */
-function isRunning({ Running, Restarting }: ContainerInspection['State']): boolean {
-  return Running && !Restarting;
+/** Returns whether the container really runs. The engine also sets `Running` while it waits to restart a container. */
+function isRunning(containerState: ContainerInspection['State']): boolean {
+  return containerState.Running && !containerState.Restarting;
 }
 
-/** The engine refuses to start a container that runs, and to end or pause one that does not. */
-function unlessUnchanged(error: Error & { readonly statusCode?: number }): false {
-  if (error.statusCode === 304 || error.statusCode === 409) return false;
-  // Podman reports some of these refusals as errors of the server.
-  if (error.message.includes('container state improper')) return false;
+/** Returns whether the container runs, and has not restarted since an earlier inspection. */
+function isStillRunningSince(
+  containerState: ContainerInspection['State'],
+  earlierInspection: ContainerInspection | null,
+): boolean {
+  return isRunning(containerState) && containerState.StartedAt === earlierInspection?.State.StartedAt;
+}
+
+/** Waits for a condition for as long as a restart may take, and returns whether the condition became true. */
+async function pollUntil(isDone: () => boolean | Promise<boolean>): Promise<boolean> {
+  // `poll` repeats the function for as long as it returns null.
+  const result = await poll(async () => ((await isDone()) ? true : null), RESTART_POLLING);
+  return result !== null;
+}
+
+/** Pauses the container. Returns false if the container has already exited. */
+async function tryToPause(container: Container): Promise<boolean> {
+  try {
+    await pauseContainer(container);
+    return true;
+  } catch (error) {
+    ignoreWrongStateError(error as Error);
+    return false;
+  }
+}
+
+/**
+ * Ignores the errors with which the engine refuses to start a running container, or to stop or pause a stopped
+ * container. Any other error is thrown again.
+ */
+function ignoreWrongStateError(error: Error & { readonly statusCode?: number }): void {
+  // Docker responds with "304 Not Modified" or "409 Conflict".
+  if (error.statusCode === 304 || error.statusCode === 409) return;
+  // Podman reports some of these refusals as server errors.
+  if (error.message.includes('container state improper')) return;
   throw error;
 }

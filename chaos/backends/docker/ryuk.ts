@@ -1,27 +1,45 @@
 /**
- * Ryuk is the reaper of testcontainers: it removes a run's containers, networks and volumes if the lab is killed. It is
- * an image from Docker Hub. Without it, `chaos clean` does that work.
+ * Registers a run with Ryuk, the clean-up container of testcontainers. Ryuk removes the containers, networks and
+ * volumes of the run if the lab is killed. Its image comes from Docker Hub, so it may be unavailable. The user must
+ * then run `chaos clean` instead.
  */
 import type { getReaper } from 'testcontainers';
 import type { ContainerRuntimeClient } from 'testcontainers';
 import { localBaseImage } from './image.ts';
 
-/** One attempt per process, because a pull may take long to fail. */
-let ryuk: Promise<Awaited<ReturnType<typeof getReaper>> | null> | undefined;
+type RyukClient = Awaited<ReturnType<typeof getReaper>>;
 
-/** Makes Ryuk watch everything that has the run's labels. @returns false if its image cannot be had */
+/** The lab tries to start Ryuk only once per process, because pulling the image may take a long time to fail. */
+let pendingRyuk: Promise<RyukClient | null> | undefined;
+
+/** Makes Ryuk responsible for every resource that has the run's labels. Returns false if Ryuk is unavailable. */
 export async function registerWithRyuk(engine: ContainerRuntimeClient, runId: string): Promise<boolean> {
-  ryuk ??= mayBeAvailable(engine).then(async (may) =>
-    may ? (await import('testcontainers')).getReaper(engine).catch(() => null) : null,
-  );
-  const reaper = await ryuk;
-  reaper?.addSession(runId);
-  return reaper !== null;
+  pendingRyuk ??= startRyuk(engine);
+  const ryuk = await pendingRyuk;
+  if (ryuk === null) return false;
+
+  ryuk.addSession(runId);
+  return true;
 }
 
-/** A local base image means that the machine reaches no registry. */
-async function mayBeAvailable(engine: ContainerRuntimeClient): Promise<boolean> {
-  if ('RYUK_CONTAINER_IMAGE' in process.env || (await localBaseImage(engine)) === null) return true;
+/** Starts Ryuk, or returns null if that is not possible. */
+async function startRyuk(engine: ContainerRuntimeClient): Promise<RyukClient | null> {
+  const isWorthTrying = await canObtainRyukImage(engine);
+  if (!isWorthTrying) return null;
+
+  const testcontainers = await import('testcontainers');
+  return testcontainers.getReaper(engine).catch(() => null);
+}
+
+/** Returns false only if the engine lacks Ryuk's image and is known to be unable to pull it. */
+async function canObtainRyukImage(engine: ContainerRuntimeClient): Promise<boolean> {
+  if ('RYUK_CONTAINER_IMAGE' in process.env) return true;
+
+  // Only a machine that cannot reach a registry has a local base image.
+  const localBaseImageName = await localBaseImage(engine);
+  if (localBaseImageName === null) return true;
+
   const filters = { reference: ['testcontainers/ryuk'] };
-  return (await engine.container.dockerode.listImages({ filters })).length > 0;
+  const ryukImages = await engine.container.dockerode.listImages({ filters });
+  return ryukImages.length > 0;
 }

@@ -1,7 +1,9 @@
 /**
- * A bash that stays open in a container and runs one command after the other. Starting a process through the engine
- * costs a tenth of a second of processor time. On a small machine, that would starve the nodes just when a fault begins
- * or ends.
+ * Runs commands in a container through bash processes that stay open. The lab uses this for its frequent commands, such
+ * as loading firewall rules and sending probes.
+ *
+ * Starting each command through the engine would cost a tenth of a second of CPU time. On a small machine, that would
+ * starve the nodes just when a fault begins or ends.
  */
 import { randomUUID } from 'node:crypto';
 import { PassThrough } from 'node:stream';
@@ -10,103 +12,143 @@ import type { Container } from './engine.ts';
 
 export interface Outcome {
   readonly exitCode: number;
-  /** both outputs */
+  /** What the command wrote to its standard output and its standard error. */
   readonly output: string;
 }
 
-export class Shell {
-  readonly #input: Writable;
-  /** printed after the output of each command, before its exit code */
-  readonly #marker = randomUUID();
-  #text = '';
-  #waiting: PromiseWithResolvers<Outcome> | null = null;
-  #isClosed = false;
-
-  /** @param input and `output` of a bash that has just started */
-  constructor(input: Writable, output: Readable) {
-    this.#input = input;
-    input.on('error', () => this.#closed());
-    output.on('close', () => this.#closed());
-    output.setEncoding('utf8').on('data', (text: string) => this.#heard(text));
-  }
-
-  /** One at a time. Rejects if the shell ends first, for example with its container. */
-  run(command: readonly string[]): Promise<Outcome> {
-    if (this.#isClosed) return Promise.reject(new Error('the shell has ended'));
-    this.#waiting = Promise.withResolvers();
-    const words = command.map((word) => `'${word.replaceAll("'", String.raw`'\''`)}'`);
-    this.#input.write(`${words.join(' ')} </dev/null 2>&1; echo "${this.#marker} $?"\n`);
-    return this.#waiting.promise;
-  }
-
-  /** Ends the shell. A command that still runs is rejected. */
-  close(): void {
-    this.#input.destroy();
-  }
-
-  #heard(text: string): void {
-    this.#text += text;
-    const [output = '', end] = this.#text.split(`${this.#marker} `);
-    if (end?.endsWith('\n') !== true) return;
-    this.#text = '';
-    this.#waiting?.resolve({ exitCode: Number(end), output });
-  }
-
-  #closed(): void {
-    this.#isClosed = true;
-    this.#waiting?.reject(new Error('the shell has ended'));
-  }
-}
-
-/** Enough for ten probes a second that get no answer, and few enough for the side container's limit on processes. */
-export const SHELLS_MAX = 8;
-
-/**
- * Commands that overlap get a shell each, up to `SHELLS_MAX`; further ones wait. Opening a shell slows the engine down,
- * so without a bound, one slow moment would make ever more commands overlap.
- */
-export class ShellPool {
-  readonly #open: () => Promise<Shell>;
-  readonly #idle: Shell[];
-  readonly #waiting: (() => void)[] = [];
-  #commands = 0;
-
-  constructor(first: Shell, open: () => Promise<Shell>) {
-    [this.#idle, this.#open] = [[first], open];
-  }
-
-  /** As `Shell.run`. @param signal if it aborts while the command waits, the command is rejected in its turn */
-  async run(command: readonly string[], signal?: AbortSignal): Promise<Outcome> {
-    if ((this.#commands += 1) > SHELLS_MAX) await new Promise<void>((go) => void this.#waiting.push(go));
-    try {
-      signal?.throwIfAborted();
-      const shell = this.#idle.pop() ?? (await this.#open());
-      const outcome = await shell.run(command);
-      this.#idle.push(shell);
-      return outcome;
-    } finally {
-      this.#commands -= 1;
-      this.#waiting.shift()?.();
-    }
-  }
-}
-
+/** The standard input and the standard output of a process in a container. */
 export interface Streams {
   readonly input: Writable;
   readonly output: Readable;
 }
 
-/** Starts a command in a container that runs. */
-export async function attach(container: Container, command: string[]): Promise<Streams> {
-  const exec = await container.exec({ Cmd: command, AttachStdin: true, AttachStdout: true });
-  const [input, output] = [await exec.start({ hijack: true, stdin: true }), new PassThrough()];
-  container.modem.demuxStream(input, output, output);
-  input.on('end', () => input.destroy()).on('close', () => output.end());
-  return { input: input.on('error', () => undefined), output };
+/** One bash process, which runs one command at a time. */
+export class Shell {
+  readonly #input: Writable;
+  /** Marks the end of a command's output. After each command, the shell prints this marker and the exit code. */
+  readonly #endMarker = randomUUID();
+  /** The output of the current command that has arrived so far. */
+  #receivedText = '';
+  #pendingResult: PromiseWithResolvers<Outcome> | null = null;
+  #isClosed = false;
+
+  /** Takes the standard input and the standard output of a bash process that has just started. */
+  constructor(input: Writable, output: Readable) {
+    this.#input = input;
+    input.on('error', () => this.#handleClose());
+    output.on('close', () => this.#handleClose());
+    output.setEncoding('utf8').on('data', (text: string) => this.#handleOutput(text));
+  }
+
+  /**
+   * Runs a command. The caller must wait for the result before it runs the next command. The promise rejects if the
+   * shell ends first, for example because its container stops.
+   */
+  run(command: readonly string[]): Promise<Outcome> {
+    if (this.#isClosed) return Promise.reject(new Error('the shell has ended'));
+
+    this.#pendingResult = Promise.withResolvers();
+    const commandLine = command.map(quoteForShell).join(' ');
+    this.#input.write(`${commandLine} </dev/null 2>&1; echo "${this.#endMarker} $?"\n`);
+    return this.#pendingResult.promise;
+  }
+
+  /** Ends the shell. The promise of a command that is still running rejects. */
+  close(): void {
+    this.#input.destroy();
+  }
+
+  #handleOutput(text: string): void {
+    this.#receivedText += text;
+    const [output = '', exitCodeLine] = this.#receivedText.split(`${this.#endMarker} `);
+    const isComplete = exitCodeLine !== undefined && exitCodeLine.endsWith('\n');
+    if (!isComplete) return;
+
+    this.#receivedText = '';
+    this.#pendingResult?.resolve({ exitCode: Number(exitCodeLine), output });
+  }
+
+  #handleClose(): void {
+    this.#isClosed = true;
+    this.#pendingResult?.reject(new Error('the shell has ended'));
+  }
 }
 
-/** Starts a bash in a running container. It ends with the container. */
+/**
+ * This many shells can send ten probes a second even if every probe times out, and they stay within the process limit
+ * of the helper container in which they run (./sidecar.ts).
+ */
+export const SHELLS_MAX = 8;
+
+/**
+ * Runs concurrent commands, each in its own shell. When `MAX_SHELLS` commands are running, further commands wait. The
+ * limit is necessary because opening a shell slows the engine down, so one slow moment would otherwise make more and
+ * more commands overlap.
+ */
+export class ShellPool {
+  readonly #openShell: () => Promise<Shell>;
+  readonly #idleShells: Shell[];
+  /** For each waiting command, in order of arrival, the function that lets the command continue. */
+  readonly #waitQueue: (() => void)[] = [];
+  /** The number of commands that are running or waiting. */
+  #commandCount = 0;
+
+  constructor(firstShell: Shell, openAnotherShell: () => Promise<Shell>) {
+    this.#idleShells = [firstShell];
+    this.#openShell = openAnotherShell;
+  }
+
+  /**
+   * Runs a command as soon as a shell is available.
+   *
+   * @param signal If the signal is aborted while the command waits, the promise rejects when the command's turn comes.
+   */
+  async run(command: readonly string[], signal?: AbortSignal): Promise<Outcome> {
+    this.#commandCount += 1;
+    if (this.#commandCount > SHELLS_MAX) {
+      await new Promise<void>((resolve) => {
+        this.#waitQueue.push(resolve);
+      });
+    }
+
+    try {
+      signal?.throwIfAborted();
+      const shell = this.#idleShells.pop() ?? (await this.#openShell());
+      const result = await shell.run(command);
+      // A shell whose command was rejected has ended, so only a shell that reaches this line is reused.
+      this.#idleShells.push(shell);
+      return result;
+    } finally {
+      this.#commandCount -= 1;
+      const resumeNextCommand = this.#waitQueue.shift();
+      resumeNextCommand?.();
+    }
+  }
+}
+
+/** Starts a command in a running container, and returns the streams of the new process. */
+export async function attach(container: Container, command: string[]): Promise<Streams> {
+  const execution = await container.exec({ Cmd: command, AttachStdin: true, AttachStdout: true });
+
+  // The engine provides one connection for both directions. The input is written to it directly, and the output arrives
+  // in frames that must be unpacked.
+  const connection = await execution.start({ hijack: true, stdin: true });
+  const output = new PassThrough();
+  container.modem.demuxStream(connection, output, output);
+
+  connection.on('end', () => connection.destroy());
+  connection.on('close', () => output.end());
+  connection.on('error', () => undefined);
+  return { input: connection, output };
+}
+
+/** Starts a shell in a running container. The shell ends when the container stops. */
 export async function openShell(container: Container): Promise<Shell> {
   const { input, output } = await attach(container, ['bash']);
   return new Shell(input, output);
+}
+
+function quoteForShell(word: string): string {
+  const escapedWord = word.replaceAll("'", String.raw`'\''`);
+  return `'${escapedWord}'`;
 }

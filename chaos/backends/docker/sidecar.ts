@@ -1,6 +1,8 @@
 /**
- * A side container in a node's network namespace. It alone has NET_ADMIN there: it loads the rules, sends the
- * probes and runs the proxy. The node's own container has neither the privilege nor the tools.
+ * A sidecar (also called a side container) is a helper container that the lab starts in the network namespace of each
+ * node. The sidecar loads the firewall rules of network faults, probes connections to other nodes, and runs the proxy
+ * for faults such as delays. Only the sidecar has the capability NET_ADMIN and the necessary tools, so the node's own
+ * container and image stay unchanged.
  */
 import { readFileSync } from 'node:fs';
 import type { GenericContainer, StartedTestContainer } from 'testcontainers';
@@ -17,200 +19,261 @@ import type { NftTableListing } from './nft.ts';
 import { attach, Shell, ShellPool } from './shell.ts';
 import type { Streams } from './shell.ts';
 
-/** An answer over a bridge takes microseconds. TCP resends a SYN only after 1 s, so one lost SYN shows as silent. */
-const PROBE_SECONDS = 0.7;
-
-const PROBE = readFileSync(new URL('./probe.pl', import.meta.url), 'utf8');
 /**
- * Sends ten UDP headers to each host and port. They announce more data than follows, so the rules count them, and the
- * kernel then discards them. A real datagram could confuse the service.
+ * How long a probe waits for its connection. Over a Docker bridge, a response takes microseconds. TCP resends a SYN
+ * only after one second, so with this timeout a single lost SYN makes the probe report `silent`.
  */
-const DATAGRAMS = `use Socket qw(:DEFAULT inet_pton);
+const PROBE_TIMEOUT_SECONDS = 0.7;
+
+const PROBE_PROGRAM = readFileSync(new URL('./probe.pl', import.meta.url), 'utf8');
+
+/**
+ * A Perl program that sends ten invalid UDP packets to each host and port in its arguments. Each packet is only a
+ * header that announces more data than follows. The firewall rules count such a packet, and the receiving kernel then
+ * discards it. A valid datagram could confuse the service.
+ */
+const SEND_DATAGRAMS_PROGRAM = `use Socket qw(:DEFAULT inet_pton);
 while (my ($host, $port) = splice @ARGV, 0, 2) {
   my ($family, $pack) = $host =~ /:/ ? (AF_INET6, \\&pack_sockaddr_in6) : (AF_INET, \\&pack_sockaddr_in);
   socket(my $socket, $family, SOCK_RAW, 17) or die "socket: $!";
   send($socket, pack('n4', $port, $port, 99, 1), 0, $pack->(0, inet_pton($family, $host))) for 1 .. 10;
 }`;
 
+/** Matches the line of each interface in /proc/net/dev, except loopback, and captures the line's 16 counters. */
+const INTERFACE_LINE_PATTERN = /^ *(?!lo:)\S+:((?: *\d+){16})/gm;
+const RECEIVED_PACKETS_INDEX = 1;
+const SENT_PACKETS_INDEX = 9;
+
+const MAX_PROCESSES = 64;
+
+/**
+ * A sidecar gets 16 times the default CPU share. When a node dies, the proxy must pass the closing of the node's
+ * connections on to the clients before the engine removes the network.
+ */
+const CPU_SHARES = 16_384;
+
 export class Sidecar {
   readonly #container: StartedTestContainer;
-  readonly #node: string;
+  readonly #nodeName: string;
   readonly #shells: ShellPool;
-  #proxy: Promise<RemoteProxy> | undefined;
-  #matchesSockets: Promise<boolean> | undefined;
+  #cachedProxy: Promise<RemoteProxy> | undefined;
+  #cachedSocketMatchSupport: Promise<boolean> | undefined;
 
-  private constructor(node: string, container: StartedTestContainer, first: Shell) {
-    this.#node = node;
+  private constructor(nodeName: string, container: StartedTestContainer, firstShell: Shell) {
+    this.#nodeName = nodeName;
     this.#container = container;
-    this.#shells = new ShellPool(first, () => openShell(container));
+    this.#shells = new ShellPool(firstShell, () => openSidecarShell(container));
   }
 
-  /** @param name of the side container; messages use the node's name */
+  /**
+   * Starts a sidecar in the network namespace of a node's container.
+   *
+   * @param nodeName The name that appears in error messages.
+   * @param containerName The name of the new container.
+   */
   static async start(
-    node: string,
-    name: string,
-    { Id, State, ResolvConfPath }: ContainerInspection,
+    nodeName: string,
+    containerName: string,
+    nodeInspection: ContainerInspection,
     labels: Readonly<Record<string, string>>,
   ): Promise<Sidecar> {
     const { getContainerRuntimeClient } = await import('testcontainers');
-    const builder = await faultsContainer();
-    if (await isPodman(await getContainerRuntimeClient())) {
-      // Podman refuses to join a container that is paused, but it can join the same namespace by its path.
-      builder.withNetworkMode(`ns:/proc/${State.Pid}/ns/net`);
-      if (ResolvConfPath)
-        builder.withBindMounts([{ source: ResolvConfPath, target: '/etc/resolv.conf', mode: 'ro' }]);
+    const builder = await createContainerBuilder();
+    const engine = await getContainerRuntimeClient();
+
+    if (await isPodman(engine)) {
+      // Podman refuses to join the network of a paused container, but it can join the same namespace by its path.
+      builder.withNetworkMode(`ns:/proc/${nodeInspection.State.Pid}/ns/net`);
+      // The sidecar must resolve names in the same way as the node.
+      const resolvConfPath = nodeInspection.ResolvConfPath;
+      if (resolvConfPath)
+        builder.withBindMounts([{ source: resolvConfPath, target: '/etc/resolv.conf', mode: 'ro' }]);
     } else {
-      builder.withNetworkMode(`container:${Id}`);
+      builder.withNetworkMode(`container:${nodeInspection.Id}`);
     }
 
     const container = await builder
-      .withName(name)
+      .withName(containerName)
       .withDroppedCapabilities('ALL')
-      // The last two are for tcpdump, which sets its groups even if it stays root.
+      // tcpdump needs NET_RAW, and also SETGID, because it sets its groups even if it stays root.
       .withAddedCapabilities('NET_ADMIN', 'NET_RAW', 'SETGID')
       .withLabels({ ...labels })
-      // The run's labels already tell Ryuk of it.
+      // The run's labels already register the container for clean-up. See ./ryuk.ts.
       .withAutoCleanup(false)
       .start();
-    return new Sidecar(node, container, await openShell(container));
+
+    const firstShell = await openSidecarShell(container);
+    return new Sidecar(nodeName, container, firstShell);
   }
 
-  /** Loads an nft ruleset atomically. Throws FaultError. */
+  /**
+   * Applies an nftables script atomically.
+   *
+   * @throws FaultError if `nft` rejects the script
+   */
   async load(ruleset: string): Promise<void> {
     await this.shell('nft -f - <<<"$1"', ruleset);
   }
 
   /**
-   * Deletes a table and reads back that it is gone.
-   * @returns when the lab heard of the deletion, ms since the epoch. Throws FaultError.
+   * Deletes an nftables table, and checks that the table is gone.
+   *
+   * @returns the time at which the deletion was confirmed, in milliseconds since the epoch
+   * @throws FaultError if the table still exists
    */
-  async unload(table: string): Promise<number> {
-    await this.load(renderRemoval(table));
-    const at = Date.now();
-    await this.shell('tables=$(nft list tables) && ! grep -xF "table inet $1" <<<"$tables"', table);
-    return at;
+  async unload(tableName: string): Promise<number> {
+    await this.load(renderRemoval(tableName));
+    const deletedAt = Date.now();
+
+    const failIfTableExistsScript = 'tables=$(nft list tables) && ! grep -xF "table inet $1" <<<"$tables"';
+    await this.shell(failIfTableExistsScript, tableName);
+    return deletedAt;
   }
 
-  /** Reads this table from the kernel; null if it does not exist. */
-  async readTable(name: string): Promise<NftTableListing | null> {
-    const look =
+  /** Reads an nftables table from the kernel. Returns null if the table does not exist. */
+  async readTable(tableName: string): Promise<NftTableListing | null> {
+    const listTableScript =
       'if nft list tables | grep -qxF "table inet $1"; then nft -j list table inet "$1"; else echo none; fi';
-    const said = await this.shell(look, name);
-    return said === 'none' ? null : parseTable(said);
+    const output = await this.shell(listTableScript, tableName);
+    return output === 'none' ? null : parseTable(output);
   }
 
-  /** @returns whether a name of the lab's network has an address, as seen from this namespace */
-  async resolves(name: string): Promise<boolean> {
-    return (await this.shell('timeout 2 getent hosts "$1" >/dev/null; echo $?', name)) === '0';
+  /** Returns whether a host name can be resolved from the node's namespace. */
+  async resolves(hostName: string): Promise<boolean> {
+    const lookupExitCode = await this.shell('timeout 2 getent hosts "$1" >/dev/null; echo $?', hostName);
+    return lookupExitCode === '0';
   }
 
-  /** The proxy in this namespace. The first call starts it. */
+  /** Returns the proxy that runs in the node's namespace. The first call starts the proxy. */
   proxy(): Promise<RemoteProxy> {
-    return (this.#proxy ??= (async () => {
-      const files = programFiles();
-      for (const [name, source] of files) await this.shell(`printf %s "$1" >/tmp/${name}`, source);
-      const { input, output } = await startIn(this.#container, [
-        'node',
-        ...NODE_FLAGS,
-        `/tmp/${files[0]?.[0]}`,
-      ]);
-      return new RemoteProxy(input, output);
-    })());
+    this.#cachedProxy ??= this.#startProxy();
+    return this.#cachedProxy;
   }
 
-  /** Starts the far end of a `Tunnel` in this namespace. */
+  /** Starts the process through which a `Tunnel` (../proxy/tunnel.ts) reaches the ports in the node's namespace. */
   startTunnelServer(): Promise<Streams> {
-    return startIn(this.#container, ['node', ...getTunnelServerArguments()]);
+    return startSidecarProcess(this.#container, ['node', ...getTunnelServerArguments()]);
   }
 
-  /** Whether the kernel has nft_socket. */
+  /** Returns whether the kernel has the module nft_socket, with which a rule can test for a listening socket. */
   matchesSockets(): Promise<boolean> {
-    const table =
+    const sampleTable =
       'table inet t { chain c { type filter hook prerouting priority 0; socket transparent 0; }; }';
-    return (this.#matchesSockets ??= this.shell('nft --check "$1"', table).then(
+    this.#cachedSocketMatchSupport ??= this.shell('nft --check "$1"', sampleTable).then(
       () => true,
       () => false,
-    ));
+    );
+    return this.#cachedSocketMatchSupport;
   }
 
-  /** Packets that this namespace has exchanged with others. */
+  /** Returns the number of packets that the node's namespace has sent and received, without loopback traffic. */
   async countPackets(): Promise<number> {
-    const rows = (await this.shell('cat /proc/net/dev', '')).matchAll(/^ *(?!lo:)\S+:((?: *\d+){16})/gm);
-    const counts = Array.from(rows, ([, row = '']) => row.trim().split(/ +/).map(Number));
-    return counts.reduce((sum, row) => sum + (row[1] ?? 0) + (row[9] ?? 0), 0);
+    const statistics = await this.shell('cat /proc/net/dev', '');
+
+    let packetCount = 0;
+    for (const [, countersText = ''] of statistics.matchAll(INTERFACE_LINE_PATTERN)) {
+      const counters = countersText.trim().split(/ +/).map(Number);
+      packetCount += counters[RECEIVED_PACKETS_INDEX] ?? 0;
+      packetCount += counters[SENT_PACKETS_INDEX] ?? 0;
+    }
+    return packetCount;
   }
 
-  /** @param argument is $1 of the script. @returns what it printed. Throws FaultError when it fails. */
+  /**
+   * Runs a bash script in the sidecar, and returns its output.
+   *
+   * @param argument The script gets this value as $1.
+   * @throws FaultError if the script fails
+   */
   async shell(script: string, argument: string, signal?: AbortSignal): Promise<string> {
-    return this.#run(['bash', '-c', script, 'sidecar', argument], signal);
+    // The first word after the script becomes $0.
+    return this.#runCommand(['bash', '-c', script, 'sidecar', argument], signal);
   }
 
-  /** Tries to connect to each, all at once, from the node's own address. */
-  async probe(targets: readonly Endpoint[], signal?: AbortSignal): Promise<readonly ProbeReach[]> {
-    const names = targets.map(({ host, port }) => `${host}:${port}`);
-    const output = await this.#run(['perl', '-e', PROBE, '--', String(PROBE_SECONDS), ...names], signal);
-    return targets.length === 0 ? [] : (output.split('\n') as ProbeReach[]);
+  /** Tries to connect from the node's address to all endpoints at once, and returns the outcomes in the same order. */
+  async probe(endpoints: readonly Endpoint[], signal?: AbortSignal): Promise<readonly ProbeReach[]> {
+    const addresses = endpoints.map(({ host, port }) => `${host}:${port}`);
+    const command = ['perl', '-e', PROBE_PROGRAM, '--', String(PROBE_TIMEOUT_SECONDS), ...addresses];
+    const output = await this.#runCommand(command, signal);
+    return endpoints.length === 0 ? [] : (output.split('\n') as ProbeReach[]);
   }
 
-  /** Gives the rules of UDP ports something to count. No service receives it. */
-  async sendDatagrams(targets: readonly Endpoint[]): Promise<void> {
-    await this.#run([
-      'perl',
-      '-e',
-      DATAGRAMS,
-      '--',
-      ...targets.flatMap(({ host, port }) => [host, String(port)]),
-    ]);
+  /** Sends UDP packets that the firewall rules at the endpoints can count, but that no service receives. */
+  async sendDatagrams(endpoints: readonly Endpoint[]): Promise<void> {
+    const hostsAndPorts = endpoints.flatMap(({ host, port }) => [host, String(port)]);
+    await this.#runCommand(['perl', '-e', SEND_DATAGRAMS_PROGRAM, '--', ...hostsAndPorts]);
   }
 
-  /** Whether a socket in this namespace is bound to the UDP port. */
+  /** Returns whether a socket in the node's namespace is bound to the UDP port. */
   async isBound(port: number, signal?: AbortSignal): Promise<boolean> {
-    const look =
+    const findSocketScript =
       'grep -qsE "^ *[0-9]+: [0-9A-F]+:$(printf %04X "$1") " /proc/net/udp /proc/net/udp6; echo $?';
-    return (await this.shell(look, String(port), signal)) === '0';
+    const grepExitCode = await this.shell(findSocketScript, String(port), signal);
+    return grepExitCode === '0';
   }
 
-  /** A TCP connection from this namespace. It closes at once if nobody listens. Destroy `input` to close it. */
+  /**
+   * Opens a TCP connection from the node's namespace. The streams close immediately if nothing listens at the endpoint.
+   * To close the connection, destroy `input`.
+   */
   connect({ host, port }: Endpoint): Promise<Streams> {
-    const relay = 'exec 3<>"/dev/tcp/$0" || exit; cat <&3 & cat <&0 >&3 & wait -n; kill $(jobs -p)';
-    return startIn(this.#container, ['bash', '-c', relay, `${host}/${port}`]);
+    // The script copies data in both directions, until either direction ends.
+    const relayScript = 'exec 3<>"/dev/tcp/$0" || exit; cat <&3 & cat <&0 >&3 & wait -n; kill $(jobs -p)';
+    return startSidecarProcess(this.#container, ['bash', '-c', relayScript, `${host}/${port}`]);
   }
 
   async remove(): Promise<void> {
     await this.#container.stop({ timeout: 0, remove: true, removeVolumes: true });
   }
 
-  async #run(command: readonly string[], signal?: AbortSignal): Promise<string> {
+  /** Copies the source files of the proxy into the sidecar, and runs them with Node.js. */
+  async #startProxy(): Promise<RemoteProxy> {
+    const files = programFiles();
+    for (const [fileName, source] of files) await this.shell(`printf %s "$1" >/tmp/${fileName}`, source);
+
+    const [mainFileName] = files.map(([fileName]) => fileName);
+    const command = ['node', ...NODE_FLAGS, `/tmp/${mainFileName}`];
+    const { input, output } = await startSidecarProcess(this.#container, command);
+    return new RemoteProxy(input, output);
+  }
+
+  async #runCommand(command: readonly string[], signal?: AbortSignal): Promise<string> {
     const { exitCode, output } = await this.#shells.run(command, signal);
     if (exitCode !== 0)
-      throw new FaultError(`${this.#node}: ${command[0]} ended with ${exitCode}: ${output.trim()}`);
+      throw new FaultError(`${this.#nodeName}: ${command[0]} ended with ${exitCode}: ${output.trim()}`);
     return output.trim();
   }
 }
 
-async function openShell(container: StartedTestContainer): Promise<Shell> {
-  const { input, output } = await startIn(container, ['bash']);
+async function openSidecarShell(container: StartedTestContainer): Promise<Shell> {
+  const { input, output } = await startSidecarProcess(container, ['bash']);
   return new Shell(input, output);
 }
 
-async function startIn(container: StartedTestContainer, command: string[]): Promise<Streams> {
+async function startSidecarProcess(container: StartedTestContainer, command: string[]): Promise<Streams> {
   const { getContainerRuntimeClient } = await import('testcontainers');
-  return attach((await getContainerRuntimeClient()).container.getById(container.getId()), command);
+  const engine = await getContainerRuntimeClient();
+  return attach(engine.container.getById(container.getId()), command);
 }
 
-async function faultsContainer(): Promise<GenericContainer> {
+/**
+ * Creates a builder for a sidecar with restricted privileges. The subclass is defined inside the function because
+ * testcontainers is loaded on demand.
+ */
+async function createContainerBuilder(): Promise<GenericContainer> {
   const { GenericContainer, PullPolicy } = await import('testcontainers');
-  class FaultsContainer extends GenericContainer {
+
+  class SidecarBuilder extends GenericContainer {
     protected override async beforeContainerCreated(): Promise<void> {
       this.hostConfig.Init = true;
       this.hostConfig.SecurityOpt = ['no-new-privileges:true'];
       this.hostConfig.ReadonlyRootfs = true;
-      // for captured packets, and for the here-strings of bash
+      // /tmp must be writable for captured packets, for the proxy's source files and for the here-strings of bash.
       this.hostConfig.Tmpfs = { '/tmp': 'rw,noexec,size=16m' };
-      this.hostConfig.PidsLimit = 64;
-      // When a node dies, the proxy must pass its close on before the engine removes the network.
-      this.hostConfig.CpuShares = 16_384;
+      this.hostConfig.PidsLimit = MAX_PROCESSES;
+      this.hostConfig.CpuShares = CPU_SHARES;
     }
   }
-  return new FaultsContainer(FAULTS_IMAGE).withPullPolicy(PullPolicy.neverPull());
+
+  return new SidecarBuilder(FAULTS_IMAGE).withPullPolicy(PullPolicy.neverPull());
 }

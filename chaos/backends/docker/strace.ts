@@ -1,65 +1,133 @@
 /**
- * The capability `syscalls`: strace in a container that sees the machine's processes. Only from there can a signal kill
- * the first process of a node. It also comes within milliseconds, while the engine needs over a hundred.
+ * Records the system calls with which a node changes its files, and injects faults into them. A fault either makes a
+ * call fail, or kills the node just before the call. `ContainerNode` offers this as its property `syscalls`.
+ *
+ * The scripts run strace in a helper container that sees all processes of the Docker host. Only from outside its
+ * container can a signal kill the node's main process. Such a signal also arrives within milliseconds, whereas a kill
+ * through the engine takes more than a hundred.
  */
 import { FILE_CALLS } from '../../core/cluster.ts';
 import type { FileCall, Syscalls } from '../../core/cluster.ts';
 import { FaultError } from '../../core/fault.ts';
 
-/** Runs a bash script with `$first` and `$pids`: the first and all processes of the node. @returns its output */
-type Beside = (script: string, mayEnd: boolean) => Promise<string>;
+/**
+ * Runs a bash script with access to the node's processes, and returns its output. In the script, `$first` is the id of
+ * the node's main process, and `$pids` lists the ids of all its processes.
+ *
+ * @param mayKillNode Whether the script may end the node. Such an exit is then not reported as unexpected.
+ */
+type ScriptRunner = (script: string, mayKillNode: boolean) => Promise<string>;
 
-const WAIT_SECONDS = 5;
-/** Other threads get this long to acknowledge what is held. After 50 ms, another flush has often saved it. */
-const HOLD_SECONDS = 0.015;
-/** A node that gives up after an error gets this long to do so. */
-const AFTERMATH_SECONDS = 1;
+/** Either kills the node at the system call, or makes the call fail with this error. */
+type SyscallFault = 'kill' | 'EIO' | 'ENOSPC';
+
+/** How long a fault waits for the node to make the system call. */
+const TIMEOUT_SECONDS = 5;
+
+/**
+ * How long a call is held up before the node is killed. During this time, a faulty node's other threads may acknowledge
+ * the data that is not stored yet. The time is short because after 50 ms, another flush has often stored the data.
+ */
+const DELAY_BEFORE_KILL_SECONDS = 0.015;
+
+/** After an injected error, the script waits this long, in case the node reacts to the error by exiting. */
+const REACTION_TIME_SECONDS = 1;
+
+/** Attaches to all processes and threads of the node, and prints neither signals nor the data that is written. */
 const STRACE = 'strace -f -qq -e signal=none -s 0 -p "$pids"';
-const NO_DATA = /^\/(dev|proc|sys|run|tmp|memfd)\b|^[^/]|[^\w./*@+-]/;
 
-export function syscallsOf(beside: Beside): Syscalls {
+/**
+ * Matches the start of a system call in strace's output. The groups are the call's name, the path of a file descriptor
+ * argument, and a quoted path argument. A call has only one of the two paths.
+ */
+const TRACE_LINE_PATTERN = /^(\w+)\((?:\d+<([^>]+)>|(?:AT_FDCWD[^,]*, )?"([^"]+)")/gm;
+
+/** Matches numbers and hexadecimal ids in a path, which differ from run to run. */
+const VARIABLE_PATH_PART_PATTERN = /[\da-f-]*\d[\da-f-]*(?![a-z])/gi;
+
+/**
+ * Matches the paths that are ignored: paths in system or temporary directories, paths that are not absolute, and paths
+ * with characters that are unsafe in a shell script.
+ */
+const IGNORED_PATH_PATTERN = /^\/(dev|proc|sys|run|tmp|memfd)\b|^[^/]|[^\w./*@+-]/;
+
+export function syscallsOf(runScript: ScriptRunner): Syscalls {
   return {
-    record: async (ms) => {
-      // Not every processor has every call.
-      const calls = FILE_CALLS.map((call) => `?${call}`).join();
-      const script = `timeout ${ms / 1_000} ${STRACE} -y -e trace=${calls} 2>&1`;
-      const shortened = `${script} | sed -E 's/^\\[pid +[0-9]+\\] //; s/>,.*/>/'`;
-      return callsIn(allowed(await beside(`${shortened} | sort -u | head -n 2000`, false)));
+    record: async (durationMs) => {
+      const output = await runScript(createRecordingScript(durationMs), false);
+      throwIfTracingWasDenied(output);
+      return callsIn(output);
     },
-    hit: async ({ call, file }, how) => {
-      const [inject, then] =
-        how === 'kill'
-          ? [`delay_enter=${WAIT_SECONDS}s`, `sleep ${HOLD_SECONDS}; kill -KILL $pids; echo killed`]
-          : [`error=${how}:when=1`, `sleep 0.05; kill $tracer; sleep ${AFTERMATH_SECONDS}`];
-      // strace prints the beginning of a call before it holds it. A program may use a relative path.
-      const script = `cd /proc/$first/root; cwd=$(readlink ../cwd); paths=()
-for file in .${file}; do file=\${file#.}; paths+=(-P "$file" -P "\${file#"$cwd"/}"); done; cd /
-exec 3< <(exec timeout ${WAIT_SECONDS} ${STRACE} "\${paths[@]}" -e trace=${call} -e inject=${call}:${inject} 2>&1)
-tracer=$!
-while read -r -d '(' -u 3 said; do
-  case $said in *${call}) ${then}; echo hit; exit 0 ;; *) echo "$said" ;; esac
-done; echo "$said"`;
-      return /^hit$/m.test(allowed(await beside(script, true)));
+    hit: async (fileCall, fault) => {
+      const output = await runScript(createInjectionScript(fileCall, fault), true);
+      throwIfTracingWasDenied(output);
+      return /^hit$/m.test(output);
     },
   };
 }
 
-/** @param trace lines like `fsync(5</data/wal/7.log>)` or `rename("/data/a.tmp", "/data/a")` */
+/**
+ * Extracts the distinct system calls on data files from the output of strace. Numbers and ids in the paths are replaced
+ * with `*`.
+ *
+ * @param trace Lines such as `fsync(5</data/wal/7.log>)` or `rename("/data/a.tmp", "/data/a")`.
+ */
 export function callsIn(trace: string): readonly FileCall[] {
-  const found = Array.from(
-    trace.matchAll(/^(\w+)\((?:\d+<([^>]+)>|(?:AT_FDCWD[^,]*, )?"([^"]+)")/gm),
-  ).flatMap(([, name, open, named]) => {
-    const [call, file] = [FILE_CALLS.find((one) => one === name), open ?? named ?? ''];
-    const pattern = file.replaceAll(/[\da-f-]*\d[\da-f-]*(?![a-z])/gi, '*');
-    return call === undefined || NO_DATA.test(pattern)
-      ? []
-      : [[`${call} ${pattern}`, { call, file: pattern }] as const];
-  });
-  return [...new Map(found).values()];
+  const fileCallsByKey = new Map<string, FileCall>();
+
+  for (const [, callName, descriptorPath, quotedPath] of trace.matchAll(TRACE_LINE_PATTERN)) {
+    const call = FILE_CALLS.find((knownCall) => knownCall === callName);
+    const filePath = descriptorPath ?? quotedPath ?? '';
+    const fileGlob = filePath.replaceAll(VARIABLE_PATH_PART_PATTERN, '*');
+    if (call === undefined || IGNORED_PATH_PATTERN.test(fileGlob)) continue;
+
+    fileCallsByKey.set(`${call} ${fileGlob}`, { call, file: fileGlob });
+  }
+
+  return [...fileCallsByKey.values()];
 }
 
-/** The node's own failed calls read like `= -1 EACCES (Permission denied)`. */
-function allowed(output: string): string {
-  if (!/: (Operation not permitted|Permission denied)/.test(output) || /^hit$/m.test(output)) return output;
-  throw new FaultError('ptrace is not allowed here');
+/** Creates a script that traces the node for some time, and prints each distinct call on a file. */
+function createRecordingScript(durationMs: number): string {
+  // The question mark makes strace accept a call that does not exist on this CPU architecture.
+  const callList = FILE_CALLS.map((call) => `?${call}`).join();
+  const traceCommand = `timeout ${durationMs / 1_000} ${STRACE} -y -e trace=${callList} 2>&1`;
+
+  // sed removes the process id and the arguments after the file, so that `sort -u` can merge repeated calls.
+  const shortenedTraceCommand = `${traceCommand} | sed -E 's/^\\[pid +[0-9]+\\] //; s/>,.*/>/'`;
+  return `${shortenedTraceCommand} | sort -u | head -n 2000`;
+}
+
+/**
+ * Creates a script that injects a fault into the node's next matching system call. The script works in three steps:
+ *
+ * 1. It expands the file's glob pattern in the node's file system. strace gets each match both as an absolute path and
+ *    relative to the node's working directory, because a program may use either form.
+ * 2. It starts strace, which delays the call or makes it fail.
+ * 3. It reads strace's output up to each opening parenthesis, because strace prints the start of a call before it
+ *    delays the call. When the call appears, the script reacts and prints the line `hit`.
+ */
+function createInjectionScript({ call, file }: FileCall, fault: SyscallFault): string {
+  const shouldKill = fault === 'kill';
+  const action = shouldKill ? `delay_enter=${TIMEOUT_SECONDS}s` : `error=${fault}:when=1`;
+  const reactionCommands = shouldKill
+    ? `sleep ${DELAY_BEFORE_KILL_SECONDS}; kill -KILL $pids; echo killed`
+    : `sleep 0.05; kill $tracer; sleep ${REACTION_TIME_SECONDS}`;
+
+  return `cd /proc/$first/root; cwd=$(readlink ../cwd); paths=()
+for file in .${file}; do file=\${file#.}; paths+=(-P "$file" -P "\${file#"$cwd"/}"); done; cd /
+exec 3< <(exec timeout ${TIMEOUT_SECONDS} ${STRACE} "\${paths[@]}" -e trace=${call} -e inject=${call}:${action} 2>&1)
+tracer=$!
+while read -r -d '(' -u 3 said; do
+  case $said in *${call}) ${reactionCommands}; echo hit; exit 0 ;; *) echo "$said" ;; esac
+done; echo "$said"`;
+}
+
+/** Throws a FaultError if the output shows that strace was not allowed to attach to the node. */
+function throwIfTracingWasDenied(output: string): void {
+  // The colon distinguishes strace's own errors from failed calls of the node, such as `= -1 EACCES (Permission
+  // denied)`.
+  const hasPermissionError = /: (Operation not permitted|Permission denied)/.test(output);
+  const wasFaultInjected = /^hit$/m.test(output);
+  if (hasPermissionError && !wasFaultInjected) throw new FaultError('ptrace is not allowed here');
 }

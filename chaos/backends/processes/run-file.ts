@@ -1,5 +1,7 @@
 /**
- * A file in which a process cluster describes itself, so that a reaper or `chaos clean` finds what a killed run left.
+ * Manages the lab's temporary directories, each of which contains a run file. The run file records the lab process that
+ * owns the directory, and the ids of any node processes that it has started. If the lab is killed, `chaos clean` and
+ * the reaper (../reaper.ts) use the file to find the processes and directories that are left.
  */
 import {
   existsSync,
@@ -15,70 +17,107 @@ import os from 'node:os';
 import path from 'node:path';
 import { PID_SPACE, type Owner } from '../pid-space.ts';
 
-/** In every lab directory's name. */
+/** The name of every temporary directory of the lab begins with this prefix. */
 export const LAB_DIRECTORY_PREFIX = 'aethel-lab-';
-const RUN_FILE = 'run.json';
+const RUN_FILE_NAME = 'run.json';
 
-/** Records the process ids of this run, so that `chaos clean` finds them if the run is killed. */
-export function writeRunFile(directory: string, nodes: readonly number[]): void {
-  const run = { harness: process.pid, pidSpace: PID_SPACE, nodes, name: path.basename(directory) };
-  const file = path.join(directory, RUN_FILE);
+interface RunFile extends Owner {
+  /** The process ids of the nodes. */
+  readonly nodes: readonly number[];
+}
+
+/** Records the process ids of the lab and of its nodes, so that `chaos clean` finds them if the lab is killed. */
+export function writeRunFile(directory: string, nodePids: readonly number[]): void {
+  const content = {
+    harness: process.pid,
+    pidSpace: PID_SPACE,
+    nodes: nodePids,
+    name: path.basename(directory),
+  };
+  const file = path.join(directory, RUN_FILE_NAME);
+
   try {
-    // `chaos clean` removes only directories with this file, so it must be whole at every moment.
-    writeFileSync(`${file}.new`, JSON.stringify(run));
+    // The file is replaced atomically, because `chaos clean` removes only directories with a valid run file.
+    writeFileSync(`${file}.new`, JSON.stringify(content));
     renameSync(`${file}.new`, file);
   } catch {
-    // The directory is gone: the run is being cleaned up.
+    // The directory no longer exists, because the run is being cleaned up.
   }
 }
 
-/** A temporary directory. If the lab dies, `chaos clean` removes it. @param what becomes part of its name */
-export function makeScratchDirectory(what: string): string {
-  const directory = mkdtempSync(path.join(os.tmpdir(), `${LAB_DIRECTORY_PREFIX}${what}-`));
+/**
+ * Creates a temporary directory that `chaos clean` removes if the lab dies, and returns its path.
+ *
+ * @param purpose A word that becomes part of the directory's name.
+ */
+export function makeScratchDirectory(purpose: string): string {
+  const directory = mkdtempSync(path.join(os.tmpdir(), `${LAB_DIRECTORY_PREFIX}${purpose}-`));
   writeRunFile(directory, []);
   return directory;
 }
 
-/** Removes the run file last, so that `chaos clean` can finish the work if this is interrupted. */
+/** Removes a directory of the lab. The run file goes last, so that `chaos clean` can finish an interrupted removal. */
 export function removeLabDirectory(directory: string): void {
   const options = { recursive: true, force: true, maxRetries: 5, retryDelay: 100 };
-  for (const name of existsSync(directory) ? readdirSync(directory) : [])
-    if (name !== RUN_FILE) rmSync(path.join(directory, name), options);
+  const entryNames = existsSync(directory) ? readdirSync(directory) : [];
+
+  for (const entryName of entryNames) {
+    if (entryName !== RUN_FILE_NAME) rmSync(path.join(directory, entryName), options);
+  }
   rmSync(directory, options);
 }
 
-interface RunFile extends Owner {
-  readonly nodes: readonly number[];
-}
-
-/** @returns null if the lab did not make this directory: it has no run file, or it is a link or a copy */
+/**
+ * Reads the run file of a directory.
+ *
+ * @returns null if the lab did not create the directory. That is the case if the directory has no valid run file, is a
+ *   symbolic link, or is a copy of a lab directory.
+ */
 export function readRunFile(directory: string): RunFile | null {
   try {
     if (!lstatSync(directory).isDirectory()) return null;
-    const run: unknown = JSON.parse(readFileSync(path.join(directory, RUN_FILE), 'utf8'));
-    if (typeof run !== 'object' || run === null || !('harness' in run) || !('nodes' in run)) return null;
-    if (typeof run.harness !== 'number' || !Array.isArray(run.nodes)) return null;
-    // Older versions of the lab wrote no name.
-    if ('name' in run && run.name !== path.basename(directory)) return null;
-    const pidSpace = 'pidSpace' in run && typeof run.pidSpace === 'string' ? run.pidSpace : null;
-    return { harness: run.harness, pidSpace, nodes: run.nodes.filter((pid) => typeof pid === 'number') };
+
+    const text = readFileSync(path.join(directory, RUN_FILE_NAME), 'utf8');
+    return parseRunFile(text, path.basename(directory));
   } catch {
     return null;
   }
 }
 
-/** Process ids are reused, so this checks the process's environment. False if that cannot be read. */
+function parseRunFile(text: string, directoryName: string): RunFile | null {
+  const content: unknown = JSON.parse(text);
+  if (typeof content !== 'object' || content === null) return null;
+  if (!('harness' in content) || typeof content.harness !== 'number') return null;
+  if (!('nodes' in content) || !Array.isArray(content.nodes)) return null;
+
+  // A copy has a different name from the name in its run file. Older versions of the lab did not record the name.
+  const isCopy = 'name' in content && content.name !== directoryName;
+  if (isCopy) return null;
+
+  const pidSpace = 'pidSpace' in content && typeof content.pidSpace === 'string' ? content.pidSpace : null;
+  const nodePids = content.nodes.filter((pid) => typeof pid === 'number');
+  return { harness: content.harness, pidSpace, nodes: nodePids };
+}
+
+/**
+ * Returns whether a process is a node of the cluster in `directory`. Process ids are reused, so the function checks
+ * that the process has its state directory there. The result is false if the process's environment cannot be read.
+ */
 export function isNodeOf(pid: number, directory: string): boolean {
   try {
-    return readFileSync(`/proc/${pid}/environ`, 'utf8').includes(`AETHEL_STATE_DIR=${directory}${path.sep}`);
+    const environment = readFileSync(`/proc/${pid}/environ`, 'utf8');
+    return environment.includes(`AETHEL_STATE_DIR=${directory}${path.sep}`);
   } catch {
     return false;
   }
 }
 
-/** @returns false if the process is not a node of this run, or has exited */
+/**
+ * Sends a signal to a node. Returns false if the process has exited, or is not a node of the cluster in `directory`.
+ */
 export function signalNode(pid: number, directory: string, signal: NodeJS.Signals): boolean {
   if (!isNodeOf(pid, directory)) return false;
+
   try {
     return process.kill(pid, signal);
   } catch {

@@ -1,291 +1,504 @@
 /**
- * One connection through a proxy: the dialling socket (near) and the one to the target (far). Each direction is a queue
- * that passes data, the close and a reset on in their order, as the conditions of the link allow.
+ * Forwards one TCP connection through the lab's proxy (./proxy.ts), and applies the conditions of faults to it. A
+ * condition is an effect such as a delay, a bandwidth limit or a silence, during which the proxy holds back all data.
+ *
+ * A pipe has two sockets: one from the client that connected to the proxy, and one to the server. Each direction has a
+ * queue of events (data, a close or a reset), which the pipe passes on in their original order when the conditions
+ * allow it. In the type `Direction`, the client is called the dialler and the server is called the target.
+ *
+ * This file is copied into containers, so at run time it may import only Node's built-in modules.
  */
 import { STATUS_CODES } from 'node:http';
 import type net from 'node:net';
 import type { Action, LinkCondition, Direction, Silence } from '../../core/link.ts';
 
 export interface PipeModules {
-  /** those in force; call `wake` after a change */
+  /** The active conditions. The owner of this set must call `recheckConditions` on the pipe after each change. */
   readonly conditions: ReadonlySet<LinkCondition>;
+  /** Opens the connection to the server. Throws if the server has no address. */
   dial(): net.Socket;
-  /** a silence has held back this many bytes */
-  kept(bytes: number): void;
+  /** Called for each chunk that arrives during a silence and is held back. */
+  kept(byteCount: number): void;
+  /** Called for each chunk just before it is written to its receiver. */
   delivered(direction: Direction, chunk: Buffer): void;
-  /** both sockets are closed */
+  /** Called when both sockets have closed. */
   ended(): void;
 }
 
-/** Bytes buffered per direction before the sender is paused; about the size of a socket buffer. */
-const HELD_BYTES_MAX = 1_048_576;
-/** What an entry of a queue costs beside its data. */
-const ENTRY_BYTES = 256;
-const REQUEST_BYTES_MAX = 8_192;
-/** A rate is kept in this many steps a second. */
-const RATE_STEPS = 20;
-/** Without a pause, the receiver would read several slices at once. */
-const SLICE_GAP_MS = 1;
-/** How long a side may go on sending after the proxy has closed its connection. */
-const LINGER_MS = 5_000;
-/** How long it may stay silent without closing, as in Linux. */
-const FIN_WAIT_MS = 60_000;
-const TIMER_MS_MAX = 2 ** 31 - 1;
+/** What a socket has received: a chunk of data, the sender's close (FIN), or a reset. */
+type SocketEvent = Buffer | 'end' | 'reset';
 
-type Said = Buffer | 'end' | 'reset';
-
-/** What one side has sent and the other has not received yet. */
-interface Lane {
-  readonly direction: Direction;
-  /** `at`: when it came */
-  readonly queue: { readonly said: Said; readonly at: number }[];
-  heldBytes: number;
-  /** bytes that have passed under each condition with `closeAfter` */
-  readonly passed: WeakMap<LinkCondition, number>;
-  /** ends the current wait */
-  wake: () => void;
+interface QueueEntry {
+  readonly event: SocketEvent;
+  /** When the event arrived, on the clock of `performance.now`. */
+  readonly receivedAt: number;
 }
 
-export class Pipe {
-  readonly #near: net.Socket;
-  #far: net.Socket | null = null;
-  readonly #modules: PipeModules;
-  readonly #toTarget = laneTo('toTarget');
-  readonly #toDialler = laneTo('toDialler');
-  #silence: Silence | null = null;
-  /** decided, but not done yet */
-  readonly #due = new Map<LinkCondition, Action>();
-  #requests = 0;
-  /** nothing passes any more */
-  #isOver = false;
+/** One direction of the connection. */
+interface Channel {
+  readonly direction: Direction;
+  /** The events that one side has sent and the other side has not received yet. */
+  readonly queue: QueueEntry[];
+  /** The estimated memory that the queue uses. */
+  queuedBytes: number;
+  /**
+   * How many bytes have been delivered while each condition was active. The limit `closeAfter` refers to this count.
+   */
+  readonly deliveredBytesByCondition: WeakMap<LinkCondition, number>;
+  /** Ends the channel's current wait early, so that the channel computes again how long it must wait. */
+  interruptWait: () => void;
+}
 
-  constructor(near: net.Socket, modules: PipeModules) {
-    this.#near = near;
-    this.#modules = modules;
-    this.#listenTo(near, this.#toTarget);
+/** The sender is paused while its queue is larger than this, which is about the size of a socket buffer. */
+const MAX_QUEUED_BYTES = 1_048_576;
+
+/** The estimated memory that a queue entry uses in addition to its data. */
+const ENTRY_OVERHEAD_BYTES = 256;
+
+/** How much of a request a condition gets to see when it decides what to do with the request. */
+const MAX_REQUEST_TEXT_BYTES = 8_192;
+
+/** Under a bandwidth limit, data is sent in this many pieces per second. */
+const RATE_LIMIT_PIECES_PER_SECOND = 20;
+
+/** The pause between the slices of a chunk. Without a pause, the receiver would read several slices at once. */
+const SLICE_GAP_MS = 1;
+
+/** How long a peer may go on sending after the proxy has closed its connection. */
+const LINGER_MS = 5_000;
+
+/** How long an idle peer may keep its side open after the proxy has closed the connection. Linux has the same limit. */
+const FIN_WAIT_MS = 60_000;
+
+/** The longest delay that `setTimeout` accepts. */
+const MAX_TIMER_MS = 2 ** 31 - 1;
+
+export class Pipe {
+  readonly #clientSocket: net.Socket;
+  /** The connection to the server, or null if `connect` has not opened it yet. */
+  #serverSocket: net.Socket | null = null;
+  readonly #dependencies: PipeModules;
+  readonly #toServer = createChannel('toTarget');
+  readonly #toClient = createChannel('toDialler');
+  /** Which side currently receives nothing, or null if there is no silence. */
+  #silence: Silence | null = null;
+  /** The actions that conditions have chosen for a request, and that have not been performed yet. */
+  readonly #pendingActions = new Map<LinkCondition, Action>();
+  /** How many requests the client has sent. The proxy knows no protocol, so every chunk counts as a request. */
+  #requestCount = 0;
+  /** Whether the pipe has stopped forwarding for good. */
+  #isTerminated = false;
+
+  constructor(clientSocket: net.Socket, dependencies: PipeModules) {
+    this.#clientSocket = clientSocket;
+    this.#dependencies = dependencies;
+    this.#readIntoChannel(clientSocket, this.#toServer);
   }
 
   get silent(): boolean {
     return this.#silence !== null;
   }
 
+  /** Opens the connection to the server. */
   connect(): void {
     try {
-      this.#far = this.#modules.dial();
-      this.#listenTo(this.#far, this.#toDialler);
+      this.#serverSocket = this.#dependencies.dial();
+      this.#readIntoChannel(this.#serverSocket, this.#toClient);
     } catch {
-      // The target does not run, so it has no address.
+      // The server is not running, so it has no address.
       this.reset();
     }
   }
 
-  /** A silence can widen, but only ends as a whole. */
-  silence(silence: Silence): void {
-    this.#silence = this.#silence === null || this.#silence === silence ? silence : 'both';
+  /** Holds back all events for one side or for both sides. Silences add up, until `resume` ends all of them. */
+  silence(addedSilence: Silence): void {
+    const isDifferentSilenceActive = this.#silence !== null && this.#silence !== addedSilence;
+    this.#silence = isDifferentSilenceActive ? 'both' : addedSilence;
   }
 
+  /** Ends the silence, and delivers the events that were held back. */
   resume(): void {
     if (this.#silence === null) return;
     this.#silence = null;
-    // A kernel never completes a dial that was given up. Here that shows as a close, or as a half-close.
-    if (this.#far === null && !this.#near.readable) return this.destroy();
-    if (this.#far === null) this.connect();
+
+    if (this.#serverSocket === null) {
+      // The client connected during the silence. If it has since closed its side, it has given up. Behind a real
+      // firewall, the server would never see such a connection.
+      if (!this.#clientSocket.readable) {
+        this.destroy();
+        return;
+      }
+      this.connect();
+    }
+
     this.wake();
   }
 
-  /** Data that waits looks at the conditions again. */
+  /** Makes the waiting events compute their delay again from the current conditions. */
   wake(): void {
-    this.#toTarget.wake();
-    this.#toDialler.wake();
+    this.#toServer.interruptWait();
+    this.#toClient.interruptWait();
   }
 
+  /** Ends the connection with a TCP reset to both sides. */
   reset(): void {
-    this.#end((socket) => {
-      // Node cannot reset a socket that is sending its FIN. It would leak the handle, and spin for ever at exit.
-      if (socket.writableEnded === socket.writableFinished && !socket.connecting) socket.resetAndDestroy();
-      else socket.destroy();
+    this.#terminate((socket) => {
+      // Node cannot reset a socket that is sending its FIN. It would leak the handle, and loop for ever at exit.
+      const isSendingFin = socket.writableEnded !== socket.writableFinished;
+      if (isSendingFin || socket.connecting) socket.destroy();
+      else socket.resetAndDestroy();
     });
   }
 
   destroy(): void {
-    this.#end((socket) => socket.destroy());
+    this.#terminate((socket) => socket.destroy());
   }
 
-  /** Both sides get what was written, and then a FIN. What they still send is read, or they would get a reset. */
-  #close(): void {
-    const deadline = performance.now() + LINGER_MS;
-    this.#end((socket) => {
-      socket.on('data', () => performance.now() > deadline && socket.destroy());
+  /**
+   * Ends the connection in an orderly way: each side receives the data that was already written, and then a FIN. Data
+   * that a side still sends is read and discarded, because unread data would make the kernel send a reset.
+   */
+  #closeGracefully(): void {
+    const lingerDeadline = performance.now() + LINGER_MS;
+
+    this.#terminate((socket) => {
+      socket.on('data', () => {
+        if (performance.now() > lingerDeadline) socket.destroy();
+      });
       socket.setTimeout(FIN_WAIT_MS, () => socket.destroy());
-      socket.end().resume();
+      socket.end();
+      socket.resume();
     });
   }
 
-  #end(how: (socket: net.Socket) => void): void {
-    this.#isOver = true;
-    for (const socket of [this.#near, this.#far]) if (socket?.destroyed === false) how(socket);
+  /** Stops forwarding, and closes each socket that is still open with the given function. */
+  #terminate(closeSocket: (socket: net.Socket) => void): void {
+    this.#isTerminated = true;
+    for (const socket of [this.#clientSocket, this.#serverSocket]) {
+      if (socket !== null && !socket.destroyed) closeSocket(socket);
+    }
     this.wake();
   }
 
-  #listenTo(socket: net.Socket, lane: Lane): void {
-    readOnAfterFailedWrite(socket);
-    socket.on('data', (chunk: Buffer) => this.#hear(lane, chunk));
-    socket.on('end', () => this.#hear(lane, 'end'));
-    socket.on('error', () => this.#hear(lane, 'reset'));
+  #readIntoChannel(socket: net.Socket, channel: Channel): void {
+    deferWriteErrorsUntilEnd(socket);
+    socket.on('data', (chunk: Buffer) => this.#enqueue(channel, chunk));
+    socket.on('end', () => this.#enqueue(channel, 'end'));
+    socket.on('error', () => this.#enqueue(channel, 'reset'));
     socket.on('close', () => {
-      if (!this.#near.closed || this.#far?.closed === false) return;
+      const isServerSocketOpen = this.#serverSocket !== null && !this.#serverSocket.closed;
+      if (!this.#clientSocket.closed || isServerSocketOpen) return;
+
       this.destroy();
-      this.#modules.ended();
+      this.#dependencies.ended();
     });
   }
 
-  #hear(lane: Lane, said: Said): void {
-    if (this.#isOver) return;
-    if (typeof said !== 'string' && !this.#mayPass(lane)) this.#modules.kept(said.length);
-    if ((lane.heldBytes += said.length + ENTRY_BYTES) > HELD_BYTES_MAX) this.#sourceOf(lane)?.pause();
-    if (lane.queue.push({ said, at: performance.now() }) === 1) void this.#pump(lane);
+  #enqueue(channel: Channel, event: SocketEvent): void {
+    if (this.#isTerminated) return;
+    if (isData(event) && this.#isSilenced(channel)) this.#dependencies.kept(event.length);
+
+    channel.queuedBytes += estimateEntryBytes(event);
+    if (channel.queuedBytes > MAX_QUEUED_BYTES) this.#getSender(channel)?.pause();
+
+    // An entry stays in the queue until it has been forwarded, so a non-empty queue is already being drained.
+    const wasQueueEmpty = channel.queue.length === 0;
+    channel.queue.push({ event, receivedAt: performance.now() });
+    if (wasQueueEmpty) void this.#drainQueue(channel);
   }
 
-  async #pump(lane: Lane): Promise<void> {
-    for (let next = lane.queue[0]; next !== undefined; next = lane.queue[0]) {
-      const [{ said, at }, jitter] = [next, 2 * Math.random() - 1];
-      const counted = new Set<LinkCondition>();
-      const due = (): number => {
-        const delaying = this.#conditionsOf(lane).filter((one) => delayOf(one, said, 0) > 0);
-        for (const one of delaying) if (!counted.has(one) && counted.add(one)) one.hit?.();
-        return this.#mayPass(lane)
-          ? delaying.reduce((sum, one) => sum + delayOf(one, said, jitter), at)
-          : Infinity;
-      };
-      await this.#until(lane, due);
-      if (typeof said !== 'string') await this.#intercept(lane, said);
-      if (this.#isOver) return;
-      if (said === 'reset') this.reset();
-      else if (said === 'end') this.#sinkOf(lane)?.end();
-      else await this.#send(lane, said, due);
-      lane.queue.shift();
-      if ((lane.heldBytes -= said.length + ENTRY_BYTES) <= HELD_BYTES_MAX) this.#sourceOf(lane)?.resume();
+  /** Forwards the events of a channel one after the other, until the queue is empty or the pipe is terminated. */
+  async #drainQueue(channel: Channel): Promise<void> {
+    for (;;) {
+      const entry = channel.queue[0];
+      if (entry === undefined) return;
+
+      const { event } = entry;
+      const computeDeliveryTime = this.#createDeliveryTimeCalculator(channel, entry);
+      await this.#waitUntil(channel, computeDeliveryTime);
+      if (isData(event)) await this.#interceptChunk(channel, event);
+      if (this.#isTerminated) return;
+
+      if (event === 'reset') this.reset();
+      else if (event === 'end') this.#getReceiver(channel)?.end();
+      else await this.#sendChunk(channel, event, computeDeliveryTime);
+
+      channel.queue.shift();
+      channel.queuedBytes -= estimateEntryBytes(event);
+      if (channel.queuedBytes <= MAX_QUEUED_BYTES) this.#getSender(channel)?.resume();
     }
   }
 
-  /** Lets the conditions decide about a request, and performs the action that is due in this direction. */
-  async #intercept(lane: Lane, chunk: Buffer): Promise<void> {
-    const { conditions } = this.#modules;
-    if (lane === this.#toTarget) {
-      const index = this.#requests++;
-      for (const condition of conditions) await this.#decide(condition, chunk, index);
+  /**
+   * Creates a function that computes when an event may be delivered under the conditions that are active at the time of
+   * the call. During a silence, the result is Infinity. The function also notifies each delaying condition, once, that
+   * it has had an effect.
+   */
+  #createDeliveryTimeCalculator(channel: Channel, { event, receivedAt }: QueueEntry): () => number {
+    // The jitter is picked once per event, so that the delivery time does not change from call to call.
+    const jitterFactor = 2 * Math.random() - 1;
+    const notifiedConditions = new Set<LinkCondition>();
+
+    return () => {
+      const delayingConditions = this.#listConditions(channel).filter(
+        (condition) => computeDelayMs(condition, event, 0) > 0,
+      );
+      for (const condition of delayingConditions) {
+        if (notifiedConditions.has(condition)) continue;
+        notifiedConditions.add(condition);
+        condition.hit?.();
+      }
+
+      if (this.#isSilenced(channel)) return Infinity;
+
+      let deliveryTime = receivedAt;
+      for (const condition of delayingConditions)
+        deliveryTime += computeDelayMs(condition, event, jitterFactor);
+      return deliveryTime;
+    };
+  }
+
+  /**
+   * Handles the conditions that pick single requests. If the chunk is a request, each such condition may choose an
+   * action, which applies either to the request or to the next response. The actions for this channel are then
+   * performed.
+   */
+  async #interceptChunk(channel: Channel, chunk: Buffer): Promise<void> {
+    const { conditions } = this.#dependencies;
+
+    if (channel === this.#toServer) {
+      const requestIndex = this.#requestCount;
+      this.#requestCount += 1;
+      for (const condition of conditions) await this.#waitForDecision(condition, chunk, requestIndex);
     }
-    for (const [condition, action] of this.#due) {
-      if (action.at !== lane.direction || this.#isOver) continue;
-      const now = performance.now();
-      this.#due.delete(condition);
+
+    for (const [condition, action] of this.#pendingActions) {
+      if (action.at !== channel.direction || this.#isTerminated) continue;
+
+      const startedAt = performance.now();
+      this.#pendingActions.delete(condition);
       if (!conditions.has(condition)) continue;
       condition.hit?.();
-      if (action.do === 'halve') this.#sinkOf(lane)?.write(chunk.subarray(0, chunk.length >> 1));
-      if (action.do === 'replace') this.#near.write(responseWith(action.status));
-      if (action.do !== 'delay') this.#close();
-      else await this.#until(lane, () => (conditions.has(condition) ? now + action.ms : 0));
+
+      if (action.do === 'delay') {
+        // The delay ends early if the condition is lifted.
+        await this.#waitUntil(channel, () => (conditions.has(condition) ? startedAt + action.ms : 0));
+      } else {
+        this.#breakConnection(channel, chunk, action);
+      }
     }
   }
 
-  /** The request waits for the decision, unless the condition is lifted meanwhile. */
-  async #decide(condition: LinkCondition, chunk: Buffer, index: number): Promise<void> {
-    if (condition.decide === undefined || this.#due.has(condition) || this.#isOver) return;
-    let isOpen = true;
-    const request = { text: chunk.toString('utf8', 0, REQUEST_BYTES_MAX), bytes: chunk.length, index };
+  /**
+   * Performs an action that discards a chunk, or half of it, or that sends an HTTP error to the client instead. The
+   * connection is then closed, because a stream with a gap would be garbage.
+   */
+  #breakConnection(channel: Channel, chunk: Buffer, action: Action): void {
+    if (action.do === 'halve') {
+      const firstHalf = chunk.subarray(0, Math.floor(chunk.length / 2));
+      this.#getReceiver(channel)?.write(firstHalf);
+    }
+    if (action.do === 'replace') this.#clientSocket.write(formatEmptyHttpResponse(action.status));
+
+    this.#closeGracefully();
+  }
+
+  /** Lets a condition choose an action for a request. The wait ends early if the condition is lifted. */
+  async #waitForDecision(condition: LinkCondition, chunk: Buffer, index: number): Promise<void> {
+    if (condition.decide === undefined) return;
+    if (this.#pendingActions.has(condition) || this.#isTerminated) return;
+
+    let isUndecided = true;
+    const request = { text: chunk.toString('utf8', 0, MAX_REQUEST_TEXT_BYTES), bytes: chunk.length, index };
     void condition.decide(request).then((action) => {
-      if (action !== null) this.#due.set(condition, action);
-      isOpen = false;
-      this.#toTarget.wake();
+      if (action !== null) this.#pendingActions.set(condition, action);
+      isUndecided = false;
+      this.#toServer.interruptWait();
     });
-    await this.#until(this.#toTarget, () =>
-      isOpen && this.#modules.conditions.has(condition) ? Infinity : 0,
+
+    await this.#waitUntil(this.#toServer, () => {
+      const mustKeepWaiting = isUndecided && this.#dependencies.conditions.has(condition);
+      return mustKeepWaiting ? Infinity : 0;
+    });
+  }
+
+  /**
+   * Writes a chunk to its receiver. Bandwidth limits, slicing and byte limits may split the chunk into several pieces.
+   *
+   * @param computeDeliveryTime Consulted again before each piece, so that a delay or a silence that begins in the
+   *   middle of the chunk holds back the rest.
+   */
+  async #sendChunk(channel: Channel, chunk: Buffer, computeDeliveryTime: () => number): Promise<void> {
+    let offset = 0;
+
+    while (offset < chunk.length && !this.#isTerminated) {
+      const sizeLimits = this.#listConditions(channel).map((condition) =>
+        computeMaxPieceBytes(condition, channel),
+      );
+      const piece = chunk.subarray(offset, offset + Math.min(chunk.length, ...sizeLimits));
+
+      const startedAt = performance.now();
+      await this.#waitUntil(channel, () => {
+        const deliveryTime = computeDeliveryTime();
+        const pausesMs = this.#listConditions(channel).map((condition) =>
+          computePauseMs(condition, piece, chunk),
+        );
+        return Math.max(deliveryTime, startedAt + Math.max(0, ...pausesMs));
+      });
+
+      const receiver = this.#getReceiver(channel);
+      const conditions = this.#listConditions(channel);
+      if (this.#isTerminated || receiver?.writable !== true) return;
+
+      for (const condition of conditions) {
+        addDeliveredBytes(condition, channel, piece.length);
+        const hasHadEffect =
+          computePauseMs(condition, piece, chunk) > 0 || isByteLimitReached(condition, channel);
+        if (hasHadEffect) condition.hit?.();
+      }
+
+      this.#dependencies.delivered(channel.direction, piece);
+      await new Promise((resolve) => receiver.write(piece, resolve));
+      offset += piece.length;
+
+      if (conditions.some((condition) => isByteLimitReached(condition, channel))) this.#closeGracefully();
+    }
+  }
+
+  /**
+   * Waits until a deadline that may change, or until the pipe is terminated.
+   *
+   * @param computeDeadline Returns a time on the clock of `performance.now`. It is called again whenever the wait is
+   *   interrupted. Infinity means to keep waiting, and 0 means to stop waiting.
+   */
+  async #waitUntil(channel: Channel, computeDeadline: () => number): Promise<void> {
+    let remainingMs = computeDeadline() - performance.now();
+
+    while (remainingMs > 0 && !this.#isTerminated) {
+      const { promise, resolve } = Promise.withResolvers<void>();
+      const timer = setTimeout(resolve, Math.min(remainingMs, MAX_TIMER_MS));
+      channel.interruptWait = resolve;
+      await promise;
+      clearTimeout(timer);
+
+      remainingMs = computeDeadline() - performance.now();
+    }
+  }
+
+  /** Lists the active conditions that apply to the channel. A condition without `only` applies to both directions. */
+  #listConditions(channel: Channel): readonly LinkCondition[] {
+    const conditions = [...this.#dependencies.conditions];
+    return conditions.filter(
+      (condition) => condition.only === undefined || condition.only === channel.direction,
     );
   }
 
-  /** @param due as in `#until`. A fault that comes in the middle of the chunk holds its rest */
-  async #send(lane: Lane, chunk: Buffer, due: () => number): Promise<void> {
-    const left = (one: LinkCondition): number => (one.closeAfter ?? Infinity) - (lane.passed.get(one) ?? 0);
-    for (let from = 0; from < chunk.length && !this.#isOver;) {
-      const sizes = this.#conditionsOf(lane).map((one) =>
-        Math.min(one.slice ?? Infinity, Math.ceil((one.rate ?? Infinity) / RATE_STEPS), left(one)),
-      );
-      const [piece, now] = [chunk.subarray(from, from + Math.min(chunk.length, ...sizes)), performance.now()];
-      const pauseOf = ({ rate = Infinity, slice = Infinity }: LinkCondition): number =>
-        (1_000 * piece.length) / rate + (slice < chunk.length ? SLICE_GAP_MS : 0);
-      await this.#until(lane, () =>
-        Math.max(due(), now + Math.max(0, ...this.#conditionsOf(lane).map(pauseOf))),
-      );
-      const [sink, conditions] = [this.#sinkOf(lane), this.#conditionsOf(lane)];
-      if (this.#isOver || sink?.writable !== true) return;
-      for (const one of conditions) {
-        lane.passed.set(one, (lane.passed.get(one) ?? 0) + piece.length);
-        if (pauseOf(one) > 0 || left(one) <= 0) one.hit?.();
-      }
-      this.#modules.delivered(lane.direction, piece);
-      await new Promise((resolve) => sink.write(piece, resolve));
-      from += piece.length;
-      if (conditions.some((one) => left(one) <= 0)) this.#close();
-    }
+  /** Returns whether a silence currently keeps the channel's receiver from getting anything. */
+  #isSilenced(channel: Channel): boolean {
+    if (this.#silence === null) return false;
+    if (this.#silence === 'both') return true;
+
+    const isClientSilenced = this.#silence === 'dialler';
+    const isServerReceiver = channel.direction === 'toTarget';
+    return isClientSilenced ? !isServerReceiver : isServerReceiver;
   }
 
-  /** @param due a time of `performance.now`; asked again after every change of the conditions */
-  async #until(lane: Lane, due: () => number): Promise<void> {
-    for (let ms = due() - performance.now(); ms > 0 && !this.#isOver; ms = due() - performance.now()) {
-      const { promise, resolve } = Promise.withResolvers<void>();
-      const timer = setTimeout(resolve, Math.min(ms, TIMER_MS_MAX));
-      lane.wake = resolve;
-      await promise;
-      clearTimeout(timer);
-    }
+  #getSender(channel: Channel): net.Socket | null {
+    return channel === this.#toServer ? this.#clientSocket : this.#serverSocket;
   }
 
-  #conditionsOf({ direction }: Lane): readonly LinkCondition[] {
-    return [...this.#modules.conditions].filter(({ only = direction }) => only === direction);
-  }
-
-  #mayPass({ direction }: Lane): boolean {
-    if (this.#silence === null) return true;
-    return this.#silence !== 'both' && (this.#silence === 'dialler') === (direction === 'toTarget');
-  }
-
-  #sourceOf(lane: Lane): net.Socket | null {
-    return lane === this.#toTarget ? this.#near : this.#far;
-  }
-
-  #sinkOf(lane: Lane): net.Socket | null {
-    return lane === this.#toTarget ? this.#far : this.#near;
+  #getReceiver(channel: Channel): net.Socket | null {
+    return channel === this.#toServer ? this.#serverSocket : this.#clientSocket;
   }
 }
 
 /**
- * A server may answer an upload early, and close. Node would destroy the socket at the next write, with that answer
- * unread. So the error waits until all is read. `_write` is the hook of Node's streams for implementers.
+ * Makes a socket report a failed write only after it has read all incoming data.
+ *
+ * A server may respond to an upload early and then close the connection. Node would destroy the socket at the next
+ * write, and the unread response would be lost. The function wraps `_write`, which is the documented hook for
+ * implementers of Node's streams.
  */
-function readOnAfterFailedWrite(socket: net.Socket): void {
-  const write = socket._write.bind(socket);
-  let failure: Error | undefined;
-  socket._write = (chunk, encoding, done) =>
-    write(chunk, encoding, (error) => {
-      failure ??= error ?? undefined;
+function deferWriteErrorsUntilEnd(socket: net.Socket): void {
+  const originalWrite = socket._write.bind(socket);
+  let firstWriteError: Error | undefined;
+
+  socket._write = (chunk, encoding, done) => {
+    originalWrite(chunk, encoding, (error) => {
+      if (error) firstWriteError ??= error;
       done(socket.readableEnded ? error : null);
     });
-  socket.on('end', () => failure && socket.destroy(failure));
+  };
+
+  socket.on('end', () => {
+    if (firstWriteError !== undefined) socket.destroy(firstWriteError);
+  });
 }
 
-function laneTo(direction: Direction): Lane {
-  return { direction, queue: [], heldBytes: 0, passed: new WeakMap(), wake: () => undefined };
+function createChannel(direction: Direction): Channel {
+  return {
+    direction,
+    queue: [],
+    queuedBytes: 0,
+    deliveredBytesByCondition: new WeakMap(),
+    interruptWait: () => undefined,
+  };
 }
 
-/** @param jitter from -1 to 1 */
-function delayOf(
-  { latencyMs = 0, jitterMs = 0, slowCloseMs = 0 }: LinkCondition,
-  said: Said,
-  jitter: number,
-): number {
-  return Math.max(0, latencyMs + jitter * jitterMs) + (typeof said === 'string' ? slowCloseMs : 0);
+function isData(event: SocketEvent): event is Buffer {
+  return typeof event !== 'string';
 }
 
-function responseWith(status: number): string {
-  return `HTTP/1.1 ${status} ${STATUS_CODES[status] ?? ''}\r\nconnection: close\r\ncontent-length: 0\r\n\r\n`;
+/** For a close or a reset, `length` is the length of the event's name, which is close enough to zero. */
+function estimateEntryBytes(event: SocketEvent): number {
+  return event.length + ENTRY_OVERHEAD_BYTES;
+}
+
+/**
+ * Computes how long a condition delays an event.
+ *
+ * @param jitterFactor The share of the condition's jitter to apply, from -1 to 1.
+ */
+function computeDelayMs(condition: LinkCondition, event: SocketEvent, jitterFactor: number): number {
+  const { latencyMs = 0, jitterMs = 0, slowCloseMs = 0 } = condition;
+  const transitMs = Math.max(0, latencyMs + jitterFactor * jitterMs);
+  return isData(event) ? transitMs : transitMs + slowCloseMs;
+}
+
+/** Computes the size of the largest piece that a condition allows to be written at once. */
+function computeMaxPieceBytes(condition: LinkCondition, channel: Channel): number {
+  const { slice: sliceBytes = Infinity, rate: bytesPerSecond = Infinity } = condition;
+  const rateLimitBytes = Math.ceil(bytesPerSecond / RATE_LIMIT_PIECES_PER_SECOND);
+  return Math.min(sliceBytes, rateLimitBytes, computeBytesUntilClose(condition, channel));
+}
+
+/** Computes how long a condition makes the pipe pause before it writes a piece of a chunk. */
+function computePauseMs(condition: LinkCondition, piece: Buffer, chunk: Buffer): number {
+  const { slice: sliceBytes = Infinity, rate: bytesPerSecond = Infinity } = condition;
+  const transferMs = (1_000 * piece.length) / bytesPerSecond;
+  const isChunkSliced = sliceBytes < chunk.length;
+  return isChunkSliced ? transferMs + SLICE_GAP_MS : transferMs;
+}
+
+function addDeliveredBytes(condition: LinkCondition, channel: Channel, byteCount: number): void {
+  const deliveredBytes = channel.deliveredBytesByCondition.get(condition) ?? 0;
+  channel.deliveredBytesByCondition.set(condition, deliveredBytes + byteCount);
+}
+
+/**
+ * Computes how many more bytes may pass before a condition closes the connection. Without a limit, this is Infinity.
+ */
+function computeBytesUntilClose(condition: LinkCondition, channel: Channel): number {
+  const byteLimit = condition.closeAfter ?? Infinity;
+  const deliveredBytes = channel.deliveredBytesByCondition.get(condition) ?? 0;
+  return byteLimit - deliveredBytes;
+}
+
+function isByteLimitReached(condition: LinkCondition, channel: Channel): boolean {
+  return computeBytesUntilClose(condition, channel) <= 0;
+}
+
+function formatEmptyHttpResponse(status: number): string {
+  const reasonPhrase = STATUS_CODES[status] ?? '';
+  return `HTTP/1.1 ${status} ${reasonPhrase}\r\nconnection: close\r\ncontent-length: 0\r\n\r\n`;
 }

@@ -1,7 +1,13 @@
 /**
- * The proxies in front of one node, as a program of its side container. nftables redirects the connections of other
- * containers here. The lab (./remote-proxy.ts) gives orders and gets reports, one line of JSON each. This file and its
- * imports are copied into the container, so they load nothing but Node's own modules.
+ * The proxy in front of one node, as a standalone program. It runs in the node's sidecar, a helper container in the
+ * same network namespace, where nftables redirects the connections of other containers to it. The program creates one
+ * `TcpProxy` per link, that is, per client address and port, and applies the conditions of faults, such as delays.
+ *
+ * The lab (./remote-proxy.ts) writes commands to the program's standard input, and reads reports from its standard
+ * output. Each message is one line of JSON.
+ *
+ * This file, ./proxy.ts and ./pipe.ts are copied into the container. At run time, they may therefore import only each
+ * other and Node's built-in modules.
  */
 import { once } from 'node:events';
 import net from 'node:net';
@@ -9,111 +15,216 @@ import { createInterface } from 'node:readline';
 import type { Action, LinkCondition, Request, Toxic } from '../../core/link.ts';
 import { TcpProxy } from './proxy.ts';
 
-/** A condition for the connections from some addresses to one port. */
+/** Applies a condition to the connections from some addresses to one port of the node. */
 export interface Rule {
-  /** a rule that keeps its id keeps its toxic */
+  /** Identifies the rule. If a later configuration repeats the id, existing links keep the condition that they have. */
   readonly id: string;
+  /** The port of the node. */
   readonly port: number;
-  /** where the connections to that port arrive */
+  /** The port on which the proxy listens for the redirected connections. */
   readonly listen: number;
+  /** The IP addresses of the clients to which the rule applies. */
   readonly sources: readonly string[];
+  /** The effects on the traffic, such as a latency. The term comes from Toxiproxy. */
   readonly toxic: Toxic;
-  /** the lab decides about each request */
+  /** Whether the proxy sends each request to the lab, and waits for the lab to decide what happens to the request. */
   readonly asks: boolean;
 }
 
-export type Order =
+/** A message from the lab to the program. */
+export type Order = Configuration | Decision;
+
+/** Replaces all rules. A port that no longer has a rule is closed, together with its connections. */
+interface Configuration {
+  readonly rules: readonly Rule[];
   /**
-   * All rules. A port without any is closed, with its connections. `masks`: by the first two bytes of a client's
-   * address, those of the loopback address from which the proxy dials for it
+   * Maps the first two bytes of a client's address to the first two bytes of the loopback address from which the proxy
+   * connects to the node on behalf of that client. A NAT rule then restores the client's address.
    */
-  | { readonly rules: readonly Rule[]; readonly masks: Readonly<Record<string, string>> }
-  | { readonly answer: number; readonly action: Action | null };
+  readonly masks: Readonly<Record<string, string>>;
+}
 
-export type Report =
-  /** one for each order with rules */
-  | { readonly applied: true; readonly error?: string }
-  | { readonly hit: string }
-  | { readonly ask: number; readonly rule: string; readonly request: Request };
+/** The lab's response to a `DecisionRequest`. */
+interface Decision {
+  /** The id of the decision request. */
+  readonly answer: number;
+  /** What to do with the client's request. Null lets the request pass. */
+  readonly action: Action | null;
+}
 
+/** A message from the program to the lab. */
+export type Report = ConfigurationResult | HitReport | DecisionRequest;
+
+/** The program sends exactly one result for each configuration. */
+interface ConfigurationResult {
+  readonly applied: true;
+  /** Present if the configuration could not be applied. */
+  readonly error?: string;
+}
+
+/** Reports that a rule has affected the traffic. */
+interface HitReport {
+  /** The id of the rule. */
+  readonly hit: string;
+}
+
+/** Requests a decision from the lab about a client's request. */
+interface DecisionRequest {
+  /** The id of this decision request, which the lab repeats in its response. */
+  readonly ask: number;
+  /** The id of the rule that needs the decision. */
+  readonly rule: string;
+  readonly request: Request;
+}
+
+/** Accepts the redirected connections for one port of the node. */
 interface Listener {
   readonly server: net.Server;
-  /** by the client's address; its conditions by the id of their rule */
-  readonly links: Map<string, { readonly proxy: TcpProxy; readonly imposed: Map<string, LinkCondition> }>;
+  readonly linksByClientAddress: Map<string, Link>;
 }
 
-/** by the node's port */
-const listeners = new Map<number, Listener>();
-const asked = new Map<number, (action: Action | null) => void>();
-let asks = 0;
-let now: Extract<Order, { rules: unknown }> = { rules: [], masks: {} };
+/** The traffic from one client address to one port of the node. */
+interface Link {
+  readonly proxy: TcpProxy;
+  /** The conditions that are currently imposed on the proxy. */
+  readonly conditionsByRuleId: Map<string, LinkCondition>;
+}
+
+const listenersByNodePort = new Map<number, Listener>();
+/** The callbacks that wait for a decision of the lab, by the id of the decision request. */
+const pendingDecisions = new Map<number, (action: Action | null) => void>();
+let lastDecisionId = 0;
+let configuration: Configuration = { rules: [], masks: {} };
 
 for await (const line of createInterface({ input: process.stdin })) {
-  const order = JSON.parse(line) as Order;
-  if ('answer' in order) {
-    asked.get(order.answer)?.(order.action);
-    asked.delete(order.answer);
-  } else {
-    now = order;
-    await apply().then(
-      () => report({ applied: true }),
-      (error: unknown) => report({ applied: true, error: String(error) }),
-    );
-  }
+  const command = JSON.parse(line) as Order;
+  const isDecision = 'answer' in command;
+  if (isDecision) handleDecision(command);
+  else await handleConfiguration(command);
 }
+
+// The standard input has closed, so the lab no longer needs the proxy.
 process.exit();
 
-async function apply(): Promise<void> {
-  for (const [port, { server, links }] of listeners) {
-    for (const source of links.keys()) linkOf(links, port, source);
-    if (now.rules.some((rule) => rule.port === port)) continue;
-    listeners.delete(port);
-    server.close();
-    for (const { proxy } of links.values()) await proxy.close();
+function handleDecision({ answer: decisionId, action }: Decision): void {
+  const resolveDecision = pendingDecisions.get(decisionId);
+  resolveDecision?.(action);
+  pendingDecisions.delete(decisionId);
+}
+
+async function handleConfiguration(newConfiguration: Configuration): Promise<void> {
+  configuration = newConfiguration;
+
+  try {
+    await updateExistingListeners();
+    await openMissingListeners();
+  } catch (error) {
+    sendReport({ applied: true, error: String(error) });
+    return;
   }
-  for (const { port, listen } of now.rules) {
-    if (listeners.has(port)) continue;
-    const links: Listener['links'] = new Map();
-    const server = net.createServer({ allowHalfOpen: true, noDelay: true }, (socket) => {
-      if (socket.remoteAddress === undefined) socket.destroy();
-      else linkOf(links, port, socket.remoteAddress).accept(socket);
-    });
-    await once(server.listen(listen, '0.0.0.0'), 'listening');
-    listeners.set(port, { server, links });
+  sendReport({ applied: true });
+}
+
+/** Updates the conditions of all existing links, and closes the listeners whose port no longer has a rule. */
+async function updateExistingListeners(): Promise<void> {
+  for (const [nodePort, { server, linksByClientAddress }] of listenersByNodePort) {
+    for (const [clientAddress, link] of linksByClientAddress) updateConditions(link, nodePort, clientAddress);
+
+    const isStillNeeded = configuration.rules.some((rule) => rule.port === nodePort);
+    if (isStillNeeded) continue;
+
+    listenersByNodePort.delete(nodePort);
+    server.close();
+    for (const link of linksByClientAddress.values()) await link.proxy.close();
   }
 }
 
-/** @returns the proxy of this link, with the conditions that the rules demand now */
-function linkOf(links: Listener['links'], port: number, source: string): TcpProxy {
-  const { proxy, imposed } = links.get(source) ?? {
-    proxy: new TcpProxy(({ localAddress: host }) => ({
-      host,
-      port,
-      localAddress: source.replace(/^\d+\.\d+/, (prefix) => now.masks[prefix] ?? '127.0'),
-    })),
-    imposed: new Map<string, LinkCondition>(),
-  };
-  links.set(source, { proxy, imposed });
-  const wanted = now.rules.filter((rule) => rule.port === port && rule.sources.includes(source));
-  for (const [id, condition] of imposed)
-    if (!wanted.some((rule) => rule.id === id) && imposed.delete(id)) proxy.lift(condition);
-  for (const rule of wanted.filter(({ id }) => !imposed.has(id))) {
-    const condition = selectCondition(rule);
-    imposed.set(rule.id, condition);
+async function openMissingListeners(): Promise<void> {
+  for (const { port: nodePort, listen: proxyPort } of configuration.rules) {
+    if (listenersByNodePort.has(nodePort)) continue;
+
+    const linksByClientAddress = new Map<string, Link>();
+    const server = net.createServer({ allowHalfOpen: true, noDelay: true }, (socket) =>
+      acceptConnection(socket, nodePort, linksByClientAddress),
+    );
+    server.listen(proxyPort, '0.0.0.0');
+    await once(server, 'listening');
+    listenersByNodePort.set(nodePort, { server, linksByClientAddress });
+  }
+}
+
+/** Hands a new connection to the proxy of its link. The first connection of a client creates the link. */
+function acceptConnection(
+  socket: net.Socket,
+  nodePort: number,
+  linksByClientAddress: Map<string, Link>,
+): void {
+  // A socket has no remote address if the client has already disconnected.
+  const clientAddress = socket.remoteAddress;
+  if (clientAddress === undefined) {
+    socket.destroy();
+    return;
+  }
+
+  const link = linksByClientAddress.get(clientAddress) ?? createLink(nodePort, clientAddress);
+  linksByClientAddress.set(clientAddress, link);
+  updateConditions(link, nodePort, clientAddress);
+  link.proxy.accept(socket);
+}
+
+function createLink(nodePort: number, clientAddress: string): Link {
+  const proxy = new TcpProxy((clientSocket) => ({
+    // The proxy shares the node's namespace, so the address at which it has accepted the client is the node's address.
+    host: clientSocket.localAddress,
+    port: nodePort,
+    localAddress: toLoopbackAddress(clientAddress),
+  }));
+  return { proxy, conditionsByRuleId: new Map() };
+}
+
+/** Returns the address from which the proxy connects on behalf of a client. See `Configuration.masks`. */
+function toLoopbackAddress(clientAddress: string): string {
+  return clientAddress.replace(/^\d+\.\d+/, (networkPrefix) => configuration.masks[networkPrefix] ?? '127.0');
+}
+
+/** Lifts and imposes conditions on a link, so that they match the rules of the current configuration. */
+function updateConditions(link: Link, nodePort: number, clientAddress: string): void {
+  const { proxy, conditionsByRuleId } = link;
+  const matchingRules = configuration.rules.filter(
+    (rule) => rule.port === nodePort && rule.sources.includes(clientAddress),
+  );
+
+  for (const [ruleId, condition] of conditionsByRuleId) {
+    if (matchingRules.some((rule) => rule.id === ruleId)) continue;
+    conditionsByRuleId.delete(ruleId);
+    proxy.lift(condition);
+  }
+
+  const newRules = matchingRules.filter((rule) => !conditionsByRuleId.has(rule.id));
+  for (const rule of newRules) {
+    const condition = createCondition(rule);
+    conditionsByRuleId.set(rule.id, condition);
     proxy.impose(condition);
   }
-  return proxy;
 }
 
-function selectCondition({ id, toxic, asks: isAsking }: Rule): LinkCondition {
-  const decide = (request: Request): Promise<Action | null> =>
-    new Promise((resolve) => {
-      asked.set((asks += 1), resolve);
-      report({ ask: asks, rule: id, request });
-    });
-  return { ...toxic, hit: () => report({ hit: id }), ...(isAsking && { decide }) };
+/** Creates the condition of a rule, with callbacks that send their calls on to the lab. */
+function createCondition(rule: Rule): LinkCondition {
+  const condition: LinkCondition = { ...rule.toxic, hit: () => sendReport({ hit: rule.id }) };
+
+  const needsDecisions = rule.asks;
+  if (!needsDecisions) return condition;
+  return { ...condition, decide: (request) => requestDecision(rule.id, request) };
 }
 
-function report(what: Report): void {
-  process.stdout.write(`${JSON.stringify(what)}\n`);
+function requestDecision(ruleId: string, request: Request): Promise<Action | null> {
+  return new Promise((resolve) => {
+    lastDecisionId += 1;
+    pendingDecisions.set(lastDecisionId, resolve);
+    sendReport({ ask: lastDecisionId, rule: ruleId, request });
+  });
+}
+
+function sendReport(report: Report): void {
+  process.stdout.write(`${JSON.stringify(report)}\n`);
 }

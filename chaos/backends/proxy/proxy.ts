@@ -1,64 +1,87 @@
 /**
- * One directed link as a TCP proxy. It runs in the lab, for links from a test or between processes, and in side
- * containers (./proxy-program.ts). Several conditions may apply at once, and their effects combine. A `silence`
- * imitates a firewall's drop where there is none:
+ * A TCP proxy for one link, which is the traffic from one client to one port of a server. A fault imposes conditions on
+ * the proxy, such as a delay, a bandwidth limit or a reset. If several conditions are active, their effects combine.
  *
- *   silence     nothing is passed on and no close either; what was sent is kept, as the sender's kernel would keep it
- *   new ones    are accepted (a userspace listener cannot help it) and then hear nothing, so that dialling times out
- *   healed      new connections pass at once. Old ones stay silent for about as long as the cut lasted, since TCP's
- *               back-off doubles its pause (measured: silent for 24 s after 30 s). Then they deliver or close
+ * This is the main file of the folder. ./pipe.ts forwards a single connection. The proxy runs in the lab's own process
+ * for links from a user's test and for links between plain processes. For links between containers, it runs as a
+ * separate program (./proxy-program.ts), which the lab controls through ./remote-proxy.ts.
+ *
+ * The condition `silence` imitates a firewall that drops packets, for backends that have no firewall:
+ *
+ * - During the silence, the proxy passes on neither data nor a close. It keeps the data, as the sender's kernel would.
+ * - New connections are accepted, because a listener in user space cannot avoid that. They then receive nothing, so
+ *   that the client times out.
+ * - After the silence, new connections work at once. Old connections stay silent for about as long again, because TCP
+ *   doubles the pause between its retransmissions (measured: 24 s after a partition of 30 s). Then they deliver their
+ *   data or close.
  */
 import net from 'node:net';
 import { once } from 'node:events';
 import type { LinkCondition, Direction, Silence } from '../../core/link.ts';
 import { Pipe } from './pipe.ts';
 
-/** What happened because of conditions, since the link was made. */
+/** Counts what conditions have done to the traffic since the proxy was created. */
 export interface ProxyCounts {
-  /** chunks and bytes that were kept back */
+  /** The number of chunks that were held back during a silence. */
   readonly chunks: number;
+  /** The number of bytes that were held back during a silence. */
   readonly bytes: number;
-  /** new connections that were accepted but left silent */
+  /** The number of new connections that were accepted during a silence, and so got no response. */
   readonly dials: number;
-  /** connections that were reset */
+  /** The number of connections that were reset. */
   readonly resets: number;
 }
 
+/** Collects the data that is delivered in one direction. */
+interface Recording {
+  readonly direction: Direction;
+  readonly chunks: Buffer[];
+}
+
 export class TcpProxy {
-  readonly #target: (near: net.Socket) => net.TcpNetConnectOpts;
-  readonly #server = net.createServer({ allowHalfOpen: true, noDelay: true }, (socket) =>
+  readonly #getDestination: (clientSocket: net.Socket) => net.TcpNetConnectOpts;
+  readonly #listener = net.createServer({ allowHalfOpen: true, noDelay: true }, (socket) =>
     this.accept(socket),
   );
+  /** The open connections. */
   readonly #pipes = new Set<Pipe>();
   readonly #conditions = new Set<LinkCondition>();
-  /** when the link went silent in one or both directions; null: it is not silent */
-  #silentAt: number | null = null;
+  /** When the link went silent in one or both directions, or null if it is not silent. */
+  #silentSince: number | null = null;
   #counts = { chunks: 0, bytes: 0, dials: 0, resets: 0 };
-  #timers = new Set<NodeJS.Timeout>();
-  readonly #taps = new Set<{ readonly direction: Direction; readonly chunks: Buffer[] }>();
+  /** The timers that resume old connections after a silence. */
+  #resumeTimers = new Set<NodeJS.Timeout>();
+  readonly #recordings = new Set<Recording>();
   #port = 0;
   #isUsed = false;
 
-  /** @param target called for every connection: a restarted node may listen elsewhere. If it throws, that is a reset */
-  constructor(target: (near: net.Socket) => net.TcpNetConnectOpts) {
-    this.#target = target;
+  /**
+   * Creates a proxy without conditions. It gets its connections from `listen` or from `accept`.
+   *
+   * @param getDestination Returns the address of the server. It is called for every connection, because a restarted
+   *   server may listen elsewhere. If it throws, the client's connection is reset.
+   */
+  constructor(getDestination: (clientSocket: net.Socket) => net.TcpNetConnectOpts) {
+    this.#getDestination = getDestination;
   }
 
-  /** @param port default: a free one. @returns the port on 127.0.0.1 */
+  /** Starts to listen on 127.0.0.1, and returns the port. By default, the system chooses a free port. */
   async listen(port = 0): Promise<number> {
-    this.#server.listen(port, '127.0.0.1');
-    await once(this.#server, 'listening');
-    const address = this.#server.address();
+    this.#listener.listen(port, '127.0.0.1');
+    await once(this.#listener, 'listening');
+
+    const address = this.#listener.address();
     if (address === null || typeof address === 'string') throw new Error('the proxy has no port');
     this.#port = address.port;
     return this.#port;
   }
 
+  /** The port on which the proxy listens, or 0 before `listen` has been called. */
   get port(): number {
     return this.#port;
   }
 
-  /** Whether anybody has dialled it. */
+  /** Whether any client has ever connected to the proxy. */
   get isUsed(): boolean {
     return this.#isUsed;
   }
@@ -71,96 +94,140 @@ export class TcpProxy {
     return [...this.#conditions];
   }
 
-  /** Records what is delivered in one direction. @returns a function that ends the recording, and returns it */
+  /**
+   * Starts to record the data that is delivered in one direction.
+   *
+   * @returns a function that stops the recording and returns the recorded data
+   */
   tap(direction: Direction): () => Buffer {
-    const tap = { direction, chunks: [] };
-    this.#taps.add(tap);
+    const recording: Recording = { direction, chunks: [] };
+    this.#recordings.add(recording);
+
     return () => {
-      this.#taps.delete(tap);
-      return Buffer.concat(tap.chunks);
+      this.#recordings.delete(recording);
+      return Buffer.concat(recording.chunks);
     };
   }
 
+  /** Applies a condition to all current and future connections, until `lift` is called with the same object. */
   impose(condition: LinkCondition): void {
-    if (condition.fresh === true) for (const pipe of this.#pipes) pipe.destroy();
+    // A condition with `fresh` needs new connections, so that their handshakes happen during the fault.
+    if (condition.fresh === true) this.#destroyAllPipes();
+
     this.#conditions.add(condition);
-    this.#apply();
+    this.#applyConditions();
   }
 
   lift(condition: LinkCondition): void {
-    if (this.#conditions.delete(condition)) this.#apply();
+    const wasImposed = this.#conditions.delete(condition);
+    if (wasImposed) this.#applyConditions();
   }
 
+  /** Takes over a client's connection and forwards it. The socket must have been created with `allowHalfOpen`. */
+  accept(clientSocket: net.Socket): void {
+    this.#isUsed = true;
+    const pipe = this.#createPipe(clientSocket);
+    this.#pipes.add(pipe);
+
+    const wasReset = this.#resetIfRequired(pipe);
+    if (wasReset) return;
+
+    if (this.#silentSince === null) {
+      pipe.connect();
+      return;
+    }
+
+    // Even a silence in one direction blocks a new connection completely, because a handshake needs both directions.
+    this.#counts.dials += 1;
+    pipe.silence('both');
+  }
+
+  /** Closes all connections, and stops listening. */
   async close(): Promise<void> {
-    for (const timer of this.#timers) clearTimeout(timer);
-    this.#timers.clear();
-    for (const pipe of this.#pipes) pipe.destroy();
-    if (!this.#server.listening) return;
-    this.#server.close();
-    await once(this.#server, 'close');
+    for (const timer of this.#resumeTimers) clearTimeout(timer);
+    this.#resumeTimers.clear();
+    this.#destroyAllPipes();
+
+    if (!this.#listener.listening) return;
+    this.#listener.close();
+    await once(this.#listener, 'close');
   }
 
-  #apply(): void {
-    for (const pipe of this.#pipes) if (!this.#resets(pipe)) pipe.wake();
-    const silence = silenceOf(this.#conditions);
+  #createPipe(clientSocket: net.Socket): Pipe {
+    const pipe: Pipe = new Pipe(clientSocket, {
+      conditions: this.#conditions,
+      dial: () => net.connect({ ...this.#getDestination(clientSocket), noDelay: true, allowHalfOpen: true }),
+      kept: (byteCount) => {
+        this.#counts.chunks += 1;
+        this.#counts.bytes += byteCount;
+      },
+      delivered: (direction, chunk) => {
+        for (const recording of this.#recordings) {
+          if (recording.direction === direction) recording.chunks.push(chunk);
+        }
+      },
+      ended: () => this.#pipes.delete(pipe),
+    });
+    return pipe;
+  }
+
+  #destroyAllPipes(): void {
+    for (const pipe of this.#pipes) pipe.destroy();
+  }
+
+  /** Applies the current conditions to the open connections, after a condition has been imposed or lifted. */
+  #applyConditions(): void {
+    for (const pipe of this.#pipes) {
+      const wasReset = this.#resetIfRequired(pipe);
+      if (!wasReset) pipe.wake();
+    }
+
+    const silence = combineSilences(this.#conditions);
     if (silence !== null) {
-      this.#silentAt ??= performance.now();
+      this.#silentSince ??= performance.now();
       for (const pipe of this.#pipes) pipe.silence(silence);
-    } else if (this.#silentAt !== null) {
-      this.#endSilence(performance.now() - this.#silentAt);
-      this.#silentAt = null;
+    } else if (this.#silentSince !== null) {
+      const silenceDurationMs = performance.now() - this.#silentSince;
+      this.#resumeSilentPipesAfter(silenceDurationMs);
+      this.#silentSince = null;
     }
   }
 
-  #endSilence(silentMs: number): void {
-    const old = [...this.#pipes].filter((pipe) => pipe.silent);
+  /** Resumes the connections that are silent now after a delay, which imitates TCP's retransmission back-off. */
+  #resumeSilentPipesAfter(delayMs: number): void {
+    const silentPipes = [...this.#pipes].filter((pipe) => pipe.silent);
+
     const timer = setTimeout(() => {
-      this.#timers.delete(timer);
-      if (this.#silentAt === null) for (const pipe of old) pipe.resume();
-    }, silentMs);
+      this.#resumeTimers.delete(timer);
+      const hasNewSilenceBegun = this.#silentSince !== null;
+      if (hasNewSilenceBegun) return;
+      for (const pipe of silentPipes) pipe.resume();
+    }, delayMs);
     timer.unref();
-    this.#timers.add(timer);
+    this.#resumeTimers.add(timer);
   }
 
-  /** @returns whether a condition has reset it */
-  #resets(pipe: Pipe): boolean {
-    const resetting = [...this.#conditions].filter(({ reset }) => reset);
-    if (resetting.length === 0) return false;
-    for (const { hit } of resetting) hit?.();
+  /** Resets the connection if any active condition requires it, and returns whether the connection was reset. */
+  #resetIfRequired(pipe: Pipe): boolean {
+    const resetConditions = [...this.#conditions].filter((condition) => condition.reset);
+    if (resetConditions.length === 0) return false;
+
+    for (const condition of resetConditions) condition.hit?.();
     this.#counts.resets += 1;
     this.#pipes.delete(pipe);
     pipe.reset();
     return true;
   }
-
-  /** Takes a connection, which must allow half-closes. Any silence hits it fully: a handshake goes both ways. */
-  accept(near: net.Socket): void {
-    this.#isUsed = true;
-    const pipe = new Pipe(near, {
-      conditions: this.#conditions,
-      dial: () => net.connect({ ...this.#target(near), noDelay: true, allowHalfOpen: true }),
-      kept: (bytes) => {
-        this.#counts.chunks += 1;
-        this.#counts.bytes += bytes;
-      },
-      delivered: (direction, chunk) => {
-        for (const tap of this.#taps) if (tap.direction === direction) tap.chunks.push(chunk);
-      },
-      ended: () => this.#pipes.delete(pipe),
-    });
-    this.#pipes.add(pipe);
-    if (this.#resets(pipe)) return;
-    if (this.#silentAt !== null) {
-      this.#counts.dials += 1;
-      pipe.silence('both');
-    } else {
-      pipe.connect();
-    }
-  }
 }
 
-function silenceOf(conditions: Iterable<LinkCondition>): Silence | null {
-  const silences = new Set([...conditions].flatMap(({ silence }) => silence ?? []));
-  const [one = null] = silences;
-  return silences.size > 1 ? 'both' : one;
+/** Returns which side receives nothing under all the conditions together, or null if no condition has a silence. */
+function combineSilences(conditions: Iterable<LinkCondition>): Silence | null {
+  const silences = new Set<Silence>();
+  for (const { silence } of conditions) {
+    if (silence !== undefined) silences.add(silence);
+  }
+  if (silences.size > 1) return 'both';
+
+  const [onlySilence] = silences;
+  return onlySilence ?? null;
 }

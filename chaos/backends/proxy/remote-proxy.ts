@@ -1,4 +1,8 @@
-/** The lab's end of ./proxy-program.ts. Conditions keep their functions here, and the program calls them back. */
+/**
+ * Controls a proxy that runs as a separate program in front of a node (./proxy-program.ts), by exchanging lines of JSON
+ * with it. A condition, such as a delay on a link, has both data and callbacks. Only the data is sent to the program.
+ * The callbacks stay in the lab, and run when the program sends a report.
+ */
 import { readFileSync } from 'node:fs';
 import { createInterface } from 'node:readline';
 import type { Readable, Writable } from 'node:stream';
@@ -7,75 +11,117 @@ import type { LinkCondition } from '../../core/link.ts';
 import { jsonOrText } from '../../core/util/json.ts';
 import type { Order, Report, Rule } from './proxy-program.ts';
 
+/** A rule of the proxy as the lab sees it: with the complete condition, including its callbacks. */
 export interface Route extends Omit<Rule, 'toxic' | 'asks'> {
   readonly condition: LinkCondition;
 }
 
-/** The program's files by name, its main one first. */
+/** Reads the source files of the proxy program, so that they can be copied into a container. The main file is first. */
 export function programFiles(): readonly (readonly [name: string, source: string])[] {
-  return ['proxy-program.ts', 'proxy.ts', 'pipe.ts'].map((name) => [
-    name,
-    readFileSync(new URL(`./${name}`, import.meta.url), 'utf8'),
-  ]);
+  return ['proxy-program.ts', 'proxy.ts', 'pipe.ts'].map((name) => {
+    const source = readFileSync(new URL(`./${name}`, import.meta.url), 'utf8');
+    return [name, source];
+  });
 }
 
-/** With these, V8 collects passed data before it piles up. */
+/** The flags of Node.js for the proxy program. The small heap makes V8 free forwarded data before it piles up. */
 export const NODE_FLAGS = ['--no-warnings', '--max-semi-space-size=1', '--max-old-space-size=256'];
 
 export class RemoteProxy {
-  readonly #input: Writable;
-  /** by the fault that they belong to */
-  readonly #routes = new Map<string, readonly Route[]>();
-  readonly #applying: PromiseWithResolvers<void>[] = [];
-  #masks: Readonly<Record<string, string>> = {};
-  #hasEnded = false;
+  readonly #programInput: Writable;
+  readonly #routesByFaultId = new Map<string, readonly Route[]>();
+  /** The configurations that have been sent and that the program has not confirmed yet, oldest first. */
+  readonly #pendingConfirmations: PromiseWithResolvers<void>[] = [];
+  #loopbackPrefixes: Readonly<Record<string, string>> = {};
+  #hasProgramEnded = false;
 
-  /** @param input and `output` of the program */
-  constructor(input: Writable, output: Readable) {
-    this.#input = input;
-    createInterface({ input: output })
-      .on('line', (line) => void this.#heard(Object(jsonOrText(line)) as Report))
-      .on('close', () => {
-        this.#hasEnded = true;
-        for (const { reject } of this.#applying.splice(0)) reject(new FaultError('the proxy has ended'));
-      });
+  /** Takes the standard input and the standard output of a proxy program that has just started. */
+  constructor(programInput: Writable, programOutput: Readable) {
+    this.#programInput = programInput;
+
+    const lineReader = createInterface({ input: programOutput });
+    lineReader.on('line', (line) => {
+      // `Object` wraps a line that is not JSON, so that the line matches no kind of report and is ignored.
+      const report = Object(jsonOrText(line)) as Report;
+      void this.#handleReport(report);
+    });
+    lineReader.on('close', () => this.#handleProgramEnd());
   }
 
-  /** Replaces the routes of one fault. Resolves when they are in force. @param masks see `Order`. @throws FaultError */
-  async set(owner: string, given: readonly Route[], masks = this.#masks): Promise<void> {
-    if (this.#hasEnded) throw new FaultError('the proxy has ended');
-    this.#masks = masks;
-    this.#routes.set(
-      owner,
-      given.map((route) => ({ ...route, id: `${owner} ${route.id}` })),
-    );
-    if (given.length === 0) this.#routes.delete(owner);
-    const rules = [...this.#routes.values()]
-      .flat()
-      .map(({ condition, ...rule }) => ({ ...rule, toxic: condition, asks: condition.decide !== undefined }));
-    const applied = Promise.withResolvers<void>();
-    this.#applying.push(applied);
-    this.#order({ rules, masks });
-    await applied.promise;
+  /**
+   * Replaces the routes of one fault, and resolves when the program has applied them.
+   *
+   * @param faultId Any string that is unique to the fault.
+   * @param routes The new routes. An empty list removes the fault from the proxy.
+   * @param loopbackPrefixes The source addresses that the proxy uses (see `Configuration.masks` in ./proxy-program.ts).
+   *   The default is the value from the previous call.
+   * @throws FaultError if the program has ended or cannot apply the routes
+   */
+  async set(
+    faultId: string,
+    routes: readonly Route[],
+    loopbackPrefixes = this.#loopbackPrefixes,
+  ): Promise<void> {
+    if (this.#hasProgramEnded) throw new FaultError('the proxy has ended');
+    this.#loopbackPrefixes = loopbackPrefixes;
+
+    // Different faults may use the same route id, so the fault's id becomes part of it.
+    const uniqueRoutes = routes.map((route) => ({ ...route, id: `${faultId} ${route.id}` }));
+    if (uniqueRoutes.length === 0) this.#routesByFaultId.delete(faultId);
+    else this.#routesByFaultId.set(faultId, uniqueRoutes);
+
+    const rules = this.#listAllRoutes().map(toRule);
+    const confirmation = Promise.withResolvers<void>();
+    this.#pendingConfirmations.push(confirmation);
+    this.#sendCommand({ rules, masks: loopbackPrefixes });
+    await confirmation.promise;
   }
 
-  async #heard(report: Report): Promise<void> {
-    if ('hit' in report) this.#conditionOf(report.hit)?.hit?.();
-    if ('ask' in report) {
-      const action = (await this.#conditionOf(report.rule)?.decide?.(report.request)) ?? null;
-      this.#order({ answer: report.ask, action });
+  async #handleReport(report: Report): Promise<void> {
+    // The program reports that a condition has affected the traffic.
+    if ('hit' in report) {
+      const condition = this.#findCondition(report.hit);
+      condition?.hit?.();
     }
-    if (!('applied' in report)) return;
-    const applied = this.#applying.shift();
-    if (report.error === undefined) applied?.resolve();
-    else applied?.reject(new FaultError(`the proxy: ${report.error}`));
+
+    // The program needs a decision about a client's request. If the route is gone, the request passes.
+    if ('ask' in report) {
+      const decisionId = report.ask;
+      const condition = this.#findCondition(report.rule);
+      const action = await condition?.decide?.(report.request);
+      this.#sendCommand({ answer: decisionId, action: action ?? null });
+    }
+
+    // The program has processed the oldest unconfirmed configuration.
+    if ('applied' in report) {
+      const confirmation = this.#pendingConfirmations.shift();
+      if (report.error === undefined) confirmation?.resolve();
+      else confirmation?.reject(new FaultError(`the proxy: ${report.error}`));
+    }
   }
 
-  #conditionOf(id: string): LinkCondition | undefined {
-    return [...this.#routes.values()].flat().find((route) => route.id === id)?.condition;
+  #handleProgramEnd(): void {
+    this.#hasProgramEnded = true;
+    const confirmations = this.#pendingConfirmations.splice(0);
+    for (const confirmation of confirmations) confirmation.reject(new FaultError('the proxy has ended'));
   }
 
-  #order(order: Order): void {
-    this.#input.write(`${JSON.stringify(order)}\n`);
+  #listAllRoutes(): readonly Route[] {
+    return [...this.#routesByFaultId.values()].flat();
   }
+
+  #findCondition(routeId: string): LinkCondition | undefined {
+    return this.#listAllRoutes().find((route) => route.id === routeId)?.condition;
+  }
+
+  #sendCommand(command: Order): void {
+    this.#programInput.write(`${JSON.stringify(command)}\n`);
+  }
+}
+
+/** Converts a route to the form that the program gets. `JSON.stringify` later drops the condition's callbacks. */
+function toRule(route: Route): Rule {
+  const { condition, ...otherFields } = route;
+  const needsDecisions = condition.decide !== undefined;
+  return { ...otherFields, toxic: condition, asks: needsDecisions };
 }

@@ -1,7 +1,10 @@
 /**
- * Makes TCP ports of a container available on the lab's loopback, where the engine does not do so. All connections
- * share one stream of the engine's API, which works wherever the engine is. HTTP/2 multiplexes them, and
- * ./tunnel-server.cjs connects each one to its port.
+ * Makes TCP ports of a container available on the lab's loopback interface, for the cases in which the Docker engine
+ * does not publish them there, such as an engine on another host.
+ *
+ * The tunnel server (./tunnel-server.cjs) runs in the container's network namespace. The lab reaches that process
+ * through its standard input and output, which the engine's API provides wherever the engine runs. HTTP/2 multiplexes
+ * all connections over these streams, and the server connects each of them to its port.
  */
 import { on, once } from 'node:events';
 import { readFileSync } from 'node:fs';
@@ -16,125 +19,157 @@ export interface ServerStreams {
   readonly output: Readable;
 }
 
-/** The memory in MB that one session may use for the data of all its connections. Node's default is 10. */
+/** The memory in MB that one HTTP/2 session may use for the data of all its connections. Node's default is 10. */
 const SESSION_MEMORY_MB = 1_000;
 
-/** Connections that may wait to be accepted. With Node's default of 511, a burst from a load test was reset. */
-const BACKLOG = 4_096;
+/** How many connections may wait to be accepted. With Node's default of 511, a burst from a load test causes resets. */
+const LISTEN_BACKLOG = 4_096;
 
+/** Returns the arguments with which `node` runs the tunnel server. */
 export function getTunnelServerArguments(): readonly string[] {
-  // Threads count for the process limit of a side container.
-  return [
-    '--v8-pool-size=1',
-    '--eval',
-    readFileSync(new URL('./tunnel-server.cjs', import.meta.url), 'utf8'),
-  ];
+  const serverSource = readFileSync(new URL('./tunnel-server.cjs', import.meta.url), 'utf8');
+  // V8 gets only one worker thread, because threads count towards the process limit of the container.
+  return ['--v8-pool-size=1', '--eval', serverSource];
 }
 
 /**
- * Like the engine's own proxy for published ports, a tunnel accepts a connection even if nobody listens at its
- * destination, and then resets it.
+ * Forwards local ports through one tunnel server. Like the engine's own proxy for published ports, a tunnel accepts a
+ * connection even if nothing listens at the destination, and then resets the connection.
  */
 export class Tunnel {
   readonly #startServer: () => Promise<ServerStreams>;
-  readonly #listenersByPort = new Map<number, net.Server>();
-  readonly #sockets = new Set<net.Socket>();
-  #session: Promise<http2.ClientHttp2Session> | null = null;
+  readonly #listenersByDestinationPort = new Map<number, net.Server>();
+  readonly #openSockets = new Set<net.Socket>();
+  /** The HTTP/2 session with the tunnel server, or null if the next connection must start a server. */
+  #pendingSession: Promise<http2.ClientHttp2Session> | null = null;
 
-  /** @param startServer is called for the first connection, and again if the server has ended */
+  /**
+   * Creates a tunnel that does not forward any port yet.
+   *
+   * @param startServer Starts the tunnel server. It is called for the first connection, and again if the server has
+   *   ended.
+   */
   constructor(startServer: () => Promise<ServerStreams>) {
     this.#startServer = startServer;
   }
 
-  /** Opens a local port that leads to this destination, as the server sees it. */
+  /** Opens a local port whose connections are forwarded to `destination`, an address in the tunnel server's network. */
   async forward(destination: Endpoint): Promise<void> {
     const listener = net.createServer({ allowHalfOpen: true, noDelay: true }, (socket) => {
-      this.#relay(socket, destination).catch(() => reset(socket));
+      this.#relayConnection(socket, destination).catch(() => resetSocket(socket));
     });
-    this.#listenersByPort.set(destination.port, listener);
-    await once(listener.listen(0, '127.0.0.1', BACKLOG), 'listening');
+    this.#listenersByDestinationPort.set(destination.port, listener);
+
+    listener.listen(0, '127.0.0.1', LISTEN_BACKLOG);
+    await once(listener, 'listening');
   }
 
-  /** @param port of a destination. @returns the local end, or undefined if that port is not forwarded */
-  findEndpoint(port: number): Endpoint | undefined {
-    const address = this.#listenersByPort.get(port)?.address() as net.AddressInfo | null | undefined;
+  /** Returns the local address that leads to a destination port, or undefined if that port is not forwarded. */
+  findEndpoint(destinationPort: number): Endpoint | undefined {
+    const listener = this.#listenersByDestinationPort.get(destinationPort);
+    const address = listener?.address() as net.AddressInfo | null | undefined;
     return address ? { host: address.address, port: address.port } : undefined;
   }
 
   /** Closes the local ports, and resets the connections that are still open. */
   close(): void {
-    for (const listener of this.#listenersByPort.values()) listener.close();
-    for (const socket of this.#sockets) reset(socket);
-    this.#session?.then((session) => session.destroy()).catch(() => undefined);
+    for (const listener of this.#listenersByDestinationPort.values()) listener.close();
+    for (const socket of this.#openSockets) resetSocket(socket);
+    this.#pendingSession?.then((session) => session.destroy()).catch(() => undefined);
   }
 
-  async #relay(socket: net.Socket, { host, port }: Endpoint): Promise<void> {
-    this.#sockets.add(socket);
-    socket.on('error', () => undefined).on('close', () => this.#sockets.delete(socket));
+  /** Forwards one local connection through a new HTTP/2 stream. */
+  async #relayConnection(socket: net.Socket, { host, port }: Endpoint): Promise<void> {
+    this.#openSockets.add(socket);
+    // This handler ignores errors while the session is still opening.
+    socket.on('error', () => undefined);
+    socket.on('close', () => this.#openSockets.delete(socket));
 
-    this.#session ??= this.#openSession();
-    const session = await this.#session;
+    this.#pendingSession ??= this.#openSession();
+    const session = await this.#pendingSession;
     if (socket.destroyed) return;
 
     const stream = session.request({ ':method': 'CONNECT', ':authority': `${host}:${port}` });
+    const wasStreamReset = (): boolean => Boolean(stream.rstCode);
     socket.on('error', (error) => stream.destroy(error));
-    stream.on('error', () => reset(socket));
-    // Node also ends the data of a stream whose session is lost. That must not look like a complete response.
-    stream.on('end', () => (stream.rstCode ? reset(socket) : socket.end()));
-    stream.on('close', () => {
-      if (stream.rstCode || !stream.readableEnded) reset(socket);
+    stream.on('error', () => resetSocket(socket));
+    stream.on('end', () => {
+      // Node also emits this event if the session is lost. The client must not mistake that for a complete response.
+      if (wasStreamReset()) resetSocket(socket);
+      else socket.end();
     });
-    socket.pipe(stream).pipe(socket, { end: false });
+    stream.on('close', () => {
+      if (wasStreamReset() || !stream.readableEnded) resetSocket(socket);
+    });
+
+    socket.pipe(stream);
+    stream.pipe(socket, { end: false });
   }
 
   async #openSession(): Promise<http2.ClientHttp2Session> {
     try {
-      const transport = await toSocket(await this.#startServer());
+      const serverStreams = await this.#startServer();
+      const transport = await bridgeToSocket(serverStreams);
       const session = http2.connect('http://tunnel', {
         createConnection: () => transport,
         maxSessionMemory: SESSION_MEMORY_MB,
       });
-      return session.on('error', () => undefined).on('close', () => (this.#session = null));
+
+      // Each stream handles the errors of the session, and the next connection opens a new session.
+      session.on('error', () => undefined);
+      session.on('close', () => {
+        this.#pendingSession = null;
+      });
+      return session;
     } catch (error) {
-      this.#session = null;
+      this.#pendingSession = null;
       throw error;
     }
   }
 }
 
 /**
- * Connects the streams to a real socket. Node's HTTP/2 also accepts other streams, but then fails an internal assertion
- * if they close during a write.
+ * Returns a real TCP socket whose other end is connected to the tunnel server's streams. Node's HTTP/2 client also
+ * accepts other kinds of streams, but fails an internal assertion if such a stream closes during a write.
  */
-async function toSocket({ input, output }: ServerStreams): Promise<net.Socket> {
+async function bridgeToSocket(serverStreams: ServerStreams): Promise<net.Socket> {
   const listener = net.createServer({ noDelay: true });
-  await once(listener.listen(0, '127.0.0.1'), 'listening');
-  const connections = on(listener, 'connection') as AsyncIterable<[net.Socket]>;
+  listener.listen(0, '127.0.0.1');
+  await once(listener, 'listening');
+  const connectionEvents = on(listener, 'connection') as AsyncIterable<[net.Socket]>;
+
   try {
     const { port } = listener.address() as net.AddressInfo;
-    const near = net.connect({ host: '127.0.0.1', port, noDelay: true });
-    await once(near, 'connect');
+    const clientSocket = net.connect({ host: '127.0.0.1', port, noDelay: true });
+    await once(clientSocket, 'connect');
 
-    for await (const [far] of connections) {
-      // Another program on this machine may have connected first.
-      if (far.remotePort !== near.localPort) {
-        far.destroy();
-        continue;
+    for await (const [acceptedSocket] of connectionEvents) {
+      if (acceptedSocket.remotePort === clientSocket.localPort) {
+        connectSocketToStreams(acceptedSocket, serverStreams);
+        break;
       }
-      input.on('error', () => far.destroy());
-      output.on('close', () => far.destroy());
-      far.on('error', () => undefined).on('close', () => input.destroy());
-      output.pipe(far).pipe(input);
-      break;
+      // Another program on this machine has connected first.
+      acceptedSocket.destroy();
     }
-    return near;
+    return clientSocket;
   } finally {
     listener.close();
   }
 }
 
-/** A socket that has already sent its end cannot be reset any more. */
-function reset(socket: net.Socket): void {
+/** Copies data in both directions between a socket and the server's streams, and closes each side with the other. */
+function connectSocketToStreams(socket: net.Socket, { input, output }: ServerStreams): void {
+  input.on('error', () => socket.destroy());
+  output.on('close', () => socket.destroy());
+  socket.on('error', () => undefined);
+  socket.on('close', () => input.destroy());
+
+  output.pipe(socket);
+  socket.pipe(input);
+}
+
+/** Resets a connection. A socket that has already sent its FIN cannot be reset any more, so it is only destroyed. */
+function resetSocket(socket: net.Socket): void {
   if (socket.writableEnded) socket.destroy();
   else if (!socket.destroyed) socket.resetAndDestroy();
 }

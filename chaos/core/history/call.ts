@@ -1,89 +1,134 @@
-/** A call is an invocation together with its completion, which is the next operation of the same process. */
+/**
+ * Lets checkers read a history as calls instead of single operations (./op.ts). A call is a client's invocation
+ * together with its completion, which is the next operation of the same client.
+ */
 import { z } from 'zod';
 import { fits, HistoryUnreadableError } from './op.ts';
 import type { Op } from './op.ts';
 
+/** A call has succeeded (`ok`), has certainly had no effect (`fail`), or has an unknown outcome (`info`). */
 export type CallOutcome = Exclude<Op['type'], 'invoke'>;
 
-export interface Call<Input = unknown, Output = unknown, Ending extends CallOutcome = CallOutcome> {
+/** One call of a client. Its times are in ms since the run began. */
+export interface Call<Input = unknown, Output = unknown, Outcome extends CallOutcome = CallOutcome> {
+  /** The number of the client that made the call. */
   readonly process: number;
+  /** The name of the called function, such as `store.write`. */
   readonly f: string;
-  /** '': none */
+  /** The node that the client called, or an empty string if the call names no node. */
   readonly node: string;
-  /** the value of the invocation */
+  /** The value of the invocation. */
   readonly input: Input;
-  /** the value of the completion; null without one */
+  /** The value of the completion, or null if the call has no completion. */
   readonly output: Output;
-  readonly outcome: Ending;
+  readonly outcome: Outcome;
   readonly error?: string | undefined;
   readonly invokedAt: number;
-  /** Infinity: it has no completion */
+  /** The time of the completion, or Infinity if the call has no completion. */
   readonly endedAt: number;
 }
 
-/** Pairs the operations of a history into calls. It keeps only those that are open. */
+/** Pairs the operations of a history into calls. The tracker stores a call only until the call completes. */
 export class CallTracker {
-  readonly #open = new Map<number, Call>();
+  readonly #openCallsByProcess = new Map<number, Call>();
 
-  /** the calls without a completion so far */
+  /** The calls that have no completion so far. */
   get open(): readonly Call[] {
-    return [...this.#open.values()];
+    return [...this.#openCallsByProcess.values()];
   }
 
-  /** @returns the call that this operation completes. @throws HistoryUnreadableError if a process has two open */
-  add({ process, type, f, value, time, node = '', error }: Op): Call | null {
-    if (typeof process !== 'number') return null;
-    const open = this.#open.get(process);
-    if (open !== undefined && (type === 'invoke' || f !== open.f))
-      throw new HistoryUnreadableError(`process ${process} has two calls open at ${time} ms`);
+  /**
+   * Reads the next operation of the history.
+   *
+   * @returns the call that this operation completes, or null if it completes no call
+   * @throws HistoryUnreadableError if a client has two calls open at once
+   */
+  add(op: Op): Call | null {
+    const { process, type, f, value, time, node = '', error } = op;
+    const isClientOperation = typeof process === 'number';
+    if (!isClientOperation) return null;
+
+    const openCall = this.#openCallsByProcess.get(process);
+    const isSecondCall = openCall !== undefined && (type === 'invoke' || f !== openCall.f);
+    if (isSecondCall) throw new HistoryUnreadableError(`process ${process} has two calls open at ${time} ms`);
+
     if (type === 'invoke') {
-      const unended = { output: null, outcome: 'info', endedAt: Infinity } as const;
-      this.#open.set(process, { process, f, node, input: value, invokedAt: time, ...unended });
+      this.#openCallsByProcess.set(process, {
+        process,
+        f,
+        node,
+        input: value,
+        invokedAt: time,
+        output: null,
+        outcome: 'info',
+        endedAt: Infinity,
+      });
       return null;
     }
-    this.#open.delete(process);
-    return open === undefined ? null : { ...open, output: value, outcome: type, error, endedAt: time };
+
+    this.#openCallsByProcess.delete(process);
+    if (openCall === undefined) return null;
+    return { ...openCall, output: value, outcome: type, error, endedAt: time };
   }
 
-  /** Ends the calls that are still open. Their outcome is `info`. */
+  /** Removes and returns the calls that are still open at the end of the history. Their outcome is `info`. */
   close(): readonly Call[] {
-    const unended = this.open;
-    this.#open.clear();
-    return unended;
+    const incompleteCalls = this.open;
+    this.#openCallsByProcess.clear();
+    return incompleteCalls;
   }
 }
 
-/** The calls with one `f`. `Failure` is the output of a `fail` or an `info`. */
+/** Recognises the calls of one function. `Failure` is the output of a call whose outcome is `fail` or `info`. */
 export interface CallType<Input, Output, Failure = null> {
+  /** The name of the function. */
   readonly f: string;
-  /** @throws HistoryUnreadableError if it is one, but does not fit the schemas */
+  /**
+   * Returns whether the call is a call of this function.
+   *
+   * @throws HistoryUnreadableError if the name matches, but the input or the output does not match its schema
+   */
   is(call: Call | null): call is Call<Input, Output, 'ok'> | Call<Input, Failure | null, 'fail' | 'info'>;
 }
 
-export type InferCall<Type> = Type extends { is(call: Call | null): call is infer One extends Call }
-  ? One
+/** The type of the calls that a `CallType` recognises. */
+export type InferCall<Type> = Type extends { is(call: Call | null): call is infer MatchedCall extends Call }
+  ? MatchedCall
   : never;
 
+/**
+ * Declares a function that the clients of a workload call.
+ *
+ * @param f the name of the function in the history
+ * @param schemas the schemas of the input, of the output after a success, and of the output after any other outcome.
+ *   Without a `failure` schema, the output of an unsuccessful call must be null.
+ */
 export function defineCall<Input, Output, Failure = null>(
   f: string,
   schemas: { input: z.ZodType<Input>; output: z.ZodType<Output>; failure?: z.ZodType<Failure> },
 ): CallType<Input, Output, Failure> {
-  const { input, output } = schemas;
-  const failure = schemas.failure?.nullable() ?? z.null();
+  const { input: inputSchema, output: successSchema } = schemas;
+  const failureSchema = schemas.failure?.nullable() ?? z.null();
   return {
     f,
-    is: (call): call is InferCall<CallType<Input, Output, Failure>> =>
-      call?.f === f &&
-      fits(input, call.input, f) &&
-      fits(call.outcome === 'ok' ? output : failure, call.output, f),
+    is: (call): call is InferCall<CallType<Input, Output, Failure>> => {
+      if (call?.f !== f) return false;
+
+      const outputSchema = call.outcome === 'ok' ? successSchema : failureSchema;
+      fits(inputSchema, call.input, f);
+      fits(outputSchema, call.output, f);
+      return true;
+    },
   };
 }
 
-/** The inverse of `CallTracker`: the invocation, and the completion if there is one. */
+/** Converts a call back to its operations: the invocation, followed by the completion if the call has one. */
 export function opsOf(call: Call): readonly Op[] {
   const { process, f, input, output, outcome, error, invokedAt, endedAt } = call;
-  const node = call.node || undefined;
+  const node = call.node === '' ? undefined : call.node;
   const invocation: Op = { process, type: 'invoke', f, value: input, time: invokedAt, node };
   if (endedAt === Infinity) return [invocation];
-  return [invocation, { process, type: outcome, f, value: output, time: endedAt, node, error }];
+
+  const completion: Op = { process, type: outcome, f, value: output, time: endedAt, node, error };
+  return [invocation, completion];
 }

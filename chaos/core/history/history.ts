@@ -1,6 +1,10 @@
 /**
- * The history of a run while it is being written. Each operation goes to the file and to the listeners and is then
- * forgotten, so a run of hours needs no more memory than one of seconds.
+ * Records the history of a run: the calls of clients, the faults, and the observations of the lab. Each operation is
+ * passed to the listeners and written to a file, but is not kept in memory. A run of several hours therefore needs no
+ * more memory than a run of a few seconds.
+ *
+ * This folder defines the format of a history. Read ./op.ts next for a single operation, ./call.ts for the calls of
+ * clients, and ./events.ts for the events of the lab.
  */
 import { createWriteStream } from 'node:fs';
 import type { WriteStream } from 'node:fs';
@@ -11,47 +15,63 @@ import type { CallOutcome } from './call.ts';
 import { TRUSTED_VALUES } from './op.ts';
 import type { Op } from './op.ts';
 
-/** A call whose invocation is recorded. */
+/** A client's call whose invocation has been recorded, but whose completion has not. */
 export interface OpenCall {
   readonly invokedAt: number;
-  /** Call it once. @param value JSON. @returns the time that is recorded */
+  /**
+   * Records the completion. Call this function only once.
+   *
+   * @param value the output of the call, which must be serialisable as JSON
+   * @returns the recorded time of the completion
+   */
   readonly complete: (outcome: CallOutcome, value?: unknown, error?: string) => number;
 }
 
+/** A client whose last call has ended with a known outcome, so that its number can be used for another call. */
+interface IdleClient {
+  readonly process: number;
+  readonly idleSince: number;
+}
+
+/**
+ * The history of a run that is in progress. A time "on the history's clock" is in ms since the run began. A history
+ * identifies each client by a number, which it calls `process`.
+ */
 export class History {
   readonly #file: WriteStream | null;
-  #time: Time = MACHINE_TIME;
+  #clock: Time = MACHINE_TIME;
   readonly #listeners: ((op: Op) => void)[] = [];
-  #startedMonotonic = MACHINE_TIME.now();
-  #startedEpoch = MACHINE_TIME.epochMs();
-  /** by node: the processes without an open call, the longest idle first */
-  readonly #idle = new Map<string | undefined, { readonly process: number; readonly since: number }[]>();
-  #processes = 0;
+  #startMonotonicMs = MACHINE_TIME.now();
+  #startEpochMs = MACHINE_TIME.epochMs();
+  /** Each list begins with the client that has been idle for the longest time. */
+  readonly #idleClientsByNode = new Map<string | undefined, IdleClient[]>();
+  #clientCount = 0;
 
-  /** @param file null: lines go only to the listeners */
+  /** @param file the path of the file to create, or null to pass the operations only to the listeners */
   constructor(file: string | null) {
     this.#file = file === null ? null : createWriteStream(file, { flags: 'wx' });
   }
 
-  /** Switches to another clock; only before the first line. */
-  useClock(time: Time): void {
-    this.#time = time;
-    this.#startedMonotonic = time.now();
-    this.#startedEpoch = time.epochMs();
+  /** Switches to another clock, such as the simulator's, and restarts at time 0. Call this only as a run starts. */
+  useClock(clock: Time): void {
+    this.#clock = clock;
+    this.#startMonotonicMs = clock.now();
+    this.#startEpochMs = clock.epochMs();
   }
 
+  /** Returns the current time on the history's clock, rounded to 0.1 ms. */
   now(): number {
-    return tenths(this.#time.now() - this.#startedMonotonic);
+    return roundToTenths(this.#clock.now() - this.#startMonotonicMs);
   }
 
-  /** @param epochMs a time of the machine's clock, as a fault reports it */
+  /** Converts ms since the Unix epoch, which is how faults report their times, to a time on the history's clock. */
   fromEpochMs(epochMs: number): number {
-    return epochMs - this.#startedEpoch;
+    return epochMs - this.#startEpochMs;
   }
 
-  /** The inverse of `fromEpochMs`, in whole ms. */
-  toEpochMs(at: number): number {
-    return Math.round(at + this.#startedEpoch);
+  /** Converts a time on the history's clock to whole ms since the Unix epoch. */
+  toEpochMs(time: number): number {
+    return Math.round(time + this.#startEpochMs);
   }
 
   /** Calls the listener with every operation that is added from now on. */
@@ -59,38 +79,58 @@ export class History {
     this.#listeners.push(listener);
   }
 
-  /** Records the invocation of a client, on a process that has no open call and has never ended with `info`. */
+  /** Records the invocation of a call. The history chooses the number of the client that makes the call. */
   invoke({ f, value, node }: Pick<Op, 'f' | 'value' | 'node'>, time: number = this.now()): OpenCall {
-    const idle = this.#idle.get(node) ?? [];
-    this.#idle.set(node, idle);
-    const isFree = (idle[0]?.since ?? Infinity) < tenths(time);
-    const process = (isFree ? idle.shift()?.process : undefined) ?? this.#processes++;
+    const idleClients = this.#idleClientsByNode.get(node) ?? [];
+    this.#idleClientsByNode.set(node, idleClients);
+    const process = this.#allocateClient(idleClients, time);
+
     return {
       invokedAt: this.add({ process, type: 'invoke', f, value, node }, time),
-      complete: (type, output = null, error) => {
-        const since = this.add({ process, type, f, value: output, node, error });
-        if (type !== 'info') idle.push({ process, since });
-        return since;
+      complete: (outcome, output = null, error) => {
+        const completedAt = this.add({ process, type: outcome, f, value: output, node, error });
+        // A call with an unknown outcome may still take effect later, so its client never makes another call.
+        if (outcome !== 'info') idleClients.push({ process, idleSince: completedAt });
+        return completedAt;
       },
     };
   }
 
-  /** Records an event; clients use `invoke`. @returns the time that is recorded */
-  add(untimed: Omit<Op, 'time'>, time: number = this.now()): number {
-    const op = { ...untimed, time: tenths(time) };
+  /**
+   * Records an event. To record the call of a client, use `invoke` instead.
+   *
+   * @returns the recorded time, which is rounded to 0.1 ms
+   */
+  add(opWithoutTime: Omit<Op, 'time'>, time: number = this.now()): number {
+    const op = { ...opWithoutTime, time: roundToTenths(time) };
     if (typeof op.value === 'object' && op.value !== null) TRUSTED_VALUES.add(op.value);
+
     for (const listener of this.#listeners) listener(op);
     this.#file?.write(`${JSON.stringify(op)}\n`);
     return op.time;
   }
 
+  /** Writes the remaining operations and closes the file. */
   async close(): Promise<void> {
     if (this.#file === null || this.#file.closed) return;
     this.#file.end();
     await once(this.#file, 'close');
   }
+
+  /** Returns the number of a client that became idle before this time, or a new number if there is no such client. */
+  #allocateClient(idleClients: IdleClient[], time: number): number {
+    const longestIdleClient = idleClients[0];
+    if (longestIdleClient !== undefined && longestIdleClient.idleSince < roundToTenths(time)) {
+      idleClients.shift();
+      return longestIdleClient.process;
+    }
+
+    const newClientNumber = this.#clientCount;
+    this.#clientCount += 1;
+    return newClientNumber;
+  }
 }
 
-function tenths(ms: number): number {
+function roundToTenths(ms: number): number {
   return Math.round(ms * 10) / 10;
 }

@@ -1,32 +1,47 @@
 /**
- * An operation is one line of a history: something that a client, the nemesis or an observer did or saw. Checkers read
- * operations and nothing else. They stand in the order in which they were recorded, which may differ from their times.
+ * Defines an operation ("op"), which is one line in the history of a run. An operation records something that a
+ * client, the nemesis (which injects the faults) or an observer did or saw. Checkers evaluate a run from its operations
+ * alone. Operations appear in the order in which they were recorded, which may differ from the order of their times.
  *
- * The shape is the same for all workloads. Each workload declares the values of its own operations with `defineEvent`
- * and `defineCall`, whose guards check a value against its schema. So a history from anywhere is safe to judge.
+ * All operations have the same fields, which are named as in Jepsen. Each workload declares the values of its own
+ * operations with `defineEvent` and `defineCall`. These return type guards that validate a value against its schema,
+ * so it is safe to check a history from an untrusted source.
  *
  * @see https://github.com/jepsen-io/history
  */
 import { z } from 'zod';
 
 export interface Op<Value = unknown> {
-  /** A number is a client, which has one call open at a time. A name, such as `nemesis`, records only `info` events. */
+  /**
+   * The source of the operation. A number identifies a client, which has at most one call open at a time. A name, such
+   * as `nemesis`, identifies a source of events, whose operations all have the type `info`.
+   */
   readonly process: number | string;
-  /** `fail`: certainly not done. `info`: nobody knows, so its process makes no further call */
+  /**
+   * - `invoke`: A call begins.
+   * - `ok`: The call has succeeded.
+   * - `fail`: The call has certainly had no effect.
+   * - `info`: The outcome of the call is unknown, so its client makes no further call. Events also have this type.
+   */
   readonly type: 'invoke' | 'ok' | 'fail' | 'info';
-  /** of a client: `<workload>.<call>` */
+  /** The name of the called function or of the event. The name of a function has the form `<workload>.<call>`. */
   readonly f: string;
-  /** JSON */
+  /** The input or output of the call, or the data of the event. It must be serialisable as JSON. */
   readonly value: Value;
-  /** ms since the run began, on the lab's clock */
+  /** The time in ms since the run began, on the lab's clock. */
   readonly time: number;
+  /** The node that was called or observed. */
   readonly node?: string | undefined;
+  /** Why the call did not succeed. */
   readonly error?: string | undefined;
 }
 
 export const ShortText = z.string().max(100);
 export const LongText = z.string().max(20_000);
-/** A fault may begin a moment before the run, because it is timed by the wall clock. */
+/**
+ * A time in ms since the run began. It may be negative, because faults are timed by the wall clock, on which a fault
+ * can appear to begin shortly before the run.
+ */
 export const Timestamp = z.number().min(-60_000).max(1e9);
 
 export const Op: z.ZodType<Op> = z.strictObject({
@@ -44,48 +59,84 @@ export class HistoryUnreadableError extends Error {
   readonly code = 'history_unreadable';
 }
 
-/** The operations of one named process with one `f`. */
-export interface EventType<Value, Node extends [] | [node: string] = []> {
-  /** @returns it without a time, for `History.add` */
-  op(value: Value, ...node: Node): Omit<Event<Value, Node>, 'time'>;
-  /** @throws HistoryUnreadableError if it is one, but does not fit the schema */
-  readonly is: (op: Op) => op is Event<Value, Node>;
+/**
+ * Creates and recognises the events that have a certain source and name. `NodeArgument` is the list of arguments that
+ * follow the value when an event is created: the name of a node for events about a node, and nothing otherwise.
+ */
+export interface EventType<Value, NodeArgument extends [] | [node: string] = []> {
+  /** Creates an event of this type. The event has no time yet, because `History.add` supplies the time. */
+  op(value: Value, ...node: NodeArgument): Omit<EventOp<Value, NodeArgument>, 'time'>;
+  /**
+   * Returns whether the operation is an event of this type.
+   *
+   * @throws HistoryUnreadableError if the source and the name match, but the value does not match the schema
+   */
+  readonly is: (op: Op) => op is EventOp<Value, NodeArgument>;
 }
 
-type Event<Value, Node> = Node extends [] ? Op<Value> : NodeOp<Value>;
+type EventOp<Value, NodeArgument> = NodeArgument extends [] ? Op<Value> : NodeOp<Value>;
 
+/** An operation that always names a node. */
 interface NodeOp<Value> extends Op<Value> {
   readonly node: string;
 }
 
-export type InferOp<Type> = Type extends EventType<infer Value, infer Node> ? Event<Value, Node> : never;
+/** The type of the operations that an `EventType` recognises. */
+export type InferOp<Type> =
+  Type extends EventType<infer Value, infer NodeArgument> ? EventOp<Value, NodeArgument> : never;
 
+/**
+ * Declares a type of event.
+ *
+ * @param process the name of the source that records the events, such as `lab`
+ * @param f the name of the event
+ * @param schema the schema of the event's value
+ */
 export function defineEvent<Value>(process: string, f: string, schema: z.ZodType<Value>): EventType<Value> {
   return {
     op: (value) => ({ process, type: 'info', f, value }),
-    is: (op): op is Op<Value> => op.f === f && op.process === process && fits(schema, op.value, f),
+    is: (op): op is Op<Value> => {
+      if (op.f !== f || op.process !== process) return false;
+      fits(schema, op.value, f);
+      return true;
+    },
   };
 }
 
-/** For events that always name their node. */
+/** Declares a type of event that always names a node. The parameters are those of `defineEvent`. */
 export function defineNodeEvent<Value>(
   process: string,
   f: string,
   schema: z.ZodType<Value>,
 ): EventType<Value, [node: string]> {
-  const type = defineEvent(process, f, schema);
+  const eventType = defineEvent(process, f, schema);
   return {
-    op: (value, node) => ({ ...type.op(value), node }),
-    is: (op): op is NodeOp<Value> => type.is(op) && fits(ShortText, op.node, f),
+    op: (value, node) => ({ ...eventType.op(value), node }),
+    is: (op): op is NodeOp<Value> => {
+      if (!eventType.is(op)) return false;
+      fits(ShortText, op.node, f);
+      return true;
+    },
   };
 }
 
-/** Values that this process has recorded itself. A node's absurd answer must fail a checker, not end the lab. */
+/**
+ * The values that this program has recorded itself, as opposed to values read from a file. They are not validated,
+ * because a malformed response from a node must make a checker fail instead of crashing the lab.
+ */
 export const TRUSTED_VALUES = new WeakSet<object>();
 
-/** @throws HistoryUnreadableError */
-export function fits(schema: z.ZodType, value: unknown, f: string): true {
-  const [issue] = TRUSTED_VALUES.has(Object(value)) ? [] : (schema.safeParse(value).error?.issues ?? []);
-  if (issue === undefined) return true;
-  throw new HistoryUnreadableError(`invalid ${f}: ${issue.path.join('.')} ${issue.message}`);
+/**
+ * Validates a value of an operation, unless the value is one of the `TRUSTED_VALUES`.
+ *
+ * @param operationName the name of the call or event, for the error message
+ * @throws HistoryUnreadableError if the value does not match the schema
+ */
+export function fits(schema: z.ZodType, value: unknown, operationName: string): void {
+  const isTrusted = typeof value === 'object' && value !== null && TRUSTED_VALUES.has(value);
+  if (isTrusted) return;
+
+  const issue = schema.safeParse(value).error?.issues[0];
+  if (issue === undefined) return;
+  throw new HistoryUnreadableError(`invalid ${operationName}: ${issue.path.join('.')} ${issue.message}`);
 }

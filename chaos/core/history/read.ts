@@ -1,59 +1,79 @@
 /**
- * Reads a history from a file, line by line. It checks the shape of every operation and bounds its length, so that
- * large files need little memory and hostile ones are refused.
+ * Reads the history of a run from a file that has one JSON operation on each line. The reader streams the file,
+ * validates every operation and limits the length of a line. Large files therefore need little memory, and malicious
+ * files are refused.
  */
 import { createReadStream } from 'node:fs';
 import { HistoryUnreadableError, Op } from './op.ts';
 
-/** A page of 1000 entries with values of 4 KiB. */
-const LINE_BYTES_MAX = 4 * 1024 * 1024;
-/** A day of 200 lines a second. */
-const LINES_MAX = 20_000_000;
+/** This size is enough for a response that lists 1,000 entries with values of 4 KiB. */
+const MAX_LINE_BYTES = 4 * 1024 * 1024;
+/** This number is enough for a run that records 200 operations per second for a day. */
+const MAX_LINES = 20_000_000;
 const NEWLINE = 0x0a;
 
-/** Throws HistoryUnreadableError; file system errors pass through unchanged. */
+/**
+ * Yields the operations in the order of the file. Errors of the file system reach the caller unchanged.
+ *
+ * @throws HistoryUnreadableError if the file is not a valid history
+ */
 export async function* readHistory(file: string): AsyncGenerator<Op, void, undefined> {
-  let number = 0;
-  for await (const bytes of rows(createReadStream(file))) {
-    number += 1;
-    if (number > LINES_MAX) throw unreadable(number, `more than ${LINES_MAX} lines`);
-    yield parse(bytes, number);
+  let lineNumber = 0;
+  for await (const line of splitIntoLines(createReadStream(file))) {
+    lineNumber += 1;
+    if (lineNumber > MAX_LINES) throw createLineError(lineNumber, `more than ${MAX_LINES} lines`);
+    yield parseLine(line, lineNumber);
   }
 }
 
-function parse(bytes: Uint8Array, number: number): Op {
-  let found: unknown;
+function parseLine(line: Uint8Array, lineNumber: number): Op {
+  let json: unknown;
   try {
-    found = JSON.parse(new TextDecoder('utf-8', { fatal: true }).decode(bytes));
+    json = JSON.parse(new TextDecoder('utf-8', { fatal: true }).decode(line));
   } catch (error) {
-    throw unreadable(number, 'not JSON in UTF-8', { cause: error });
+    throw createLineError(lineNumber, 'not JSON in UTF-8', { cause: error });
   }
-  const parsed = Op.safeParse(found);
-  if (parsed.success) return parsed.data;
-  const [issue] = parsed.error.issues;
-  throw unreadable(number, `${issue?.path.join('.') ?? ''} ${issue?.message ?? 'no history'}`);
+
+  const result = Op.safeParse(json);
+  if (result.success) return result.data;
+
+  const [issue] = result.error.issues;
+  const fieldPath = issue?.path.join('.') ?? '';
+  throw createLineError(lineNumber, `${fieldPath} ${issue?.message ?? 'no history'}`);
 }
 
-function unreadable(line: number, what: string, options?: ErrorOptions): HistoryUnreadableError {
-  return new HistoryUnreadableError(`line ${line}: ${what}`, options);
+function createLineError(
+  lineNumber: number,
+  problem: string,
+  options?: ErrorOptions,
+): HistoryUnreadableError {
+  return new HistoryUnreadableError(`line ${lineNumber}: ${problem}`, options);
 }
 
-async function* rows(source: AsyncIterable<Buffer>): AsyncGenerator<Uint8Array, void, undefined> {
-  let pieces: Uint8Array[] = [];
-  let held = 0;
-  let number = 1;
+/** Yields each line of a byte stream without its newline. */
+async function* splitIntoLines(source: AsyncIterable<Buffer>): AsyncGenerator<Uint8Array, void, undefined> {
+  // A line may span several chunks. These pieces are the beginning of a line whose newline has not arrived yet.
+  let pendingPieces: Uint8Array[] = [];
+  let pendingBytes = 0;
+  let lineNumber = 1;
+
   for await (const chunk of source) {
-    let from = 0;
-    for (let end = chunk.indexOf(NEWLINE); end !== -1; end = chunk.indexOf(NEWLINE, from)) {
-      yield Buffer.concat([...pieces, chunk.subarray(from, end)]);
-      pieces = [];
-      held = 0;
-      from = end + 1;
-      number += 1;
+    let lineStart = 0;
+    let lineEnd = chunk.indexOf(NEWLINE);
+    while (lineEnd !== -1) {
+      yield Buffer.concat([...pendingPieces, chunk.subarray(lineStart, lineEnd)]);
+      pendingPieces = [];
+      pendingBytes = 0;
+      lineNumber += 1;
+      lineStart = lineEnd + 1;
+      lineEnd = chunk.indexOf(NEWLINE, lineStart);
     }
-    held += chunk.length - from;
-    if (held > LINE_BYTES_MAX) throw unreadable(number, `longer than ${LINE_BYTES_MAX} bytes`);
-    if (from < chunk.length) pieces.push(chunk.subarray(from));
+
+    pendingBytes += chunk.length - lineStart;
+    if (pendingBytes > MAX_LINE_BYTES)
+      throw createLineError(lineNumber, `longer than ${MAX_LINE_BYTES} bytes`);
+    if (lineStart < chunk.length) pendingPieces.push(chunk.subarray(lineStart));
   }
-  if (held > 0) throw unreadable(number, 'cut short: no final newline');
+
+  if (pendingBytes > 0) throw createLineError(lineNumber, 'cut short: no final newline');
 }

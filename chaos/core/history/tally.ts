@@ -1,17 +1,21 @@
-/** Counts the calls of clients by outcome, and counts faults. */
+/** Counts the faults and the completed client calls in the history of a run, for the summary in its results. */
 import { FAULT_EVENT } from './events.ts';
 import type { Op } from './op.ts';
 
 export class Tally {
-  readonly #faults = new Set<number>();
+  /** A fault has one event for each of its phases, so faults are counted by their distinct ids. */
+  readonly #faultIds = new Set<number>();
+  /** How many calls have succeeded (`ok`), have failed (`fail`), or have ended with an unknown outcome (`info`). */
   readonly counts = { ok: 0, fail: 0, info: 0 };
 
   get faults(): number {
-    return this.#faults.size;
+    return this.#faultIds.size;
   }
 
   add(op: Op): void {
-    if (FAULT_EVENT.is(op)) this.#faults.add(op.value.id);
-    if (typeof op.process === 'number' && op.type !== 'invoke') this.counts[op.type] += 1;
+    if (FAULT_EVENT.is(op)) this.#faultIds.add(op.value.id);
+
+    const isClientOperation = typeof op.process === 'number';
+    if (isClientOperation && op.type !== 'invoke') this.counts[op.type] += 1;
   }
 }

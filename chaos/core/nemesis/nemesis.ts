@@ -1,373 +1,605 @@
 /**
- * The nemesis injects faults, heals them, and awaits the recovery. It records each phase in the history, with the
- * proofs that a fault was in force and that it is gone. A scenario (./play.ts), a test, `explore` and the control room
- * differ only in when they call it.
+ * The nemesis (Jepsen's term) injects faults into a cluster, heals them, and waits until the system has recovered. It
+ * records each phase of a fault in the history of the run, along with two proofs: evidence that the fault took effect,
+ * and evidence that it is gone afterwards. Scenarios, users' tests, the `explore` command and the demo's web page all
+ * use the nemesis, and differ only in when they call it.
  *
- * A round begins with a step while none is open, and ends with a recovery when the last open step has ended. After the
- * first failure of the system or the lab, no step begins, and the faults in force are lifted.
+ * A step is a fault or an action, such as an operator's command. Overlapping steps form a round. A round begins when a
+ * step starts while no other step is in progress, and it ends with a recovery after its last step has ended. After the
+ * first failure of the system or of the lab, no further step begins, and the active faults are lifted (removed).
+ *
+ * In this folder, ./schedule.ts defines the steps as data, and ./schedule-runner.ts runs each step at its time.
  *
  * @see Jepsen, src/jepsen/nemesis.clj
  */
 import { NodeStartError } from '../cluster.ts';
+import type { FaultFacts } from '../fault-kind.ts';
 import { createEvidence, FaultError } from '../fault.ts';
-import type { Evidence } from '../fault.ts';
+import type { Evidence, Fault } from '../fault.ts';
 import { LimitExceededError, ScenarioUnsupportedError } from '../lab.ts';
 import type { RunContext } from '../lab.ts';
 import { errorMessage } from '../util/error-message.ts';
 import { poll } from '../util/poll.ts';
-import type { Action, WorkloadClients, FaultHold } from '../workload.ts';
+import type { Action, WorkloadClients, FaultHold, FaultWatch } from '../workload.ts';
 import { withLeader } from './schedule.ts';
 import type { ScheduledAction, ScheduledFault, ScheduledStep } from './schedule.ts';
 import type { InferOp } from '../history/op.ts';
 import { LAB_EVENTS, FAULT_EVENT } from '../history/events.ts';
 
 export interface NemesisOptions {
-  /** false: no proof probes the network between all nodes, which takes a second of processor time. Default true */
+  /**
+   * Whether a proof may probe the network between all pairs of nodes, which takes a second of processor time.
+   * Default: true.
+   */
   readonly probes?: boolean;
   /**
-   * How long a proof of a fault without a plan is repeated until it holds, in ms. A caller may heal at once, but a
-   * clock must drift, or enough packets must pass. 0: one try. Default 15,000, a guess
+   * How long the nemesis retries a failed proof of a fault that has no timing plan, in ms. The caller may heal such a
+   * fault at once, but some evidence takes time: a clock must drift, or enough packets must pass. With 0, each proof
+   * is tried once. Default: 15,000, which is a guess.
    */
   readonly proofLimitMs?: number;
   /**
-   * true: a failure does not abort `signal`, so the other faults stay in force and new ones may begin. A `heal` that
-   * threw may be called again. For a person at the controls, who gets no verdict. Default false
+   * Whether the nemesis continues after a failure. If so, a failure does not abort `signal`, the other faults stay
+   * active, new faults may begin, and a `heal` that has thrown may be called again. This is meant for interactive use,
+   * where no verdict is computed. Default: false.
    */
   readonly survivesFailures?: boolean;
-  /** gets all steps so far with their real times, so that the run can be replayed */
+  /** Receives all steps so far with their actual times whenever that list changes, so that the run can be replayed. */
   readonly onStepsRun?: (steps: readonly ScheduledStep[]) => void;
 }
 
-/** The times of a step, from a caller that knows its whole round. */
+/** Controls when a step begins and ends. Only a caller that knows all steps of a round in advance supplies a plan. */
 export interface StepTimingPlan {
   /** Resolves when the step may begin. */
   waitForStart(): Promise<void>;
+  /** Is called when the step has begun. Returns a function that waits for the step's planned duration to pass. */
   hold(begunAt: number): FaultHold;
-  /** see `Injection` */
+  /** Whether no other fault is close in time, so that any measured effect can be attributed to this step. */
   readonly isAlone: boolean;
 }
 
 export interface InjectedFault {
-  /** with the real leader in place of the planned one */
+  /** The step, with the actual leader of the cluster in place of the planned leader. */
   readonly step: ScheduledFault;
-  /** how the backend does it */
+  /** Describes how the backend implements the fault. */
   readonly means: string;
-  /** on the history's clock; null: the injection failed, and `heal` says why */
+  /**
+   * When the fault began, in ms since the start of the run. If the injection failed, it is null, and `heal` reports
+   * why.
+   */
   readonly begunAt: number | null;
-  /** What shows that it is in force now. Records nothing. */
+  /** Collects evidence that the fault is active now, without recording the evidence. */
   evidence(): Promise<Evidence>;
-  /** Proves the fault, lifts it, and checks that it is gone. A planned fault lasts for its time first. Idempotent. */
+  /**
+   * Proves that the fault is active, lifts it, and checks that it is gone. A fault with a timing plan first lasts for
+   * its planned duration. This method is idempotent.
+   */
   heal(): Promise<HealResult>;
 }
 
 export interface HealResult {
-  /** on the history's clock */
+  /** When the fault was lifted, in ms since the start of the run. */
   readonly liftedAt: number;
-  /** the checks of its proofs that do not hold; empty: it is proven */
+  /** Describes each check that failed in the two proofs. The list is empty if the fault is proven. */
   readonly doubts: readonly string[];
-  /** that it was in force; null: the step failed before the proof */
+  /** The evidence that the fault was active, or null if the step failed before that evidence was collected. */
   readonly inForce: Evidence | null;
+  /** The evidence that the fault is gone. */
   readonly gone: Evidence;
 }
 
-/** `healAgain` lifts the fault and checks that it is gone, after the step has failed. */
-type Begun = Omit<InjectedFault, 'heal'> & { readonly healAgain: () => Promise<HealResult> };
+type FaultPhase = InferOp<typeof FAULT_EVENT>['value']['phase'];
 
+/** Overlapping steps, and the recovery that follows them. */
 interface Round {
   readonly number: number;
-  /** resolves after the last recovery, with that time */
-  readonly started: Promise<number>;
-  readonly recovered: PromiseWithResolvers<void>;
-  /** resolves when the first step may begin */
-  steady?: Promise<void>;
-  steps: number;
-  open: number;
+  /** Resolves with the current time once the system has recovered from the previous round. */
+  readonly startTime: Promise<number>;
+  /** Resolves once the system has recovered from this round. */
+  readonly recovery: PromiseWithResolvers<void>;
+  /** Resolves when the first step may begin. The first step creates this promise, and all steps wait for it. */
+  preparation?: Promise<void>;
+  stepCount: number;
+  unfinishedStepCount: number;
+  /** The latest time at which a step of this round has ended. */
   healedAt: number;
 }
 
-const PROOF_EVERY_MS = 500;
-/** Every backend waits at most this long for a start. */
-const START_LIMIT_MS = 60_000;
+/** Connects a fault step, which runs in the background, with the caller of `inject`. */
+interface FaultControl {
+  readonly plan: StepTimingPlan | undefined;
+  /** Resolves when the caller wants the fault to be healed. A fault with a timing plan ignores this. */
+  readonly healRequest: Promise<void>;
+  /** Is called when the fault is active, or when its injection has failed. */
+  readonly onInjectionEnded: (execution: FaultExecution) => void;
+}
+
+/** The state of one fault step, from just before the injection until the fault is gone. */
+interface FaultExecution {
+  readonly round: Round;
+  readonly step: ScheduledFault;
+  readonly control: FaultControl;
+  readonly fault: Fault;
+  /** The description of the fault that each of its events repeats. */
+  readonly facts: FaultFacts;
+  readonly failedChecks: string[];
+  /** When the fault began, or null if it has not been injected. */
+  begunAt: number | null;
+  activeEvidence: Evidence | null;
+  /** Whether this step was the last of its round to end. The field is undefined until the step has ended. */
+  isLastInRound?: boolean;
+}
+
+interface FaultEndTimes {
+  /** When the fault stopped having an effect. */
+  readonly liftedAt: number;
+  /** When the step ended. */
+  readonly endedAt: number;
+}
+
+const PROOF_RETRY_INTERVAL_MS = 500;
+const DEFAULT_PROOF_LIMIT_MS = 15_000;
+/** Every backend waits at most this long for a node to start. */
+const NODE_START_LIMIT_MS = 60_000;
 
 export class Nemesis {
-  /** aborted at the first failure, or when the run is interrupted */
+  /** This signal is aborted at the first failure, or when the run is interrupted. */
   readonly signal: AbortSignal;
   readonly lab: RunContext;
-  readonly #clients: readonly WorkloadClients[];
+  readonly #workloads: readonly WorkloadClients[];
   readonly #options: NemesisOptions;
-  readonly #failing = new AbortController();
-  /** the steps that have not ended, each with what ends it */
-  readonly #running = new Map<Promise<unknown>, () => void>();
-  readonly #played = new Map<number, ScheduledStep>();
-  #round: Round | null = null;
+  readonly #failureController = new AbortController();
+  /** Maps each unfinished step or recovery to a function that requests its end. */
+  readonly #runningTasks = new Map<Promise<unknown>, () => void>();
+  /** The steps that `onStepsRun` receives, by their ids. */
+  readonly #reportedSteps = new Map<number, ScheduledStep>();
+  #currentRound: Round | null = null;
 
-  /** @param clients they watch each fault, and say when the system has recovered */
-  constructor(lab: RunContext, clients: readonly WorkloadClients[], options: NemesisOptions = {}) {
+  /** @param workloads the running workloads, which observe each fault and detect when the system has recovered */
+  constructor(lab: RunContext, workloads: readonly WorkloadClients[], options: NemesisOptions = {}) {
     this.lab = lab;
-    this.#clients = clients;
+    this.#workloads = workloads;
     this.#options = options;
-    this.signal = AbortSignal.any([lab.signal, this.#failing.signal]);
+    this.signal = AbortSignal.any([lab.signal, this.#failureController.signal]);
   }
 
-  /** Whether no step is open. The recovery may still be under way. */
+  /** Whether no step is in progress. The system may still be recovering. */
   get isIdle(): boolean {
-    return (this.#round?.open ?? 0) === 0;
+    return this.#currentRound === null || this.#currentRound.unfinishedStepCount === 0;
   }
 
-  /** @throws ScenarioUnsupportedError */
+  /** @throws ScenarioUnsupportedError if this cluster cannot run one of the steps */
   require(steps: readonly ScheduledStep[]): void {
     const reason = this.findUnsupportedReason(steps);
     if (reason !== null) throw new ScenarioUnsupportedError(reason);
   }
 
-  /** Why this cluster cannot play the steps; null: it can. */
+  /** Returns why this cluster cannot run the steps, or null if it can run them all. */
   findUnsupportedReason(steps: readonly ScheduledStep[]): string | null {
     const reasons = steps.map((step) =>
       step.do === 'fault'
         ? this.lab.faults.findUnsupportedReason(step.spec)
-        : this.#actionOf(step).unsupportedReason,
+        : this.#getAction(step).unsupportedReason,
     );
     return reasons.find((reason) => reason !== null) ?? null;
   }
 
   /**
-   * Resolves when the fault is in force. A fault that fails is recorded as unproven, and the run goes on.
-   * @param step its id must be new. Without a plan, the first step of a round begins `at` ms after the last recovery
-   * @throws ScenarioUnsupportedError, or the reason of `signal`
+   * Injects a fault, and resolves when the fault is active. If the injection fails, the fault is recorded as unproven,
+   * and the run continues.
+   *
+   * @param step the fault, with an id that no earlier step has used
+   * @param plan the timing of the step. Without a plan, the first step of a round begins `step.at` ms after the
+   *   previous recovery, and the fault lasts until it is healed.
+   * @throws ScenarioUnsupportedError if this cluster does not support the fault
+   * @throws the reason of `signal`, if that signal is aborted
    */
   async inject(step: ScheduledFault, plan?: StepTimingPlan): Promise<InjectedFault> {
     this.require([step]);
-    const healing = Promise.withResolvers<void>();
-    const begun = Promise.withResolvers<Begun>();
-    let healed = this.#track(
-      this.#play(this.#open(), step, plan, healing.promise, begun.resolve),
-      healing.resolve,
-    );
-    healed.catch(begun.reject);
-    const { healAgain, ...active } = await begun.promise;
+
+    // The whole step runs in the background. This method waits only until the injection has ended.
+    const healRequest = Promise.withResolvers<void>();
+    const injection = Promise.withResolvers<FaultExecution>();
+    const control = { plan, healRequest: healRequest.promise, onInjectionEnded: injection.resolve };
+    const round = this.#joinRound();
+    let healResult = this.#trackTask(this.#runFaultStep(round, step, control), healRequest.resolve);
+    healResult.catch(injection.reject);
+    const execution = await injection.promise;
+
+    // If the nemesis survives failures, each call of `heal` after the first one retries a failed healing.
     let mayRetry = false;
     const heal = (): Promise<HealResult> => {
-      healing.resolve();
-      if (mayRetry) healed = healed.catch(() => this.#track(healAgain()));
+      healRequest.resolve();
+      if (mayRetry) healResult = healResult.catch(() => this.#trackTask(this.#healAfterFailure(execution)));
       mayRetry = this.#options.survivesFailures === true;
-      return healed;
+      return healResult;
     };
-    return { ...active, heal };
+
+    const { fault, begunAt } = execution;
+    return {
+      step: execution.step,
+      means: fault.means,
+      evidence: () => fault.evidence({ probes: false }),
+      begunAt,
+      heal,
+    };
   }
 
-  /** Resolves when the action is over. @throws as `inject` */
-  perform(planned: ScheduledAction, plan: StepTimingPlan): Promise<void> {
-    const round = this.#open();
-    const performing = async (): Promise<void> => {
-      const step = await this.#begin(round, planned, plan);
-      await this.#actionOf(step).perform(plan.hold(this.lab.history.now()));
-      this.#close(round, this.lab.history.now());
-    };
-    return this.#track(performing());
+  /** Performs an action of a workload, and resolves when the action is over. It throws the same errors as `inject`. */
+  perform(plannedStep: ScheduledAction, plan: StepTimingPlan): Promise<void> {
+    const round = this.#joinRound();
+    return this.#trackTask(this.#runActionStep(round, plannedStep, plan));
   }
 
-  /** Waits until the system has recovered from the last round. Returns at once while a step is open. */
+  /** Waits until the system has recovered from the latest round. Returns at once if a step is still in progress. */
   async recover(): Promise<void> {
-    if (this.isIdle) await this.#round?.recovered.promise;
+    if (this.isIdle) await this.#currentRound?.recovery.promise;
   }
 
-  /** Heals all faults, and waits for the recovery. @throws the reason of `signal`, once all faults are lifted */
+  /**
+   * Heals all faults, and waits for the recovery.
+   *
+   * @throws the reason of `signal` if that signal is aborted, but only after all faults have been lifted
+   */
   async end(): Promise<void> {
-    // A run without faults still needs its recovery, which the checkers expect.
-    if (this.#round === null && !this.signal.aborted) this.#close(this.#open(), this.lab.history.now());
-    while (this.#running.size > 0) {
-      for (const end of this.#running.values()) end();
-      await Promise.allSettled(this.#running.keys());
+    // The checkers expect a recovery in every run, so a run without faults gets an empty round.
+    if (this.#currentRound === null && !this.signal.aborted) {
+      const emptyRound = this.#joinRound();
+      this.#endStep(emptyRound, this.lab.history.now());
+    }
+
+    while (this.#runningTasks.size > 0) {
+      for (const requestEnd of this.#runningTasks.values()) requestEnd();
+      await Promise.allSettled(this.#runningTasks.keys());
     }
     this.signal.throwIfAborted();
   }
 
-  async #play(
-    round: Round,
-    planned: ScheduledFault,
-    plan: StepTimingPlan | undefined,
-    healing: Promise<void>,
-    begun: (fault: Begun) => void,
-  ): Promise<HealResult> {
-    const { faults, history, progress } = this.lab;
-    const step = await this.#begin(round, planned, plan);
-    const { id, spec, holdMs } = step;
-    const fault = faults.createFault(spec);
-    const facts = faults.describe(spec);
-    const { nodes } = facts;
-    const mark = (phase: InferOp<typeof FAULT_EVENT>['value']['phase'], at = history.now()): number =>
-      history.add(FAULT_EVENT.op({ id, phase, ...facts }), at);
-    const doubts: string[] = [];
-    const record = (state: string, evidence: Evidence): void => {
-      doubts.push(...evidence.checks.flatMap(({ claim, holds }) => (holds ? [] : claim)));
-      this.lab.recordProof(`fault ${id}, ${fault.name}: ${state}`, evidence);
-    };
-    const isAlone = (): boolean => plan?.isAlone ?? round.steps === 1;
-    const mayProbe = (): boolean => isAlone() && this.#options.probes !== false;
-    let inForce: Evidence | null = null;
-    let isLast: boolean | undefined;
-    const finish = async (liftedAt: number, endedAt: number): Promise<HealResult> => {
-      isLast ??= this.#close(round, endedAt);
-      const isLate = isLast && this.#clients.some(({ checksHealLate }) => checksHealLate);
-      if (isLate) await round.recovered.promise.catch(() => undefined);
-      // Probes would disturb a recovery that is being measured.
-      const probes = (): boolean => mayProbe() && (!isLast || (isLate && round === this.#round));
-      const gone = await this.#prove(plan, () => fault.heal({ probes: probes() }));
-      mark('gone');
-      record('gone', gone);
-      return { liftedAt, doubts, inForce, gone };
-    };
-    const healAgain = async (): Promise<HealResult> => {
-      const at = mark('lifted', history.fromEpochMs(await fault.lift()));
-      return finish(at, at);
-    };
-    const active = { step, means: fault.means, evidence: () => fault.evidence({ probes: false }), healAgain };
-    progress(`#${id} ${fault.name}: ${fault.means}`);
-    const watches = await Promise.all(
-      this.#clients.map(async (one) => one.watch?.({ id, spec, nodes, holdMs, isAlone })),
-    );
+  async #runActionStep(round: Round, plannedStep: ScheduledAction, plan: StepTimingPlan): Promise<void> {
+    const { history } = this.lab;
+    const step = await this.#beginStep(round, plannedStep, plan);
+    await this.#getAction(step).perform(plan.hold(history.now()));
+    this.#endStep(round, history.now());
+  }
+
+  /** Runs a fault step from its beginning until the fault is gone, and handles the failures on the way. */
+  async #runFaultStep(round: Round, plannedStep: ScheduledFault, control: FaultControl): Promise<HealResult> {
+    const step = await this.#beginStep(round, plannedStep, control.plan);
+    const execution = this.#createExecution(round, step, control);
+    const { fault } = execution;
+
+    this.lab.progress(`#${step.id} ${fault.name}: ${fault.means}`);
+    const watches = await this.#startWatches(execution);
     this.signal.throwIfAborted();
-    // An injection that fails may have affected nodes from its start.
-    const injectingAt = history.now();
-    let begunAt: number | null = null;
-    let liftedAt: number;
-    let endedAt: number;
+
+    const injectionStartedAt = this.lab.history.now();
+    let endTimes: FaultEndTimes;
     try {
-      const injected = await blamed(fault.inject({ probes: mayProbe() }));
-      const since = (begunAt = mark('begun', history.fromEpochMs(injected.beganAt)));
-      const completeAt = mark('complete', history.fromEpochMs(injected.completeAt));
-      const hold = plan?.hold(since) ?? (() => healing.then(() => this.signal.throwIfAborted()));
-      begun({ ...active, begunAt });
-      await Promise.all(
-        watches.map(async (watch) => watch?.onActive?.({ begunAt: since, completeAt, hold })),
-      );
-      // The evidence is gathered while the fault lasts anyway, so that it does not lengthen an outage.
-      await hold(0.5);
-      inForce = await this.#prove(plan, () => blamed(fault.evidence({ probes: mayProbe() })));
-      if (!inForce.ok) mark('unproven');
-      record('in effect', inForce);
-      await hold();
-      const liftingAt = mark('lifting');
-      liftedAt = mark('lifted', history.fromEpochMs(await blamed(fault.lift())));
-      // A restarted node runs again long before its step ends.
-      endedAt = Math.max(liftedAt, liftingAt);
-      progress(`#${id} ${fault.name} healed`);
-      await Promise.all(watches.map(async (watch) => watch?.onHealed?.(liftedAt)));
+      endTimes = await this.#injectProveAndLift(execution, watches);
     } catch (error) {
-      if (error instanceof FaultError) {
-        // Play on: a violation that the other steps find still counts, though this run cannot pass any more.
-        if (begunAt === null) mark('begun', injectingAt);
-        mark('unproven');
-        record('in effect', createEvidence([{ claim: error.message, holds: false }], { count: 0, bytes: 0 }));
-      }
-      // The history then says `lifted` only if it is true.
-      if (this.#options.survivesFailures === true && begunAt !== null) return healAgain();
+      const wasInjected = execution.begunAt !== null;
+      if (error instanceof FaultError) this.#recordUnproven(execution, error, injectionStartedAt);
+
+      // In interactive use, the history must record the phase `lifted` only if lifting has really succeeded.
+      if (this.#options.survivesFailures === true && wasInjected) return this.#healAfterFailure(execution);
+
       const isLifted = await fault.lift().then(
         () => true,
         () => false,
       );
-      // While a fault stays in force, the system cannot be blamed for not recovering.
-      if (!(error instanceof FaultError) || (!isLifted && begunAt !== null)) throw error;
-      endedAt = liftedAt = mark('lifted');
-      begun({ ...active, begunAt });
+      // While a fault stays active, the system cannot be blamed for not recovering, so the run must end.
+      const isStillActive = wasInjected && !isLifted;
+      if (!(error instanceof FaultError) || isStillActive) throw error;
+
+      // This run can no longer pass. It continues anyway, because a violation that later steps find still counts.
+      const liftedAt = this.#recordPhase(execution, 'lifted');
+      endTimes = { liftedAt, endedAt: liftedAt };
+      control.onInjectionEnded(execution);
     }
-    if (plan === undefined)
-      this.#record(planned, round, injectingAt - (await round.started), endedAt - injectingAt);
-    return finish(liftedAt, endedAt);
+
+    // The times of a step without a plan are known only now.
+    if (control.plan === undefined) {
+      const roundStartedAt = await round.startTime;
+      const durationMs = endTimes.endedAt - injectionStartedAt;
+      this.#reportStep(plannedStep, round, injectionStartedAt - roundStartedAt, durationMs);
+    }
+    return this.#finishFaultStep(execution, endTimes);
   }
 
-  /** Joins the current round, or begins the next. */
-  #open(): Round {
-    const last = this.#round;
-    if (last !== null && last.open > 0)
-      return Object.assign(last, { open: last.open + 1, steps: last.steps + 1 });
-    const started = Promise.resolve(last?.recovered.promise).then(() => this.lab.history.now());
-    const recovered = Promise.withResolvers<void>();
-    // Failures reach the callers through their steps.
-    for (const promise of [started, recovered.promise]) promise.catch(() => undefined);
-    this.#round = { number: (last?.number ?? 0) + 1, started, recovered, steps: 1, open: 1, healedAt: 0 };
-    return this.#round;
-  }
-
-  /** Waits for the step's time. @returns the step with the real leader */
-  async #begin<S extends ScheduledStep>(
-    round: Round,
-    planned: S,
-    plan: StepTimingPlan | undefined,
-  ): Promise<S> {
-    const { cluster, time } = this.lab;
-    this.#record(planned, round, planned.at, planned.holdMs);
-    await round.started;
-    await plan?.waitForStart();
-    await (round.steady ??= (async () => {
-      if (plan === undefined) await time.wait(planned.at, this.signal);
-      for (const clients of this.#clients) await clients.beforeRound?.();
-    })());
-    this.signal.throwIfAborted();
-    const leader = planned.leader === undefined ? null : ((await cluster.findLeader?.()) ?? null);
-    return leader === null ? planned : (withLeader(planned, leader) as S);
-  }
-
-  /** Ends a step. After the last one of its round, the recovery begins. @returns whether it was the last */
-  #close(round: Round, at: number): boolean {
-    round.healedAt = Math.max(round.healedAt, at);
-    if ((round.open -= 1) > 0) return false;
-    const recover = async (): Promise<void> => {
-      const healedAt = Math.max(round.healedAt, await round.started);
-      this.lab.history.add(LAB_EVENTS.mark.op('healed'), healedAt);
-      for (const clients of this.#clients) await clients.recover?.(healedAt);
+  #createExecution(round: Round, step: ScheduledFault, control: FaultControl): FaultExecution {
+    const { faults } = this.lab;
+    return {
+      round,
+      step,
+      control,
+      fault: faults.createFault(step.spec),
+      facts: faults.describe(step.spec),
+      failedChecks: [],
+      begunAt: null,
+      activeEvidence: null,
     };
-    round.recovered.resolve(this.#track(recover()));
+  }
+
+  /** Notifies each workload that the fault is about to begin. A workload may return callbacks for the later phases. */
+  #startWatches(execution: FaultExecution): Promise<readonly (FaultWatch | undefined)[]> {
+    const { id, spec, holdMs } = execution.step;
+    const { nodes } = execution.facts;
+    const isAlone = (): boolean => isOnlyFault(execution);
+    return Promise.all(
+      this.#workloads.map(async (workload) => workload.watch?.({ id, spec, nodes, holdMs, isAlone })),
+    );
+  }
+
+  /** Injects the fault, proves that it is active, keeps it active for its duration, and lifts it. */
+  async #injectProveAndLift(
+    execution: FaultExecution,
+    watches: readonly (FaultWatch | undefined)[],
+  ): Promise<FaultEndTimes> {
+    const { history, progress } = this.lab;
+    const { step, fault, control } = execution;
+
+    const injectionTimes = await classifyErrors(fault.inject({ probes: this.#mayProbe(execution) }));
+    const begunAt = this.#recordPhase(execution, 'begun', history.fromEpochMs(injectionTimes.beganAt));
+    execution.begunAt = begunAt;
+    const completeAt = this.#recordPhase(
+      execution,
+      'complete',
+      history.fromEpochMs(injectionTimes.completeAt),
+    );
+
+    // A fault with a plan lasts for its planned duration. Any other fault lasts until the caller heals it.
+    const waitForHealRequest = (): Promise<void> =>
+      control.healRequest.then(() => this.signal.throwIfAborted());
+    const hold: FaultHold = control.plan?.hold(begunAt) ?? waitForHealRequest;
+    control.onInjectionEnded(execution);
+    await Promise.all(watches.map(async (watch) => watch?.onActive?.({ begunAt, completeAt, hold })));
+
+    // The evidence is collected after half of the duration, so that collecting it does not lengthen the outage.
+    await hold(0.5);
+    const collectEvidence = (): Promise<Evidence> =>
+      classifyErrors(fault.evidence({ probes: this.#mayProbe(execution) }));
+    const activeEvidence = await this.#prove(control.plan, collectEvidence);
+    execution.activeEvidence = activeEvidence;
+    if (!activeEvidence.ok) this.#recordPhase(execution, 'unproven');
+    this.#recordProof(execution, 'in effect', activeEvidence);
+    await hold();
+
+    const liftingStartedAt = this.#recordPhase(execution, 'lifting');
+    const liftedEpochMs = await classifyErrors(fault.lift());
+    const liftedAt = this.#recordPhase(execution, 'lifted', history.fromEpochMs(liftedEpochMs));
+    progress(`#${step.id} ${fault.name} healed`);
+    await Promise.all(watches.map(async (watch) => watch?.onHealed?.(liftedAt)));
+
+    // For a restart, `liftedAt` is the time when the node ran again, which can be long before the step ends.
+    return { liftedAt, endedAt: Math.max(liftedAt, liftingStartedAt) };
+  }
+
+  /** Lifts the fault of a step that has failed, and checks that the fault is gone. */
+  async #healAfterFailure(execution: FaultExecution): Promise<HealResult> {
+    const liftedEpochMs = await execution.fault.lift();
+    const liftedAt = this.#recordPhase(execution, 'lifted', this.lab.history.fromEpochMs(liftedEpochMs));
+    return this.#finishFaultStep(execution, { liftedAt, endedAt: liftedAt });
+  }
+
+  /** Ends the step of a lifted fault, and proves that the fault is gone. */
+  async #finishFaultStep(
+    execution: FaultExecution,
+    { liftedAt, endedAt }: FaultEndTimes,
+  ): Promise<HealResult> {
+    const { round, fault, control } = execution;
+    // A retried healing calls this method again, but the step must end only once.
+    execution.isLastInRound ??= this.#endStep(round, endedAt);
+    const { isLastInRound } = execution;
+
+    const checksAfterRecovery = isLastInRound && this.#workloads.some((workload) => workload.checksHealLate);
+    if (checksAfterRecovery) await round.recovery.promise.catch(() => undefined);
+
+    const collectEvidence = (): Promise<Evidence> => {
+      // Network probes would disturb a recovery that is being measured, or a later round.
+      const isBetweenRounds = checksAfterRecovery && round === this.#currentRound;
+      const areProbesHarmless = !isLastInRound || isBetweenRounds;
+      return fault.heal({ probes: this.#mayProbe(execution) && areProbesHarmless });
+    };
+    const goneEvidence = await this.#prove(control.plan, collectEvidence);
+    this.#recordPhase(execution, 'gone');
+    this.#recordProof(execution, 'gone', goneEvidence);
+
+    return {
+      liftedAt,
+      doubts: execution.failedChecks,
+      inForce: execution.activeEvidence,
+      gone: goneEvidence,
+    };
+  }
+
+  /** Returns whether a proof of this fault may probe the network. */
+  #mayProbe(execution: FaultExecution): boolean {
+    return isOnlyFault(execution) && this.#options.probes !== false;
+  }
+
+  /** Adds a phase of the fault to the history, and returns the recorded time. */
+  #recordPhase({ step, facts }: FaultExecution, phase: FaultPhase, time = this.lab.history.now()): number {
+    return this.lab.history.add(FAULT_EVENT.op({ id: step.id, phase, ...facts }), time);
+  }
+
+  #recordProof(execution: FaultExecution, provenState: string, evidence: Evidence): void {
+    const { step, fault, failedChecks } = execution;
+    for (const check of evidence.checks) {
+      if (!check.holds) failedChecks.push(check.claim);
+    }
+    this.lab.recordProof(`fault ${step.id}, ${fault.name}: ${provenState}`, evidence);
+  }
+
+  /** Records that an error prevented the lab from showing that the fault took effect. */
+  #recordUnproven(execution: FaultExecution, error: FaultError, injectionStartedAt: number): void {
+    // Even a failed injection may have affected some nodes from the moment it started.
+    if (execution.begunAt === null) this.#recordPhase(execution, 'begun', injectionStartedAt);
+    this.#recordPhase(execution, 'unproven');
+
+    const failedCheck = { claim: error.message, holds: false };
+    const droppedTraffic = { count: 0, bytes: 0 };
+    this.#recordProof(execution, 'in effect', createEvidence([failedCheck], droppedTraffic));
+  }
+
+  /** Adds a step to the current round. If all steps of that round have ended, the step begins a new round. */
+  #joinRound(): Round {
+    const latestRound = this.#currentRound;
+    if (latestRound !== null && latestRound.unfinishedStepCount > 0) {
+      latestRound.unfinishedStepCount += 1;
+      latestRound.stepCount += 1;
+      return latestRound;
+    }
+
+    const previousRecovery = Promise.resolve(latestRound?.recovery.promise);
+    const startTime = previousRecovery.then(() => this.lab.history.now());
+    const recovery = Promise.withResolvers<void>();
+    // Callers learn of a failure through their steps, so these promises must not cause unhandled rejections.
+    startTime.catch(() => undefined);
+    recovery.promise.catch(() => undefined);
+
+    this.#currentRound = {
+      number: (latestRound?.number ?? 0) + 1,
+      startTime,
+      recovery,
+      stepCount: 1,
+      unfinishedStepCount: 1,
+      healedAt: 0,
+    };
+    return this.#currentRound;
+  }
+
+  /** Waits until the step may begin. Returns the step with the actual leader in place of the planned leader. */
+  async #beginStep<Step extends ScheduledStep>(
+    round: Round,
+    plannedStep: Step,
+    plan: StepTimingPlan | undefined,
+  ): Promise<Step> {
+    this.#reportStep(plannedStep, round, plannedStep.at, plannedStep.holdMs);
+
+    await round.startTime;
+    await plan?.waitForStart();
+    round.preparation ??= this.#prepareRound(plannedStep, plan);
+    await round.preparation;
+    this.signal.throwIfAborted();
+
+    if (plannedStep.leader === undefined) return plannedStep;
+    const actualLeader = (await this.lab.cluster.findLeader?.()) ?? null;
+    return actualLeader === null ? plannedStep : (withLeader(plannedStep, actualLeader) as Step);
+  }
+
+  /** Waits for the start time of a first step that has no plan, and then until every workload is ready for a round. */
+  async #prepareRound(firstStep: ScheduledStep, plan: StepTimingPlan | undefined): Promise<void> {
+    if (plan === undefined) await this.lab.time.wait(firstStep.at, this.signal);
+    for (const workload of this.#workloads) await workload.beforeRound?.();
+  }
+
+  /**
+   * Ends a step. If no other step of the round is in progress, the recovery begins.
+   *
+   * @returns whether the step was the last of its round
+   */
+  #endStep(round: Round, endedAt: number): boolean {
+    round.healedAt = Math.max(round.healedAt, endedAt);
+    round.unfinishedStepCount -= 1;
+    if (round.unfinishedStepCount > 0) return false;
+
+    const recoveryTask = this.#trackTask(this.#runRecovery(round));
+    round.recovery.resolve(recoveryTask);
     return true;
   }
 
-  /** A planned fault gets one try, because a longer outage would count against the system. */
-  async #prove(plan: StepTimingPlan | undefined, collect: () => Promise<Evidence>): Promise<Evidence> {
-    const { proofLimitMs = 15_000 } = this.#options;
-    let last = await collect();
-    if (last.ok || plan !== undefined || proofLimitMs === 0) return last;
-    const patience = { everyMs: PROOF_EVERY_MS, budgetMs: proofLimitMs, signal: this.signal };
-    await poll(async () => (last = await collect()).ok || null, { ...patience, time: this.lab.time });
-    return last;
+  /** Records that all faults of the round are healed, and waits until the system serves every workload as before. */
+  async #runRecovery(round: Round): Promise<void> {
+    const healedAt = Math.max(round.healedAt, await round.startTime);
+    this.lab.history.add(LAB_EVENTS.mark.op('healed'), healedAt);
+    for (const workload of this.#workloads) await workload.recover?.(healedAt);
   }
 
-  #track<T>(work: Promise<T>, end = (): void => undefined): Promise<T> {
-    this.#running.set(work, end);
-    work
-      .catch((error: unknown) => {
-        if (this.#options.survivesFailures === true) return;
-        this.#failing.abort(error);
-        for (const endOther of this.#running.values()) endOther();
-      })
-      .finally(() => this.#running.delete(work));
-    return work;
-  }
+  /**
+   * Collects evidence until all its checks pass or the time is up, and returns the latest evidence. A fault with a
+   * timing plan gets only one try, because a longer outage would count against the system.
+   */
+  async #prove(
+    plan: StepTimingPlan | undefined,
+    collectEvidence: () => Promise<Evidence>,
+  ): Promise<Evidence> {
+    const { proofLimitMs = DEFAULT_PROOF_LIMIT_MS } = this.#options;
+    const mayRetry = plan === undefined && proofLimitMs !== 0;
+    let evidence = await collectEvidence();
+    if (evidence.ok || !mayRetry) return evidence;
 
-  #record(step: ScheduledStep, { number: round }: Round, at: number, holdMs: number): void {
-    if (this.#options.onStepsRun === undefined) return;
-    this.#played.set(step.id, {
-      ...step,
-      round,
-      at: Math.round(at),
-      holdMs: Math.max(0, Math.round(holdMs)),
+    const retryProof = async (): Promise<Evidence | null> => {
+      evidence = await collectEvidence();
+      return evidence.ok ? evidence : null;
+    };
+    await poll(retryProof, {
+      everyMs: PROOF_RETRY_INTERVAL_MS,
+      budgetMs: proofLimitMs,
+      signal: this.signal,
+      time: this.lab.time,
     });
-    this.#options.onStepsRun([...this.#played.values()]);
+    return evidence;
   }
 
-  #actionOf(step: ScheduledAction): Action {
-    const [action] = this.#clients.flatMap((clients) => clients.findAction?.(step) ?? []);
+  /**
+   * Registers a step or a recovery until it settles, so that `end` can wait for it. Returns the same promise.
+   *
+   * @param requestEnd makes the task end early, if it can
+   */
+  #trackTask<T>(task: Promise<T>, requestEnd = (): void => undefined): Promise<T> {
+    this.#runningTasks.set(task, requestEnd);
+    task
+      .catch((error: unknown) => this.#handleTaskFailure(error))
+      .finally(() => this.#runningTasks.delete(task));
+    return task;
+  }
+
+  #handleTaskFailure(error: unknown): void {
+    if (this.#options.survivesFailures === true) return;
+    this.#failureController.abort(error);
+    for (const requestEnd of this.#runningTasks.values()) requestEnd();
+  }
+
+  /**
+   * Stores the times of a step, and passes all steps so far to `onStepsRun`.
+   *
+   * @param startOffsetMs the time from the start of the round to the start of the step
+   */
+  #reportStep(step: ScheduledStep, round: Round, startOffsetMs: number, durationMs: number): void {
+    if (this.#options.onStepsRun === undefined) return;
+    this.#reportedSteps.set(step.id, {
+      ...step,
+      round: round.number,
+      at: Math.round(startOffsetMs),
+      holdMs: Math.max(0, Math.round(durationMs)),
+    });
+    this.#options.onStepsRun([...this.#reportedSteps.values()]);
+  }
+
+  /** @throws ScenarioUnsupportedError if no workload implements the step's action */
+  #getAction(step: ScheduledAction): Action {
+    const [action] = this.#workloads.flatMap((workload) => workload.findAction?.(step) ?? []);
     if (action === undefined) throw new ScenarioUnsupportedError(`this run has no step ${step.action}`);
     return action;
   }
 }
 
-/** A node that does not restart has failed. Any other error is the fault's own, and leaves the fault unproven. */
-async function blamed<T>(happening: Promise<T>): Promise<T> {
+/** Returns whether no other fault is close in time. Without a plan, that means that the round has only this step. */
+function isOnlyFault({ control, round }: FaultExecution): boolean {
+  return control.plan?.isAlone ?? round.stepCount === 1;
+}
+
+/**
+ * Waits for an operation on a fault, and converts its error according to the cause. A node that does not restart is a
+ * failure of the system, and becomes a LimitExceededError. Any other error becomes a FaultError, which only leaves the
+ * fault unproven.
+ */
+async function classifyErrors<T>(faultOperation: Promise<T>): Promise<T> {
   try {
-    return await happening;
+    return await faultOperation;
   } catch (error) {
     if (error instanceof NodeStartError)
-      throw new LimitExceededError(`${error.node} to restart`, START_LIMIT_MS, error.message);
+      throw new LimitExceededError(`${error.node} to restart`, NODE_START_LIMIT_MS, error.message);
     if (error instanceof FaultError) throw error;
     throw new FaultError(errorMessage(error), { cause: error });
   }

@@ -1,98 +1,178 @@
-/** Plays the steps of a schedule with the nemesis: each at its time, round after round. */
+/**
+ * Runs the steps of a schedule with the nemesis, which injects and heals the faults. The steps are grouped into rounds.
+ * Each step of a round begins at its planned time, and the system must recover before the next round begins.
+ */
 import { LAB_EVENTS } from '../history/events.ts';
 import { ScenarioUnsupportedError } from '../lab.ts';
 import type { WorkloadClients, FaultHold } from '../workload.ts';
 import type { Nemesis, StepTimingPlan } from './nemesis.ts';
 import { endOf, roundsOf } from './schedule.ts';
-import type { Schedule, ScheduledStep } from './schedule.ts';
+import type { Chapter, Schedule, ScheduledStep } from './schedule.ts';
 
-const LOOK_MS = 250;
-/** The effects of a fault last this much longer. Within this time of another fault, nothing is probed or measured. */
+/** How often a waiting step checks whether the run has been aborted. */
+const ABORT_CHECK_INTERVAL_MS = 250;
+/**
+ * How long the effects of a fault last after the fault has ended. If two faults are closer than this, the lab neither
+ * probes the network nor measures times for them.
+ */
 const AFTERMATH_MS = 3_000;
 
-/** Resolves when every fault is gone and the system has recovered. @throws as `Nemesis.inject` */
+interface ChapterWithSteps {
+  readonly chapter: Chapter;
+  readonly steps: readonly ScheduledStep[];
+}
+
+/**
+ * Runs the steps, and resolves when every fault is gone and the system has recovered.
+ *
+ * @throws the same errors as `Nemesis.inject`
+ */
 export async function play(nemesis: Nemesis, steps: readonly ScheduledStep[]): Promise<void> {
   nemesis.require(steps);
-  for (const round of roundsOf({ steps })) {
+  for (const roundSteps of roundsOf({ steps })) {
     await nemesis.recover();
-    await playRound(nemesis, round);
+    await new RoundRunner(nemesis, roundSteps).run();
   }
   await nemesis.recover();
 }
 
-/** Plays each chapter that the cluster supports. @throws as `play`; ScenarioUnsupportedError if it supports none */
+/**
+ * Runs a schedule that consists of chapters, which are scenarios that share one cluster. A chapter that the cluster
+ * does not support is skipped.
+ *
+ * @throws ScenarioUnsupportedError if the cluster supports none of the chapters
+ * @throws the same errors as `Nemesis.inject`
+ */
 export async function playChapters(
   nemesis: Nemesis,
-  clients: readonly WorkloadClients[],
-  { chapters = [], steps }: Schedule,
+  workloads: readonly WorkloadClients[],
+  schedule: Schedule,
 ): Promise<void> {
   const { history, progress } = nemesis.lab;
-  const planned = chapters.flatMap((chapter) => {
-    const own = steps.filter((step) => step.chapter === chapter.name);
-    const skipped = chapter.skipped ?? nemesis.findUnsupportedReason(own) ?? undefined;
-    // Shrinking may have left a chapter without steps.
-    return own.length === 0 && skipped === undefined ? [] : { chapter: { ...chapter, skipped }, own };
-  });
-  const [why] = planned.map(({ chapter }) => chapter.skipped);
-  if (why !== undefined && planned.every(({ chapter }) => chapter.skipped !== undefined))
-    throw new ScenarioUnsupportedError(why);
-  for (const [i, { chapter, own }] of planned.entries()) {
-    const { settings: _, ...told } = chapter;
-    history.add(LAB_EVENTS.chapter.op(told));
-    progress(`chapter ${i + 1}/${planned.length} ${told.name}${told.skipped ? ' is skipped' : ''}`);
-    if (told.skipped === undefined) {
-      for (const one of clients) await one.beginChapter?.(chapter);
-      await play(nemesis, own);
-      for (const one of clients.toReversed()) await one.endChapter?.();
+  const chapters = planChapters(nemesis, schedule);
+
+  const areAllSkipped = chapters.every(({ chapter }) => chapter.skipped !== undefined);
+  const firstSkipReason = chapters[0]?.chapter.skipped;
+  if (areAllSkipped && firstSkipReason !== undefined) throw new ScenarioUnsupportedError(firstSkipReason);
+
+  for (const [index, { chapter, steps }] of chapters.entries()) {
+    const { settings: _settings, ...chapterWithoutSettings } = chapter;
+    history.add(LAB_EVENTS.chapter.op(chapterWithoutSettings));
+    const skipNote = chapter.skipped ? ' is skipped' : '';
+    progress(`chapter ${index + 1}/${chapters.length} ${chapter.name}${skipNote}`);
+
+    if (chapter.skipped === undefined) {
+      for (const workload of workloads) await workload.beginChapter?.(chapter);
+      await play(nemesis, steps);
+      for (const workload of workloads.toReversed()) await workload.endChapter?.();
     }
     history.add(LAB_EVENTS.chapterEnd.op(null));
   }
 }
 
-async function playRound(nemesis: Nemesis, steps: readonly ScheduledStep[]): Promise<void> {
-  const { history, time } = nemesis.lab;
-  const startedAt = history.now();
-  const performed = new Map<ScheduledStep, Promise<unknown>>();
-  const inForce = new Map(steps.map((step) => [step, Promise.withResolvers<void>()]));
-  const until = async (at: number): Promise<void> => {
-    for (nemesis.signal.throwIfAborted(); history.now() < at; nemesis.signal.throwIfAborted())
-      await time.wait(Math.min(at - history.now(), LOOK_MS));
-  };
-  const ended = async (isMeant: (other: ScheduledStep) => boolean): Promise<void> =>
-    void (await Promise.all(steps.filter(isMeant).map(async (other) => performed.get(other))));
-  const planOf = (step: ScheduledStep): StepTimingPlan => ({
-    isAlone: !steps.some((other) => other !== step && isNear(other, step)),
-    waitForStart: async () => {
-      await until(startedAt + step.at);
-      // On a slow machine a fault takes longer than planned. Steps that come after it in the schedule wait for it.
-      await ended((other) => other.at < step.at && endOf(other) <= step.at);
-      const earlierSteps = steps.filter((other) => other.at < step.at);
-      await Promise.all(earlierSteps.map(async (other) => inForce.get(other)?.promise));
-    },
-    hold: (begunAt): FaultHold => {
-      inForce.get(step)?.resolve();
-      return async (share = 1) => {
-        await until(begunAt + share * step.holdMs);
-        await ended((other) => other.at >= step.at && endOf(other) < endOf(step));
-      };
-    },
-  });
-  for (const step of steps) {
-    const performing =
-      step.do === 'fault'
-        ? nemesis.inject(step, planOf(step)).then((fault) => fault.heal())
-        : nemesis.perform(step, planOf(step));
-    performed.set(step, performing);
-    // A step that has failed is never in force, and must not hold up the later ones.
-    const release = (): void => inForce.get(step)?.resolve();
-    performing.then(release, release);
+/** Pairs each chapter with its steps, and marks the chapters that the cluster does not support as skipped. */
+function planChapters(nemesis: Nemesis, schedule: Schedule): readonly ChapterWithSteps[] {
+  const plannedChapters: ChapterWithSteps[] = [];
+  for (const chapter of schedule.chapters ?? []) {
+    const steps = schedule.steps.filter((step) => step.chapter === chapter.name);
+    const skipReason = chapter.skipped ?? nemesis.findUnsupportedReason(steps) ?? undefined;
+    // Shrinking a failed schedule may have removed all steps of a chapter.
+    if (steps.length === 0 && skipReason === undefined) continue;
+    plannedChapters.push({ chapter: { ...chapter, skipped: skipReason }, steps });
   }
-  await Promise.allSettled(performed.values());
-  nemesis.signal.throwIfAborted();
+  return plannedChapters;
 }
 
-function isNear(other: ScheduledStep, step: ScheduledStep): boolean {
-  return (
-    other.do === 'fault' && other.at <= endOf(step) + AFTERMATH_MS && endOf(other) + AFTERMATH_MS >= step.at
-  );
+/**
+ * Runs the steps of one round concurrently. On a slow machine, a step can take longer than planned, so each step waits
+ * for other steps as well as for its own time. The steps then still begin and end in the planned order.
+ */
+class RoundRunner {
+  readonly #nemesis: Nemesis;
+  readonly #steps: readonly ScheduledStep[];
+  readonly #startedAt: number;
+  /** For each step, a promise that resolves when the step has begun or has failed. */
+  readonly #stepStarts: ReadonlyMap<ScheduledStep, PromiseWithResolvers<void>>;
+  /** For each step, a promise that settles when the step has ended. */
+  readonly #stepEnds = new Map<ScheduledStep, Promise<unknown>>();
+
+  constructor(nemesis: Nemesis, steps: readonly ScheduledStep[]) {
+    this.#nemesis = nemesis;
+    this.#steps = steps;
+    this.#startedAt = nemesis.lab.history.now();
+    this.#stepStarts = new Map(steps.map((step) => [step, Promise.withResolvers<void>()]));
+  }
+
+  async run(): Promise<void> {
+    for (const step of this.#steps) {
+      const stepEnd = this.#runStep(step);
+      this.#stepEnds.set(step, stepEnd);
+
+      // A step that fails may never begin, and must not block the steps that wait for its start.
+      const unblockLaterSteps = (): void => this.#stepStarts.get(step)?.resolve();
+      stepEnd.then(unblockLaterSteps, unblockLaterSteps);
+    }
+
+    await Promise.allSettled(this.#stepEnds.values());
+    this.#nemesis.signal.throwIfAborted();
+  }
+
+  #runStep(step: ScheduledStep): Promise<unknown> {
+    const plan: StepTimingPlan = {
+      isAlone: !this.#steps.some((other) => other !== step && isNearbyFault(other, step)),
+      waitForStart: () => this.#waitForStart(step),
+      hold: (begunAt) => this.#startHold(step, begunAt),
+    };
+    if (step.do !== 'fault') return this.#nemesis.perform(step, plan);
+
+    // Although `heal` is called at once, the fault first lasts for its planned duration.
+    return this.#nemesis.inject(step, plan).then((fault) => fault.heal());
+  }
+
+  /**
+   * Waits for the step's time, for the end of the steps that should be over, and for the start of all earlier steps.
+   */
+  async #waitForStart(step: ScheduledStep): Promise<void> {
+    await this.#waitUntil(this.#startedAt + step.at);
+
+    const earlierSteps = this.#steps.filter((other) => other.at < step.at);
+    const stepsThatShouldBeOver = earlierSteps.filter((other) => endOf(other) <= step.at);
+    await this.#waitForEnds(stepsThatShouldBeOver);
+    await Promise.all(earlierSteps.map(async (other) => this.#stepStarts.get(other)?.promise));
+  }
+
+  /**
+   * Marks the step as begun. The returned function waits for a fraction of the step's duration, and then for the end of
+   * the steps that are planned to lie within this step.
+   */
+  #startHold(step: ScheduledStep, begunAt: number): FaultHold {
+    this.#stepStarts.get(step)?.resolve();
+    return async (fraction = 1) => {
+      await this.#waitUntil(begunAt + fraction * step.holdMs);
+      const nestedSteps = this.#steps.filter((other) => other.at >= step.at && endOf(other) < endOf(step));
+      await this.#waitForEnds(nestedSteps);
+    };
+  }
+
+  /** Waits until the history's clock reaches this time. Throws if the run is aborted in the meantime. */
+  async #waitUntil(deadline: number): Promise<void> {
+    const { signal, lab } = this.#nemesis;
+    signal.throwIfAborted();
+    while (lab.history.now() < deadline) {
+      const remainingMs = deadline - lab.history.now();
+      await lab.time.wait(Math.min(remainingMs, ABORT_CHECK_INTERVAL_MS));
+      signal.throwIfAborted();
+    }
+  }
+
+  async #waitForEnds(steps: readonly ScheduledStep[]): Promise<void> {
+    await Promise.all(steps.map(async (step) => this.#stepEnds.get(step)));
+  }
+}
+
+/** Returns whether `other` is a fault that overlaps with the step, counting the aftermath of both. */
+function isNearbyFault(other: ScheduledStep, step: ScheduledStep): boolean {
+  const beginsLongAfter = other.at > endOf(step) + AFTERMATH_MS;
+  const endsLongBefore = endOf(other) + AFTERMATH_MS < step.at;
+  return other.do === 'fault' && !beginsLongAfter && !endsLongBefore;
 }

@@ -1,47 +1,65 @@
 /**
- * What happens in a run, as plain data: which fault is injected when and for how long, and what must hold. A scenario
- * makes one from a seed. It is stored beside the history and can be replayed and shrunk.
+ * Defines a schedule, which describes a run as plain data: which faults are injected, when and for how long, and which
+ * claims the system must satisfy. A scenario creates a schedule from a seed. The schedule is stored next to the history
+ * of the run, so that the lab can replay it, or shrink it to the fewest steps that still fail.
+ *
+ * The steps are grouped into rounds. After each round, the lab waits until the system has recovered.
  */
 import { z } from 'zod';
 import { FaultSpec, NODES_MAX } from '../fault-spec.ts';
 import { RunClaims, Exceptions } from '../history/properties.ts';
 import { Name } from '../util/files.ts';
 
-/** A day. */
-const MS_MAX = 86_400_000;
+const DAY_MS = 86_400_000;
 export const STEPS_MAX = 10_000;
 
-const ms = z.number().min(0).max(MS_MAX);
-const nodes = z.array(z.string().min(1).max(100)).min(1).max(NODES_MAX).readonly();
-const fields = z.record(z.string().max(100), z.unknown()).readonly();
+const DurationMs = z.number().min(0).max(DAY_MS);
+const NodeNames = z.array(z.string().min(1).max(100)).min(1).max(NODES_MAX).readonly();
+/** Fields whose meaning only the target (the system under test) knows. */
+const CustomFields = z.record(z.string().max(100), z.unknown()).readonly();
 
-const when = {
+const COMMON_STEP_FIELDS = {
   id: z.int().min(0),
-  /** Each round ends with a recovery, and `at` counts from the steady state before it. Absent: the first. */
+  /** The number of the step's round. Default: 1. */
   round: z.int().min(1).optional(),
-  /** the name of the chapter that it belongs to */
+  /** The name of the chapter that the step belongs to. */
   chapter: Name.optional(),
-  at: ms,
-  holdMs: ms,
-  /** The step is planned as if this node were the leader. At run time, it changes places with the real one. */
+  /** When the step begins, in ms since its round began on a healthy system. */
+  at: DurationMs,
+  /** How long the step lasts. */
+  holdMs: DurationMs,
+  /**
+   * The node that stands in for the leader in this step, because the actual leader is not known in advance. When the
+   * step begins, this node and the actual leader swap places.
+   */
   leader: z.string().max(100).optional(),
 };
+
 export const ScheduledStep = z.discriminatedUnion('do', [
-  z.strictObject({ ...when, do: z.literal('fault'), spec: FaultSpec }).readonly(),
-  /** a step that the target's driver performs, such as a command of an operator */
-  z.strictObject({ ...when, do: z.literal('action'), action: Name, nodes, fields }).readonly(),
+  z.strictObject({ ...COMMON_STEP_FIELDS, do: z.literal('fault'), spec: FaultSpec }).readonly(),
+  // An action is a step that a workload of the target performs, such as an operator's command.
+  z
+    .strictObject({
+      ...COMMON_STEP_FIELDS,
+      do: z.literal('action'),
+      action: Name,
+      nodes: NodeNames,
+      fields: CustomFields,
+    })
+    .readonly(),
 ]);
 export type ScheduledStep = z.infer<typeof ScheduledStep>;
 export type ScheduledFault = Extract<ScheduledStep, { readonly do: 'fault' }>;
 export type ScheduledAction = Extract<ScheduledStep, { readonly do: 'action' }>;
 
-/** A scenario that is played as a part of a longer history. */
+/** A chapter is one of several scenarios that run one after another on the same cluster. */
 export const Chapter = z.strictObject({
   name: Name,
+  /** The description of the scenario. */
   says: z.string().max(1_000),
   claims: RunClaims,
-  settings: fields,
-  /** why this cluster cannot play it */
+  settings: CustomFields,
+  /** Why this cluster cannot run the chapter. The field is absent unless the chapter is skipped. */
   skipped: z.string().max(2_000).optional(),
 });
 export type Chapter = z.infer<typeof Chapter>;
@@ -50,46 +68,57 @@ export const Schedule = z
   .strictObject({
     version: z.literal(1),
     seed: z.int().min(0).max(0xffff_ffff),
-    nodes,
-    /** the target's own fields of the scenario, such as the pace of its clients */
-    settings: fields,
+    nodes: NodeNames,
+    /** The fields of the scenario that are specific to the target, such as the request rate of its clients. */
+    settings: CustomFields,
     claims: RunClaims,
     exceptions: Exceptions,
-    /** in their order; each step then names one */
+    /** The chapters in the order in which they run. If there are chapters, each step names its chapter. */
     chapters: z.array(Chapter).max(1_000).readonly().optional(),
-    /** by round and time */
+    /** The steps, sorted by round and then by time. */
     steps: z.array(ScheduledStep).max(STEPS_MAX).readonly(),
   })
   .readonly();
 export type Schedule = z.infer<typeof Schedule>;
 
-/** The steps of each round, in their order. A schedule without steps has one empty round. */
+/** Returns the steps of each round, in the order of the rounds. A schedule without steps has one empty round. */
 export function roundsOf({ steps }: Pick<Schedule, 'steps'>): readonly (readonly ScheduledStep[])[] {
-  const rounds = [...Map.groupBy(steps, ({ round = 1 }) => round)].toSorted(([a], [b]) => a - b);
-  return rounds.length === 0 ? [[]] : rounds.map(([, own]) => own);
+  if (steps.length === 0) return [[]];
+
+  const stepsByRound = Map.groupBy(steps, (step) => step.round ?? 1);
+  const sortedRounds = [...stepsByRound].toSorted(([roundA], [roundB]) => roundA - roundB);
+  return sortedRounds.map(([, roundSteps]) => roundSteps);
 }
 
-export function endOf({ at, holdMs }: Pick<ScheduledStep, 'at' | 'holdMs'>): number {
-  return at + holdMs;
+/** Returns when the step is planned to end, in ms since its round began. */
+export function endOf(step: Pick<ScheduledStep, 'at' | 'holdMs'>): number {
+  return step.at + step.holdMs;
 }
 
 export function specsOf({ steps }: Pick<Schedule, 'steps'>): readonly FaultSpec[] {
-  return steps.flatMap((step) => (step.do === 'fault' ? [step.spec] : []));
+  const faultSteps = steps.filter((step) => step.do === 'fault');
+  return faultSteps.map((step) => step.spec);
 }
 
-/** The step after its planned leader and the real one have changed places. */
-export function withLeader(step: ScheduledStep, leader: string): ScheduledStep {
-  const planned = step.leader ?? leader;
-  const swap = (node: string): string => (node === planned ? leader : node === leader ? planned : node);
-  if (step.do === 'action') return { ...step, nodes: step.nodes.map(swap) };
-  const { spec } = step;
-  const grudges = Object.entries(spec.grudges ?? {}).map(
-    ([node, others]) => [swap(node), others.map(swap)] as const,
-  );
-  const swapped = {
-    ...(spec.nodes && { nodes: spec.nodes.map(swap) }),
-    ...(spec.grudges && { grudges: Object.fromEntries(grudges) }),
-    ...(spec.isolated && { isolated: spec.isolated.map(swap) }),
+/** Returns a copy of the step in which the planned leader and the actual leader have swapped places. */
+export function withLeader(step: ScheduledStep, actualLeader: string): ScheduledStep {
+  const plannedLeader = step.leader ?? actualLeader;
+  const swapNode = (node: string): string => {
+    if (node === plannedLeader) return actualLeader;
+    if (node === actualLeader) return plannedLeader;
+    return node;
   };
-  return { ...step, spec: { ...spec, ...swapped } };
+  if (step.do === 'action') return { ...step, nodes: step.nodes.map(swapNode) };
+
+  const spec = { ...step.spec };
+  if (spec.nodes !== undefined) spec.nodes = spec.nodes.map(swapNode);
+  if (spec.isolated !== undefined) spec.isolated = spec.isolated.map(swapNode);
+  // The field `grudges` holds the drop rules of a partition: for each node, the nodes whose packets it drops.
+  if (spec.grudges !== undefined) {
+    const dropRules = Object.entries(spec.grudges).map(
+      ([node, blockedNodes]) => [swapNode(node), blockedNodes.map(swapNode)] as const,
+    );
+    spec.grudges = Object.fromEntries(dropRules);
+  }
+  return { ...step, spec };
 }

@@ -1,129 +1,209 @@
 /**
- * Why a run went as it did: what each node has logged since the first fault and never before it, and why calls failed.
- * No verdict depends on it. Lines are of one kind if they differ only in words with digits.
+ * Builds the diagnosis of a run, which helps a user to find the cause of a failure. The diagnosis lists the log
+ * messages that each node first printed after the first fault, and the errors with which the calls of clients failed.
+ * The verdict of the run does not depend on the diagnosis.
+ *
+ * Similar messages are counted as one group. Two messages have the same pattern, and belong to the same group, if they
+ * differ only in words that contain digits.
  */
 import type { Cluster } from '../cluster.ts';
 import { FAULT_EVENT, LAB_EVENTS } from '../history/events.ts';
-import type { Op } from '../history/op.ts';
+import type { InferOp, Op } from '../history/op.ts';
 import type { Diagnosis } from './results.ts';
 
-const LINES_SHOWN = 3;
-const LAST_WORDS = 4;
-const KINDS_MAX = 2_000;
-const LINE_CHARS_MAX = 300;
-const ERROR = /error|exception|fatal|panic|fail|refused|time[d ]*out|\b(emerg|crit)\b/i;
+const MAX_GROUPS_SHOWN = 3;
+const MAX_PATTERNS = 2_000;
+const MAX_LINE_CHARS = 300;
+/** `extractLastLogLines` returns this many lines, and searches this many characters at the end of the log for them. */
+const LAST_LINES_COUNT = 4;
+const LOG_TAIL_CHARS = 200_000;
+const ERROR_WORDS = /error|exception|fatal|panic|fail|refused|time[d ]*out|\b(emerg|crit)\b/i;
+/** This bonus exceeds any realistic count, so errors rank above all other messages. */
+const ERROR_RANK_BONUS = 1e9;
 
-type Said = Diagnosis['failedCalls'][number];
+/** The first message with a certain pattern (`text`), its time (`at`), and how often the pattern occurred (`times`). */
+type MessageGroup = Diagnosis['failedCalls'][number];
+type NodeDiagnosis = Diagnosis['nodes'][number];
 
+/** A fault on the connections from some nodes to other nodes. */
+interface LinkFault {
+  /** The nodes that open the connections, or null for all nodes. */
+  readonly sources: readonly string[] | null;
+  readonly destinations: readonly string[];
+}
+
+interface LogLine {
+  readonly text: string;
+  readonly epochMs: number;
+}
+
+/** Reads the operations of a run while they are recorded, and combines them with the nodes' logs at the end. */
 export class Diagnosing {
-  readonly #failedCalls = new Map<string, Said>();
-  readonly #deaths: string[] = [];
-  readonly #faults: { readonly from: readonly string[] | null; readonly to: readonly string[] }[] = [];
-  readonly #victims = new Set<string>();
-  #faultAt = Infinity;
+  readonly #failedCallsByPattern = new Map<string, MessageGroup>();
+  /** The name of a node appears here once for each time that the node exited unexpectedly. */
+  readonly #exitedNodes: string[] = [];
+  readonly #linkFaults: LinkFault[] = [];
+  /** The nodes that were affected by a fault other than a link fault. */
+  readonly #affectedNodes = new Set<string>();
+  #firstFaultAt = Infinity;
 
   add(op: Op): void {
-    if (typeof op.process === 'number' && op.error !== undefined && op.time >= this.#faultAt)
-      count(this.#failedCalls, `${op.f}: ${op.error}`, op.time);
-    if (LAB_EVENTS.died.is(op)) this.#deaths.push(op.node);
-    if (!FAULT_EVENT.is(op) || op.value.phase !== 'begun') return;
-    const { spec, nodes } = op.value;
-    this.#faultAt = Math.min(this.#faultAt, op.time);
-    if (spec.kind === 'link')
-      this.#faults.push({ from: (spec['from'] as string[] | undefined) ?? null, to: nodes });
-    else for (const node of spec.isolated ?? nodes) this.#victims.add(node);
+    const isClientOperation = typeof op.process === 'number';
+    if (isClientOperation && op.error !== undefined && op.time >= this.#firstFaultAt)
+      countMessage(this.#failedCallsByPattern, `${op.f}: ${op.error}`, op.time);
+
+    if (LAB_EVENTS.died.is(op)) this.#exitedNodes.push(op.node);
+    if (FAULT_EVENT.is(op) && op.value.phase === 'begun') this.#addFault(op);
   }
 
   /**
-   * @param logs by node, with a time stamp before each line as the engine writes it
-   * @param timeOf turns ms since the epoch into the history's time
+   * Builds the diagnosis after the run has ended.
+   *
+   * @param logs the log of each node. Each line begins with a timestamp, as the container engine writes it.
+   * @param knownLinks the pairs of nodes in which the first node is known to connect to the second
+   * @param toRunTime converts ms since the Unix epoch to ms since the run began
    */
   end(
     logs: ReadonlyMap<string, string>,
-    known: Cluster['dependencies'],
-    timeOf: (ms: number) => number,
+    knownLinks: Cluster['dependencies'],
+    toRunTime: (epochMs: number) => number,
   ): Diagnosis {
-    const named = this.#faults.flatMap(
-      ({ from, to }) => from?.flatMap((one) => to.map((other) => [one, other])) ?? [],
-    );
-    const links = new Map(
-      [...(known ?? []), ...named].map(([from = '', to = '']) => [`${from} ${to}`, { from, to }]),
-    );
+    const nodes = Array.from(logs, ([node, log]) => ({
+      node,
+      isVictim: this.#affectedNodes.has(node),
+      deaths: this.#exitedNodes.filter((exitedNode) => exitedNode === node).length,
+      ...this.#findNewMessages(log, toRunTime),
+    }));
     return {
-      nodes: Array.from(logs, ([node, log]) => ({
-        node,
-        isVictim: this.#victims.has(node),
-        deaths: this.#deaths.filter((one) => one === node).length,
-        ...this.#newIn(log, timeOf),
-      })),
-      links: Array.from(links.values(), (link) => ({
-        ...link,
-        isBroken: this.#faults.some(
-          ({ from, to }) => to.includes(link.to) && (from?.includes(link.from) ?? true),
-        ),
-      })),
-      failedCalls: commonest(this.#failedCalls),
+      nodes,
+      links: this.#listLinks(knownLinks),
+      failedCalls: selectTopGroups(this.#failedCallsByPattern),
     };
   }
 
-  #newIn(
-    log: string,
-    timeOf: (ms: number) => number,
-  ): Pick<Diagnosis['nodes'][number], 'firstError' | 'lines'> {
-    const [old, fresh] = [new Set<string>(), new Map<string, Said>()];
-    for (const { text, epochMs } of linesOf(log)) {
-      const at = timeOf(epochMs);
-      // A shared project has lines of earlier runs, also with their errors.
-      if (at < this.#faultAt && old.size < KINDS_MAX && (at >= 0 || !ERROR.test(text))) old.add(kindOf(text));
-      if (at >= this.#faultAt && !old.has(kindOf(text))) count(fresh, text, at);
+  #addFault(event: InferOp<typeof FAULT_EVENT>): void {
+    const { spec, nodes } = event.value;
+    this.#firstFaultAt = Math.min(this.#firstFaultAt, event.time);
+
+    if (spec.kind === 'link') {
+      const sources = spec['from'] as string[] | undefined;
+      this.#linkFaults.push({ sources: sources ?? null, destinations: nodes });
+      return;
     }
-    const firstError = [...fresh.values()].find(({ text }) => ERROR.test(text)) ?? null;
-    fresh.delete(kindOf(firstError?.text ?? ''));
-    return { firstError, lines: commonest(fresh) };
+    for (const node of spec.isolated ?? nodes) this.#affectedNodes.add(node);
+  }
+
+  /** Lists the known links and the links that a fault names, each once, and marks the links that a fault affected. */
+  #listLinks(knownLinks: Cluster['dependencies'] = []): Diagnosis['links'] {
+    const nodePairs = [...knownLinks];
+    for (const { sources, destinations } of this.#linkFaults) {
+      for (const from of sources ?? []) {
+        for (const to of destinations) nodePairs.push([from, to]);
+      }
+    }
+
+    const uniqueLinks = new Map(nodePairs.map(([from, to]) => [`${from} ${to}`, { from, to }]));
+    return Array.from(uniqueLinks.values(), ({ from, to }) => ({
+      from,
+      to,
+      isBroken: this.#linkFaults.some((fault) => affectsLink(fault, from, to)),
+    }));
+  }
+
+  /** Finds the messages in a node's log whose pattern appears only after the first fault. */
+  #findNewMessages(
+    log: string,
+    toRunTime: (epochMs: number) => number,
+  ): Pick<NodeDiagnosis, 'firstError' | 'lines'> {
+    const patternsBeforeFault = new Set<string>();
+    const newGroups = new Map<string, MessageGroup>();
+    for (const { text, epochMs } of parseLogLines(log)) {
+      const time = toRunTime(epochMs);
+      if (time >= this.#firstFaultAt) {
+        if (!patternsBeforeFault.has(kindOf(text))) countMessage(newGroups, text, time);
+      } else if (patternsBeforeFault.size < MAX_PATTERNS) {
+        // If runs share a cluster, the log also contains the errors of earlier runs, which must not count as normal.
+        const isErrorOfEarlierRun = time < 0 && ERROR_WORDS.test(text);
+        if (!isErrorOfEarlierRun) patternsBeforeFault.add(kindOf(text));
+      }
+    }
+
+    // The first error is reported separately, so it is removed from the other messages.
+    const firstError = [...newGroups.values()].find(({ text }) => ERROR_WORDS.test(text)) ?? null;
+    newGroups.delete(kindOf(firstError?.text ?? ''));
+    return { firstError, lines: selectTopGroups(newGroups) };
   }
 }
 
-/** The last lines of a log that are no part of a stack trace or of a dumped object. */
+/** Returns the last few lines of a log, without the lines that belong to a stack trace or to a printed object. */
 export function lastWordsIn(log: string): string {
-  const lines = linesOf(log.slice(-200_000)).slice(-LAST_WORDS);
-  return lines.map(({ text }) => text.slice(0, LINE_CHARS_MAX)).join('\n');
+  const logTail = log.slice(-LOG_TAIL_CHARS);
+  const lastLines = parseLogLines(logTail).slice(-LAST_LINES_COUNT);
+  return lastLines.map(({ text }) => text.slice(0, MAX_LINE_CHARS)).join('\n');
 }
 
-export function kindOf(text: string): string {
-  const words = text.slice(0, LINE_CHARS_MAX).split(/[^\w.:-]+/);
+/** Returns the message without the words that contain digits, such as ids, counts and times. */
+export function kindOf(message: string): string {
+  const words = message.slice(0, MAX_LINE_CHARS).split(/[^\w.:-]+/);
   return words.filter((word) => !/\d/.test(word)).join(' ');
 }
 
-/** Leaves out indented lines, and those without a word. */
-function linesOf(log: string): readonly { readonly text: string; readonly epochMs: number }[] {
-  return Array.from(log.matchAll(/^(\d{4}-\S+Z) (\S.*)/gm))
-    .map(([, stamp = '', text = '']) => ({ text, epochMs: Date.parse(stamp) }))
-    .filter(({ text, epochMs }) => /\p{L}{2}/u.test(text) && Number.isFinite(epochMs));
-}
-
-function count(kinds: Map<string, Said>, text: string, at: number): void {
-  const kind = kindOf(text);
-  const first = kinds.get(kind) ?? {
-    text: text.replaceAll(/\s+/g, ' ').slice(0, LINE_CHARS_MAX),
-    at,
-    times: 0,
-  };
-  if (first.times > 0 || kinds.size < KINDS_MAX) kinds.set(kind, { ...first, times: first.times + 1 });
-}
-
-/** Errors come first. */
-function commonest(kinds: ReadonlyMap<string, Said>): readonly Said[] {
-  const rank = ({ text, times }: Said): number => (ERROR.test(text) ? 1e9 : 0) + times;
-  return [...kinds.values()].toSorted((a, b) => rank(b) - rank(a)).slice(0, LINES_SHOWN);
-}
-
-/** For a terminal or the message of a test. */
+/** Formats a diagnosis as lines of text, for a terminal or for the failure message of a test. */
 export function diagnosisLines({ nodes, failedCalls }: Diagnosis): readonly string[] {
-  const line = ({ text, times }: Said): string => `  ${times} × ${text}`;
-  const ofNodes = nodes.flatMap(({ node, deaths, firstError, lines }) => {
-    const ended = deaths === 0 ? '' : `, which ended by itself ${deaths === 1 ? 'once' : `${deaths} times`}`;
-    const said = [firstError ?? [], lines].flat().map(line);
-    return said.length + deaths === 0 ? [] : [`new in the log of ${node}${ended}:`, ...said];
-  });
-  return [...(failedCalls.length === 0 ? [] : ['calls that failed:', ...failedCalls.map(line)]), ...ofNodes];
+  const failedCallLines =
+    failedCalls.length === 0 ? [] : ['calls that failed:', ...failedCalls.map(formatGroup)];
+  return [...failedCallLines, ...nodes.flatMap(formatNodeDiagnosis)];
+}
+
+function formatNodeDiagnosis({
+  node,
+  deaths: exitCount,
+  firstError,
+  lines,
+}: NodeDiagnosis): readonly string[] {
+  const groups = firstError === null ? lines : [firstError, ...lines];
+  if (groups.length === 0 && exitCount === 0) return [];
+
+  const exitCountText = exitCount === 1 ? 'once' : `${exitCount} times`;
+  const exitNote = exitCount === 0 ? '' : `, which ended by itself ${exitCountText}`;
+  return [`new in the log of ${node}${exitNote}:`, ...groups.map(formatGroup)];
+}
+
+function formatGroup({ text, times }: MessageGroup): string {
+  return `  ${times} × ${text}`;
+}
+
+function affectsLink({ sources, destinations }: LinkFault, from: string, to: string): boolean {
+  const includesSource = sources === null || sources.includes(from);
+  return includesSource && destinations.includes(to);
+}
+
+/** Splits a log into lines with timestamps. Leaves out indented lines, and lines that contain no word. */
+function parseLogLines(log: string): readonly LogLine[] {
+  const matches = Array.from(log.matchAll(/^(\d{4}-\S+Z) (\S.*)/gm));
+  const lines = matches.map(([, timestamp = '', text = '']) => ({ text, epochMs: Date.parse(timestamp) }));
+  const containsWord = (text: string): boolean => /\p{L}{2}/u.test(text);
+  return lines.filter(({ text, epochMs }) => containsWord(text) && Number.isFinite(epochMs));
+}
+
+/** Counts a message in the group of its pattern. Once the map is full, messages with new patterns are ignored. */
+function countMessage(groupsByPattern: Map<string, MessageGroup>, message: string, time: number): void {
+  const pattern = kindOf(message);
+  const group = groupsByPattern.get(pattern);
+  if (group !== undefined) {
+    groupsByPattern.set(pattern, { ...group, times: group.times + 1 });
+  } else if (groupsByPattern.size < MAX_PATTERNS) {
+    const text = message.replaceAll(/\s+/g, ' ').slice(0, MAX_LINE_CHARS);
+    groupsByPattern.set(pattern, { text, at: time, times: 1 });
+  }
+}
+
+/**
+ * Returns the few groups that are worth showing: errors before other messages, and frequent groups before rare ones.
+ */
+function selectTopGroups(groupsByPattern: ReadonlyMap<string, MessageGroup>): readonly MessageGroup[] {
+  const computeRank = ({ text, times }: MessageGroup): number =>
+    (ERROR_WORDS.test(text) ? ERROR_RANK_BONUS : 0) + times;
+  const sortedGroups = [...groupsByPattern.values()].toSorted((a, b) => computeRank(b) - computeRank(a));
+  return sortedGroups.slice(0, MAX_GROUPS_SHOWN);
 }

@@ -1,7 +1,9 @@
 /**
- * The gate of a target runs every scenario that must pass, each on a new cluster or as a chapter of a shared one. An
- * inconclusive run is repeated once, and both attempts are reported. A failure stands, but its first chapter is played
- * again on a new cluster: that shows whether it needs the chapters before it.
+ * Runs the gate of a target: the scenarios that the system under test must pass. Each scenario runs on a new cluster,
+ * or as a "chapter" of a longer run in which several scenarios share one cluster.
+ *
+ * An inconclusive run is repeated once, and both attempts are reported. A failed run is final. However, its first
+ * failed chapter runs again alone on a new cluster, which shows whether the failure depends on the earlier chapters.
  */
 import path from 'node:path';
 import type { Op } from '../history/op.ts';
@@ -10,9 +12,10 @@ import type { Scenario } from '../scenario/scenario.ts';
 import { gateOn } from '../target.ts';
 import type { GateEntry } from '../target.ts';
 import { isInterrupted } from '../util/interrupt.ts';
+import type { Verdict } from '../verdict.ts';
 import { listCheckers } from './judgement.ts';
 import { failedChapters, GATE_VERSION, scenariosIn, toldByGate } from './results.ts';
-import type { Attempt, Gate, GateResults, GateScope, Run } from './results.ts';
+import type { Attempt, Environment, Gate, GateResults, GateScope, Results, Run } from './results.ts';
 import { FILES, makeRunDirectory, newRunId, writeJson } from './run-directory.ts';
 import { hasLostEngine } from './run.ts';
 import type { RunOptions } from './run.ts';
@@ -20,177 +23,299 @@ import { comparedWith, verdictOfGate } from './verdict.ts';
 
 export interface GateOptions
   extends GateChoices, SeedChoice, Omit<RunOptions, 'scenario' | 'rounds' | 'durationMs' | 'progress'> {
-  /** default: full */
+  /** Whether to run all scenarios or only the few quick ones. Default: all scenarios. */
   readonly scope?: GateScope;
-  /** default: one */
+  /** Returns how often the steps of a scenario are repeated. Default: the steps run once. */
   readonly roundsOf?: (scenario: Scenario) => number;
 }
 
+/** The options of a gate that come directly from flags on the command line. */
 export interface GateChoices {
-  /** When `CI` is set, only these scenarios may be unsupported. */
+  /** If the environment variable `CI` is set, the gate passes only if every unsupported scenario is in this list. */
   readonly allowSkip?: readonly string[] | undefined;
-  /** only the `index`th of `count` parts of the gate, from 1 */
+  /** Splits the gate into `count` parts, and runs only the part with this `index`. The first part has the index 1. */
   readonly shard?: { readonly index: number; readonly count: number } | undefined;
-  /** stop at the first scenario that keeps the gate from passing */
+  /** Whether to stop at the first scenario that prevents the gate from passing. */
   readonly failFast?: boolean | undefined;
 }
 
 export interface SeedChoice {
   readonly seed: number;
-  /** it comes from --seed; default false */
+  /** Whether the user set the seed with `--seed`. Such a seed overrides the seed of a scenario. Default: false. */
   readonly isSeedGiven?: boolean;
 }
 
-/** One run of a gate. Its parts are its chapters, or else the one entry that has a cluster of its own. */
+/** One run of a gate, which uses one cluster. */
 export interface PlannedRun extends GateEntry {
+  /** The gate entries that the run covers: one for each chapter, or a single entry if the run has no chapters. */
   readonly parts: readonly GateEntry[];
 }
 
 export interface RunStart {
   readonly run: PlannedRun;
   readonly laterRuns: readonly PlannedRun[];
-  /** A repeat follows an inconclusive run. A replay runs a failed chapter alone. */
+  /** A `repeat` follows an inconclusive run. A `replay` runs a failed chapter alone. */
   readonly reason: 'planned' | 'repeat' | 'replay';
 }
 
-/** Is notified of what a gate does, in order to show its progress. */
+/** Receives the events of a running gate, in order to show its progress. */
 export interface GateObserver {
   gateStarted(directory: string, runs: readonly PlannedRun[]): void;
   runStarted(start: RunStart): void;
+  /** Receives a line of text that describes what the current run is doing. */
   step(line: string): void;
+  /** Receives each operation that the current run adds to its history. */
   operationAdded(op: Op): void;
   runEnded(attempt: Attempt): void;
 }
 
-interface GateModules {
+interface GateDependencies {
+  /** Runs one scenario, as `run` in ./run.ts does. */
   readonly run: (options: RunOptions) => Promise<Run>;
   readonly observer?: GateObserver;
 }
 
-/** Writes results.json, also if the container engine goes away. @throws what its first run throws */
-export async function runGate(options: GateOptions, { run, observer }: GateModules): Promise<Gate> {
-  const { target, backend, scope = 'full', allowSkip = [], signal } = options;
-  const [startedAt, clock] = [new Date().toISOString(), performance.now()];
-  const gateId = `${target.name}-${newRunId()}`;
-  const directory = makeRunDirectory(options.resultsIn, gateId);
-  const attempts: Attempt[] = [];
-  const allowedSkips: string[] = [];
-  const attempt = async (start: RunStart): Promise<Attempt> => {
-    const { breaks = [] } = start.run;
-    observer?.runStarted(start);
-    const ended = await run({
-      ...runOf(start.run, options),
-      resultsIn: directory,
-      progress: (line) => observer?.step(line),
-      listener: (op) => observer?.operationAdded(op),
-    });
-    const counted = { ...ended, ...comparedWith(breaks, ended.results), breaks, isRepeated: false };
-    observer?.runEnded(counted);
-    return counted;
-  };
-  const entries = runsOf(options);
-  observer?.gateStarted(directory, entries);
-  const done = new Set<GateEntry>();
-  let isCutOff = false;
-  for (const [i, entry] of entries.entries()) {
-    if (signal.aborted) break;
-    const laterRuns = entries.slice(i + 1);
-    try {
-      let last = await attempt({ run: entry, laterRuns, reason: 'planned' });
-      if (last.verdict === 'inconclusive' && !signal.aborted) {
-        attempts.push({ ...last, isRepeated: true });
-        last = await attempt({ run: entry, laterRuns, reason: 'repeat' });
-      }
-      attempts.push(last);
-      const scenarios = scenariosIn(last.results);
-      for (const one of entry.parts)
-        if (one.scenario === entry.scenario || scenarios.some((it) => it.name === one.scenario.name))
-          done.add(one);
-      if ((isCutOff = hasLostEngine(last.results))) break;
-      // Nobody reads the output of a green CI job.
-      const maySkip = (one: string): boolean => (process.env['CI'] ?? '') === '' || allowSkip.includes(one);
-      const skipped = scenarios.flatMap((one) => (one.isSkipped ? one.name : []));
-      const isAllowed = skipped.every(maySkip);
-      allowedSkips.push(...skipped.filter(maySkip));
-      const [failed] = scenarios.length > 1 ? failedChapters(last.results) : [];
-      const alone = entry.parts.filter(({ scenario }) => scenario.name === failed);
-      if (alone.length > 0 && !signal.aborted && options.failFast !== true) {
-        const aloneRun = { ...together(`${failed}-alone`, alone), parts: alone };
-        const replay = await attempt({ run: aloneRun, laterRuns, reason: 'replay' });
-        attempts.push({ ...replay, isReplay: true });
-      }
-      const isPassed = isAllowed && ['pass', 'unsupported'].includes(last.verdict);
-      if (!isPassed && options.failFast === true) break;
-    } catch (error) {
-      isCutOff =
-        attempts.length > 0 &&
-        hasLostEngine({ backend, environment: await target.describeEnvironment(backend) });
-      if (isCutOff) break;
-      throw error;
-    }
-  }
-  const runs = attempts.map(({ results, directory: place, breaks, verdict, isRepeated }) => ({
-    ...toldByGate(results, path.basename(place)),
-    ...(breaks.length > 0 && { known: { breaks, verdict } }),
-    ...(isRepeated && { isRepeated }),
-  }));
-  const stopped = isInterrupted(signal) ? 'interrupted' : 'error';
-  const results: GateResults = {
-    version: GATE_VERSION,
-    gateId,
-    target: target.name,
-    scope,
-    backend,
-    nodes: Math.max(0, ...attempts.map((one) => one.results.nodes.length)),
-    seed: options.seed,
-    startedAt,
-    tookMs: Math.round(performance.now() - clock),
-    verdict: signal.aborted || isCutOff ? stopped : verdictOfGate({ runs, allowedSkips }),
-    ...(isCutOff && { error: 'the container engine went away, so the gate stopped' }),
-    runs,
-    allowedSkips,
-    notRun: gateOn(target, backend).flatMap((entry) => (done.has(entry) ? [] : entry.scenario.name)),
-    environment:
-      (isCutOff && attempts[0]?.results.environment) || (await target.describeEnvironment(backend)),
-  };
-  writeJson(directory, FILES.results, results);
-  const checkers = [...new Set(target.gate.flatMap(({ scenario }) => listCheckers(target, scenario)))];
-  const plannedCount = entries.flatMap(({ parts }) => parts).length;
-  return { results, attempts, plannedCount, target, checkers, directory };
+/**
+ * Runs the gate and writes its results.json. If the container engine disappears after the first run, the gate stops
+ * and still writes that file. Any other error that a run throws reaches the caller.
+ */
+export async function runGate(options: GateOptions, dependencies: GateDependencies): Promise<Gate> {
+  const runner = new GateRunner(options, dependencies);
+  return await runner.run();
 }
 
-/** The entries that these options choose, with those of one cluster as the `parts` of one. A shard may be empty. */
+/**
+ * Plans the runs for the gate entries that the options select. Entries that name the same cluster become the chapters
+ * of one run. The result may be empty if the options select a shard.
+ */
 export function runsOf(
   options: Pick<GateOptions, 'target' | 'backend' | 'scope' | 'shard' | 'roundsOf'>,
 ): readonly PlannedRun[] {
-  const { target, backend, scope, shard: { index, count } = { index: 1, count: 1 }, roundsOf } = options;
-  const chosen = gateOn(target, backend).filter((entry) => entry.quick === true || scope !== 'quick');
-  // Neighbours stay together, so that a shard needs few clusters.
-  const own = chosen.filter((_, i) => Math.floor((i * count) / chosen.length) + 1 === index);
-  const clusterOf = (entry: GateEntry): GateEntry | string =>
-    (roundsOf?.(entry.scenario) ?? 1) > 1 ? entry : (entry.cluster ?? entry);
-  return Array.from(Map.groupBy(own, clusterOf), ([cluster, parts]) => ({
-    ...(typeof cluster === 'string' ? together(cluster, parts) : cluster),
-    parts,
-  }));
+  const { target, backend, scope, shard = { index: 1, count: 1 }, roundsOf } = options;
+  const entriesInScope = gateOn(target, backend).filter((entry) => scope !== 'quick' || entry.quick === true);
+
+  // A shard consists of consecutive entries. These tend to share a cluster, so each shard needs few clusters.
+  const getShardIndex = (position: number): number =>
+    Math.floor((position * shard.count) / entriesInScope.length) + 1;
+  const entriesInShard = entriesInScope.filter((_, position) => getShardIndex(position) === shard.index);
+
+  // The key of a group is the name of a shared cluster, or the entry itself if the entry needs its own cluster.
+  const entriesByCluster = Map.groupBy(entriesInShard, (entry): GateEntry | string => {
+    const roundCount = roundsOf?.(entry.scenario) ?? 1;
+    if (roundCount > 1) return entry;
+    return entry.cluster ?? entry;
+  });
+  return Array.from(entriesByCluster, ([nameOrEntry, parts]) => {
+    if (typeof nameOrEntry === 'string') return combineEntries(nameOrEntry, parts);
+    return { ...nameOrEntry, parts };
+  });
 }
 
-function together(name: string, entries: readonly GateEntry[]): GateEntry {
-  const chapters = entries.map(({ scenario }) => scenario);
-  return { scenario: inChapters(name, chapters), nodes: entries[0]?.nodes ?? null };
-}
-
-/** The run of an entry. What the user has chosen comes before what the entry says. */
-export function runOf(
-  { scenario, nodes = null }: GateEntry,
-  options: GateOptions,
-): Omit<RunOptions, 'progress'> {
+/** Returns the options for running one gate entry. A seed or node count from the user overrides that of the entry. */
+export function runOf(entry: GateEntry, options: GateOptions): Omit<RunOptions, 'progress'> {
+  const { scenario } = entry;
+  const defaultSeed = scenario.seed ?? options.seed;
   return {
     ...options,
     scenario,
-    nodes: options.nodes ?? nodes,
-    seed: options.isSeedGiven === true ? options.seed : (scenario.seed ?? options.seed),
+    nodes: options.nodes ?? entry.nodes ?? null,
+    seed: options.isSeedGiven === true ? options.seed : defaultSeed,
     rounds: options.roundsOf?.(scenario) ?? 1,
     durationMs: null,
   };
+}
+
+/** Holds the state of one execution of a gate. */
+class GateRunner {
+  readonly #options: GateOptions;
+  readonly #dependencies: GateDependencies;
+  readonly #startedAt = new Date().toISOString();
+  readonly #startMonotonicMs = performance.now();
+  readonly #gateId: string;
+  readonly #directory: string;
+  readonly #attempts: Attempt[] = [];
+  /** The names of the unsupported scenarios that do not prevent the gate from passing. */
+  readonly #allowedSkips: string[] = [];
+  /** The entries that have run or were skipped as unsupported. */
+  readonly #attemptedEntries = new Set<GateEntry>();
+  /** Whether the container engine has stopped responding. */
+  #isEngineLost = false;
+
+  constructor(options: GateOptions, dependencies: GateDependencies) {
+    this.#options = options;
+    this.#dependencies = dependencies;
+    this.#gateId = `${options.target.name}-${newRunId()}`;
+    this.#directory = makeRunDirectory(options.resultsIn, this.#gateId);
+  }
+
+  async run(): Promise<Gate> {
+    const plannedRuns = runsOf(this.#options);
+    this.#dependencies.observer?.gateStarted(this.#directory, plannedRuns);
+    await this.#runAll(plannedRuns);
+
+    const results = await this.#createResults();
+    writeJson(this.#directory, FILES.results, results);
+
+    const { target } = this.#options;
+    const checkers = new Set(target.gate.flatMap(({ scenario }) => listCheckers(target, scenario)));
+    return {
+      results,
+      attempts: this.#attempts,
+      plannedCount: plannedRuns.flatMap(({ parts }) => parts).length,
+      target,
+      checkers: [...checkers],
+      directory: this.#directory,
+    };
+  }
+
+  async #runAll(plannedRuns: readonly PlannedRun[]): Promise<void> {
+    const { target, backend, signal } = this.#options;
+    for (const [index, plannedRun] of plannedRuns.entries()) {
+      if (signal.aborted) return;
+
+      try {
+        const shouldContinue = await this.#runWithFollowUps(plannedRun, plannedRuns.slice(index + 1));
+        if (!shouldContinue) return;
+      } catch (error) {
+        // If the loss of the container engine caused the error, the results of the earlier runs are still reported.
+        if (this.#attempts.length === 0) throw error;
+        const environment = await target.describeEnvironment(backend);
+        this.#isEngineLost = hasLostEngine({ backend, environment });
+        if (this.#isEngineLost) return;
+        throw error;
+      }
+    }
+  }
+
+  /**
+   * Performs a planned run, repeats it if it is inconclusive, and replays its first failed chapter.
+   *
+   * @returns whether the gate should continue with the later runs
+   */
+  async #runWithFollowUps(plannedRun: PlannedRun, laterRuns: readonly PlannedRun[]): Promise<boolean> {
+    const { signal, failFast } = this.#options;
+
+    let attempt = await this.#runOnce({ run: plannedRun, laterRuns, reason: 'planned' });
+    if (attempt.verdict === 'inconclusive' && !signal.aborted) {
+      this.#attempts.push({ ...attempt, isRepeated: true });
+      attempt = await this.#runOnce({ run: plannedRun, laterRuns, reason: 'repeat' });
+    }
+    this.#attempts.push(attempt);
+    this.#recordAttemptedEntries(plannedRun, attempt.results);
+
+    this.#isEngineLost = hasLostEngine(attempt.results);
+    if (this.#isEngineLost) return false;
+
+    const skippedScenarios = scenariosIn(attempt.results).filter(({ isSkipped }) => isSkipped);
+    const skippedNames = skippedScenarios.map(({ name }) => name);
+    const areSkipsAllowed = skippedNames.every((name) => this.#maySkip(name));
+    this.#allowedSkips.push(...skippedNames.filter((name) => this.#maySkip(name)));
+
+    const replayRun = planReplay(plannedRun, attempt.results);
+    if (replayRun !== null && !signal.aborted && failFast !== true) {
+      const replay = await this.#runOnce({ run: replayRun, laterRuns, reason: 'replay' });
+      this.#attempts.push({ ...replay, isReplay: true });
+    }
+
+    const hasPassed = areSkipsAllowed && ['pass', 'unsupported'].includes(attempt.verdict);
+    return hasPassed || failFast !== true;
+  }
+
+  async #runOnce(start: RunStart): Promise<Attempt> {
+    const { run, observer } = this.#dependencies;
+    const knownFailures = start.run.breaks ?? [];
+
+    observer?.runStarted(start);
+    const completedRun = await run({
+      ...runOf(start.run, this.#options),
+      resultsIn: this.#directory,
+      progress: (line) => observer?.step(line),
+      listener: (op) => observer?.operationAdded(op),
+    });
+
+    const { verdict, reasons } = comparedWith(knownFailures, completedRun.results);
+    const attempt: Attempt = { ...completedRun, verdict, reasons, breaks: knownFailures, isRepeated: false };
+    observer?.runEnded(attempt);
+    return attempt;
+  }
+
+  /** A run that ends early does not reach all its chapters, so only the chapters in its results count as attempted. */
+  #recordAttemptedEntries(plannedRun: PlannedRun, results: Results): void {
+    const reportedNames = scenariosIn(results).map(({ name }) => name);
+    for (const entry of plannedRun.parts) {
+      const isWholeRun = entry.scenario === plannedRun.scenario;
+      if (isWholeRun || reportedNames.includes(entry.scenario.name)) this.#attemptedEntries.add(entry);
+    }
+  }
+
+  /** In CI, a skip must be allowed explicitly, because nobody reads the output of a job that has passed. */
+  #maySkip(scenarioName: string): boolean {
+    const { allowSkip = [] } = this.#options;
+    const isCi = (process.env['CI'] ?? '') !== '';
+    return !isCi || allowSkip.includes(scenarioName);
+  }
+
+  async #createResults(): Promise<GateResults> {
+    const { target, backend, scope = 'full', seed } = this.#options;
+    const runs = this.#attempts.map(summarizeAttempt);
+    const nodeCounts = this.#attempts.map(({ results }) => results.nodes.length);
+    const entriesNotRun = gateOn(target, backend).filter((entry) => !this.#attemptedEntries.has(entry));
+
+    return {
+      version: GATE_VERSION,
+      gateId: this.#gateId,
+      target: target.name,
+      scope,
+      backend,
+      nodes: Math.max(0, ...nodeCounts),
+      seed,
+      startedAt: this.#startedAt,
+      tookMs: Math.round(performance.now() - this.#startMonotonicMs),
+      verdict: this.#computeVerdict(runs),
+      ...(this.#isEngineLost ? { error: 'the container engine went away, so the gate stopped' } : {}),
+      runs,
+      allowedSkips: this.#allowedSkips,
+      notRun: entriesNotRun.map(({ scenario }) => scenario.name),
+      environment: await this.#describeEnvironment(),
+    };
+  }
+
+  #computeVerdict(runs: GateResults['runs']): Verdict {
+    const { signal } = this.#options;
+    if (isInterrupted(signal)) return 'interrupted';
+    if (signal.aborted || this.#isEngineLost) return 'error';
+    return verdictOfGate({ runs, allowedSkips: this.#allowedSkips });
+  }
+
+  /** A container engine that has disappeared cannot be described, so the description from the first run is used. */
+  async #describeEnvironment(): Promise<Environment> {
+    const { target, backend } = this.#options;
+    const [firstAttempt] = this.#attempts;
+    if (this.#isEngineLost && firstAttempt !== undefined) return firstAttempt.results.environment;
+    return await target.describeEnvironment(backend);
+  }
+}
+
+/** Plans a run of the first failed chapter alone. Returns null if no chapter failed, or if the run had only one. */
+function planReplay(plannedRun: PlannedRun, results: Results): PlannedRun | null {
+  if (scenariosIn(results).length <= 1) return null;
+
+  const [failedChapterName] = failedChapters(results);
+  const failedEntries = plannedRun.parts.filter(({ scenario }) => scenario.name === failedChapterName);
+  if (failedEntries.length === 0) return null;
+  return combineEntries(`${failedChapterName}-alone`, failedEntries);
+}
+
+/** Plans one run with this name, in which each of the entries is a chapter. */
+function combineEntries(name: string, entries: readonly GateEntry[]): PlannedRun {
+  const scenarios = entries.map(({ scenario }) => scenario);
+  return { scenario: inChapters(name, scenarios), nodes: entries[0]?.nodes ?? null, parts: entries };
+}
+
+/** Returns the entry for one attempt in the gate's results.json. */
+function summarizeAttempt(attempt: Attempt): GateResults['runs'][number] {
+  const summary = toldByGate(attempt.results, path.basename(attempt.directory));
+  if (attempt.breaks.length > 0) summary.known = { breaks: attempt.breaks, verdict: attempt.verdict };
+  if (attempt.isRepeated) summary.isRepeated = true;
+  return summary;
 }

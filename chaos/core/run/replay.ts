@@ -1,12 +1,31 @@
-/** Repeats a run from its schedule.json, without the file of its scenario. */
+/**
+ * Lets the `replay` and `shrink` commands repeat an earlier run. The run's schedule.json contains everything that they
+ * need, so the file of the original scenario is not required.
+ */
+import type { Scenario } from '../scenario/scenario.ts';
 import { readRunPlan } from './run-directory.ts';
 import type { RunOptions } from './run.ts';
 
-/** @returns the options of that run. @throws RunUnreadableError */
+/**
+ * Reads the options that repeat the run in this directory. Their scenario always returns the recorded schedule.
+ *
+ * @throws RunUnreadableError if schedule.json is missing or invalid
+ */
 export function recordedIn(
   directory: string,
 ): Omit<RunOptions, 'target' | 'resultsIn' | 'signal' | 'progress'> {
-  const { scenario: name, says, schedule, ...options } = readRunPlan(directory);
-  const { claims, exceptions } = schedule;
-  return { ...options, scenario: { name, says, claims, exceptions, schedule: () => schedule } };
+  const {
+    scenario: scenarioName,
+    says: description,
+    schedule: recordedSchedule,
+    ...options
+  } = readRunPlan(directory);
+  const scenario: Scenario = {
+    name: scenarioName,
+    says: description,
+    claims: recordedSchedule.claims,
+    exceptions: recordedSchedule.exceptions,
+    schedule: () => recordedSchedule,
+  };
+  return { ...options, scenario };
 }

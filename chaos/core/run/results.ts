@@ -1,88 +1,106 @@
 /**
- * The schemas of results.json, evidence.json and schedule.json, used to write and to read them. A file of another
- * `VERSION` is refused.
+ * Defines the schemas of the files that a run or a gate leaves behind: results.json, evidence.json and schedule.json.
+ * The lab uses these schemas both to write and to read the files, and refuses a file that has another format version.
+ *
+ * The target is the system under test, and its gate is the set of scenarios that it must pass. A chapter is one of
+ * several scenarios that share a cluster in one run. Times within a run, such as `at`, `from` and `to`, are in ms since
+ * the run began.
  */
 import { z } from 'zod';
 import type { Checker } from '../checker.ts';
 import { NODES_MAX } from '../fault-spec.ts';
 import { Name } from '../util/files.ts';
-
 import { Verdict } from '../verdict.ts';
 import { Chapter, Schedule } from '../nemesis/schedule.ts';
 
+/** The format version of the three files of a run. */
 export const VERSION = 1;
 
 const Text = z.string().max(20_000);
-const Texts = z.array(Text).max(10_000).readonly();
+const TextList = z.array(Text).max(10_000).readonly();
 const Count = z.number().int().nonnegative();
 const Milliseconds = z.number().nonnegative();
 
 const Backend = z.enum(['containers', 'processes', 'simulated']);
 
+/** A measured duration, such as the time that a recovery took. */
 const Measurement = z.strictObject({
+  /** The name of the measurement. */
   what: Text,
-  /** its beginning, on the history's clock */
+  /** When the measured interval began. */
   from: z.number(),
-  /** null: never */
+  /** The duration, or null if the expected event never happened. */
   ms: Milliseconds.nullable(),
+  /** The longest duration that the scenario allows, or null if there is no budget. */
   budgetMs: Milliseconds.nullable(),
+  /** The number of the repetition that the measurement belongs to. */
   round: Count,
 });
 
+/** The result of one checker. */
 const CheckResult = z.strictObject({
   checker: z.string().max(100),
+  /** The property that the checker tests, as a sentence. */
   claim: Text,
   verdict: z.enum(['pass', 'fail', 'unknown']),
+  /** What the checker observed, in one line. */
   detail: Text,
-  /** on the history's clock, and where */
+  /** The observations that contradict the claim, each with its time and its node if these are known. */
   violations: z
     .array(z.strictObject({ what: Text, at: z.number().nullable(), node: z.string().max(100).nullable() }))
     .max(10_000)
     .readonly(),
-  /** by name; the name ends in the unit */
+  /** Counts and durations by name. Each name ends in its unit. */
   numbers: z.record(z.string().max(100), z.number()).optional(),
+  /** The ids of the target's promises (its documented guarantees) that this check tests. */
   promises: z.array(z.string().max(100)).max(100).readonly().optional(),
 });
 
-/** A checker that a scenario switches off, and why. */
+/** A checker that the scenario switches off, with the reason. */
 const Exception = z.strictObject({ checker: z.string().max(100), reason: Text });
 
-/** `from` and `to` are on the history's clock. */
+/** A chapter that began or was skipped, with the times of its start and its end. */
 const PlayedChapter = Chapter.omit({ claims: true, settings: true }).extend({
   from: z.number(),
   to: z.number(),
 });
 export type PlayedChapter = z.infer<typeof PlayedChapter>;
 
+/** The evidence that a fault took effect, or that it was gone afterwards. */
 const Proof = z.strictObject({
+  /** Names the fault and the state that the evidence proves. */
   what: Text,
-  /** on the history's clock */
+  /** When the proof was recorded. */
   at: z.number(),
-  /** A fault may add more. */
+  /** This object is not strict, because a fault may add further fields. */
   evidence: z.object({
+    /** Whether all checks hold. */
     ok: z.boolean(),
     checks: z
       .array(z.object({ claim: Text, holds: z.boolean() }))
       .max(100_000)
       .readonly(),
+    /** How many packets the fault has dropped. */
     dropped: Count,
     droppedBytes: Count,
   }),
 });
 export type Proof = z.infer<typeof Proof>;
 
+/** The code and the machine with which a run was made. */
 const Environment = z.strictObject({
-  /** null where there is no git checkout */
+  /** The git commit, or null if there is no git checkout. */
   commit: z.string().max(64).nullable(),
-  /** the checkout differs from its commit */
+  /** Whether the checkout has uncommitted changes. */
   dirty: z.boolean(),
+  /** The version of Node.js. */
   node: z.string().max(64),
   platform: z.string().max(200),
   kernel: z.string().max(200),
   cpu: z.string().max(200),
   cores: Count,
   memoryBytes: Count,
-  /** the Docker engine, where it was used */
+  /** The Docker engine, or null if the run used no engine or the engine did not respond. */
   engine: z.string().max(200).nullable(),
   images: z
     .array(
@@ -93,69 +111,78 @@ const Environment = z.strictObject({
 });
 export type Environment = z.infer<typeof Environment>;
 
-/** The first text of one kind, when it came on the history's clock, and how many of its kind there were. */
-const Said = z.strictObject({ text: Text, at: z.number(), times: Count });
-const Saids = z.array(Said).max(100).readonly();
+/** A group of similar messages: the text of the first message, its time, and the number of messages in the group. */
+const MessageGroup = z.strictObject({ text: Text, at: z.number(), times: Count });
+const MessageGroups = z.array(MessageGroup).max(100).readonly();
 
-/** See ./diagnosis.ts. */
+/** Hints at the cause of a failure, taken from the nodes' logs and the clients' errors. See ./diagnosis.ts. */
 const Diagnosis = z.strictObject({
   nodes: z
     .array(
       z.strictObject({
         node: z.string().max(100),
+        /** Whether a fault affected the node directly. */
         isVictim: z.boolean(),
-        /** also those that its target excuses */
+        /** How often the node exited unexpectedly, including the exits that the target allows. */
         deaths: Count,
-        firstError: Said.nullable(),
-        lines: Saids,
+        /** The first kind of error that the node logged only after the first fault. */
+        firstError: MessageGroup.nullable(),
+        /** Other messages that the node logged only after the first fault. */
+        lines: MessageGroups,
       }),
     )
     .max(10_000)
     .readonly(),
+  /** The connections between nodes. `isBroken` is true if a link fault affected the connection. */
   links: z
     .array(z.strictObject({ from: Text, to: Text, isBroken: z.boolean() }))
     .max(10_000)
     .readonly(),
-  failedCalls: Saids,
+  failedCalls: MessageGroups,
 });
 export type Diagnosis = z.infer<typeof Diagnosis>;
 
+/** The content of a run's results.json. */
 export const Results = z.strictObject({
   version: z.literal(VERSION),
   runId: z.string().max(100),
   scenario: z.string().max(100),
-  /** the name of the target that was broken */
+  /** The name of the system under test. */
   target: z.string().max(100),
+  /** The description of the scenario. */
   says: Text,
   backend: Backend,
   nodes: z.array(z.string().max(100)).max(10_000).readonly(),
+  /** How often the steps of the scenario were repeated. */
   rounds: Count,
   seed: Count,
-  /** ISO 8601 */
+  /** The start of the run in ISO 8601 format. */
   startedAt: z.string().max(40),
   tookMs: Milliseconds,
   verdict: Verdict,
-  /** why it is not a pass, one line each */
-  reasons: Texts,
-  /** why a fault of this run is not proven; null: all are */
+  /** The reasons why the run did not pass, one line for each. */
+  reasons: TextList,
+  /** The first reason why a fault of this run is not proven, or null if all faults are proven. */
   unproven: Text.nullable(),
-  /** those that began or were skipped; absent: the run had none */
+  /** The chapters that began or were skipped. The field is absent if the run had no chapters. */
   chapters: z.array(PlayedChapter).max(1_000).readonly().optional(),
-  /** of clients, by outcome */
+  /** How many calls of clients succeeded (`ok`), failed (`fail`), or had an unknown outcome (`info`). */
   calls: z.strictObject({ ok: Count, fail: Count, info: Count }),
   measurements: z.array(Measurement).max(100_000).readonly(),
   checks: z.array(CheckResult).max(1_000).readonly(),
   exceptions: z.array(Exception).max(1_000).readonly().optional(),
-  /** absent if the target omits it, or if its cluster has not started */
+  /** The field is absent if the target switches the diagnosis off, or if the cluster did not start. */
   diagnosis: Diagnosis.optional(),
-  /** `harness: …`, `unsupported: …` or `inconclusive: …` */
-  aborts: Texts,
+  /** Why the run ended early. Each text begins with `harness:`, `unsupported:` or `inconclusive:`. See ./abort.ts. */
+  aborts: TextList,
   interrupted: z.boolean(),
-  cleanUp: z.strictObject({ leftovers: Texts, removed: Count }),
+  /** The resources that the clean-up could not remove, and the number of resources that it removed. */
+  cleanUp: z.strictObject({ leftovers: TextList, removed: Count }),
   environment: Environment,
 });
 export type Results = z.infer<typeof Results>;
 
+/** The content of a run's evidence.json. */
 export const EvidenceFile = z.strictObject({
   version: z.literal(VERSION),
   proofs: z.array(Proof).max(100_000).readonly(),
@@ -163,15 +190,16 @@ export const EvidenceFile = z.strictObject({
 export type EvidenceFile = z.infer<typeof EvidenceFile>;
 
 /**
- * schedule.json: the options of a run and its complete schedule, written before anything happens. `chaos replay` plays
- * it again.
+ * The content of a run's schedule.json: the options of the run and its complete schedule. The file is written before
+ * the first step, and the `replay` command runs the schedule again.
  */
 export const RunPlan = z.strictObject({
   version: z.literal(VERSION),
   scenario: Name,
+  /** The description of the scenario. */
   says: Text,
   backend: Backend,
-  /** how many serve clients; null: the target's default */
+  /** How many nodes serve clients, or null for the target's default. */
   nodes: z.int().min(1).max(NODES_MAX).nullable(),
   rounds: Count,
   durationMs: Milliseconds.nullable(),
@@ -181,9 +209,13 @@ export const RunPlan = z.strictObject({
 });
 export type RunPlan = z.infer<typeof RunPlan>;
 
+/** The format version of a gate's results.json. */
 export const GATE_VERSION = 1;
 
-/** The checkers that are known to fail in a scenario. It passes the gate if exactly these failed. */
+/**
+ * The checkers that are known to fail in a scenario (`breaks`), and the verdict that the run has for the gate. That
+ * verdict is `pass` if exactly these checkers failed.
+ */
 const Known = z.strictObject({ breaks: z.array(z.string().max(100)).max(100).readonly(), verdict: Verdict });
 export type Known = z.infer<typeof Known>;
 
@@ -191,21 +223,22 @@ export type Known = z.infer<typeof Known>;
 const GateScope = z.enum(['quick', 'full']);
 export type GateScope = z.infer<typeof GateScope>;
 
-/** results.json of a gate; its runs are in directories beside it. */
+/** The content of a gate's results.json. The runs of the gate are in directories next to that file. */
 export const GateResults = z.strictObject({
   version: z.literal(GATE_VERSION),
   gateId: z.string().max(100),
-  /** the name of the target */
+  /** The name of the system under test. */
   target: z.string().max(100),
-  /** Labs up to version 2.0.0 did not record the scope. */
+  /** The field is optional, because versions of the lab up to 2.0.0 did not record the scope. */
   scope: GateScope.optional(),
   backend: Backend,
+  /** The largest number of nodes in any of the runs. */
   nodes: Count,
   seed: Count,
   startedAt: z.string().max(40),
   tookMs: Milliseconds,
   verdict: Verdict,
-  /** why it stopped before its end, if no run is to blame */
+  /** Why the gate stopped early, if the cause was not one of its runs. */
   error: Text.optional(),
   runs: z
     .array(
@@ -213,107 +246,113 @@ export const GateResults = z.strictObject({
         scenario: z.string().max(100),
         directory: z.string().max(200),
         verdict: Verdict,
-        reasons: Texts,
+        reasons: TextList,
         tookMs: Milliseconds,
-        /** calls of clients */
+        /** How many calls of clients succeeded. */
         succeeded: Count,
         chapters: Results.shape.chapters,
         known: Known.optional(),
-        /** it was inconclusive, and the next run counts instead */
+        /** Whether this run was inconclusive, so that the next run counts in its place. */
         isRepeated: z.literal(true).optional(),
       }),
     )
     .max(1_000)
     .readonly(),
-  /** unsupported scenarios that do not keep the gate from passing */
-  allowedSkips: Texts,
-  /** scenarios that were left out, by the quick gate or --shard, or because the gate stopped early */
-  notRun: Texts,
+  /** The unsupported scenarios that do not prevent the gate from passing. */
+  allowedSkips: TextList,
+  /** The scenarios that did not run, because the quick gate or `--shard` left them out, or the gate stopped early. */
+  notRun: TextList,
   environment: Environment,
 });
 export type GateResults = z.infer<typeof GateResults>;
 
-/** The part of a run's results that the gate's results repeat. */
-export function toldByGate(
-  { scenario, verdict, reasons, tookMs, calls, chapters }: Results,
-  directory: string,
-): GateResults['runs'][number] {
-  return {
-    scenario,
-    directory,
-    verdict,
-    reasons,
-    tookMs,
-    succeeded: calls.ok,
-    ...(chapters && { chapters }),
-  };
+/** Returns the part of a run's results that the gate's results repeat. */
+export function toldByGate(results: Results, directory: string): GateResults['runs'][number] {
+  const { scenario, verdict, reasons, tookMs, calls, chapters } = results;
+  const summary = { scenario, directory, verdict, reasons, tookMs, succeeded: calls.ok };
+  return chapters === undefined ? summary : { ...summary, chapters };
 }
 
-/** The scenarios that a run stands for: its chapters, or else itself. */
+/** Lists the scenarios that a run covers: its chapters, or its only scenario if it has no chapters. */
 export function scenariosIn(
   run: Pick<Results, 'scenario' | 'verdict' | 'chapters'>,
 ): readonly { readonly name: string; readonly isSkipped: boolean }[] {
-  return (
-    run.chapters?.map(({ name, skipped }) => ({ name, isSkipped: skipped !== undefined })) ?? [
-      { name: run.scenario, isSkipped: run.verdict === 'unsupported' },
-    ]
-  );
+  if (run.chapters === undefined) return [{ name: run.scenario, isSkipped: run.verdict === 'unsupported' }];
+  return run.chapters.map(({ name, skipped }) => ({ name, isSkipped: skipped !== undefined }));
 }
 
-/** The chapters in which a check saw a violation, in their order. */
+/** Returns the names of the chapters in which a checker found a violation, in the order in which they ran. */
 export function failedChapters({ checks, chapters = [] }: Results): readonly string[] {
-  const times = checks.flatMap(({ violations }) => violations.flatMap(({ at }) => at ?? []));
-  const played = chapters.filter(({ skipped }) => skipped === undefined);
-  // A fault reports its times in whole ms of another clock, so one may be 1 ms early.
-  const failed = new Set(times.map((at) => played.findLast(({ from, to }) => from - 1 <= at && at <= to)));
-  return played.flatMap((chapter) => (failed.has(chapter) ? chapter.name : []));
+  const violations = checks.flatMap((check) => check.violations);
+  const violationTimes = violations.map(({ at }) => at).filter((time) => time !== null);
+  const executedChapters = chapters.filter(({ skipped }) => skipped === undefined);
+
+  // A fault reports its times in whole ms of another clock, so a time may be 1 ms before the start of its chapter.
+  const findChapterAt = (time: number): PlayedChapter | undefined =>
+    executedChapters.findLast(({ from, to }) => from - 1 <= time && time <= to);
+  const chaptersWithViolations = new Set(violationTimes.map(findChapterAt));
+
+  return executedChapters.filter((chapter) => chaptersWithViolations.has(chapter)).map(({ name }) => name);
 }
 
-/** What a run left: its results, the evidence of its faults, and where its files are. */
+/** A completed run: its results, the evidence of its faults, and the directory that contains its files. */
 export interface Run {
   readonly results: Results;
   readonly proofs: readonly Proof[];
   readonly directory: string;
 }
 
-/** One run of one scenario of a gate. */
+/** One run within a gate. */
 export interface Attempt extends Run {
-  /** checkers that are known to fail */
+  /** The names of the checkers that are known to fail in this scenario. */
   readonly breaks: readonly string[];
-  /** how it counts for the gate: with `breaks`, it passes if exactly these failed */
+  /** The verdict that counts for the gate. If checkers are known to fail, it is `pass` only if exactly those failed. */
   readonly verdict: Verdict;
   readonly reasons: readonly string[];
-  /** it was inconclusive, and the next attempt counts instead */
+  /** Whether this attempt was inconclusive, so that the next attempt counts in its place. */
   readonly isRepeated: boolean;
-  /** a chapter that has failed in the attempt before, alone on a new cluster */
+  /** Whether this attempt ran a failed chapter of the previous attempt again, alone on a new cluster. */
   readonly isReplay?: true;
 }
 
-/** What the reports say about a target, besides its results. */
+/** The texts with which reports describe a target. */
 export interface TargetTexts {
-  /** default: its name */
+  /** The title of the target in reports. Default: the name of the target. */
   readonly title?: string;
-  /** by the ids that its checkers name. `gap`: the part that its gate does not test */
-  readonly promises?: Readonly<Record<string, { readonly says: string; readonly gap?: string }>>;
-  /** how its time budgets are enforced */
+  /** The guarantees that the target gives, by the ids with which its checkers refer to them. */
+  readonly promises?: Readonly<Record<string, TargetPromise>>;
+  /** Explains how the target's time budgets are enforced. */
   readonly budgetsDescription?: string;
-  /** its own texts in the second language of the reports, by their English text */
+  /** Maps each English text of the target to its translation into the second language of the reports. */
   readonly translations?: Readonly<Record<string, string>>;
 }
 
+/** A guarantee that a target gives to its users. */
+interface TargetPromise {
+  /** The guarantee as a sentence. */
+  readonly says: string;
+  /** Describes the part of the guarantee that the gate does not test. */
+  readonly gap?: string;
+}
+
+/** A completed gate, with everything that its reports need. */
 export interface Gate {
   readonly results: GateResults;
   readonly attempts: readonly Attempt[];
   /** How many scenarios the gate set out to run. It runs fewer if it stops early. */
   readonly plannedCount: number;
-  /** `properties`: promises, or the names of checkers */
+  /** The target's texts, and the `properties` that the report lists: ids of promises, or names of checkers. */
   readonly target: TargetTexts & { readonly properties: readonly string[] };
-  /** of the whole gate, also of its scenarios that were not run. A promise holds if all of its checkers have passed */
+  /**
+   * The checkers of all the gate's scenarios, including the scenarios that did not run. A promise counts as kept only
+   * if all its checkers have passed.
+   */
   readonly checkers: readonly Pick<Checker, 'name' | 'claim' | 'promises'>[];
   readonly directory: string;
 }
 
-/** The names of the checkers that failed. */
+/** Returns the names of the checkers that failed. */
 export function failedIn({ checks }: Pick<Results, 'checks'>): readonly string[] {
-  return checks.flatMap(({ verdict, checker }) => (verdict === 'fail' ? checker : []));
+  const failedChecks = checks.filter(({ verdict }) => verdict === 'fail');
+  return failedChecks.map(({ checker }) => checker);
 }

@@ -1,6 +1,6 @@
 /**
- * The directory of a run, `chaos-results/<run>/`, with everything needed to judge it again without the cluster.
- * `chaos-results/latest` points to the newest one.
+ * Creates and reads the directory of a run, `chaos-results/<run>/`. The directory contains everything that is needed to
+ * check the run again without its cluster. The link `chaos-results/latest` points to the newest run.
  */
 import {
   lstatSync,
@@ -19,6 +19,7 @@ import type { ZodType } from 'zod';
 import { errorMessage } from '../util/error-message.ts';
 import { EvidenceFile, GateResults, RunPlan, Results } from './results.ts';
 
+/** The names of the files in the directory of a run. */
 export const FILES = {
   results: 'results.json',
   evidence: 'evidence.json',
@@ -29,94 +30,118 @@ export const FILES = {
   stepLog: 'steps.log',
 } as const;
 
-const LATEST = 'latest';
+const LATEST_LINK_NAME = 'latest';
 
-/** Sortable by time, and unique. */
+/** Returns a unique id such as `20250131-235959-0a3f`: the UTC date and time, followed by four random hex digits. */
 export function newRunId(): string {
-  const time = new Date().toISOString().slice(0, 19).replaceAll(/[-:]/g, '').replace('T', '-');
-  return `${time}-${randomInt(0x1_0000).toString(16).padStart(4, '0')}`;
+  // The first 19 characters of an ISO time have the form 2025-01-31T23:59:59.
+  const isoTime = new Date().toISOString().slice(0, 19);
+  const sortableTime = isoTime.replaceAll(/[-:]/g, '').replace('T', '-');
+  const randomSuffix = randomInt(0x1_0000).toString(16).padStart(4, '0');
+  return `${sortableTime}-${randomSuffix}`;
 }
 
-/** The message says where reports cannot be written, and why. */
+/** The directory for a run's files cannot be created. The message names the path and the cause. */
 export class ResultsUnwritableError extends Error {
   readonly code = 'results_unwritable';
 }
 
-/** @returns its path; `latest` names it from now on. Throws ResultsUnwritableError. */
-export function makeRunDirectory(resultsIn: string, runId: string): string {
-  const directory = path.join(resultsIn, runId);
+/**
+ * Creates the directory of a run, and points the link `latest` to it.
+ *
+ * @returns the path of the new directory
+ * @throws ResultsUnwritableError if the directory cannot be created
+ */
+export function makeRunDirectory(resultsDirectory: string, runId: string): string {
+  const directory = path.join(resultsDirectory, runId);
   try {
     mkdirSync(directory, { recursive: true });
   } catch (cause) {
-    const why = errorMessage(cause);
-    throw new ResultsUnwritableError(`cannot write reports: ${why}`, { cause });
+    throw new ResultsUnwritableError(`cannot write reports: ${errorMessage(cause)}`, { cause });
   }
-  const link = path.join(resultsIn, LATEST);
+
+  const linkPath = path.join(resultsDirectory, LATEST_LINK_NAME);
   try {
-    if (lstatSync(link, { throwIfNoEntry: false })?.isSymbolicLink() === true) rmSync(link, { force: true });
-    symlinkSync(runId, link, process.platform === 'win32' ? 'junction' : 'dir');
+    const existingEntry = lstatSync(linkPath, { throwIfNoEntry: false });
+    if (existingEntry?.isSymbolicLink() === true) rmSync(linkPath, { force: true });
+    symlinkSync(runId, linkPath, process.platform === 'win32' ? 'junction' : 'dir');
   } catch {
-    // Links may be unsupported, and two runs may compete for this one. Only the directory itself matters.
+    // The link is only a convenience. The file system may not support links, or another run may be creating it too.
   }
   return directory;
 }
 
-export function writeJson(directory: string, name: string, value: unknown): void {
-  writeFileSync(path.join(directory, name), `${JSON.stringify(value, null, 2)}\n`);
+export function writeJson(directory: string, fileName: string, value: unknown): void {
+  writeFileSync(path.join(directory, fileName), `${JSON.stringify(value, null, 2)}\n`);
 }
 
-/** The message says which run cannot be read, and why. */
+/** The files of a run are missing or invalid. The message names the run and the cause. */
 export class RunUnreadableError extends Error {
   readonly code = 'run_unreadable';
 }
 
-/** @param run a directory, or a run's id in `resultsIn`, or `latest`. Throws RunUnreadableError. */
-export function findRun(run: string, resultsIn: string): string {
-  const places = [path.resolve(run), path.join(resultsIn, run)];
-  const found = places.find((place) => isFile(path.join(place, FILES.results)));
-  if (found === undefined) throw new RunUnreadableError(`there is no run ${run} here or in ${resultsIn}`);
-  return realpathSync(found);
+/**
+ * Returns the real path of the directory of an earlier run.
+ *
+ * @param pathOrId the path of the directory, the id of a run in `resultsDirectory`, or `latest`
+ * @throws RunUnreadableError if there is no such run
+ */
+export function findRun(pathOrId: string, resultsDirectory: string): string {
+  const candidates = [path.resolve(pathOrId), path.join(resultsDirectory, pathOrId)];
+  const directory = candidates.find((candidate) => isFile(path.join(candidate, FILES.results)));
+  if (directory === undefined)
+    throw new RunUnreadableError(`there is no run ${pathOrId} here or in ${resultsDirectory}`);
+  return realpathSync(directory);
 }
 
-/** Throws RunUnreadableError. */
+/** @throws RunUnreadableError if the run's results.json is missing or invalid */
 export function readResults(directory: string): Results {
-  return readAs(Results, directory, FILES.results);
+  return readJsonFile(Results, directory, FILES.results);
 }
 
-/** Throws RunUnreadableError. */
+/** @throws RunUnreadableError if the run's schedule.json is missing or invalid */
 export function readRunPlan(directory: string): RunPlan {
-  return readAs(RunPlan, directory, FILES.schedule);
+  return readJsonFile(RunPlan, directory, FILES.schedule);
 }
 
-/** Throws RunUnreadableError. */
+/** @throws RunUnreadableError if the run's evidence.json is missing or invalid */
 export function readEvidence(directory: string): EvidenceFile {
-  return readAs(EvidenceFile, directory, FILES.evidence);
+  return readJsonFile(EvidenceFile, directory, FILES.evidence);
 }
 
-/** Throws RunUnreadableError. */
+/**
+ * Reads the results of a gate, which is a series of runs.
+ * @throws RunUnreadableError if the gate's results.json is missing or invalid
+ */
 export function readGate(directory: string): GateResults {
-  return readAs(GateResults, directory, FILES.results);
+  return readJsonFile(GateResults, directory, FILES.results);
 }
 
-/** Throws RunUnreadableError. */
+/**
+ * Reads the results of either a single run or a gate.
+ * @throws RunUnreadableError if results.json is missing or invalid
+ */
 export function readRunOrGate(directory: string): Results | GateResults {
-  return readAs(z.union([Results, GateResults]), directory, FILES.results);
+  return readJsonFile(z.union([Results, GateResults]), directory, FILES.results);
 }
 
-function readAs<T>(schema: ZodType<T>, directory: string, name: string): T {
-  const file = path.join(directory, name);
-  let found: unknown;
+function readJsonFile<T>(schema: ZodType<T>, directory: string, fileName: string): T {
+  const file = path.join(directory, fileName);
+  let json: unknown;
   try {
-    found = JSON.parse(readFileSync(file, 'utf8'));
+    json = JSON.parse(readFileSync(file, 'utf8'));
   } catch (error) {
     throw new RunUnreadableError(`${file}: ${errorMessage(error)}`);
   }
-  const parsed = schema.safeParse(found);
-  if (parsed.success) return parsed.data;
-  const [issue] = parsed.error.issues;
-  throw new RunUnreadableError(`${file}: ${issue?.path.join('.') ?? ''} ${issue?.message ?? 'is invalid'}`);
+
+  const result = schema.safeParse(json);
+  if (result.success) return result.data;
+
+  const [issue] = result.error.issues;
+  const fieldPath = issue?.path.join('.') ?? '';
+  throw new RunUnreadableError(`${file}: ${fieldPath} ${issue?.message ?? 'is invalid'}`);
 }
 
-function isFile(name: string): boolean {
-  return statSync(name, { throwIfNoEntry: false })?.isFile() ?? false;
+function isFile(filePath: string): boolean {
+  return statSync(filePath, { throwIfNoEntry: false })?.isFile() ?? false;
 }

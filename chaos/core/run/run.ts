@@ -1,13 +1,18 @@
 /**
- * Runs one scenario on one target: start the cluster, play, judge, and clean up in any case, also after an
- * interruption. The cluster is closed before the verdict, so that anything left behind counts.
+ * Runs one scenario against one target (the system under test). A run starts the cluster, injects the scenario's faults
+ * while clients use the system, checks the recorded history, and writes the results. It always cleans up, even after an
+ * interruption. The cluster is closed before the verdict is computed, so that leftover resources affect the verdict.
+ *
+ * In this folder, read ./verdict.ts next for how the verdict is chosen, ./results.ts for the files that a run writes,
+ * and ./gate.ts for running a series of scenarios.
  */
 import { writeFileSync } from 'node:fs';
 import path from 'node:path';
 import { History } from '../history/history.ts';
 import { BackendUnavailableError, NodeStartError } from '../cluster.ts';
-import type { CloseReport, Cluster, LabBackend, Preparation } from '../cluster.ts';
+import type { CloseReport, Cluster, ClusterNode, Death, LabBackend, Preparation } from '../cluster.ts';
 import { createInjector } from '../fault-kind.ts';
+import type { Injector } from '../fault-kind.ts';
 import { FaultError, FaultUnsupportedError } from '../fault.ts';
 import { isInterrupted, UncaughtError } from '../util/interrupt.ts';
 import { poll } from '../util/poll.ts';
@@ -23,51 +28,74 @@ import type { Schedule } from '../nemesis/schedule.ts';
 import { LimitExceededError, NotSteadyError, ScenarioUnsupportedError } from '../lab.ts';
 import type { RunContext, Measurement } from '../lab.ts';
 import { VERSION } from './results.ts';
-import type { EvidenceFile, RunPlan, Proof, Results, Run } from './results.ts';
+import type { Diagnosis, Environment, EvidenceFile, RunPlan, Proof, Results, Run } from './results.ts';
 import { abortOf } from './abort.ts';
 import type { Abort, AbortKind } from './abort.ts';
 import type { Scenario, ScheduleOptions } from '../scenario/scenario.ts';
 import { Diagnosing } from './diagnosis.ts';
 import { Judgement } from './judgement.ts';
 import { unprovenOf, verdictOf } from './verdict.ts';
+import type { Findings } from './verdict.ts';
 import { FILES, makeRunDirectory, newRunId, writeJson } from './run-directory.ts';
-import type { OpenedTarget, Target } from '../target.ts';
+import type { OpenedTarget, OpenOptions, Target } from '../target.ts';
 import type { Op } from '../history/op.ts';
 import { LAB_EVENTS } from '../history/events.ts';
 
 export interface RunOptions {
   readonly target: Target;
   readonly scenario: Scenario;
+  /** Where the nodes run: in containers, as processes or in the simulator. */
   readonly backend: LabBackend;
-  /** how many serve clients; null: the target's default */
+  /** How many nodes serve clients, or null for the target's default. */
   readonly nodes: number | null;
+  /** How often the steps of the scenario are repeated. */
   readonly rounds: number;
-  /** how long faults are injected; null: as long as the scenario needs */
+  /** How long faults are injected, or null to let the scenario decide. */
   readonly durationMs: number | null;
   readonly seed: number;
-  /** usually ./chaos-results */
+  /** The directory in which the run creates its own directory. It is usually ./chaos-results. */
   readonly resultsIn: string;
   readonly signal: AbortSignal;
+  /** Receives lines of text that describe what the run is doing. */
   readonly progress: (line: string) => void;
-  /** real nodes must meet their budgets, and not only the generous limits */
+  /** Whether real nodes must meet their time budgets exactly. By default, more generous limits apply to them. */
   readonly strictTiming?: boolean;
-  /** gets every line of the history */
+  /** Receives every operation that is added to the history. */
   readonly listener?: (op: Op) => void;
-  /** What the cluster must be ready for besides the scenario's steps, usually the faults that `act` may inject. */
+  /**
+   * What the cluster must be ready for besides the scenario's steps, usually the faults that `runCustomSteps` injects.
+   */
   readonly preparation?: Preparation;
-  /** Runs in place of the scenario's steps. Faults that it leaves in force are healed. */
+  /**
+   * Runs in place of the scenario's steps, and uses the nemesis (the fault injector) directly. Any fault that is still
+   * active afterwards is healed.
+   */
   readonly act?: (nemesis: Nemesis, clients: readonly WorkloadClients[]) => Promise<void>;
 }
 
-/** The engine may report the end of a container later than the node's first failed answer. */
-const DEATH_TOLD_MS = 2_000;
+/**
+ * How long a run waits after an error to learn whether a node has crashed. The container engine may report the exit of
+ * a container later than the first failed request to that container.
+ */
+const CRASH_REPORT_DELAY_MS = 2_000;
+const CRASH_POLL_INTERVAL_MS = 50;
 
-/** Writes all files of the run but its reports. @throws BackendUnavailableError, ResultsUnwritableError */
+/**
+ * Runs the scenario, and writes all files of the run except for its reports.
+ *
+ * @throws BackendUnavailableError if the backend cannot be used on this machine
+ * @throws ResultsUnwritableError if the directory of the run cannot be created
+ */
 export function run(options: RunOptions): Promise<Run> {
-  return new Running(options).toEnd();
+  return new ScenarioRunner(options).run();
 }
 
-/** The schedule of a run. @param supports default: every fault. @throws ScenarioUnsupportedError */
+/**
+ * Creates the schedule of a run, which lists its concrete steps.
+ *
+ * @param findUnsupportedReason returns why the cluster does not support a fault. Default: every fault is supported.
+ * @throws ScenarioUnsupportedError if the scenario does not fit the cluster
+ */
 export function scheduleOf(
   options: Pick<RunOptions, 'target' | 'scenario' | 'nodes' | 'seed' | 'rounds' | 'durationMs'>,
   findUnsupportedReason: ScheduleOptions['findUnsupportedReason'] = () => null,
@@ -82,188 +110,234 @@ export function scheduleOf(
   });
 }
 
-/** Whether it ran on containers, and their engine did not answer in the end. */
+/** Returns whether a run used containers, and the container engine no longer responded at the end of the run. */
 export function hasLostEngine({ backend, environment }: Pick<Results, 'backend' | 'environment'>): boolean {
   return backend === 'containers' && environment.engine === null;
 }
 
-class Running {
+/** Holds the state of one run. */
+class ScenarioRunner {
   readonly #options: RunOptions;
   readonly #runId = newRunId();
-  readonly #nodes: readonly string[];
+  readonly #nodeNames: readonly string[];
   readonly #directory: string;
   readonly #history: History;
-  readonly #judgement: Judgement;
-  readonly #diagnosing = new Diagnosing();
-  /** redacted, by node */
-  readonly #logs = new Map<string, string>();
+  readonly #evaluator: Judgement;
+  readonly #diagnosisBuilder = new Diagnosing();
+  /** The log of each node, with secrets redacted. */
+  readonly #logsByNode = new Map<string, string>();
   readonly #secrets: Secrets;
   readonly #proofs: Proof[] = [];
+  /** The reasons why the run ended early for which the target is not to blame. */
   readonly #aborts: Abort[] = [];
-  #opened: OpenedTarget | null = null;
-  #cleanUp: CloseReport = { leftovers: [], removed: 0 };
-  #hasDeath = false;
+  /** The target with its cluster, or null if the cluster has not started. */
+  #openedTarget: OpenedTarget | null = null;
+  #cleanUpReport: CloseReport = { leftovers: [], removed: 0 };
+  /** Whether a node has exited although the target does not allow that. */
+  #hasNodeCrashed = false;
 
   constructor(options: RunOptions) {
     const { target, scenario } = options;
-    this.#options = { ...options, progress: (line) => options.progress(this.#secrets.redact(line)) };
     const { nodes, services, ports } = target.createLayout(options.nodes);
-    this.#nodes = nodes;
-    this.#secrets = new Secrets([target.name, scenario.name, ...nodes, ...services.keys(), ...ports]);
+    this.#nodeNames = nodes;
+
+    const publicNames = [target.name, scenario.name, ...nodes, ...services.keys(), ...ports];
+    this.#secrets = new Secrets(publicNames);
+    this.#options = { ...options, progress: (line) => options.progress(this.#secrets.redact(line)) };
+
     this.#directory = makeRunDirectory(options.resultsIn, `${scenario.name}-${this.#runId}`);
     this.#history = new History(path.join(this.#directory, FILES.history));
-    this.#judgement = new Judgement(target, scenario, this.#nodes);
-    this.#history.listen((op) => this.#judgement.add(op));
-    this.#history.listen((op) => this.#diagnosing.add(op));
+    this.#evaluator = new Judgement(target, scenario, this.#nodeNames);
+    this.#history.listen((op) => this.#evaluator.add(op));
+    this.#history.listen((op) => this.#diagnosisBuilder.add(op));
     if (options.listener !== undefined) this.#history.listen(options.listener);
   }
 
-  async toEnd(): Promise<Run> {
-    const { target, scenario, backend, rounds, seed, signal } = this.#options;
-    const [startedAt, clock] = [new Date().toISOString(), performance.now()];
-    let isCutShort = false;
+  async run(): Promise<Run> {
+    const { target, backend, signal } = this.#options;
+    const startedAt = new Date().toISOString();
+    const startMonotonicMs = performance.now();
+
+    let wasStoppedBySignal = false;
     try {
-      await this.#play();
+      await this.#startClusterAndRunScenario();
     } catch (error) {
-      isCutShort = signal.aborted;
-      if (!isCutShort) await this.#explain(error);
+      wasStoppedBySignal = signal.aborted;
+      if (!wasStoppedBySignal) await this.#recordError(error);
     } finally {
-      await this.#close();
+      await this.#cleanUp();
     }
-    if (signal.reason instanceof UncaughtError) this.#aborts.push(abortOf('harness', signal.reason.message));
-    const interrupted = isCutShort && isInterrupted(signal);
-    const environment = await target.describeEnvironment(backend, this.#opened?.images);
-    // Then the nodes were out of reach, so a timeout or an error says nothing about them.
-    const isCutOff = hasLostEngine({ backend, environment });
-    if (isCutOff) this.#aborts.splice(0, Infinity, abortOf('harness', 'the container engine went away'));
-    const { tally, measurements, chapters } = this.#judgement;
-    const [proofs, aborts] = [this.#secrets.redactAll(this.#proofs), this.#secrets.redactAll(this.#aborts)];
-    const checks = isCutOff ? [] : this.#judgement.checks(!interrupted && aborts.length === 0);
-    const findings = { checks, proofs, aborts, ...this.#cleanUp, faults: tally.faults, interrupted };
-    const results: Results = {
-      version: VERSION,
-      runId: this.#runId,
-      scenario: scenario.name,
-      target: target.name,
-      says: scenario.says,
-      backend,
-      nodes: this.#nodes,
-      rounds,
-      seed,
-      startedAt,
-      tookMs: Math.round(performance.now() - clock),
-      ...verdictOf(findings),
-      unproven: unprovenOf(findings)[0] ?? null,
-      ...(chapters.length > 0 && { chapters }),
-      calls: tally.counts,
-      // JSON has no Infinity, so "never" is stored as null.
-      measurements: measurements.map((one) => ({ ...one, ms: Number.isFinite(one.ms) ? one.ms : null })),
-      checks,
-      exceptions: Object.entries(scenario.exceptions).map(([checker, reason]) => ({ checker, reason })),
-      ...(target.omitsDiagnosis !== true &&
-        this.#opened !== null && {
-          diagnosis: this.#diagnosing.end(this.#logs, this.#opened.cluster.dependencies, (ms) =>
-            this.#history.fromEpochMs(ms),
-          ),
-        }),
-      aborts: aborts.map(({ said }) => said),
-      interrupted,
-      cleanUp: this.#cleanUp,
-      environment,
-    };
+    if (signal.reason instanceof UncaughtError) this.#addAbort('harness', signal.reason.message);
+    const wasInterrupted = wasStoppedBySignal && isInterrupted(signal);
+
+    const environment = await target.describeEnvironment(backend, this.#openedTarget?.images);
+    const findings = this.#collectFindings(environment, wasInterrupted);
+    const tookMs = Math.round(performance.now() - startMonotonicMs);
+    const results = this.#createResults(findings, { startedAt, tookMs, environment });
+
+    const { proofs } = findings;
     writeJson(this.#directory, FILES.results, results);
     writeJson(this.#directory, FILES.evidence, { version: VERSION, proofs } satisfies EvidenceFile);
     return { results, proofs, directory: this.#directory };
   }
 
-  async #play(): Promise<void> {
-    const { target, scenario, backend, nodes, seed, signal, progress } = this.#options;
-    const [history, runId] = [this.#history, this.#runId];
-    const { claims, exceptions } = scenario;
-    const about = { runId, scenario: scenario.name, backend, seed, nodes: this.#nodes, claims, exceptions };
-    history.add(LAB_EVENTS.run.op({ version: 2, ...about }), 0);
-    const planned = scheduleOf(this.#options);
-    const { preparation = { faults: [] } } = this.#options;
-    const opening = target.open({
-      runId,
+  async #startClusterAndRunScenario(): Promise<void> {
+    const { target } = this.#options;
+    this.#recordRunStart();
+
+    // Until the cluster has started, the schedule assumes that the cluster supports every fault.
+    const draftSchedule = scheduleOf(this.#options);
+    const clusterStart = target.open(this.#createOpenOptions(draftSchedule));
+    // The schedule is written only afterwards, because the target identifies its secrets while the cluster starts.
+    this.#openedTarget = await clusterStart.finally(() => this.#writeRunPlan(draftSchedule));
+
+    const { cluster } = this.#openedTarget;
+    if (cluster.time !== undefined) this.#history.useClock(cluster.time);
+    const injector = createInjector(target.faults, cluster);
+    const schedule = scheduleOf(this.#options, injector.findUnsupportedReason);
+    this.#writeRunPlan(schedule);
+
+    const context = this.#createContext(cluster, injector);
+    const workloads = target.workloads.flatMap((workload) => workload.open(context, schedule) ?? []);
+    const nemesis = this.#createNemesis(context, workloads, schedule);
+    try {
+      this.#assertSupported(nemesis, injector, schedule);
+      await runClients(context, workloads, () => this.#runSteps(nemesis, workloads, schedule));
+    } finally {
+      for (const workload of workloads.toReversed()) await workload.close?.();
+    }
+  }
+
+  #recordRunStart(): void {
+    const { scenario, backend, seed } = this.#options;
+    const event = LAB_EVENTS.run.op({
+      version: 2,
+      runId: this.#runId,
+      scenario: scenario.name,
+      backend,
+      seed,
+      nodes: this.#nodeNames,
+      claims: scenario.claims,
+      exceptions: scenario.exceptions,
+    });
+    this.#history.add(event, 0);
+  }
+
+  #createOpenOptions(schedule: Schedule): OpenOptions {
+    const { backend, nodes, signal, progress, preparation = { faults: [] } } = this.#options;
+    const possibleFaults = [...specsOf(schedule), ...preparation.faults];
+    return {
+      runId: this.#runId,
       backend,
       nodes,
-      schedule: planned,
-      preparation: { ...preparation, faults: [...specsOf(planned), ...preparation.faults] },
+      schedule,
+      preparation: { ...preparation, faults: possibleFaults },
       signal,
       progress,
-      onDeath: ({ node, ...death }) => {
-        this.#hasDeath ||= death.isExcused !== true;
-        progress(`${node} ended by itself`);
-        history.add(LAB_EVENTS.died.op({ ...death, said: this.#secrets.redact(death.said) }, node));
-      },
+      onDeath: (death) => this.#handleNodeExit(death),
       secrets: this.#secrets,
-      keepLogs: (started) => this.#keepLogs(started),
-      onCleanUp: (report) => (this.#cleanUp = report),
-    });
-    // Only the target knows which settings are secret, and it may find out until its cluster has started.
-    this.#opened = await opening.finally(() => this.#writeRunPlan(planned));
-    const { cluster } = this.#opened;
-    if (cluster.time !== undefined) history.useClock(cluster.time);
-    const faults = createInjector(target.faults, cluster);
-    const schedule = scheduleOf(this.#options, faults.findUnsupportedReason);
-    this.#writeRunPlan(schedule);
-    const lab: RunContext = {
+      keepLogs: (startedNodes) => this.#saveLogs(startedNodes),
+      onCleanUp: (report) => {
+        this.#cleanUpReport = report;
+      },
+    };
+  }
+
+  #createContext(cluster: Cluster, injector: Injector): RunContext {
+    const { seed, signal, progress } = this.#options;
+    return {
       cluster,
-      faults,
-      history,
+      faults: injector,
+      history: this.#history,
       time: cluster.time ?? MACHINE_TIME,
       random: seeded(seed),
       signal,
       secrets: this.#secrets,
       progress,
-      recordMeasurement: (measurement) => this.#measured(measurement),
-      recordProof: (what, evidence) => this.#proofs.push({ what, at: history.now(), evidence }),
+      recordMeasurement: (measurement) => this.#recordMeasurement(measurement),
+      recordProof: (what, evidence) => this.#proofs.push({ what, at: this.#history.now(), evidence }),
     };
-    const { act } = this.#options;
-    const clients = target.workloads.flatMap((workload) => workload.open(lab, schedule) ?? []);
-    const played = (steps: Schedule['steps']): void => this.#writeRunPlan({ ...schedule, steps });
-    const nemesis = new Nemesis(lab, clients, act && { onStepsRun: played });
-    try {
-      const hasChapters = schedule.chapters !== undefined;
-      if (!hasChapters) nemesis.require(schedule.steps);
-      const [whyUnsupported] = preparation.faults.flatMap((spec) => faults.findUnsupportedReason(spec) ?? []);
-      if (whyUnsupported !== undefined) throw new ScenarioUnsupportedError(whyUnsupported);
+  }
 
-      await runClients(lab, clients, async () => {
-        if (act !== undefined) played([]);
-        try {
-          if (hasChapters) await playChapters(nemesis, clients, schedule);
-          else await (act?.(nemesis, clients) ?? play(nemesis, schedule.steps));
-        } finally {
-          await nemesis.end();
-        }
-      });
+  #createNemesis(context: RunContext, workloads: readonly WorkloadClients[], schedule: Schedule): Nemesis {
+    if (this.#options.act === undefined) return new Nemesis(context, workloads);
+
+    // Custom steps are not known in advance, so schedule.json is updated as they run. That makes the run replayable.
+    return new Nemesis(context, workloads, {
+      onStepsRun: (steps) => this.#writeRunPlan({ ...schedule, steps }),
+    });
+  }
+
+  /** @throws ScenarioUnsupportedError if the cluster does not support a step, or a fault that the caller may inject */
+  #assertSupported(nemesis: Nemesis, injector: Injector, schedule: Schedule): void {
+    // A schedule with chapters combines several scenarios, and skips the unsupported ones instead of failing.
+    if (schedule.chapters === undefined) nemesis.require(schedule.steps);
+
+    const additionalFaults = this.#options.preparation?.faults ?? [];
+    const [unsupportedReason] = additionalFaults.flatMap(
+      (spec) => injector.findUnsupportedReason(spec) ?? [],
+    );
+    if (unsupportedReason !== undefined) throw new ScenarioUnsupportedError(unsupportedReason);
+  }
+
+  async #runSteps(
+    nemesis: Nemesis,
+    workloads: readonly WorkloadClients[],
+    schedule: Schedule,
+  ): Promise<void> {
+    const { act } = this.#options;
+    // Custom steps replace the scenario's steps, so the recorded schedule starts empty.
+    if (act !== undefined) this.#writeRunPlan({ ...schedule, steps: [] });
+
+    try {
+      if (schedule.chapters !== undefined) await playChapters(nemesis, workloads, schedule);
+      else if (act !== undefined) await act(nemesis, workloads);
+      else await play(nemesis, schedule.steps);
     } finally {
-      for (const one of clients.toReversed()) await one.close?.();
+      await nemesis.end();
     }
   }
 
-  #writeRunPlan(whole: Schedule): void {
-    const redacted = <T extends Pick<Schedule, 'settings'>>(part: T): T => ({
+  /** Writes schedule.json. A setting that contains a secret is replaced completely. */
+  #writeRunPlan(schedule: Schedule): void {
+    const redactSettings = <Part extends Pick<Schedule, 'settings'>>(part: Part): Part => ({
       ...part,
       settings: this.#secrets.redactAll(part.settings, true),
     });
-    const schedule = { ...redacted(whole), chapters: whole.chapters?.map(redacted) };
+    const redactedSchedule = {
+      ...redactSettings(schedule),
+      chapters: schedule.chapters?.map(redactSettings),
+    };
+
     const { scenario, backend, nodes, rounds, durationMs, seed, strictTiming = false } = this.#options;
-    const about = { scenario: scenario.name, says: scenario.says, backend, nodes, rounds, durationMs, seed };
-    writeJson(this.#directory, FILES.schedule, {
+    const runPlan: RunPlan = {
       version: VERSION,
-      ...about,
+      scenario: scenario.name,
+      says: scenario.says,
+      backend,
+      nodes,
+      rounds,
+      durationMs,
+      seed,
       strictTiming,
-      schedule,
-    } satisfies RunPlan);
+      schedule: redactedSchedule,
+    };
+    writeJson(this.#directory, FILES.schedule, runPlan);
   }
 
-  #measured(measurement: Measurement): void {
+  #handleNodeExit({ node, ...exitDetails }: Death): void {
+    if (exitDetails.isExcused !== true) this.#hasNodeCrashed = true;
+    this.#options.progress(`${node} ended by itself`);
+
+    const lastLogLines = this.#secrets.redact(exitDetails.said);
+    this.#history.add(LAB_EVENTS.died.op({ ...exitDetails, said: lastLogLines }, node));
+  }
+
+  #recordMeasurement(measurement: Measurement): void {
     const { strictTiming = false, progress } = this.#options;
     const { ms, what, from, budgetMs, round } = measurement;
-    // The new state appeared before its supposed cause, so there is no time to measure.
+
+    // A negative duration means that the new state appeared before its supposed cause, so there is nothing to measure.
     if (ms < 0) {
       progress(`not measured, the new state was there before its cause: ${what}`);
       const why = 'the new state was there before its cause';
@@ -271,57 +345,145 @@ class Running {
         this.#history.add(LAB_EVENTS.unmeasured.op({ from, what, why, budgetMs, round }));
       return;
     }
-    const strict = strictTiming && { isStrict: true as const };
-    this.#history.add(
-      LAB_EVENTS.measured.op({ ...measurement, ...strict, ms: Number.isFinite(ms) ? ms : null }),
+
+    const storedMeasurement = toStoredMeasurement(measurement);
+    const event = LAB_EVENTS.measured.op(
+      strictTiming ? { ...storedMeasurement, isStrict: true } : storedMeasurement,
     );
+    this.#history.add(event);
   }
 
-  /** Records why the run ended before its end: the system is to blame, or the lab had to abort. */
-  async #explain(error: unknown): Promise<void> {
+  /** Records the error that ended the run early, either as a failure of the target or as an abort of the lab. */
+  async #recordError(error: unknown): Promise<void> {
     if (error instanceof BackendUnavailableError) throw error;
-    const add = (kind: AbortKind, what: string = messageOf(error)): void =>
-      void this.#aborts.push(abortOf(kind, what));
+
     if (error instanceof LimitExceededError) {
       const { what, limitMs, seen } = error;
-      return void this.#history.add(
-        LAB_EVENTS.limit.op({ what, limitMs, seen: this.#secrets.redactAll(seen) }),
-      );
+      this.#history.add(LAB_EVENTS.limit.op({ what, limitMs, seen: this.#secrets.redactAll(seen) }));
+    } else if (error instanceof ScenarioUnsupportedError) {
+      this.#addAbort('unsupported', error.why);
+    } else if (error instanceof FaultUnsupportedError) {
+      const hasClusterStarted = this.#openedTarget !== null;
+      this.#addAbort(hasClusterStarted ? 'inconclusive' : 'unsupported', formatError(error));
+    } else if (error instanceof NotSteadyError) {
+      this.#addAbort('inconclusive', formatError(error));
+    } else if (await this.#waitForCrashReport()) {
+      // A crashed node caused the error. The history already records the crash as a failure of the target.
+      this.#options.progress(`given up: ${formatError(error)}`);
+    } else {
+      this.#addAbort(error instanceof FaultError ? 'inconclusive' : 'harness', formatError(error));
     }
-    if (error instanceof ScenarioUnsupportedError) return add('unsupported', error.why);
-    if (error instanceof FaultUnsupportedError)
-      return add(this.#opened === null ? 'unsupported' : 'inconclusive');
-    if (error instanceof NotSteadyError) return add('inconclusive');
-    const hasDeath = async (): Promise<true | null> => (this.#hasDeath ? true : null);
-    // The lab's error was caused by a node that had crashed, which is the node's failure.
-    if (await poll(hasDeath, { everyMs: 50, budgetMs: DEATH_TOLD_MS }))
-      return this.#options.progress(`given up: ${messageOf(error)}`);
-    return add(error instanceof FaultError ? 'inconclusive' : 'harness');
   }
 
-  async #keepLogs(nodes: Cluster['nodes']): Promise<void> {
-    for (const { name } of nodes) this.#logs.set(name, '');
-    const keep = async (node: Cluster['nodes'][number]): Promise<void> => {
+  /** Returns whether a node has crashed. If no crash is known yet, waits briefly for the report of one. */
+  async #waitForCrashReport(): Promise<boolean> {
+    const checkForCrash = async (): Promise<true | null> => (this.#hasNodeCrashed ? true : null);
+    await poll(checkForCrash, { everyMs: CRASH_POLL_INTERVAL_MS, budgetMs: CRASH_REPORT_DELAY_MS });
+    return this.#hasNodeCrashed;
+  }
+
+  #addAbort(kind: AbortKind, reason: string): void {
+    this.#aborts.push(abortOf(kind, reason));
+  }
+
+  /** Writes the log of each node to a file, and keeps it for the diagnosis. An unreadable log counts as empty. */
+  async #saveLogs(nodes: readonly ClusterNode[]): Promise<void> {
+    for (const { name } of nodes) this.#logsByNode.set(name, '');
+
+    const saveLog = async (node: ClusterNode): Promise<void> => {
       const log = this.#secrets.redact(await node.logs());
-      this.#logs.set(node.name, log);
+      this.#logsByNode.set(node.name, log);
       writeFileSync(path.join(this.#directory, `${node.name}.log`), log);
     };
-    await Promise.allSettled(nodes.map(keep));
+    await Promise.allSettled(nodes.map(saveLog));
   }
 
-  async #close(): Promise<void> {
-    const cluster = this.#opened?.cluster;
-    if (cluster !== undefined) {
+  async #cleanUp(): Promise<void> {
+    const openedTarget = this.#openedTarget;
+    if (openedTarget !== null) {
       this.#options.progress('cleaning up');
-      await this.#keepLogs(cluster.nodes);
-      this.#opened?.release?.();
-      if (this.#opened?.release === undefined) this.#cleanUp = await cluster.close();
+      await this.#saveLogs(openedTarget.cluster.nodes);
+
+      // A cluster that outlives this run is released instead of closed.
+      if (openedTarget.release !== undefined) openedTarget.release();
+      else this.#cleanUpReport = await openedTarget.cluster.close();
     }
     await this.#history.close();
   }
+
+  /** Collects everything that the verdict depends on, with secrets redacted. */
+  #collectFindings(environment: Environment, wasInterrupted: boolean): Findings {
+    // Without the container engine, the nodes were unreachable. Timeouts and errors then prove nothing about the
+    // nodes, so the loss of the engine replaces all other aborts and all results of checkers.
+    const isEngineLost = hasLostEngine({ backend: this.#options.backend, environment });
+    const rawAborts = isEngineLost ? [abortOf('harness', 'the container engine went away')] : this.#aborts;
+
+    const proofs = this.#secrets.redactAll(this.#proofs);
+    const aborts = this.#secrets.redactAll(rawAborts);
+    const isRunComplete = !wasInterrupted && aborts.length === 0;
+    return {
+      checks: isEngineLost ? [] : this.#evaluator.checks(isRunComplete),
+      proofs,
+      aborts,
+      leftovers: this.#cleanUpReport.leftovers,
+      faults: this.#evaluator.tally.faults,
+      interrupted: wasInterrupted,
+    };
+  }
+
+  #createResults(
+    findings: Findings,
+    details: Pick<Results, 'startedAt' | 'tookMs' | 'environment'>,
+  ): Results {
+    const { target, scenario, backend, rounds, seed } = this.#options;
+    const { tally, measurements, chapters } = this.#evaluator;
+    const { verdict, reasons } = verdictOf(findings);
+    const diagnosis = this.#buildDiagnosis();
+
+    return {
+      version: VERSION,
+      runId: this.#runId,
+      scenario: scenario.name,
+      target: target.name,
+      says: scenario.says,
+      backend,
+      nodes: this.#nodeNames,
+      rounds,
+      seed,
+      startedAt: details.startedAt,
+      tookMs: details.tookMs,
+      verdict,
+      reasons,
+      unproven: unprovenOf(findings)[0] ?? null,
+      ...(chapters.length > 0 ? { chapters } : {}),
+      calls: tally.counts,
+      measurements: measurements.map(toStoredMeasurement),
+      checks: findings.checks,
+      exceptions: Object.entries(scenario.exceptions).map(([checker, reason]) => ({ checker, reason })),
+      ...(diagnosis !== null ? { diagnosis } : {}),
+      aborts: findings.aborts.map((abort) => abort.said),
+      interrupted: findings.interrupted,
+      cleanUp: this.#cleanUpReport,
+      environment: details.environment,
+    };
+  }
+
+  /** Returns null if the target switches the diagnosis off, or if the cluster did not start. */
+  #buildDiagnosis(): Diagnosis | null {
+    if (this.#options.target.omitsDiagnosis === true || this.#openedTarget === null) return null;
+
+    const toRunTime = (epochMs: number): number => this.#history.fromEpochMs(epochMs);
+    return this.#diagnosisBuilder.end(this.#logsByNode, this.#openedTarget.cluster.dependencies, toRunTime);
+  }
 }
 
-function messageOf(error: unknown): string {
+/** The duration of something that never happened is Infinity. JSON has no Infinity, so it is stored as null. */
+function toStoredMeasurement(measurement: Measurement): Results['measurements'][number] {
+  return { ...measurement, ms: Number.isFinite(measurement.ms) ? measurement.ms : null };
+}
+
+/** Returns the message of an error, together with its details or its cause. */
+function formatError(error: unknown): string {
   if (error instanceof NodeStartError) return `${error.message}\n${error.detail}`;
   if (!(error instanceof Error)) return String(error);
   return error.cause instanceof Error ? `${error.message} (${error.cause.message})` : error.message;

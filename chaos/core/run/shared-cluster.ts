@@ -1,70 +1,115 @@
 /**
- * One started cluster for several runs, one at a time and each with its own verdict. After a run that did not pass, it
- * is removed, because its state could fail the next one. So it is if a node has ended between two runs.
+ * Lets several runs use the same cluster, one after another, which saves the time to start a cluster for each run. Each
+ * run still gets its own verdict. After a run that did not pass, the cluster is removed, because its state could make
+ * the next run fail. The cluster is also replaced if one of its nodes has exited between two runs.
  */
 import type { Death } from '../cluster.ts';
-import type { OpenedTarget, OpenOptions } from '../target.ts';
+import type { OpenedTarget, OpenOptions, Target } from '../target.ts';
 import type { Secrets } from '../util/secrets.ts';
 import type { Verdict } from '../verdict.ts';
 import type { Run } from './results.ts';
 import type { RunOptions } from './run.ts';
 
-interface Kept {
+interface CachedCluster {
+  /** Only runs with the same key may use this cluster. */
   readonly key: string;
-  readonly opened: OpenedTarget;
-  /** what the target has learnt while it started */
+  readonly openedTarget: OpenedTarget;
+  /** The secrets that the target identified while it started the cluster. Later runs must redact them too. */
   readonly secrets: Secrets;
 }
 
 export class SharedCluster {
+  /** The resources that could not be removed, from all clusters so far. */
   readonly #leftovers: string[] = [];
-  #kept: Kept | null = null;
-  #aborting = new AbortController();
-  /** of the run that is under way */
-  #died: ((death: Death) => void) | null = null;
-  #isSpoilt = false;
-  readonly #harmless: readonly Verdict[];
+  #cachedCluster: CachedCluster | null = null;
+  /** The cluster outlives each run, so it has its own abort signal, which follows the signal of the current run. */
+  #abortController = new AbortController();
+  /** The current run's handler for a node that exits unexpectedly. It is null between runs. */
+  #onNodeExit: ((death: Death) => void) | null = null;
+  #hasNodeExitedBetweenRuns = false;
+  readonly #reusableVerdicts: readonly Verdict[];
 
-  /** @param harmless the verdicts after which the cluster stays */
-  constructor(harmless: readonly Verdict[] = ['pass']) {
-    this.#harmless = harmless;
+  /** @param reusableVerdicts the verdicts after which the cluster is kept for the next run */
+  constructor(reusableVerdicts: readonly Verdict[] = ['pass']) {
+    this.#reusableVerdicts = reusableVerdicts;
   }
 
-  /** @param key equal for runs that can use the same cluster. @param run as ./run.ts. @throws what it throws */
-  async run(options: RunOptions, key: string, run: (options: RunOptions) => Promise<Run>): Promise<Run> {
+  /**
+   * Performs a run on the shared cluster, and starts that cluster first if necessary.
+   *
+   * @param key identifies the configuration of the cluster. A run with a different key gets a new cluster.
+   * @param runScenario performs the run, as `run` in ./run.ts does. Its errors reach the caller.
+   */
+  async run(
+    options: RunOptions,
+    key: string,
+    runScenario: (options: RunOptions) => Promise<Run>,
+  ): Promise<Run> {
     const { target, signal } = options;
-    if (this.#isSpoilt || this.#kept?.key !== key) await this.close();
-    const abort = (): void => this.#aborting.abort(signal.reason);
-    const open = async (given: OpenOptions): Promise<OpenedTarget> => {
+    const canReuseCluster = !this.#hasNodeExitedBetweenRuns && this.#cachedCluster?.key === key;
+    if (!canReuseCluster) await this.close();
+
+    // The run gets a copy of the target whose `open` returns the shared cluster.
+    const open = async (openOptions: OpenOptions): Promise<OpenedTarget> => {
       signal.throwIfAborted();
-      this.#died = given.onDeath;
-      const died = (death: Death): void => (this.#died ?? (() => (this.#isSpoilt = true)))(death);
-      const { secrets } = given;
-      this.#kept ??= {
-        key,
-        secrets,
-        opened: await target.open({ ...given, onDeath: died, signal: this.#aborting.signal }),
-      };
-      secrets.adopt(this.#kept.secrets);
-      return { ...this.#kept.opened, release: () => (this.#died = null) };
+      return await this.#acquireCluster(target, key, openOptions);
     };
-    signal.addEventListener('abort', abort);
-    let ended: Run | undefined;
+    const forwardAbort = (): void => this.#abortController.abort(signal.reason);
+    signal.addEventListener('abort', forwardAbort);
+
+    let verdict: Verdict = 'error';
     try {
-      return (ended = await run({ ...options, target: { ...target, open } }));
+      const completedRun = await runScenario({ ...options, target: { ...target, open } });
+      verdict = completedRun.results.verdict;
+      return completedRun;
     } finally {
-      signal.removeEventListener('abort', abort);
-      if (!this.#harmless.includes(ended?.results.verdict ?? 'error') || this.#aborting.signal.aborted)
-        await this.close();
+      signal.removeEventListener('abort', forwardAbort);
+      const shouldKeepCluster =
+        this.#reusableVerdicts.includes(verdict) && !this.#abortController.signal.aborted;
+      if (!shouldKeepCluster) await this.close();
     }
   }
 
-  /** Removes the cluster. A later run starts a new one. @returns all that was ever left behind */
+  /**
+   * Removes the cluster. A later run starts a new cluster.
+   *
+   * @returns the resources that could not be removed, from this cluster and from all earlier ones
+   */
   async close(): Promise<readonly string[]> {
-    const cluster = this.#kept?.opened.cluster;
-    [this.#kept, this.#died, this.#aborting] = [null, null, new AbortController()];
-    this.#leftovers.push(...((await cluster?.close())?.leftovers ?? []));
-    this.#isSpoilt = false;
+    const cluster = this.#cachedCluster?.openedTarget.cluster;
+    this.#cachedCluster = null;
+    this.#onNodeExit = null;
+    this.#abortController = new AbortController();
+
+    const closeReport = await cluster?.close();
+    if (closeReport !== undefined) this.#leftovers.push(...closeReport.leftovers);
+    this.#hasNodeExitedBetweenRuns = false;
     return this.#leftovers;
+  }
+
+  /** Hands the cluster to a run until the run calls `release`. Starts the cluster if none is cached. */
+  async #acquireCluster(target: Target, key: string, openOptions: OpenOptions): Promise<OpenedTarget> {
+    const { secrets } = openOptions;
+    this.#onNodeExit = openOptions.onDeath;
+
+    if (this.#cachedCluster === null) {
+      const openedTarget = await target.open({
+        ...openOptions,
+        onDeath: (death) => this.#handleNodeExit(death),
+        signal: this.#abortController.signal,
+      });
+      this.#cachedCluster = { key, secrets, openedTarget };
+    }
+    secrets.adopt(this.#cachedCluster.secrets);
+
+    const release = (): void => {
+      this.#onNodeExit = null;
+    };
+    return { ...this.#cachedCluster.openedTarget, release };
+  }
+
+  #handleNodeExit(death: Death): void {
+    if (this.#onNodeExit === null) this.#hasNodeExitedBetweenRuns = true;
+    else this.#onNodeExit(death);
   }
 }

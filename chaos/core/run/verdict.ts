@@ -1,6 +1,7 @@
 /**
- * From findings to one verdict. The order matters: an error of the lab comes first, then a broken claim, then missing
- * proof. A run passes when none of these is left.
+ * Computes the verdict of a run from its findings, and the verdict of a gate (a series of runs) from its runs. An error
+ * of the lab takes precedence over a violated claim, and a violated claim takes precedence over a missing proof. A run
+ * passes only if it has none of these.
  */
 import type { CheckerResult } from '../checker.ts';
 import type { Verdict } from '../verdict.ts';
@@ -8,100 +9,28 @@ import { scenariosIn } from './results.ts';
 import type { GateResults, Proof, Results } from './results.ts';
 import type { Abort, AbortKind } from './abort.ts';
 
+/** Everything that the verdict of a run depends on. */
 export interface Findings {
   readonly checks: readonly CheckerResult[];
+  /** The evidence that each fault took effect and was gone afterwards. */
   readonly proofs: readonly Proof[];
+  /** The reasons why the run ended early for which the system under test is not to blame. */
   readonly aborts: readonly Abort[];
+  /** The resources that the clean-up could not remove. */
   readonly leftovers: readonly string[];
-  /** faults that were injected, according to the history */
+  /** How many faults were injected, according to the history. */
   readonly faults: number;
+  /** Whether the user stopped the run. */
   readonly interrupted: boolean;
 }
 
-export function verdictOf(findings: Findings): {
+interface ExplainedVerdict {
   readonly verdict: Verdict;
+  /** Why the verdict is not `pass`, one line for each reason. */
   readonly reasons: readonly string[];
-} {
-  const { checks, aborts, leftovers, interrupted } = findings;
-  const of = (kind: AbortKind): readonly string[] =>
-    aborts.filter((one) => one.kind === kind).map(({ said }) => said);
-  const left = leftovers.map((what) => `left behind: ${what}`);
-  const broken = checks.filter(({ verdict }) => verdict === 'fail').flatMap(reasonsOfCheck);
-  if (interrupted) return { verdict: 'interrupted', reasons: [...left, ...broken] };
-
-  const errors = [...of('harness'), ...left];
-  const unproven = [
-    ...of('inconclusive'),
-    ...checks.filter(({ verdict }) => verdict === 'unknown').flatMap(reasonsOfCheck),
-    ...unprovenOf(findings),
-    ...(checks.length === 0 ? ['nothing was checked'] : []),
-  ];
-  const reasons = [...errors, ...broken, ...unproven];
-  if (errors.length > 0) return { verdict: 'error', reasons };
-  const unsupported = of('unsupported');
-  if (broken.length > 0) return { verdict: 'fail', reasons: [...reasons, ...unsupported] };
-  if (unsupported.length > 0) return { verdict: 'unsupported', reasons: unsupported };
-  return unproven.length > 0 ? { verdict: 'inconclusive', reasons } : { verdict: 'pass', reasons: [] };
 }
 
-/** Why the faults are not proven; empty: they are. */
-export function unprovenOf(findings: Pick<Findings, 'faults' | 'proofs'>): readonly string[] {
-  return [...findings.proofs.flatMap(unprovenBy), ...missingProofs(findings)];
-}
-
-function reasonsOfCheck({
-  claim,
-  detail,
-  verdict,
-  violations,
-}: Results['checks'][number]): readonly string[] {
-  return [`${claim}: ${detail}`, ...(verdict === 'fail' ? violations.map(({ what }) => what) : [])];
-}
-
-function unprovenBy({ what, evidence: { checks } }: Proof): readonly string[] {
-  if (checks.length === 0) return [`${what}: no evidence`];
-  return checks.filter(({ holds }) => !holds).map(({ claim }) => `${what}: failed check: ${claim}`);
-}
-
-/** Each fault needs two proofs: that it was in effect, and that it is gone. */
-function missingProofs({ faults, proofs }: Pick<Findings, 'faults' | 'proofs'>): readonly string[] {
-  const needed = 2 * faults;
-  return proofs.length >= needed
-    ? []
-    : [`${faults} faults need ${needed} proofs, but there are ${proofs.length}`];
-}
-
-/** How a run counts for a gate. @param breaks the checkers that are known to fail: exactly these must */
-export function comparedWith(breaks: readonly string[], results: Results): ReturnType<typeof verdictOf> {
-  const { verdict, checks, aborts, unproven } = results;
-  if (breaks.length === 0 || (verdict !== 'pass' && verdict !== 'fail'))
-    return { verdict, reasons: results.reasons };
-  const reasonsOf = (those: typeof checks): readonly string[] => those.flatMap(reasonsOfCheck);
-  const failed = checks.filter((check) => check.verdict === 'fail');
-  const surprises = failed.filter(({ checker }) => !breaks.includes(checker));
-  if (surprises.length > 0) return { verdict: 'fail', reasons: reasonsOf(surprises) };
-  const open = [...aborts, ...reasonsOf(checks.filter((check) => check.verdict === 'unknown'))];
-  if (unproven !== null) open.push(unproven);
-  if (open.length > 0) return { verdict: 'inconclusive', reasons: open };
-  const held = breaks.filter((name) => !failed.some(({ checker }) => checker === name));
-  const reasons = held.map((checker) => `${checker} held, but is known to break`);
-  return { verdict: held.length > 0 ? 'fail' : 'pass', reasons };
-}
-
-/** A repeated run does not count, and an unsupported one is inconclusive unless it may be skipped. */
-export function verdictOfGate({ runs, allowedSkips }: Pick<GateResults, 'runs' | 'allowedSkips'>): Verdict {
-  const counted = runs.filter(({ isRepeated }) => isRepeated !== true);
-  return worstOf(
-    counted.flatMap((run) =>
-      scenariosIn(run).map(({ name, isSkipped }) => {
-        if (!isSkipped) return (run.known ?? run).verdict;
-        return allowedSkips.includes(name) ? 'unsupported' : 'inconclusive';
-      }),
-    ),
-  );
-}
-
-const FROM_WORST = [
+const VERDICTS_FROM_WORST_TO_BEST = [
   'interrupted',
   'error',
   'fail',
@@ -109,9 +38,114 @@ const FROM_WORST = [
   'pass',
 ] as const satisfies readonly Verdict[];
 
-/** Unsupported runs do not count, but at least half of all runs must pass for the gate to pass. */
+/** Each fault needs a proof that it took effect, and a proof that it is gone. */
+const PROOFS_PER_FAULT = 2;
+
+export function verdictOf(findings: Findings): ExplainedVerdict {
+  const { checks, aborts, leftovers, interrupted } = findings;
+  const listAbortMessages = (kind: AbortKind): readonly string[] =>
+    aborts.filter((abort) => abort.kind === kind).map((abort) => abort.said);
+
+  const leftoverReasons = leftovers.map((resource) => `left behind: ${resource}`);
+  const failureReasons = checks.filter(({ verdict }) => verdict === 'fail').flatMap(describeCheck);
+  if (interrupted) return { verdict: 'interrupted', reasons: [...leftoverReasons, ...failureReasons] };
+
+  const errorReasons = [...listAbortMessages('harness'), ...leftoverReasons];
+  const inconclusiveReasons = [
+    ...listAbortMessages('inconclusive'),
+    ...checks.filter(({ verdict }) => verdict === 'unknown').flatMap(describeCheck),
+    ...unprovenOf(findings),
+  ];
+  if (checks.length === 0) inconclusiveReasons.push('nothing was checked');
+  const unsupportedReasons = listAbortMessages('unsupported');
+  const reasons = [...errorReasons, ...failureReasons, ...inconclusiveReasons];
+
+  if (errorReasons.length > 0) return { verdict: 'error', reasons };
+  if (failureReasons.length > 0) return { verdict: 'fail', reasons: [...reasons, ...unsupportedReasons] };
+  if (unsupportedReasons.length > 0) return { verdict: 'unsupported', reasons: unsupportedReasons };
+  if (inconclusiveReasons.length > 0) return { verdict: 'inconclusive', reasons };
+  return { verdict: 'pass', reasons: [] };
+}
+
+/** Returns the reasons why the faults of a run are not proven. The list is empty if all faults are proven. */
+export function unprovenOf({ faults, proofs }: Pick<Findings, 'faults' | 'proofs'>): readonly string[] {
+  const reasons = proofs.flatMap(listProofProblems);
+  const requiredProofCount = PROOFS_PER_FAULT * faults;
+  if (proofs.length < requiredProofCount)
+    reasons.push(`${faults} faults need ${requiredProofCount} proofs, but there are ${proofs.length}`);
+  return reasons;
+}
+
+/**
+ * Returns the verdict that a run has for a gate. A gate may declare that certain checkers are known to fail in a
+ * scenario. The run then passes only if exactly those checkers failed.
+ *
+ * @param knownFailures the names of the checkers that are known to fail
+ */
+export function comparedWith(knownFailures: readonly string[], results: Results): ExplainedVerdict {
+  const { verdict, checks, aborts, unproven } = results;
+  const isPassOrFail = verdict === 'pass' || verdict === 'fail';
+  if (knownFailures.length === 0 || !isPassOrFail) return { verdict, reasons: results.reasons };
+
+  const failedChecks = checks.filter((check) => check.verdict === 'fail');
+  const unexpectedFailures = failedChecks.filter(({ checker }) => !knownFailures.includes(checker));
+  if (unexpectedFailures.length > 0)
+    return { verdict: 'fail', reasons: unexpectedFailures.flatMap(describeCheck) };
+
+  const undecidedChecks = checks.filter((check) => check.verdict === 'unknown');
+  const inconclusiveReasons = [...aborts, ...undecidedChecks.flatMap(describeCheck)];
+  if (unproven !== null) inconclusiveReasons.push(unproven);
+  if (inconclusiveReasons.length > 0) return { verdict: 'inconclusive', reasons: inconclusiveReasons };
+
+  const unexpectedPasses = knownFailures.filter(
+    (name) => !failedChecks.some(({ checker }) => checker === name),
+  );
+  const reasons = unexpectedPasses.map((checker) => `${checker} held, but is known to break`);
+  return { verdict: unexpectedPasses.length > 0 ? 'fail' : 'pass', reasons };
+}
+
+/**
+ * Combines the verdicts of all scenarios of a gate. A run that was repeated does not count. An unsupported scenario
+ * counts as inconclusive, unless the gate may skip it.
+ */
+export function verdictOfGate({ runs, allowedSkips }: Pick<GateResults, 'runs' | 'allowedSkips'>): Verdict {
+  const scenarioVerdicts: Verdict[] = [];
+  for (const run of runs) {
+    if (run.isRepeated === true) continue;
+
+    // If checkers are known to fail in this run, the verdict that takes them into account applies.
+    const runVerdict = run.known?.verdict ?? run.verdict;
+    for (const { name, isSkipped } of scenariosIn(run)) {
+      const skipVerdict = allowedSkips.includes(name) ? 'unsupported' : 'inconclusive';
+      scenarioVerdicts.push(isSkipped ? skipVerdict : runVerdict);
+    }
+  }
+  return worstOf(scenarioVerdicts);
+}
+
+/**
+ * Returns the worst of the verdicts, ignoring `unsupported`. However, if more than half of the verdicts are
+ * `unsupported`, too little was tested for a pass, and the result is `inconclusive` instead.
+ */
 export function worstOf(verdicts: readonly Verdict[]): Verdict {
-  const worst = FROM_WORST.find((verdict) => verdicts.includes(verdict)) ?? 'inconclusive';
-  const passed = verdicts.filter((verdict) => verdict === 'pass').length;
-  return worst === 'pass' && 2 * passed < verdicts.length ? 'inconclusive' : worst;
+  const worstVerdict =
+    VERDICTS_FROM_WORST_TO_BEST.find((verdict) => verdicts.includes(verdict)) ?? 'inconclusive';
+  const passCount = verdicts.filter((verdict) => verdict === 'pass').length;
+  const hasTooFewPasses = passCount < verdicts.length / 2;
+  return worstVerdict === 'pass' && hasTooFewPasses ? 'inconclusive' : worstVerdict;
+}
+
+/** Returns a summary line for the result of a checker, followed by a line for each violation if the checker failed. */
+function describeCheck(check: Results['checks'][number]): readonly string[] {
+  const summary = `${check.claim}: ${check.detail}`;
+  if (check.verdict !== 'fail') return [summary];
+  return [summary, ...check.violations.map((violation) => violation.what)];
+}
+
+function listProofProblems(proof: Proof): readonly string[] {
+  const { checks } = proof.evidence;
+  if (checks.length === 0) return [`${proof.what}: no evidence`];
+
+  const failedChecks = checks.filter((check) => !check.holds);
+  return failedChecks.map((check) => `${proof.what}: failed check: ${check.claim}`);
 }

@@ -1,54 +1,81 @@
 /**
- * Several scenarios as chapters of one history. They share a cluster, so its state ages, and it is started only once.
- * A chapter's own claims hold only while it lasts. All other checkers judge the whole history.
+ * Combines several scenarios into one scenario, in which they run one after another as "chapters". The chapters share a
+ * cluster and a history. The cluster is therefore started only once, and later chapters run on state that earlier
+ * chapters have left. A chapter's own claims are checked only during that chapter, whereas all other checkers evaluate
+ * the whole history.
  */
 import { crc32 } from 'node:zlib';
+import type { Exceptions } from '../history/properties.ts';
 import { ScenarioUnsupportedError } from '../lab.ts';
 import { roundsOf } from '../nemesis/schedule.ts';
-import type { Chapter, ScheduledStep } from '../nemesis/schedule.ts';
+import type { Chapter, Schedule, ScheduledStep } from '../nemesis/schedule.ts';
 import type { Scenario, ScheduleOptions } from './scenario.ts';
 
-/** @param chapters at least one. The cluster is opened with the settings of the first */
-export function inChapters(name: string, chapters: readonly Scenario[]): Scenario {
-  const exceptions = Object.fromEntries(chapters.flatMap((one) => Object.entries(one.exceptions)));
+interface PlannedChapter {
+  readonly chapter: Chapter;
+  readonly steps: readonly ScheduledStep[];
+}
+
+/**
+ * Returns a scenario that runs the given scenarios as its chapters. A checker that one chapter switches off is switched
+ * off for the whole run.
+ *
+ * @param scenarios at least one scenario. The cluster starts with the settings of the first one that is not skipped.
+ */
+export function inChapters(name: string, scenarios: readonly Scenario[]): Scenario {
+  const exceptions = Object.fromEntries(scenarios.flatMap((scenario) => Object.entries(scenario.exceptions)));
+  const chapterNames = scenarios.map((scenario) => scenario.name);
   return {
     name,
-    says: `one cluster, in the chapters ${chapters.map((one) => one.name).join(', ')}`,
+    says: `one cluster, in the chapters ${chapterNames.join(', ')}`,
     claims: {},
     exceptions,
-    schedule: (options) => {
-      const planned = chapters.map((one) => planOf(one, options));
-      return {
-        version: 1,
-        seed: options.seed,
-        nodes: options.layout.nodes,
-        settings: planned.find(({ chapter }) => chapter.skipped === undefined)?.chapter.settings ?? {},
-        claims: {},
-        exceptions,
-        chapters: planned.map(({ chapter }) => chapter),
-        steps: planned
-          .flatMap(roundsOf)
-          .flatMap((steps, i) => steps.map((step) => ({ ...step, round: i + 1 })))
-          .map((step, id) => ({ ...step, id })),
-      };
-    },
+    schedule: (options) => createCombinedSchedule(scenarios, exceptions, options),
   };
 }
 
-/** The seed depends on the name: chapters hit different nodes, and a chapter hits the same ones when it is alone. */
-function planOf(
-  scenario: Scenario,
+function createCombinedSchedule(
+  scenarios: readonly Scenario[],
+  exceptions: Exceptions,
   options: ScheduleOptions,
-): { chapter: Chapter; steps: readonly ScheduledStep[] } {
-  const { name, says, claims } = scenario;
+): Schedule {
+  const plannedChapters = scenarios.map((scenario) => planChapter(scenario, options));
+  const chapters = plannedChapters.map(({ chapter }) => chapter);
+  const firstSupportedChapter = chapters.find((chapter) => chapter.skipped === undefined);
+
+  // Each chapter numbers its rounds and steps from the start, so they are renumbered across all chapters.
+  const rounds = plannedChapters.flatMap(({ steps }) => roundsOf({ steps }));
+  const allSteps = rounds.flatMap((roundSteps, index) =>
+    roundSteps.map((step) => ({ ...step, round: index + 1 })),
+  );
+
+  return {
+    version: 1,
+    seed: options.seed,
+    nodes: options.layout.nodes,
+    settings: firstSupportedChapter?.settings ?? {},
+    claims: {},
+    exceptions,
+    chapters,
+    steps: allSteps.map((step, id) => ({ ...step, id })),
+  };
+}
+
+/** Creates the steps of one chapter. If the scenario does not fit the cluster, the chapter is marked as skipped. */
+function planChapter(scenario: Scenario, options: ScheduleOptions): PlannedChapter {
+  const { name, claims } = scenario;
+  // The seed depends on the chapter's name instead of its position. Different chapters therefore affect different
+  // nodes, and a chapter affects the same nodes again when it is replayed alone.
+  const seed = crc32(name, options.seed);
+
   try {
-    const { settings, steps } = scenario.schedule({ ...options, seed: crc32(name, options.seed) });
+    const { settings, steps } = scenario.schedule({ ...options, seed });
     return {
-      chapter: { name, says, claims, settings },
+      chapter: { name, says: scenario.says, claims, settings },
       steps: steps.map((step) => ({ ...step, chapter: name })),
     };
   } catch (error) {
     if (!(error instanceof ScenarioUnsupportedError)) throw error;
-    return { chapter: { name, says, claims, settings: {}, skipped: error.why }, steps: [] };
+    return { chapter: { name, says: scenario.says, claims, settings: {}, skipped: error.why }, steps: [] };
   }
 }

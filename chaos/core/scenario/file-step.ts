@@ -1,4 +1,9 @@
-/** A step of a scenario file, such as `{ freeze: leader, after: 2s, for: 6s }`: a verb, its fields and its times. */
+/**
+ * Parses and validates the steps of a scenario file, and converts them to planned steps with concrete nodes and times.
+ *
+ * A step looks like `{ freeze: leader, after: 2s, for: 6s }`. One of its keys is a "verb" (./verb.ts), which names a
+ * fault or an action, and whose value selects the nodes. The other keys are the verb's options and the step's timing.
+ */
 import { z } from 'zod';
 import { describeUnknownKeys, Duration } from '../util/files.ts';
 import type { Layout } from './scenario.ts';
@@ -6,13 +11,18 @@ import type { PlanContext, PlannedStep } from './scheduled.ts';
 import { problemOfWho, select, Who } from './selectors.ts';
 import type { Verb } from './verb.ts';
 
-const AFTER_MS = 2_000;
-/** Catches `for: 6`, which means 6 ms. */
-const BARE_MS_MIN = 100;
-/** With `each` of 20 nodes, the step still ends within the day that a schedule may last. */
-const SPAN_MAX_MS = 3_600_000;
+const DEFAULT_AFTER_MS = 2_000;
+/** A duration without a unit is in ms. A small number, as in `for: 6`, is refused because it probably means seconds. */
+const MIN_UNITLESS_DURATION_MS = 100;
+/**
+ * The longest time over which the repetitions of a step may be spread. Even if the step is repeated for each of 20
+ * nodes, it then ends within one day, which is the limit of a schedule.
+ */
+const MAX_REPETITION_SPAN_MS = 3_600_000;
+/** How many characters of an invalid step's keys an error message quotes. */
+const MAX_QUOTED_KEYS_CHARS = 200;
 
-/** The fields that every step has. */
+/** The schemas of the timing fields, which every step accepts. */
 export const TIMING = {
   after: Duration.optional().describe('calm time after the recovery from all earlier steps; default 2s'),
   at: Duration.optional().describe('from the last recovery, without waiting for earlier steps'),
@@ -21,76 +31,123 @@ export const TIMING = {
   every: Duration.optional().describe('from one start to the next; default: each waits for the recovery'),
 };
 
+/** A parsed step. Its durations are in ms. */
 export interface FileStep extends z.output<z.ZodObject<typeof TIMING>> {
   readonly verb: Verb;
+  /** Selects the nodes that the step affects. */
   readonly who: Who;
+  /** The options of the verb. */
   readonly fields: Readonly<Record<string, unknown>>;
 }
 
-/** The schema of a step with this verb. */
-export function schemaOf(name: string, { fields, isForAll }: Verb): z.ZodObject {
-  return z.strictObject({ [name]: isForAll === true ? z.literal('all') : Who, ...fields, ...TIMING });
+/** Creates the schema of a step that uses this verb. */
+export function schemaOf(verbName: string, verb: Verb): z.ZodObject {
+  const selectorSchema = verb.isForAll === true ? z.literal('all') : Who;
+  return z.strictObject({ [verbName]: selectorSchema, ...verb.fields, ...TIMING });
 }
 
+/** Creates a schema that parses a step with any of these verbs, and checks that the step fits the cluster's layout. */
 export function fileStep(verbs: ReadonlyMap<string, Verb>, layout: Layout): z.ZodType<FileStep> {
-  return z.looseObject({}).transform((given, context) => {
-    // The field of one verb may have the name of another.
-    const named = Object.keys(given).filter((key) => verbs.has(key));
-    const [name = '', ...others] = named.filter(
-      (key) => !named.some((one) => key in (verbs.get(one)?.fields ?? {})),
-    );
-    const verb = others.length === 0 ? verbs.get(name) : undefined;
-    const parsed = verb && schemaOf(name, verb).safeParse(given, { error: describeUnknownKeys });
-    const all = [...verbs.keys()].join(', ');
-    if (parsed === undefined)
-      context.addIssue(
-        `has ${Object.keys(given).join(', ').slice(0, 200) || 'nothing'}, but needs exactly one of ${all}`,
-      );
-    for (const issue of parsed?.error?.issues ?? []) context.addIssue({ ...issue });
-    if (verb === undefined || parsed?.data === undefined) return z.NEVER;
-    const { [name]: who, after, at, for: holdMs, times, every, ...fields } = parsed.data;
-    const step = {
-      verb,
-      who,
-      fields,
-      after,
-      at,
-      for: verb.isInstant === true ? 0 : holdMs,
-      times,
-      every,
-    } as FileStep;
-    if (typeof given['for'] === 'number' && given['for'] > 0 && given['for'] < BARE_MS_MIN)
-      context.addIssue(`\`for: ${given['for']}\` needs a unit, such as s or ms`);
-    for (const problem of problemsOf(step, layout)) context.addIssue(problem);
+  return z.looseObject({}).transform((rawStep, context) => {
+    const keys = Object.keys(rawStep);
+    const [verbName = '', ...otherVerbNames] = findVerbNames(keys, verbs);
+    const verb = verbs.get(verbName);
+    if (verb === undefined || otherVerbNames.length > 0) {
+      context.addIssue(describeMissingVerb(keys, verbs));
+      return z.NEVER;
+    }
+
+    const result = schemaOf(verbName, verb).safeParse(rawStep, { error: describeUnknownKeys });
+    if (!result.success) {
+      for (const issue of result.error.issues) context.addIssue({ ...issue });
+      return z.NEVER;
+    }
+
+    const rawDuration = rawStep['for'];
+    const lacksUnit =
+      typeof rawDuration === 'number' && rawDuration > 0 && rawDuration < MIN_UNITLESS_DURATION_MS;
+    if (lacksUnit) context.addIssue(`\`for: ${rawDuration}\` needs a unit, such as s or ms`);
+
+    const step = toFileStep(verbName, verb, result.data);
+    for (const problem of listStepProblems(step, layout)) context.addIssue(problem);
     return step;
   });
 }
 
-/** A step with `after` begins a new round. @throws ScenarioUnsupportedError */
+/**
+ * Expands the repetitions of the steps, selects their nodes, and assigns each step to a round. A round is a group of
+ * steps after which the system must recover. A step with `at` joins the current round. Any other step begins a new
+ * round, and so does each of its repetitions unless the step has `every`.
+ *
+ * @throws ScenarioUnsupportedError if a step does not fit the cluster
+ */
 export function plannedOf(steps: readonly FileStep[], context: PlanContext): readonly PlannedStep[] {
+  const plannedSteps: PlannedStep[] = [];
   let round = 1;
-  return steps.flatMap(({ verb, who, fields, at, after = AFTER_MS, for: holdMs, times, every }) =>
-    Array.from({ length: times }, () => select(who, context))
-      .flat()
-      .map(({ nodes, ...leader }, i) => {
-        if (at === undefined && (i === 0 || every === undefined)) round += 1;
-        const when = { round, at: (at ?? after) + i * (every ?? 0), holdMs };
-        return { ...when, ...leader, ...verb.plan(nodes, fields, context) };
-      }),
-  );
+  for (const step of steps) {
+    const firstStartMs = step.at ?? step.after ?? DEFAULT_AFTER_MS;
+    const intervalMs = step.every ?? 0;
+    const selections = Array.from({ length: step.times }, () => select(step.who, context)).flat();
+
+    for (const [repetition, { nodes, leader }] of selections.entries()) {
+      const beginsRound = step.at === undefined && (repetition === 0 || step.every === undefined);
+      if (beginsRound) round += 1;
+
+      plannedSteps.push({
+        round,
+        at: firstStartMs + repetition * intervalMs,
+        holdMs: step.for,
+        ...(leader !== undefined ? { leader } : {}),
+        ...step.verb.plan(nodes, step.fields, context),
+      });
+    }
+  }
+  return plannedSteps;
 }
 
-function* problemsOf(step: FileStep, layout: Layout): Generator<string> {
-  const { verb, who, fields, at, after, times, every } = step;
-  const strange = problemOfWho(who, layout) ?? verb.findProblem?.(fields, layout) ?? null;
-  if (strange !== null) yield strange;
-  for (const role of (fields['ports'] ?? []) as readonly string[])
-    if (!layout.ports.includes(role))
-      yield `there is no port ${role}; the ports are ${layout.ports.join(', ')}`;
+/** Returns the keys of a step that act as verbs. A valid step has exactly one such key. */
+function findVerbNames(keys: readonly string[], verbs: ReadonlyMap<string, Verb>): readonly string[] {
+  const candidates = keys.filter((key) => verbs.has(key));
+
+  // An option of one verb may have the same name as another verb. Such a key counts as the option.
+  const isOptionOfCandidate = (key: string): boolean =>
+    candidates.some((candidate) => key in (verbs.get(candidate)?.fields ?? {}));
+  return candidates.filter((key) => !isOptionOfCandidate(key));
+}
+
+function describeMissingVerb(keys: readonly string[], verbs: ReadonlyMap<string, Verb>): string {
+  const keyList = keys.join(', ').slice(0, MAX_QUOTED_KEYS_CHARS);
+  const verbList = [...verbs.keys()].join(', ');
+  return `has ${keyList === '' ? 'nothing' : keyList}, but needs exactly one of ${verbList}`;
+}
+
+/** Separates the validated keys of a step into its node selector, its timing and the options of its verb. */
+function toFileStep(verbName: string, verb: Verb, validatedStep: Record<string, unknown>): FileStep {
+  const { [verbName]: selector, after, at, for: durationMs, times, every, ...fields } = validatedStep;
+  const holdMs = verb.isInstant === true ? 0 : durationMs;
+  return { verb, who: selector, fields, after, at, for: holdMs, times, every } as FileStep;
+}
+
+/** Yields the problems that the schema cannot detect, because they depend on the cluster or on several fields. */
+function* listStepProblems(step: FileStep, layout: Layout): Generator<string> {
+  const { verb, fields, at, after, times, every } = step;
+  const selectorOrOptionProblem =
+    problemOfWho(step.who, layout) ?? verb.findProblem?.(fields, layout) ?? null;
+  if (selectorOrOptionProblem !== null) yield selectorOrOptionProblem;
+
+  const portNames = (fields['ports'] ?? []) as readonly string[];
+  for (const portName of portNames) {
+    if (!layout.ports.includes(portName))
+      yield `there is no port ${portName}; the ports are ${layout.ports.join(', ')}`;
+  }
+
   if (at !== undefined && after !== undefined) yield 'takes `at` or `after`, not both';
-  const isRepeated = times > 1 || who === 'each';
+
+  const isRepeated = times > 1 || step.who === 'each';
   if (every !== undefined && !isRepeated) yield '`every` needs `times` or `each`';
   if (every === undefined && isRepeated && at !== undefined)
     yield 'a step that repeats `at` a time needs `every`';
-  if (times * (every ?? 0) > SPAN_MAX_MS) yield '`times` × `every` must be at most an hour';
+
+  const repetitionSpanMs = times * (every ?? 0);
+  if (repetitionSpanMs > MAX_REPETITION_SPAN_MS) yield '`times` × `every` must be at most an hour';
 }

@@ -1,5 +1,7 @@
 /**
- * A scenario as a file in YAML or JSON, for any target: its steps, and what must hold.
+ * Reads a scenario from a file in YAML or JSON. The file lists the steps to run and the claims that the target (the
+ * system under test) must satisfy. The target determines which steps, claims and settings are valid, so the schema of
+ * the file is built for each target.
  *
  * @see docs/reference/scenarios.md
  */
@@ -18,77 +20,93 @@ import type { ScenarioDefinition } from './scheduled.ts';
 import type { TargetWorkload } from '../workload.ts';
 import { verbsOf } from './verbs.ts';
 
-/** `claims` and `except` as a file has them. */
+/** The fields `claims` and `except`, in the form that they have in a file. */
 export interface StatedClaims {
+  /** For each claim, `true` or a time budget in ms makes the claim, and `false` withdraws it. */
   readonly claims?: Readonly<Record<string, boolean | number | undefined>>;
+  /** Maps the name of each checker that is switched off to the reason. */
   readonly except?: Readonly<Record<string, string | undefined>>;
 }
 
-/** What the file says, before it becomes a scenario. */
+/** The parsed content of a scenario file. `toScenario` converts it to a scenario that can run. */
 export interface ScenarioFile extends StatedClaims, Pick<ScenarioDefinition, 'name' | 'says' | 'steps'> {
+  /** The fields of the file that are specific to the target. */
   readonly settings: Schedule['settings'];
   readonly seed: number | undefined;
-  /** The text of the file. Absent if the fields were given as a value. */
+  /** The text of the file. It is absent if the scenario was given as an object. */
   readonly source?: string;
 }
 
-/** The text of a scenario file, or its fields as a value. Only a value may have an empty list of steps. */
+/** The text of a scenario file, or an object with the same fields. Only an object may have an empty list of steps. */
 export type ScenarioSource = string | Readonly<Record<string, unknown>>;
 
-const NO_REASON = 'withdrawn with `false`, without a reason';
+/** The reason that is recorded for a claim that a file withdraws with `false`. */
+const DEFAULT_EXCEPTION_REASON = 'withdrawn with `false`, without a reason';
+const MAX_FILE_STEPS = 100;
 
-/** @param nodes the size of the cluster that the file must fit; null: the target's default. @throws BadFileError */
+/**
+ * Reads and validates a scenario.
+ *
+ * @param file the path of the file, which error messages also use
+ * @param nodeCount the size of the cluster that the scenario must fit, or null for the target's default size
+ * @param source the content of the scenario. Default: the text of `file`.
+ * @throws BadFileError if the scenario cannot be read or is invalid
+ */
 export function readScenarioFile(
   file: string,
   target: TargetSchema,
-  nodes: number | null,
+  nodeCount: number | null,
   source: ScenarioSource = readText(file),
 ): ScenarioFile {
-  const layout = target.createLayout(nodes);
+  const layout = target.createLayout(nodeCount);
   const isText = typeof source === 'string';
-  const fitting = z
-    .array(fileStep(verbsOf(target), layout))
-    .min(isText ? 1 : 0)
-    .max(100)
-    .superRefine((steps, context) => {
-      const problem = context.issues.length === 0 ? findProblem(steps, target, layout) : null;
-      if (problem === null) return;
-      const first = steps.findIndex((_, i) => findProblem(steps.slice(0, i + 1), target, layout) === problem);
-      context.addIssue({ code: 'custom', path: [first], message: problem });
-    });
-  const schema = fileSchema(target, fitting);
-  const parsed = isText ? parseText(source, schema, file) : parseValue(source, schema, file);
-  const { name, hypothesis, steps, claims, except, seed, ...settings } = parsed;
-  const says = hypothesis ?? name;
+  const minSteps = isText ? 1 : 0;
+  const schema = createFileSchema(target, createStepListSchema(target, layout, minSteps));
+
+  const content = isText ? parseText(source, schema, file) : parseValue(source, schema, file);
+  const { name, hypothesis, steps: fileSteps, claims, except, seed, ...settings } = content;
   return {
     name,
-    says,
+    says: hypothesis ?? name,
     claims,
     except,
     seed,
-    ...(isText && { source }),
+    ...(isText ? { source } : {}),
     settings,
-    steps: (context) => plannedOf(steps, context),
+    steps: (context) => plannedOf(fileSteps, context),
   };
 }
 
-/** @param properties default: those that the file states */
+/**
+ * Converts a parsed file to a scenario that can run.
+ *
+ * @param properties the claims and exceptions of the scenario. Default: those that the file states.
+ */
 export function toScenario(file: ScenarioFile, properties = propertiesOf([file])): Scenario {
-  return { ...defineScenario({ ...file, ...properties }), source: file.source, seed: file.seed };
+  const scenario = defineScenario({ ...file, ...properties });
+  return { ...scenario, source: file.source, seed: file.seed };
 }
 
-/** Later statements override earlier ones. Withdrawing a claim is an exception, even if no reason is given. */
-export function propertiesOf(statements: readonly StatedClaims[]): Properties {
+/**
+ * Merges the claims from several sources, such as the defaults, the target's file and the scenario's file. Later
+ * sources override earlier ones. A claim that is withdrawn with `false` is recorded as an exception.
+ */
+export function propertiesOf(sources: readonly StatedClaims[]): Properties {
   const claims = new Map<string, RunClaims[string]>();
   const exceptions = new Map<string, string>();
-  for (const { claims: made = {}, except = {} } of statements) {
-    for (const [name, claim] of Object.entries(made)) {
-      if (claim === false && claims.delete(name)) exceptions.set(name, NO_REASON);
-      if (claim === false || claim === undefined) continue;
-      claims.set(name, claim);
-      exceptions.delete(name);
+
+  for (const source of sources) {
+    for (const [name, value] of Object.entries(source.claims ?? {})) {
+      if (value === false) {
+        const wasClaimed = claims.delete(name);
+        if (wasClaimed) exceptions.set(name, DEFAULT_EXCEPTION_REASON);
+      } else if (value !== undefined) {
+        claims.set(name, value);
+        exceptions.delete(name);
+      }
     }
-    for (const [name, reason] of Object.entries(except)) {
+
+    for (const [name, reason] of Object.entries(source.except ?? {})) {
       if (reason === undefined) continue;
       claims.delete(name);
       exceptions.set(name, reason);
@@ -97,48 +115,78 @@ export function propertiesOf(statements: readonly StatedClaims[]): Properties {
   return { claims: Object.fromEntries(claims), exceptions: Object.fromEntries(exceptions) };
 }
 
-/** What the workloads claim unless it is withdrawn. */
+/** Returns the claims that the target's workloads make unless a file withdraws them. */
 export function defaultsOf({ workloads }: Pick<TargetSchema, 'workloads'>): StatedClaims {
-  return {
-    claims: Object.fromEntries(workloads.flatMap(({ defaultClaims = {} }) => Object.entries(defaultClaims))),
-  };
+  const entries = workloads.flatMap((workload) => Object.entries(workload.defaultClaims ?? {}));
+  return { claims: Object.fromEntries(entries) };
 }
 
-/** The fields of `claims`. */
-export function claimsOf({
-  workloads,
-}: Pick<TargetSchema, 'workloads'>): NonNullable<TargetWorkload['claims']> {
-  return Object.fromEntries(workloads.flatMap(({ claims = {} }) => Object.entries(claims)));
+/** Returns the schema of each claim that a file may state under `claims`, by the name of the claim. */
+export function claimsOf(target: Pick<TargetSchema, 'workloads'>): NonNullable<TargetWorkload['claims']> {
+  const entries = target.workloads.flatMap((workload) => Object.entries(workload.claims ?? {}));
+  return Object.fromEntries(entries);
 }
 
-/** The schema of `except`: a reason for each checker that is switched off. */
+/** Creates the schema of the field `except`, which gives a reason for each checker that is switched off. */
 export function exceptSchema(target: Pick<TargetSchema, 'workloads'>) {
-  const always = target.workloads.flatMap((workload) => workload.createCheckers({}));
-  const names = [...Object.keys(claimsOf(target)), ...always.map(({ name }) => name)];
-  const reason = z.string('must be a reason').trim().min(1).max(1_000).optional();
-  return z.strictObject(Object.fromEntries(names.map((name) => [name, reason]))).default({});
+  // Some checkers run even if a scenario makes no claims. A file may switch these off as well.
+  const unconditionalCheckers = target.workloads.flatMap((workload) => workload.createCheckers({}));
+  const checkerNames = [...Object.keys(claimsOf(target)), ...unconditionalCheckers.map(({ name }) => name)];
+
+  const reasonSchema = z.string('must be a reason').trim().min(1).max(1_000).optional();
+  const shape = Object.fromEntries(checkerNames.map((name) => [name, reasonSchema]));
+  return z.strictObject(shape).default({});
 }
 
-/** JSON Schema of a scenario file, for editors. */
+/** Creates the JSON Schema of this target's scenario files, with which editors offer completion and validation. */
 export function jsonSchemaOf(target: TargetSchema): object {
-  const step = z.union(Array.from(verbsOf(target), ([name, verb]) => schemaOf(name, verb)));
-  return z.toJSONSchema(fileSchema(target, z.array(step)), { io: 'input' });
+  const verbSchemas = Array.from(verbsOf(target), ([name, verb]) => schemaOf(name, verb));
+  const fileSchema = createFileSchema(target, z.array(z.union(verbSchemas)));
+  return z.toJSONSchema(fileSchema, { io: 'input' });
 }
 
-function fileSchema<Steps extends z.ZodType>(target: TargetSchema, steps: Steps) {
+function createFileSchema<StepListSchema extends z.ZodType>(
+  target: TargetSchema,
+  stepListSchema: StepListSchema,
+) {
   return z.strictObject({
+    // The cast hides the target's own fields from the compiler, so that the fields below keep their exact types.
     ...(target.settings as Record<never, never>),
     name: Name,
     hypothesis: z.string().min(1).max(1_000).optional(),
-    steps,
+    steps: stepListSchema,
     claims: z.strictObject(claimsOf(target)).default({}),
     except: exceptSchema(target),
     seed: z.int().min(0).max(0xffff_ffff).optional().describe('--seed overrides it; default: a random one'),
   });
 }
 
-function findProblem(steps: readonly FileStep[], target: TargetSchema, layout: Layout): string | null {
-  const draft = defineScenario({ name: '', says: '', steps: (context) => plannedOf(steps, context) });
+/** Creates a schema that validates each step, and then checks that the target can run the steps together. */
+function createStepListSchema(target: TargetSchema, layout: Layout, minSteps: number) {
+  const stepSchema = fileStep(verbsOf(target), layout);
+  const listSchema = z.array(stepSchema).min(minSteps).max(MAX_FILE_STEPS);
+
+  return listSchema.superRefine((steps, context) => {
+    if (context.issues.length > 0) return;
+    const problem = findScheduleProblem(steps, target, layout);
+    if (problem === null) return;
+
+    // The error points to the step that introduces the problem: the last step of the shortest prefix that has it.
+    const stepIndex = steps.findIndex((_, index) => {
+      const prefix = steps.slice(0, index + 1);
+      return findScheduleProblem(prefix, target, layout) === problem;
+    });
+    context.addIssue({ code: 'custom', path: [stepIndex], message: problem });
+  });
+}
+
+/** Builds a sample schedule from the steps. Returns why the target cannot run that schedule, or null if it can. */
+function findScheduleProblem(
+  fileSteps: readonly FileStep[],
+  target: TargetSchema,
+  layout: Layout,
+): string | null {
+  const draft = defineScenario({ name: '', says: '', steps: (context) => plannedOf(fileSteps, context) });
   try {
     const schedule = draft.schedule({
       layout,
@@ -149,9 +197,11 @@ function findProblem(steps: readonly FileStep[], target: TargetSchema, layout: L
     });
     if (schedule.steps.length > STEPS_MAX)
       return `make more than ${STEPS_MAX} faults on ${layout.nodes.length} nodes`;
-    return roundsOf(schedule).flatMap((round) => target.findProblem?.(round) ?? [])[0] ?? null;
+
+    const problems = roundsOf(schedule).flatMap((roundSteps) => target.findProblem?.(roundSteps) ?? []);
+    return problems[0] ?? null;
   } catch (error) {
-    // A larger cluster may fit.
+    // A scenario that does not fit this cluster is still a valid file, because it may fit a larger cluster.
     if (error instanceof ScenarioUnsupportedError) return null;
     throw error;
   }

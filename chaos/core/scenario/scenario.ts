@@ -1,44 +1,63 @@
-/** A scenario: a schedule made from a seed, and the properties that the run must have. */
+/**
+ * Defines a scenario, which describes the faults to inject and the claims that the system under test must satisfy. For
+ * each run, a scenario creates a schedule, which lists the concrete steps for one cluster and one seed.
+ *
+ * In this folder, read ./definition.ts next for scenarios that are written in TypeScript, and ./file.ts for scenarios
+ * that are written in YAML or JSON.
+ */
 import type { FaultSpec } from '../fault-spec.ts';
 import type { Properties } from '../history/properties.ts';
 import type { Schedule } from '../nemesis/schedule.ts';
 
 export interface Scenario extends Properties {
   readonly name: string;
-  /** what it does and what is expected */
+  /** Describes what the scenario does and what result is expected. */
   readonly says: string;
-  /** the text of its file; absent: it is written in TypeScript */
+  /** The text of the scenario's file. It is absent if the scenario is written in TypeScript. */
   readonly source?: string | undefined;
-  /** used if the user names none */
+  /** The seed to use if the user does not give one. */
   readonly seed?: number | undefined;
-  /** it draws faults that the machine supports, for as long as the user asks */
+  /** Whether the scenario picks random faults that the machine supports, for a duration that the user chooses. */
   readonly isRandom?: boolean;
-  /** The scenario with the values of --var. Absent: it has no variables. @throws UsageError */
+  /**
+   * Returns a copy of the scenario with the values of the `--var` flags. The method is absent if the scenario has no
+   * variables.
+   * @throws UsageError if the variables are invalid
+   */
   withVariables?(variables: Readonly<Record<string, string>>): Scenario;
-  /** Everything that will happen. Throws ScenarioUnsupportedError if there are too few nodes. */
+  /**
+   * Creates the schedule, which lists everything that will happen in the run.
+   * @throws ScenarioUnsupportedError if the cluster has too few nodes
+   */
   schedule(options: ScheduleOptions): Schedule;
 }
 
 export interface ScheduleOptions {
   readonly layout: Layout;
   readonly seed: number;
-  /** how often the steps are repeated; the nodes are shuffled each time */
+  /** How often the steps are repeated. The nodes are shuffled for each repetition. */
   readonly rounds: number;
-  /** how long faults are injected; null: as long as the scenario needs */
+  /** How long faults are injected, or null to let the scenario decide. */
   readonly durationMs: number | null;
-  /** returns null if the cluster supports the fault; used only by scenarios that choose their faults */
+  /**
+   * Returns why the cluster does not support a fault, or null if it does. Only scenarios that pick their own faults use
+   * this function.
+   */
   readonly findUnsupportedReason: (spec: FaultSpec) => string | null;
 }
 
-/** The names in a cluster, known before it starts. */
+/** The names of a cluster's nodes, services and ports, which are known before the cluster starts. */
 export interface Layout {
   readonly nodes: readonly string[];
-  /** the nodes that clients use */
+  /** The nodes that clients connect to. */
   readonly servers: readonly string[];
-  /** the nodes of each service */
+  /** The nodes of each service, by the name of the service. */
   readonly services: ReadonlyMap<string, readonly string[]>;
-  /** the nodes that others dial, and clients do not; those with the most dialling services first */
+  /**
+   * The nodes that other nodes connect to but clients do not, such as a database. The nodes on which the most services
+   * depend come first.
+   */
   readonly dependencies?: readonly string[];
-  /** the roles of all ports */
+  /** The role names of all ports, such as `http`. */
   readonly ports: readonly string[];
 }

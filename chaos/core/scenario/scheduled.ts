@@ -1,4 +1,7 @@
-/** Defines a scenario by its steps: which fault hits which nodes, and when. The rest is the same for all scenarios. */
+/**
+ * Provides `defineScenario`, which builds a scenario from a function that plans its steps: which fault affects which
+ * nodes, and when. This file does the work that all scenarios share. It repeats the steps, sorts them and numbers them.
+ */
 import type { Properties } from '../history/properties.ts';
 import { seeded, shuffled } from '../util/seeded.ts';
 import { roundsOf } from '../nemesis/schedule.ts';
@@ -7,32 +10,35 @@ import type { Scenario, ScheduleOptions } from './scenario.ts';
 
 export interface ScenarioDefinition extends Partial<Properties>, Pick<Scenario, 'isRandom'> {
   readonly name: string;
+  /** Describes what the scenario does and what result is expected. */
   readonly says: string;
-  /** see `TargetSchema` */
+  /** The values of the settings that the system under test declares in `TargetSchema.settings`. */
   readonly settings?: Schedule['settings'];
-  /** in any order */
+  /** Returns the steps for one repetition of the scenario, in any order. */
   readonly steps: (context: PlanContext) => readonly PlannedStep[];
 }
 
-/** The options of one repetition. */
+/** The input for planning one repetition of a scenario's steps. */
 export interface PlanContext extends ScheduleOptions {
-  /** the nodes that clients use, shuffled by the seed */
+  /** The nodes that clients connect to, in a random order that depends on the seed. */
   readonly nodes: readonly string[];
-  /** 0 ≤ x < 1 */
+  /** Returns a random number in [0, 1) that depends on the seed. */
   readonly random: () => number;
 }
 
+/** A step as a scenario plans it, before the step gets its id. */
 export type PlannedStep = Pick<ScheduledStep, 'round' | 'at' | 'holdMs' | 'leader'> & StepBody;
+/** What a step does: it either injects a fault or performs an action. */
 export type StepBody = Pick<ScheduledFault, 'spec'> | Pick<ScheduledAction, 'action' | 'nodes' | 'fields'>;
 
-export function defineScenario(plan: ScenarioDefinition): Scenario {
-  const { name, says, settings = {}, claims = {}, exceptions = {} } = plan;
+export function defineScenario(definition: ScenarioDefinition): Scenario {
+  const { name, says, settings = {}, claims = {}, exceptions = {} } = definition;
   return {
     name,
     says,
     claims,
     exceptions,
-    ...(plan.isRandom === true && { isRandom: true }),
+    ...(definition.isRandom === true ? { isRandom: true } : {}),
     schedule: (options) => ({
       version: 1,
       seed: options.seed,
@@ -40,21 +46,36 @@ export function defineScenario(plan: ScenarioDefinition): Scenario {
       settings,
       claims,
       exceptions,
-      steps: stepsOf(plan, options),
+      steps: createScheduledSteps(definition, options),
     }),
   };
 }
 
-function stepsOf(plan: ScenarioDefinition, options: ScheduleOptions): readonly ScheduledStep[] {
+/**
+ * Plans every repetition, and numbers the rounds and the steps consecutively. A round is a group of steps after which
+ * the system must recover, so one repetition may consist of several rounds.
+ */
+function createScheduledSteps(
+  definition: ScenarioDefinition,
+  options: ScheduleOptions,
+): readonly ScheduledStep[] {
   const random = seeded(options.seed);
-  const rounds = Array.from({ length: options.rounds }, () => {
-    const planned = plan.steps({ ...options, nodes: shuffled(options.layout.servers, random), random });
-    const steps = planned.map((step): ScheduledStep =>
-      'spec' in step ? { id: 0, do: 'fault', ...step } : { id: 0, do: 'action', ...step },
-    );
-    return roundsOf({ steps });
-  }).flat();
-  return rounds
-    .flatMap((steps, i) => steps.toSorted((a, b) => a.at - b.at).map((step) => ({ ...step, round: i + 1 })))
-    .map((step, id) => ({ ...step, id }));
+  const repetitionCount = options.rounds;
+  const repetitions = Array.from({ length: repetitionCount }, () => {
+    const nodes = shuffled(options.layout.servers, random);
+    const plannedSteps = definition.steps({ ...options, nodes, random });
+    return plannedSteps.map(toScheduledStep);
+  });
+
+  const rounds = repetitions.flatMap((steps) => roundsOf({ steps }));
+  const orderedSteps = rounds.flatMap((roundSteps, index) => {
+    const stepsInTimeOrder = roundSteps.toSorted((a, b) => a.at - b.at);
+    return stepsInTimeOrder.map((step) => ({ ...step, round: index + 1 }));
+  });
+  return orderedSteps.map((step, id) => ({ ...step, id }));
+}
+
+/** The id is a placeholder until all steps have been sorted. */
+function toScheduledStep(step: PlannedStep): ScheduledStep {
+  return 'spec' in step ? { id: 0, do: 'fault', ...step } : { id: 0, do: 'action', ...step };
 }

@@ -1,67 +1,119 @@
-/** How a step of a scenario file names its nodes. */
+/**
+ * Resolves the selector with which a step of a scenario file names its nodes, such as `leader` in `freeze: leader`. A
+ * selector is a role, the name of a service, the name of a node, or a list of these.
+ */
 import { z } from 'zod';
 import { shuffled } from '../util/seeded.ts';
 import { ScenarioUnsupportedError } from '../lab.ts';
 import type { PlanContext } from './scheduled.ts';
 import type { Layout } from './scenario.ts';
 
-/** By their place in the order that the seed gives the nodes, so the same in all steps. */
-const PLACES: ReadonlyMap<string, readonly number[]> = new Map([
+/**
+ * The roles that select nodes by their position, with the arguments for `slice`. The seed determines the order of the
+ * nodes, so such a role means the same nodes in all steps.
+ */
+const POSITION_ROLES: ReadonlyMap<string, readonly [start: number, end?: number]> = new Map([
   ['first', [0, 1]],
   ['second', [1, 2]],
   ['third', [2, 3]],
   ['others', [1]],
 ]);
-/** These depend on who leads at the moment of the step. A minority and a majority include the leader. */
-const BY_LEADER = ['leader', 'follower', 'minority', 'majority'];
-const ROLES = [...BY_LEADER, 'one', 'all', 'each', ...PLACES.keys()];
+/**
+ * The roles that depend on which node leads when the step begins. Both `minority` and `majority` include the leader.
+ */
+const LEADER_DEPENDENT_ROLES = ['leader', 'follower', 'minority', 'majority'];
+const ROLES = [...LEADER_DEPENDENT_ROLES, 'one', 'all', 'each', ...POSITION_ROLES.keys()];
 
-const Selector = z.string().min(1).max(100);
+const SelectorName = z.string().min(1).max(100);
 export const Who = z
-  .union([Selector, z.array(Selector).min(1).max(20)], 'must name nodes, such as leader or [first, second]')
+  .union(
+    [SelectorName, z.array(SelectorName).min(1).max(20)],
+    'must name nodes, such as leader or [first, second]',
+  )
   .describe(`${ROLES.join(', ')}, the name of a service or a node, or a list of these`);
 export type Who = z.infer<typeof Who>;
 
 export interface Selection {
   readonly nodes: readonly string[];
-  /** see `Step` */
+  /**
+   * The node that stands in for the leader, if the selection depends on the leader. When the step begins, this node and
+   * the actual leader swap places.
+   */
   readonly leader?: string;
 }
 
-/** @returns what is wrong with these names; null: nothing */
-export function problemOfWho(who: Who, { services, nodes }: Layout): string | null {
-  const known = [...new Set([...ROLES, ...services.keys(), ...nodes])];
-  const strange = [who].flat().find((name) => !known.includes(name));
-  if (strange !== undefined)
-    return `${strange} is not one of ${known.join(', ')}; a target lists its nodes under services`;
-  return Array.isArray(who) && who.includes('each') ? '`each` cannot stand in a list' : null;
+/** Returns why the selector is invalid for this cluster, or null if it is valid. */
+export function problemOfWho(selector: Who, { services, nodes }: Layout): string | null {
+  const knownNames = [...new Set([...ROLES, ...services.keys(), ...nodes])];
+  const unknownName = toNameList(selector).find((name) => !knownNames.includes(name));
+  if (unknownName !== undefined)
+    return `${unknownName} is not one of ${knownNames.join(', ')}; a target lists its nodes under services`;
+
+  if (Array.isArray(selector) && selector.includes('each')) return '`each` cannot stand in a list';
+  return null;
 }
 
-/** @returns one selection, or for `each` one per node. @throws ScenarioUnsupportedError if nobody fits */
-export function select(who: Who, { layout, nodes: order, random }: PlanContext): readonly Selection[] {
-  // A service may be called `leader`, too.
-  const named = (name: string): readonly string[] | undefined =>
-    layout.services.get(name) ?? (layout.nodes.includes(name) ? [name] : undefined);
-  if (who === 'each' && named(who) === undefined) return order.map((node) => ({ nodes: [node] }));
-  const names = [who].flat();
-  const roles = names.filter((name) => named(name) === undefined);
-  const needsLeader = roles.some((role) => BY_LEADER.includes(role));
-  const ranked = needsLeader || roles.includes('one') ? shuffled(order, random) : order;
-  const majority = Math.floor(ranked.length / 2) + 1;
-  const byRole = new Map([
-    ['leader', ranked.slice(0, 1)],
-    ['follower', ranked.slice(1, 2)],
-    ['one', ranked.slice(0, 1)],
-    ['minority', ranked.slice(0, ranked.length - majority)],
-    ['majority', ranked.slice(0, majority)],
-    ['all', layout.nodes],
-    ...Array.from(PLACES, ([place, range]) => [place, order.slice(...range)] as const),
-  ]);
-  const nodes = names.flatMap((name) => {
-    const found = named(name) ?? byRole.get(name) ?? [];
-    if (found.length > 0) return found;
-    throw new ScenarioUnsupportedError(`${order.length} nodes have no ${name}`);
+/**
+ * Resolves a selector to nodes.
+ *
+ * @returns a single selection, except that the role `each` gives one selection for each node that serves clients
+ * @throws ScenarioUnsupportedError if a role matches no node, because the cluster is too small
+ */
+export function select(selector: Who, context: PlanContext): readonly Selection[] {
+  const { layout, nodes: servers, random } = context;
+  // A service or a node may have the same name as a role, such as `leader`. The name then does not mean the role.
+  const isRole = (name: string): boolean => findNodesByName(name, layout) === undefined;
+  if (selector === 'each' && isRole(selector)) return servers.map((node) => ({ nodes: [node] }));
+
+  const names = toNameList(selector);
+  const roles = names.filter(isRole);
+  const dependsOnLeader = roles.some((role) => LEADER_DEPENDENT_ROLES.includes(role));
+  const needsShuffle = dependsOnLeader || roles.includes('one');
+  const reshuffledServers = needsShuffle ? shuffled(servers, random) : servers;
+  const nodesByRole = assignRoles(context, reshuffledServers);
+
+  const selectedNodes = names.flatMap((name) => {
+    const matchingNodes = findNodesByName(name, layout) ?? nodesByRole.get(name) ?? [];
+    if (matchingNodes.length > 0) return matchingNodes;
+    throw new ScenarioUnsupportedError(`${servers.length} nodes have no ${name}`);
   });
-  const [leader] = ranked;
-  return [{ nodes: [...new Set(nodes)], ...(needsLeader && leader !== undefined && { leader }) }];
+  const nodes = [...new Set(selectedNodes)];
+
+  const [leader] = reshuffledServers;
+  return dependsOnLeader && leader !== undefined ? [{ nodes, leader }] : [{ nodes }];
+}
+
+function toNameList(selector: Who): readonly string[] {
+  return Array.isArray(selector) ? selector : [selector];
+}
+
+/** Returns the nodes of the service with this name, or the node with this name, or undefined if neither exists. */
+function findNodesByName(name: string, layout: Layout): readonly string[] | undefined {
+  const serviceNodes = layout.services.get(name);
+  if (serviceNodes !== undefined) return serviceNodes;
+  return layout.nodes.includes(name) ? [name] : undefined;
+}
+
+/**
+ * Returns the nodes that each role selects.
+ *
+ * @param reshuffledServers the servers in the order chosen for this one step. The first stands in for the leader.
+ */
+function assignRoles(
+  context: PlanContext,
+  reshuffledServers: readonly string[],
+): ReadonlyMap<string, readonly string[]> {
+  const majoritySize = Math.floor(reshuffledServers.length / 2) + 1;
+  const minoritySize = reshuffledServers.length - majoritySize;
+  const nodesByRole = new Map([
+    ['leader', reshuffledServers.slice(0, 1)],
+    ['follower', reshuffledServers.slice(1, 2)],
+    ['one', reshuffledServers.slice(0, 1)],
+    ['minority', reshuffledServers.slice(0, minoritySize)],
+    ['majority', reshuffledServers.slice(0, majoritySize)],
+    ['all', context.layout.nodes],
+  ]);
+
+  for (const [role, [start, end]] of POSITION_ROLES) nodesByRole.set(role, context.nodes.slice(start, end));
+  return nodesByRole;
 }

@@ -1,4 +1,7 @@
-/** The part of a target that gives a scenario file its meaning. */
+/**
+ * Defines the part of a target (the system under test) that is needed to validate a scenario file and to check a
+ * history: the target's nodes, faults, workloads and settings. None of this requires a running cluster.
+ */
 import type { z } from 'zod';
 import type { FaultKind } from '../fault-kind.ts';
 import type { Op } from '../history/op.ts';
@@ -7,19 +10,23 @@ import type { TargetWorkload } from '../workload.ts';
 import type { Layout } from './scenario.ts';
 
 export interface TargetSchema {
-  /** @param nodes how many serve clients; null: the target's default */
-  createLayout(nodes: number | null): Layout;
-  /** the kinds of fault, which give the verbs. Of two with the same name, the later one counts */
+  /**
+   * Returns the names of the nodes, services and ports of a cluster.
+   * @param nodeCount how many nodes serve clients, or null for the target's default
+   */
+  createLayout(nodeCount: number | null): Layout;
+  /** The kinds of fault that the steps of a scenario can use. If two kinds have the same name, the later one wins. */
   readonly faults: readonly FaultKind[];
-  /** in the order in which they start; they bring the claims and the checkers */
+  /** The workloads, in the order in which they start. They define the available claims and their checkers. */
   readonly workloads: readonly TargetWorkload[];
-  /** further fields of a file, which the workloads find in the schedule */
+  /** The schemas of additional fields in a scenario file. The workloads read the values from `Schedule.settings`. */
   readonly settings?: z.ZodRawShape;
   /**
-   * Whether a workload may record this operation before the first step, while it only monitors the nodes. `verify`
-   * refuses a run that claims to be unsupported and has any other operation. Default: no operation is monitoring.
+   * Returns whether this operation only monitors the nodes, so that a workload may record it before the first step. If
+   * a stored run reports that its scenario was unsupported, the `verify` command refuses the run unless its workloads
+   * have recorded only such operations. Default: no operation counts as monitoring.
    */
   isMonitoring?(op: Op): boolean;
-  /** @returns why the target cannot play these steps of one round; null: it can */
+  /** Returns why the target cannot run these steps together in one round, or null if it can. */
   findProblem?(steps: readonly ScheduledStep[]): string | null;
 }

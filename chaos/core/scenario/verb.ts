@@ -1,25 +1,51 @@
-/** A verb of a scenario file: its fields, and the step that it stands for. */
+/**
+ * Defines a verb, which is the key that names what a step of a scenario file does, such as `freeze` in
+ * `{ freeze: leader, for: 6s }`. A verb declares the options that its step accepts, and converts the step to a fault or
+ * an action.
+ */
 import { z } from 'zod';
 import type { FaultSpec } from '../fault-spec.ts';
 import type { Layout } from './scenario.ts';
 import type { PlanContext, StepBody } from './scheduled.ts';
 
 export interface Verb {
+  /** The schema of each option, by the option's name. */
   readonly fields: z.ZodRawShape;
-  /** it concerns the whole cluster, and takes only `all` */
+  /** Whether the verb affects the whole cluster, so that `all` is the only valid selection of nodes. */
   readonly isForAll?: boolean;
-  /** it is over at once, so `for` does not apply */
+  /** Whether the step ends at once, so that its duration (`for`) is ignored. */
   readonly isInstant?: boolean;
-  /** @returns what is wrong with these parsed fields together; null: nothing */
+  /** Checks the parsed options in combination. Returns what is wrong with them, or null if they are valid. */
   findProblem?(fields: Readonly<Record<string, unknown>>, layout: Layout): string | null;
-  /** @param fields as parsed. @throws ScenarioUnsupportedError */
+  /**
+   * Returns the fault or the action for the selected nodes.
+   *
+   * @param fields the parsed options of the step
+   * @throws ScenarioUnsupportedError if the step does not fit the cluster
+   */
   plan(nodes: readonly string[], fields: Readonly<Record<string, unknown>>, context: PlanContext): StepBody;
 }
 
-/** A verb that stands for a fault. */
+/**
+ * Creates a verb that injects a fault.
+ *
+ * @param fields the schemas of the verb's options
+ * @param createSpec returns the description of the fault for the selected nodes and the parsed options
+ */
 export function faultVerb<Shape extends z.ZodRawShape>(
   fields: Shape,
-  specOf: (nodes: readonly string[], fields: z.output<z.ZodObject<Shape>>, context: PlanContext) => FaultSpec,
+  createSpec: (
+    nodes: readonly string[],
+    fields: z.output<z.ZodObject<Shape>>,
+    context: PlanContext,
+  ) => FaultSpec,
 ): Verb {
-  return { fields, plan: (nodes, given, context) => ({ spec: specOf(nodes, given as never, context) }) };
+  return {
+    fields,
+    plan: (nodes, parsedFields, context) => {
+      // The cast is safe, because the options of the step were parsed with the schemas in `fields`.
+      const typedFields = parsedFields as z.output<z.ZodObject<Shape>>;
+      return { spec: createSpec(nodes, typedFields, context) };
+    },
+  };
 }

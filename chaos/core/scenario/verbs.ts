@@ -1,29 +1,46 @@
-/** The verbs of a target's scenario files: those of its kinds of fault, and the actions of its workloads. */
+/**
+ * Collects the verbs that the scenario files of a target (the system under test) may use. A verb is the key that names
+ * what a step does, such as `freeze`. The verbs come from the target's kinds of fault and from its workloads' actions.
+ */
+import type { z } from 'zod';
 import type { FaultKind } from '../fault-kind.ts';
 import { fieldsOf } from '../fault-kind.ts';
 import type { TargetSchema } from './target-schema.ts';
 import type { Verb } from './verb.ts';
 import { faultVerb } from './verb.ts';
 
-export function verbsOf({
-  faults,
-  workloads,
-}: Pick<TargetSchema, 'faults' | 'workloads'>): ReadonlyMap<string, Verb> {
-  const ofFaults = faults.flatMap((kind) => Object.entries(kind.verbs ?? { [kind.name]: plainVerb(kind) }));
-  const ofActions = workloads
-    .flatMap(({ actions = {} }) => Object.entries(actions))
-    .map(([action, { fields }]): readonly [string, Verb] => [
-      action,
-      { fields, plan: (nodes, given) => ({ action, nodes, fields: given }) },
-    ]);
-  return new Map([...ofFaults, ...ofActions]);
+/** Returns all verbs by name. If two verbs have the same name, the later one wins. */
+export function verbsOf(target: Pick<TargetSchema, 'faults' | 'workloads'>): ReadonlyMap<string, Verb> {
+  const verbs = new Map<string, Verb>();
+
+  for (const kind of target.faults) {
+    const faultVerbs = kind.verbs ?? { [kind.name]: createDefaultVerb(kind) };
+    for (const [name, verb] of Object.entries(faultVerbs)) verbs.set(name, verb);
+  }
+
+  for (const workload of target.workloads) {
+    for (const [name, action] of Object.entries(workload.actions ?? {}))
+      verbs.set(name, createActionVerb(name, action.fields));
+  }
+  return verbs;
 }
 
-function plainVerb(kind: FaultKind): Verb {
-  const { nodes: takesNodes, ...fields } = fieldsOf(kind);
+/** Creates the verb for a kind of fault that declares no verbs. The verb's options are the fields of the fault. */
+function createDefaultVerb(kind: FaultKind): Verb {
+  // The field `nodes` is not an option, because a step selects its nodes in the value of the verb.
+  const { nodes: nodesSchema, ...optionSchemas } = fieldsOf(kind);
+  const takesNodes = nodesSchema !== undefined;
+
+  const verb = faultVerb(optionSchemas, (nodes, options) => {
+    if (takesNodes) return { kind: kind.name, nodes, ...options };
+    return { kind: kind.name, ...options };
+  });
+  return { ...verb, isForAll: !takesNodes, isInstant: kind.isInstant === true };
+}
+
+function createActionVerb(actionName: string, optionSchemas: z.ZodRawShape): Verb {
   return {
-    ...faultVerb(fields, (nodes, given) => ({ kind: kind.name, ...(takesNodes && { nodes }), ...given })),
-    isForAll: takesNodes === undefined,
-    isInstant: kind.isInstant === true,
+    fields: optionSchemas,
+    plan: (nodes, options) => ({ action: actionName, nodes, fields: options }),
   };
 }

@@ -1,7 +1,13 @@
 /**
- * Draws faults for `explore` and the scenario `random`. Each draw uses only some variants, so that no variant hides the
- * effect of another. Among those, it takes what has been tried least. A second fault may begin at a moment that the
- * first one causes.
+ * Generates random faults for the `explore` command and for the scenario `random`. Faults are generated in batches of
+ * a few rounds, where a round is one or two faults followed by a recovery.
+ *
+ * A variant is a kind of fault with fixed options (./variants.ts). Each batch uses only a random subset of the
+ * variants, called a swarm, so that no variant can always hide the effect of another. Within the swarm, the generator
+ * prefers what it has tried least. The second fault of a round begins at a critical moment that the first one causes.
+ *
+ * This folder contains the parts that all searches for failures share. Read ./reproducer.ts next for what happens after
+ * a search has found a failure.
  *
  * @see Groce, Zhang, Eide, Chen, Regehr: Swarm Testing, ISSTA 2012
  */
@@ -14,56 +20,73 @@ import { listVariants } from './variants.ts';
 import type { ExploreVariant, ListedVariant, StepFields } from './variants.ts';
 
 /**
- *     calm       after a recovery, with no other fault
- *     overlap    in the middle of another fault
- *     election   0.5 to 2 s after the leader was hit
- *     start      within 0.5 s after a node was started again
- *     recovery   0.5 to 2 s after another fault was lifted
+ * The moments at which a fault can begin. The first fault of a round always begins at `calm`.
+ *
+ * - `calm`: after a recovery, while no other fault is active
+ * - `overlap`: in the middle of another fault
+ * - `election`: 0.5 to 2 s after another fault has hit the leader
+ * - `start`: within 0.5 s after a stopped node was started again
+ * - `recovery`: 0.5 to 2 s after another fault has ended
  */
 export const MOMENTS = ['calm', 'overlap', 'election', 'start', 'recovery'] as const;
 type Moment = (typeof MOMENTS)[number];
 
-/** A variant of a fault with its victims. */
+/** A variant of a fault, together with the nodes that it affects (its victims). */
 export interface FaultChoice {
   /** The name of the variant. */
   readonly kind: string;
-  /** A role or the name of a node. */
+  /** Selects the victims. It is a role, such as `leader` or `all`, or the name of a node. */
   readonly who: string;
 }
 
-/** Times are in ms. `at` counts from the recovery before the round. */
+/** A generated fault with its timing. */
 export interface DrawnFault extends FaultChoice {
   readonly moment: Moment;
   readonly round: number;
+  /** When the fault begins, in ms since the recovery before its round. */
   readonly at: number;
+  /** How long the fault lasts. */
   readonly holdMs: number;
-  /** The only port that the fault cuts. */
+  /** The only port that a partition blocks. Default: the partition blocks all ports. */
   readonly port?: string;
 }
 
 export interface GeneratorOptions {
+  /** Which search uses the generator. Some variants suit only one of the searches. */
   readonly purpose: NonNullable<ExploreVariant['only']>;
-  /** The roles of ports that a partition may cut alone. The nodes must use them with each other. Default: none. */
+  /** The ports that nodes use to talk to each other. A partition may block just one of these ports. Default: none. */
   readonly peerPorts?: readonly string[] | undefined;
 }
 
 type Variant = ListedVariant<ExploreVariant, FaultKind>;
 
-const ROUNDS = 3;
+const ROUNDS_PER_BATCH = 3;
+/** How long the system runs undisturbed before the first fault of a round. */
 const CALM_MS = 2_000;
-/** The first try of a choice is the longest, because a failover must have time to happen. */
-const HOLDS_MS = [10_000, 6_000, 1_000] as const;
-const SECOND_HOLDS_MS = [1_000, 3_000] as const;
-/** A second fault takes none of these roles, because there may be no single leader then. */
-const BY_LEADER = new Set(['leader', 'follower', 'minority', 'majority']);
+/** The first time that a choice is tried, its fault lasts this long, so that a failover has time to happen. */
+const LONGEST_DURATION_MS = 10_000;
+const FIRST_FAULT_DURATIONS_MS = [LONGEST_DURATION_MS, 6_000, 1_000] as const;
+const SECOND_FAULT_DURATIONS_MS = [1_000, 3_000] as const;
+/** A second fault may begin during the first fault only if the first lasts longer than this. */
+const OVERLAP_THRESHOLD_MS = 5_000;
+/** Random delays are multiples of this value. */
+const DELAY_STEP_MS = 100;
+const LEADER_DEPENDENT_ROLES = new Set(['leader', 'follower', 'minority', 'majority']);
+/** Roles such as `leader` are used only if at least this many nodes serve clients. */
+const MIN_REPLICAS = 3;
+/** In a smaller cluster, a minority is a single node, which the role `leader` already covers. */
+const MIN_REPLICAS_FOR_MINORITY = 5;
 
 export class FaultGenerator {
   readonly #variants: ReadonlyMap<string, Variant>;
   readonly #peerPorts: readonly string[];
 
   constructor(kinds: readonly FaultKind[], { purpose, peerPorts = [] }: GeneratorOptions) {
-    const variants = [...listVariants(kinds, (kind) => kind.exploreVariants)];
-    this.#variants = new Map(variants.filter(([, { only = purpose }]) => only === purpose));
+    const allVariants = [...listVariants(kinds, (kind) => kind.exploreVariants)];
+    const suitableVariants = allVariants.filter(
+      ([, variant]) => variant.only === undefined || variant.only === purpose,
+    );
+    this.#variants = new Map(suitableVariants);
     this.#peerPorts = peerPorts;
   }
 
@@ -71,101 +94,121 @@ export class FaultGenerator {
     return [...this.#variants.keys()];
   }
 
-  /** Returns all that can be tried on this cluster, the most promising first. */
+  /** Returns all choices that can be tried on this cluster. Those most likely to cause a failure come first. */
   listChoices(layout: Layout, variantNames = this.variantNames): readonly FaultChoice[] {
-    const ranked = variantNames.flatMap((kind) =>
-      listVictims(this.#getVariant(kind), layout).map((who, rank) => ({ kind, who, rank })),
-    );
-    return ranked.toSorted((a, b) => a.rank - b.rank).map(({ kind, who }) => ({ kind, who }));
+    // Sorting by rank lists the best victim of every variant before the second-best victim of any variant.
+    const rankedChoices = variantNames.flatMap((variantName) => {
+      const victims = listVictims(this.#getVariant(variantName), layout);
+      return victims.map((victim, rank) => ({ choice: { kind: variantName, who: victim }, rank }));
+    });
+    return rankedChoices.toSorted((a, b) => a.rank - b.rank).map(({ choice }) => choice);
   }
 
   /**
-   * Draws three rounds of one or two faults, in the order of their rounds and times.
+   * Generates a batch of three rounds, each with one or two faults. The faults are ordered by round and then by time.
    *
-   * @param choices at least one. Of two that were tried equally often, the earlier one is taken
-   * @param earlier the faults of all earlier draws
+   * @param choices at least one choice. If two choices were tried equally often, the earlier one is preferred.
+   * @param earlierFaults the faults of all earlier batches
    */
   drawRounds(
     choices: readonly FaultChoice[],
-    earlier: readonly DrawnFault[],
+    earlierFaults: readonly DrawnFault[],
     random: () => number,
   ): readonly DrawnFault[] {
-    const tries = new TryCounter(earlier);
-    const due = tries.findLeastTried(choices).kind;
+    const usage = new ChoiceUsage(earlierFaults);
+
+    // The swarm contains the variant of the least tried choice, and each other variant with a probability of 50%.
+    const requiredVariantName = usage.findLeastTried(choices).kind;
     const variantNames = [...new Set(choices.map(({ kind }) => kind))];
-    const swarmNames = variantNames.filter((name) => name === due || random() < 0.5);
-    const swarm = choices.filter(({ kind }) => swarmNames.includes(kind));
+    const swarmVariantNames = variantNames.filter((name) => name === requiredVariantName || random() < 0.5);
+    const swarm = choices.filter(({ kind }) => swarmVariantNames.includes(kind));
 
     const faults: DrawnFault[] = [];
-    for (let round = 1; round <= ROUNDS; round += 1) {
-      const choice = tries.findLeastTried(swarm);
-      const holdMs = tries.get(choice) === 0 ? HOLDS_MS[0] : oneOf(HOLDS_MS, random);
-      const cutsOnePort = this.isPartition(choice) && this.#peerPorts.length > 0 && random() < 0.5;
-      const port = cutsOnePort && { port: oneOf(this.#peerPorts, random) };
-      const first: DrawnFault = { ...choice, ...port, moment: 'calm', round, at: CALM_MS, holdMs };
-
-      const ofRound = [first, ...this.#drawSecond(first, swarm, random)];
-      tries.add(ofRound);
-      faults.push(...ofRound);
+    for (let round = 1; round <= ROUNDS_PER_BATCH; round += 1) {
+      const firstFault = this.#generateFirstFault(round, swarm, usage, random);
+      const secondFault = this.#generateSecondFault(firstFault, swarm, random);
+      const roundFaults = secondFault === null ? [firstFault] : [firstFault, secondFault];
+      usage.add(roundFaults);
+      faults.push(...roundFaults);
     }
     return faults;
   }
 
-  /** Converts faults to the steps of a scenario file. A round begins after the calm time, whichever fault is left. */
+  /**
+   * Converts faults to the steps of a scenario file. Shrinking may have removed the first fault of a round, so the
+   * times are shifted to make the earliest remaining fault of each round begin after `CALM_MS`.
+   */
   toSteps(faults: readonly DrawnFault[]): readonly StepFields[] {
     return faults.map((fault) => {
-      const first = faults.find(({ round }) => round === fault.round) ?? fault;
+      const firstOfRound = faults.find(({ round }) => round === fault.round) ?? fault;
       const { verb, fields } = this.#getVariant(fault.kind);
-      return {
-        [verb]: fault.who,
-        ...fields,
-        ...(fault.port !== undefined && { ports: [fault.port] }),
-        ...(fault !== first && { at: formatSeconds(CALM_MS + fault.at - first.at) }),
-        for: formatSeconds(fault.holdMs),
-      };
+
+      const step: Record<string, unknown> = { [verb]: fault.who, ...fields };
+      if (fault.port !== undefined) step['ports'] = [fault.port];
+      if (fault !== firstOfRound) step['at'] = formatSeconds(CALM_MS + fault.at - firstOfRound.at);
+      step['for'] = formatSeconds(fault.holdMs);
+      return step;
     });
   }
 
-  isPartition({ kind }: FaultChoice): boolean {
-    return this.#getVariant(kind).kind.needs === 'cut';
+  isPartition(choice: FaultChoice): boolean {
+    return this.#getVariant(choice.kind).kind.needs === 'cut';
   }
 
-  needsReplicas({ kind }: FaultChoice): boolean {
-    return this.#getVariant(kind).needsReplicas === true;
+  needsReplicas(choice: FaultChoice): boolean {
+    return this.#getVariant(choice.kind).needsReplicas === true;
   }
 
-  /** Whether the fault only signals a process, which needs no capability. */
-  isSignal({ kind }: FaultChoice): boolean {
-    return this.#getVariant(kind).kind.needs === undefined;
+  /** Returns whether the fault only sends a signal to a process. Such a fault needs no capability of the cluster. */
+  isSignal(choice: FaultChoice): boolean {
+    return this.#getVariant(choice.kind).kind.needs === undefined;
   }
 
-  /** Two faults of the network never overlap, and neither do two faults of nodes, so that each can be proven. */
-  #drawSecond(first: DrawnFault, swarm: readonly FaultChoice[], random: () => number): readonly DrawnFault[] {
-    const variant = this.#getVariant(first.kind);
-    const { round, at: from, holdMs } = first;
-    const drawMs = (least: number, most: number): number =>
-      least + 100 * Math.floor((random() * (most - least)) / 100);
-    const times: Partial<Record<Moment, number>> = {
-      calm: 0,
-      recovery: from + holdMs + drawMs(500, 2_000),
-      ...(variant.kind.effect === 'stopped' && { start: from + holdMs + drawMs(0, 500) }),
-      ...(holdMs > 5_000 && { overlap: from + holdMs / 2 - 500 }),
-      ...(holdMs > 5_000 && first.who === 'leader' && { election: from + drawMs(500, 2_000) }),
-    };
-    const moment = oneOf(Object.keys(times) as Moment[], random);
-    const at = times[moment] ?? 0;
+  #generateFirstFault(
+    round: number,
+    swarm: readonly FaultChoice[],
+    usage: ChoiceUsage,
+    random: () => number,
+  ): DrawnFault {
+    const choice = usage.findLeastTried(swarm);
+    const isFirstTry = usage.getTryCount(choice) === 0;
+    const holdMs = isFirstTry ? LONGEST_DURATION_MS : oneOf(FIRST_FAULT_DURATIONS_MS, random);
 
-    const isDuring = at < from + holdMs;
-    const fitting = swarm.filter(
-      ({ kind }) => !isDuring || isOfNetwork(this.#getVariant(kind)) !== isOfNetwork(variant),
-    );
-    // Stopped nodes send nothing that a cut could stop.
-    const isSilent = isDuring && ['all', 'majority'].includes(first.who) && !isOfNetwork(variant);
-    if (moment === 'calm' || fitting.length === 0 || isSilent) return [];
+    const blocksOnePort = this.isPartition(choice) && this.#peerPorts.length > 0 && random() < 0.5;
+    const portField = blocksOnePort ? { port: oneOf(this.#peerPorts, random) } : {};
+    return { ...choice, ...portField, moment: 'calm', round, at: CALM_MS, holdMs };
+  }
 
-    const { kind, who } = oneOf(fitting, random);
-    const victim = BY_LEADER.has(who) ? oneOf(['first', 'second'], random) : who;
-    return [{ kind, who: victim, moment, round, at, holdMs: oneOf(SECOND_HOLDS_MS, random) }];
+  /** Returns a second fault for the round of `firstFault`, or null if the round gets no second fault. */
+  #generateSecondFault(
+    firstFault: DrawnFault,
+    swarm: readonly FaultChoice[],
+    random: () => number,
+  ): DrawnFault | null {
+    const firstVariant = this.#getVariant(firstFault.kind);
+    const { moment, at } = pickSecondFaultStart(firstFault, firstVariant, random);
+    if (moment === 'calm') return null;
+
+    let candidates = swarm;
+    const overlapsFirstFault = at < firstFault.at + firstFault.holdMs;
+    if (overlapsFirstFault) {
+      // If most nodes are stopped, they send no packets, so the lab could not prove that a network fault took effect.
+      const isFirstOnNetwork = isNetworkFault(firstVariant);
+      const areMostNodesStopped = !isFirstOnNetwork && ['all', 'majority'].includes(firstFault.who);
+      if (areMostNodesStopped) return null;
+
+      // A network fault may overlap only with a fault of nodes, so that the effect of each fault can be proven.
+      candidates = swarm.filter(
+        (choice) => isNetworkFault(this.#getVariant(choice.kind)) !== isFirstOnNetwork,
+      );
+    }
+    if (candidates.length === 0) return null;
+
+    const choice = oneOf(candidates, random);
+    // After the first fault, there may be no single leader, so the victim is selected by its position instead.
+    const victim = LEADER_DEPENDENT_ROLES.has(choice.who) ? oneOf(['first', 'second'], random) : choice.who;
+    const holdMs = oneOf(SECOND_FAULT_DURATIONS_MS, random);
+    return { kind: choice.kind, who: victim, moment, round: firstFault.round, at, holdMs };
   }
 
   #getVariant(name: string): Variant {
@@ -175,31 +218,50 @@ export class FaultGenerator {
   }
 }
 
-/** Returns the services that none of these faults has hit alone. A role stands for the nodes that clients use. */
-export function findSparedServices(
-  faults: readonly FaultChoice[],
-  { nodes, servers, services }: Layout,
-): readonly string[] {
-  const hit = faults.flatMap(({ who }) => {
-    if (nodes.includes(who)) return who;
-    return who !== 'all' || servers.length === nodes.length ? servers : [];
+/**
+ * Returns the services that none of these faults has targeted. A fault that selects its victims by a role targets the
+ * nodes that serve clients. The role `all` does not single out any service, so it counts only if all nodes serve
+ * clients.
+ */
+export function findSparedServices(faults: readonly FaultChoice[], layout: Layout): readonly string[] {
+  const { nodes, servers, services } = layout;
+  const doAllNodesServeClients = servers.length === nodes.length;
+  const targetedNodes = faults.flatMap(({ who: victim }) => {
+    if (nodes.includes(victim)) return [victim];
+    if (victim === 'all' && !doAllNodesServeClients) return [];
+    return servers;
   });
-  return [...services].flatMap(([name, own]) => (own.some((node) => hit.includes(node)) ? [] : name));
+
+  const untargetedServices: string[] = [];
+  for (const [serviceName, serviceNodes] of services) {
+    const isTargeted = serviceNodes.some((node) => targetedNodes.includes(node));
+    if (!isTargeted) untargetedServices.push(serviceName);
+  }
+  return untargetedServices;
 }
 
+/** Describes faults in one line, such as `isolate leader 10s + kill first 1s (overlap); freeze all 6s`. */
 export function describeFaults(faults: readonly DrawnFault[]): string {
-  const describe = ({ kind, who, port, holdMs }: DrawnFault): string =>
-    [kind, who, ...(port === undefined ? [] : [`(${port})`]), formatSeconds(holdMs)].join(' ');
   const rounds = [...Map.groupBy(faults, ({ round }) => round).values()];
-  return rounds
-    .map((own) => own.map((fault, i) => describe(fault) + (i === 0 ? '' : ` (${fault.moment})`)).join(' + '))
-    .join('; ');
+  return rounds.map(describeRound).join('; ');
 }
 
-/** Counts how often each choice was the first fault of a round. */
-class TryCounter {
-  readonly #counts = new Map<string, number>();
-  readonly #victims = new Set<string>();
+function describeRound(faults: readonly DrawnFault[]): string {
+  const descriptions = faults.map((fault, index) => {
+    const words = [fault.kind, fault.who];
+    if (fault.port !== undefined) words.push(`(${fault.port})`);
+    words.push(formatSeconds(fault.holdMs));
+
+    const momentNote = index === 0 ? '' : ` (${fault.moment})`;
+    return words.join(' ') + momentNote;
+  });
+  return descriptions.join(' + ');
+}
+
+/** Tracks how often each choice has been tried as the first fault of a round, and which victims have been used. */
+class ChoiceUsage {
+  readonly #tryCounts = new Map<string, number>();
+  readonly #usedVictims = new Set<string>();
 
   constructor(faults: readonly DrawnFault[]) {
     this.add(faults);
@@ -207,48 +269,88 @@ class TryCounter {
 
   add(faults: readonly DrawnFault[]): void {
     for (const fault of faults) {
-      this.#victims.add(fault.who);
-      if (fault.moment === 'calm') this.#counts.set(`${fault.kind} ${fault.who}`, this.get(fault) + 1);
+      this.#usedVictims.add(fault.who);
+      const isFirstOfRound = fault.moment === 'calm';
+      if (isFirstOfRound) this.#tryCounts.set(getChoiceKey(fault), this.getTryCount(fault) + 1);
     }
   }
 
-  get({ kind, who }: FaultChoice): number {
-    return this.#counts.get(`${kind} ${who}`) ?? 0;
+  getTryCount(choice: FaultChoice): number {
+    return this.#tryCounts.get(getChoiceKey(choice)) ?? 0;
   }
 
   findLeastTried(choices: readonly FaultChoice[]): FaultChoice {
     return choices.reduce((best, choice) => (this.#getRank(choice) < this.#getRank(best) ? choice : best));
   }
 
-  /** A service that has never been the victim comes before a second fault of another service. */
+  /**
+   * Lower ranks are tried first. A node that has never been a victim gets a bonus, so that every service is hit once
+   * before any service is hit by a second variant.
+   */
   #getRank(choice: FaultChoice): number {
-    const { who } = choice;
-    const isRole = who === 'all' || who === 'one' || BY_LEADER.has(who);
-    const isSpared = !isRole && !this.#victims.has(who);
-    return this.get(choice) - Number(isSpared);
+    const victim = choice.who;
+    const isRole = victim === 'all' || victim === 'one' || LEADER_DEPENDENT_ROLES.has(victim);
+    const isUnusedNode = !isRole && !this.#usedVictims.has(victim);
+    const bonus = isUnusedNode ? 1 : 0;
+    return this.getTryCount(choice) - bonus;
   }
 }
 
-/** Returns the roles and nodes that the variant can hit, the most promising first. */
-function listVictims(variant: Variant, { nodes, servers, dependencies = [] }: Layout): readonly string[] {
+function getChoiceKey(choice: FaultChoice): string {
+  return `${choice.kind} ${choice.who}`;
+}
+
+/** Picks one of the moments that the first fault makes possible. The result `calm` means "no second fault". */
+function pickSecondFaultStart(
+  firstFault: DrawnFault,
+  firstVariant: Variant,
+  random: () => number,
+): Pick<DrawnFault, 'moment' | 'at'> {
+  const { at: firstStartMs, holdMs } = firstFault;
+  const firstEndMs = firstStartMs + holdMs;
+  const pickDelayMs = (minMs: number, maxMs: number): number =>
+    minMs + DELAY_STEP_MS * Math.floor((random() * (maxMs - minMs)) / DELAY_STEP_MS);
+
+  const starts: Pick<DrawnFault, 'moment' | 'at'>[] = [
+    { moment: 'calm', at: 0 },
+    { moment: 'recovery', at: firstEndMs + pickDelayMs(500, 2_000) },
+  ];
+  if (firstVariant.kind.effect === 'stopped')
+    starts.push({ moment: 'start', at: firstEndMs + pickDelayMs(0, 500) });
+  if (holdMs > OVERLAP_THRESHOLD_MS) {
+    const shortlyBeforeMidpointMs = firstStartMs + holdMs / 2 - 500;
+    starts.push({ moment: 'overlap', at: shortlyBeforeMidpointMs });
+    if (firstFault.who === 'leader')
+      starts.push({ moment: 'election', at: firstStartMs + pickDelayMs(500, 2_000) });
+  }
+  return oneOf(starts, random);
+}
+
+/** Returns the roles and nodes that the variant can hit. Those most likely to cause a failure come first. */
+function listVictims(variant: Variant, layout: Layout): readonly string[] {
+  const { nodes, servers, dependencies = [] } = layout;
   const { victims, needsReplicas = false } = variant;
   if (victims === 'dependencies') return dependencies;
-  if (isOfNetwork(variant) && nodes.length < 2) return [];
+  if (isNetworkFault(variant) && nodes.length < 2) return [];
 
-  const hasReplicas = servers.length >= 3;
+  const hasReplicas = servers.length >= MIN_REPLICAS;
   const roles = victims.filter((role) => {
-    if (role === 'minority') return servers.length >= 5;
-    return hasReplicas || (role === 'all' && !needsReplicas && nodes.length > 1);
+    if (role === 'minority') return servers.length >= MIN_REPLICAS_FOR_MINORITY;
+    if (hasReplicas) return true;
+    return role === 'all' && !needsReplicas && nodes.length > 1;
   });
   if (needsReplicas) return roles;
 
-  const allNodes = [...new Set([...dependencies, ...nodes])];
-  if (!hasReplicas) return [...allNodes, ...roles];
-  return [...roles, ...allNodes.filter((node) => !servers.includes(node))];
+  const nodesWithDependenciesFirst = [...new Set([...dependencies, ...nodes])];
+  if (!hasReplicas) return [...nodesWithDependenciesFirst, ...roles];
+
+  // The roles already cover the replicas, so only the other nodes are listed by name.
+  const otherNodes = nodesWithDependenciesFirst.filter((node) => !servers.includes(node));
+  return [...roles, ...otherNodes];
 }
 
-function isOfNetwork({ kind }: Variant): boolean {
-  return isNetworkCapability(kind.needs);
+function isNetworkFault(variant: Variant): boolean {
+  return isNetworkCapability(variant.kind.needs);
 }
 
 function formatSeconds(ms: number): string {

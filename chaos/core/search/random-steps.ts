@@ -1,4 +1,8 @@
-/** The steps of the scenario `random`: one long run on one cluster, with the faults that the generator draws. */
+/**
+ * Generates the steps of the scenario `random`, which is one long run on one cluster with randomly generated faults.
+ * The lab must prove that each fault took effect, or the whole run is inconclusive. This file therefore uses only the
+ * faults from ./generator.ts that can be proven reliably.
+ */
 import type { FaultKind } from '../fault-kind.ts';
 import { ScenarioUnsupportedError } from '../lab.ts';
 import { endOf } from '../nemesis/schedule.ts';
@@ -11,15 +15,19 @@ import { FaultGenerator } from './generator.ts';
 import type { DrawnFault, FaultChoice } from './generator.ts';
 
 const DEFAULT_DURATION_MS = 60_000;
-const HOLD_MIN_MS = 1_000;
-/** Among fewer nodes, a bridge cuts a single link, which the nodes may never use. */
-const SHAPE_NODES_MIN = 4;
+const MIN_FAULT_DURATION_MS = 1_000;
+/**
+ * The fewest nodes for a partition with a special shape. A "bridge" splits the nodes into two groups that share one
+ * node. With fewer nodes, it would cut only a single link, which the nodes may never use.
+ */
+const MIN_NODES_FOR_SHAPES = 4;
 
 /**
- * Draws one round after the other, and leaves out the faults that the cluster does not support. Without the recoveries
- * between them, all rounds end within the run's duration.
+ * Generates rounds of faults until the duration of the run is used up. A round is one or two faults followed by a
+ * recovery, and the recoveries do not count towards the duration. Faults that the cluster does not support are left
+ * out.
  *
- * @param peerPorts the roles of ports that a partition may cut alone. The nodes must use them with each other
+ * @param peerPorts the ports that nodes use to talk to each other. A partition may block just one of these ports.
  * @throws ScenarioUnsupportedError if the cluster supports none of the faults
  */
 export function drawRandomSteps(
@@ -29,10 +37,10 @@ export function drawRandomSteps(
 ): readonly PlannedStep[] {
   const generator = new FaultGenerator(kinds, { purpose: 'random', peerPorts });
   const stepSchema = fileStep(verbsOf({ faults: kinds, workloads: [] }), context.layout);
-  const planIfSupported = (faults: readonly DrawnFault[]): readonly PlannedStep[] => {
+  const planSupportedSteps = (faults: readonly DrawnFault[]): readonly PlannedStep[] => {
     try {
       const fileSteps = generator.toSteps(faults).map((step) => stepSchema.parse(step));
-      return takeSupported(plannedOf(fileSteps, context), context);
+      return takeWhileSupported(plannedOf(fileSteps, context), context);
     } catch (error) {
       if (error instanceof ScenarioUnsupportedError) return [];
       throw error;
@@ -42,35 +50,42 @@ export function drawRandomSteps(
   // Without the shuffling, every short run would have the same faults.
   let choices = shuffled(listProvableChoices(generator, context.layout, peerPorts), context.random);
   let remainingMs = context.durationMs ?? DEFAULT_DURATION_MS;
-  const drawn: DrawnFault[] = [];
+  const generatedFaults: DrawnFault[] = [];
   const steps: PlannedStep[] = [];
+
   while (choices.length > 0) {
-    const faults = generator.drawRounds(choices, drawn, context.random);
-    drawn.push(...faults);
+    const batch = generator.drawRounds(choices, generatedFaults, context.random);
+    generatedFaults.push(...batch);
 
-    for (const fault of faults.filter(({ moment }) => moment === 'calm')) {
-      // The last fault is shortened to fit, so that a short run has a fault too.
-      const first = { ...fault, holdMs: Math.min(fault.holdMs, remainingMs - fault.at) };
-      if (first.holdMs < HOLD_MIN_MS) return steps;
+    // The first fault of each round is the one that begins while the system is calm.
+    const firstFaults = batch.filter(({ moment }) => moment === 'calm');
+    for (const fault of firstFaults) {
+      // The last fault of the run is shortened to fit, so that even a short run has a fault.
+      const firstFault = { ...fault, holdMs: Math.min(fault.holdMs, remainingMs - fault.at) };
+      if (firstFault.holdMs < MIN_FAULT_DURATION_MS) return steps;
 
-      const overlapping = faults.filter((other) => isProvableWithin(first, other, generator));
-      const planned = planIfSupported([first, ...overlapping]);
-      if (planned.length === 0) {
-        choices = choices.filter(({ kind, who }) => kind !== first.kind || who !== first.who);
+      const overlappingFaults = batch.filter((other) => isProvableOverlap(firstFault, other, generator));
+      const roundSteps = planSupportedSteps([firstFault, ...overlappingFaults]);
+      if (roundSteps.length === 0) {
+        // The cluster does not support this choice, so later batches must not use it.
+        choices = choices.filter(
+          (choice) => choice.kind !== firstFault.kind || choice.who !== firstFault.who,
+        );
         continue;
       }
 
-      remainingMs -= endOf(first);
-      const round = (steps.at(-1)?.round ?? 0) + 1;
-      steps.push(...planned.map((step) => ({ ...step, round })));
+      remainingMs -= endOf(firstFault);
+      const previousRound = steps.at(-1)?.round ?? 0;
+      steps.push(...roundSteps.map((step) => ({ ...step, round: previousRound + 1 })));
     }
   }
   throw new ScenarioUnsupportedError('this backend supports none of the faults');
 }
 
 /**
- * A partition is proven only if it stops the nodes' own packets. A shape such as a ring cuts only between the nodes
- * that clients use, and stateless replicas in front of a database never talk to each other.
+ * Leaves out partitions with a shape, such as a ring, unless the replicas are likely to talk to each other. A partition
+ * is proven only if it drops packets that the nodes send. A shape cuts only the links between replicas, and stateless
+ * replicas in front of a database never use those links.
  */
 function listProvableChoices(
   generator: FaultGenerator,
@@ -78,29 +93,36 @@ function listProvableChoices(
   peerPorts: readonly string[],
 ): readonly FaultChoice[] {
   const { nodes, servers } = layout;
-  const areShapesProvable =
-    peerPorts.length > 0 || (servers.length === nodes.length && nodes.length >= SHAPE_NODES_MIN);
+  const hasOnlyReplicas = servers.length === nodes.length;
+  const areShapesProvable = peerPorts.length > 0 || (hasOnlyReplicas && nodes.length >= MIN_NODES_FOR_SHAPES);
   return generator
     .listChoices(layout)
     .filter((choice) => areShapesProvable || !generator.needsReplicas(choice));
 }
 
 /**
- * One unproven fault makes the whole run inconclusive. So the only overlap is a fault of a single node's process in the
- * middle of a partition, which has stopped packets by then.
+ * Returns whether `secondFault` lies within `firstFault`, and both can still be proven. That is true only for a signal
+ * to a single node's process in the middle of a partition, because the partition has already dropped packets by then.
  */
-function isProvableWithin(first: DrawnFault, other: DrawnFault, generator: FaultGenerator): boolean {
-  const isWithin = other.round === first.round && other.moment === 'overlap' && endOf(other) < endOf(first);
-  return isWithin && generator.isPartition(first) && generator.isSignal(other) && other.who !== 'all';
+function isProvableOverlap(
+  firstFault: DrawnFault,
+  secondFault: DrawnFault,
+  generator: FaultGenerator,
+): boolean {
+  const beginsDuringFirst = secondFault.round === firstFault.round && secondFault.moment === 'overlap';
+  const liesWithinFirst = beginsDuringFirst && endOf(secondFault) < endOf(firstFault);
+  if (!liesWithinFirst || !generator.isPartition(firstFault)) return false;
+
+  return generator.isSignal(secondFault) && secondFault.who !== 'all';
 }
 
-/** Returns the steps before the first one that the cluster does not support. */
-function takeSupported(
+/** Returns the steps before the first step that the cluster does not support. */
+function takeWhileSupported(
   steps: readonly PlannedStep[],
   { findUnsupportedReason }: PlanContext,
 ): readonly PlannedStep[] {
-  const firstUnsupported = steps.findIndex(
+  const firstUnsupportedIndex = steps.findIndex(
     (step) => 'spec' in step && findUnsupportedReason(step.spec) !== null,
   );
-  return firstUnsupported === -1 ? steps : steps.slice(0, firstUnsupported);
+  return firstUnsupportedIndex === -1 ? steps : steps.slice(0, firstUnsupportedIndex);
 }

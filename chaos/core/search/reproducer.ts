@@ -1,46 +1,56 @@
-/** What `explore`, `sweep` and `shrink` do with a failure: run it again, shrink it, and count its repeats. */
+/**
+ * Examines a failure that a search has found. The reproducer runs the failing steps again, shrinks them to the fewest
+ * steps that still fail, and counts how often the failure repeats. The commands `explore`, `sweep` and `shrink` use it,
+ * each with its own types for a step and for the result of a run (an attempt).
+ */
 import { ddmin } from '../util/ddmin.ts';
 import type { Verdict } from '../verdict.ts';
 
+/** What the reproducer needs to know about one run. */
 export interface Judged {
   readonly verdict: Verdict;
-  /** the checkers that failed, those of data first */
+  /** The names of the checkers that failed. The most serious failures, such as lost data, come first. */
   readonly failed: readonly string[];
 }
 
+/** Steps that make a checker fail. */
 export interface Failure<Step, Attempt> {
+  /** The name of the checker that fails. */
   readonly checker: string;
   readonly steps: readonly Step[];
   readonly seed: number;
-  /** the last run of these steps that failed */
+  /** The latest run of these steps in which the checker failed. */
   readonly attempt: Attempt;
-  /** in runs after the shrinking */
+  /** How often the steps were repeated after shrinking (`of`), and how many of those runs failed (`failed`). */
   readonly repeated: { readonly failed: number; readonly of: number };
 }
 
 export interface ReproducerOptions<Step, Attempt> {
+  /** How often `repeat` runs the steps of a failure. */
   readonly repeats: number;
-  /** Throws when it is interrupted. */
+  /** Runs the steps once. Throws if the run is interrupted. */
   readonly attempt: (steps: readonly Step[], seed: number) => Promise<Attempt>;
+  /** Describes the steps for a progress message. */
   readonly describe: (steps: readonly Step[]) => string;
   readonly progress: (line: string) => void;
 }
 
 export interface ShrinkOptions<Step> {
-  /** Steps that are tried alone first, because most failures need only one fault. */
+  /** Each of these steps is first tried alone, because most failures need only one fault. */
   readonly singles?: readonly Step[];
   /**
-   * Returns a shorter version of a step, or null if the step is short enough. Default: steps keep their lengths,
-   * because the shortest fault that fails would fail only now and then.
+   * Returns a shorter version of a step, or null if the step is short enough. By default, steps keep their durations,
+   * because the shortest fault that can cause a failure causes it only occasionally.
    */
   readonly shorten?: (step: Step) => Step | null;
-  /** Default: no limit. */
+  /** How many runs the shrinking may use. Default: no limit. */
   readonly runsMax?: number;
 }
 
+/** A failure counts as reliable if it repeats in at least this fraction of the runs. */
 export const RELIABLE_SHARE = 0.8;
-/** Characters of the steps in a line of progress. */
-const SHOWN_MAX = 300;
+/** A progress message shows at most this many characters of the description of the steps. */
+const MAX_DESCRIPTION_CHARS = 300;
 
 export class FailureReproducer<Step, Attempt extends Judged> {
   readonly #options: ReproducerOptions<Step, Attempt>;
@@ -49,74 +59,112 @@ export class FailureReproducer<Step, Attempt extends Judged> {
     this.#options = options;
   }
 
-  /** Returns the failure with the fewest steps with which its checker still fails. */
-  async shrink<F extends Failure<Step, Attempt>>(found: F, options: ShrinkOptions<Step> = {}): Promise<F> {
+  /** Returns a copy of the failure that has the fewest steps with which its checker still fails. */
+  async shrink<F extends Failure<Step, Attempt>>(failure: F, options: ShrinkOptions<Step> = {}): Promise<F> {
     const { singles = [], shorten = () => null, runsMax = Infinity } = options;
-    let best = found;
-    let runs = 0;
-    const tried = new Set([JSON.stringify([]), JSON.stringify(found.steps)]);
+    let smallestFailure = failure;
+    let runCount = 0;
+
+    // No list of steps runs twice. The empty list and the original list do not run at all.
+    const triedKeys = new Set([JSON.stringify([]), JSON.stringify(failure.steps)]);
+    /** Runs the steps, and returns whether they fail. If they do, they become the smallest failure. */
     const keepIfFailing = async (steps: readonly Step[]): Promise<boolean> => {
       const key = JSON.stringify(steps);
-      if (tried.has(key) || runs >= runsMax) return false;
-      tried.add(key);
-      runs += 1;
+      if (triedKeys.has(key) || runCount >= runsMax) return false;
+      triedKeys.add(key);
+      runCount += 1;
 
-      const attempt = await this.failing({ ...best, steps }, 'shrinking');
-      if (attempt !== null) best = { ...best, steps, attempt };
-      return attempt !== null;
+      const attempt = await this.failing({ ...smallestFailure, steps }, 'shrinking');
+      if (attempt === null) return false;
+      smallestFailure = { ...smallestFailure, steps, attempt };
+      return true;
     };
 
-    for (const step of singles) if (await keepIfFailing([step])) return best;
-
-    const dropSteps = async (): Promise<void> => {
-      const candidates = ddmin(() => best.steps);
+    /** Removes as many steps as possible, by delta debugging. */
+    const removeSteps = async (): Promise<void> => {
+      const candidates = ddmin(() => smallestFailure.steps);
       let candidate = candidates.next();
-      while (candidate.done !== true) candidate = candidates.next(await keepIfFailing(candidate.value));
-    };
-    const shortenSteps = async (): Promise<boolean> => {
-      const before = best;
-      for (const [index, step] of before.steps.entries()) {
-        let shorter = shorten(step);
-        while (shorter !== null && (await keepIfFailing(best.steps.with(index, shorter))))
-          shorter = shorten(shorter);
+      while (candidate.done !== true) {
+        const stillFails = await keepIfFailing(candidate.value);
+        candidate = candidates.next(stillFails);
       }
-      return best !== before;
     };
 
-    // A step may become needless once another step is shorter.
-    do await dropSteps();
-    while (await shortenSteps());
-    return best;
+    /** Shortens each step as far as possible, and returns whether any step became shorter. */
+    const shortenSteps = async (): Promise<boolean> => {
+      const failureBefore = smallestFailure;
+      for (const [index, step] of failureBefore.steps.entries()) {
+        let shorterStep = shorten(step);
+        while (shorterStep !== null) {
+          const stillFails = await keepIfFailing(smallestFailure.steps.with(index, shorterStep));
+          if (!stillFails) break;
+          shorterStep = shorten(shorterStep);
+        }
+      }
+      return smallestFailure !== failureBefore;
+    };
+
+    for (const step of singles) {
+      const failsAlone = await keepIfFailing([step]);
+      if (failsAlone) return smallestFailure;
+    }
+
+    // A step may become unnecessary once another step is shorter, so the two phases alternate.
+    let hasShortenedStep = true;
+    while (hasShortenedStep) {
+      await removeSteps();
+      hasShortenedStep = await shortenSteps();
+    }
+    return smallestFailure;
   }
 
-  /** Stops early when the failure can no longer count as reliable. */
+  /** Counts how often the failure repeats. Stops early once the failure can no longer count as reliable. */
   async repeat<F extends Failure<Step, Attempt>>(failure: F): Promise<F> {
     const { repeats } = this.#options;
-    let [attempt, failed, of] = [failure.attempt, 0, 0];
-    for (; of < repeats && (repeats - of + failed) / repeats >= RELIABLE_SHARE; of += 1) {
-      const again = await this.failing(failure, `repeat ${of + 1} of ${repeats}`);
-      if (again !== null) [attempt, failed] = [again, failed + 1];
+    let latestFailedAttempt = failure.attempt;
+    let failureCount = 0;
+    let runCount = 0;
+
+    while (runCount < repeats) {
+      const remainingRuns = repeats - runCount;
+      const bestPossibleRate = (failureCount + remainingRuns) / repeats;
+      if (bestPossibleRate < RELIABLE_SHARE) break;
+
+      runCount += 1;
+      const attempt = await this.failing(failure, `repeat ${runCount} of ${repeats}`);
+      if (attempt !== null) {
+        latestFailedAttempt = attempt;
+        failureCount += 1;
+      }
     }
-    return { ...failure, attempt, repeated: { failed, of } };
+    return { ...failure, attempt: latestFailedAttempt, repeated: { failed: failureCount, of: runCount } };
   }
 
-  /** @returns null unless the same checker fails */
-  async failing(failure: Failure<Step, Attempt>, phase: string): Promise<Attempt | null> {
-    const attempt = await this.play(failure, phase);
+  /** Runs the steps of the failure once. Returns the attempt if the same checker fails again, and null otherwise. */
+  async failing(failure: Failure<Step, Attempt>, label: string): Promise<Attempt | null> {
+    const attempt = await this.play(failure, label);
     return attempt.failed.includes(failure.checker) ? attempt : null;
   }
 
-  /** Plays the steps once, and says what breaks. */
-  async play({ steps, seed }: Failure<Step, Attempt>, phase: string): Promise<Attempt> {
+  /**
+   * Runs the steps of the failure once, and reports which checkers failed.
+   *
+   * @param label names the purpose of the run in the progress message
+   */
+  async play({ steps, seed }: Failure<Step, Attempt>, label: string): Promise<Attempt> {
     const { describe, progress } = this.#options;
     const attempt = await this.#options.attempt(steps, seed);
+
     const { failed, verdict } = attempt;
     const outcome = failed.length > 0 ? `breaks ${failed.join(', ')}` : `no (${verdict})`;
-    progress(`${phase}: ${describe(steps).slice(0, SHOWN_MAX)}: ${outcome}`);
+    const description = describe(steps).slice(0, MAX_DESCRIPTION_CHARS);
+    progress(`${label}: ${description}: ${outcome}`);
     return attempt;
   }
 }
 
-export function shareOf({ repeated: { failed, of } }: Pick<Failure<unknown, unknown>, 'repeated'>): number {
-  return of === 0 ? 0 : failed / of;
+/** Returns the fraction of the repeated runs that failed, or 0 if the failure has not been repeated. */
+export function shareOf({ repeated }: Pick<Failure<unknown, unknown>, 'repeated'>): number {
+  const runCount = repeated.of;
+  return runCount === 0 ? 0 : repeated.failed / runCount;
 }

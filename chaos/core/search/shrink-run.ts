@@ -1,4 +1,7 @@
-/** `shrink`: finds the fewest and shortest steps of a failed run with which the same checkers still fail. */
+/**
+ * Implements the `shrink` command, which makes a failed run easier to debug. The command finds the fewest and shortest
+ * steps of the run's schedule with which the same checkers still fail.
+ */
 import type { ScheduledStep } from '../nemesis/schedule.ts';
 import { failedIn } from '../run/results.ts';
 import type { Run } from '../run/results.ts';
@@ -8,12 +11,14 @@ import { FailureReproducer } from './reproducer.ts';
 import type { Failure, Judged } from './reproducer.ts';
 
 export interface ShrinkRunOptions extends RunOptions {
-  /** The names of the checkers, all of which must fail again. */
+  /** The names of the checkers that failed in the original run. A smaller schedule must make all of them fail. */
   readonly failed: readonly string[];
+  /** How many runs the shrinking may use. */
   readonly runsMax: number;
 }
 
 export interface ShrinkResult {
+  /** The steps of the smallest schedule that fails. */
   readonly steps: readonly ScheduledStep[];
   /** All runs that the shrinking has made. */
   readonly runs: readonly Run[];
@@ -22,45 +27,55 @@ export interface ShrinkResult {
 }
 
 interface Attempt extends Judged {
-  /** Null stands for the original run. */
+  /** The run of this attempt, or null for the original run, which is not repeated. */
   readonly run: Run | null;
 }
 
-/** Shorter faults go unnoticed, so no fault is shortened below this. */
-const HOLD_MIN_MS = 500;
+/** No fault is shortened below this duration, because the system would not notice a shorter fault. */
+const MIN_FAULT_DURATION_MS = 500;
 
+/**
+ * Runs ever smaller versions of the failed run's schedule, and returns the smallest version that still fails.
+ *
+ * @param run performs one run with the given options
+ */
 export async function shrinkRun(
   options: ShrinkRunOptions,
   run: (options: RunOptions) => Promise<Run>,
 ): Promise<ShrinkResult> {
   const { failed, runsMax, progress, signal } = options;
-  const schedule = scheduleOf(options);
-  // The reproducer follows one name, which here stands for all the checkers together.
+  const originalSchedule = scheduleOf(options);
+  // The reproducer tracks a single checker by its name. This combined name represents all the failed checkers.
   const checker = failed.join(' and ');
-  const runs: Run[] = [];
-  const attempt = async (steps: readonly ScheduledStep[]): Promise<Attempt> => {
-    signal.throwIfAborted();
-    const scenario = { ...options.scenario, schedule: () => ({ ...schedule, steps }) };
-    const ended = await run({ ...options, scenario });
-    runs.push(ended);
 
-    const isSameFailure = failed.every((name) => failedIn(ended.results).includes(name));
-    return { verdict: ended.results.verdict, failed: isSameFailure ? [checker] : [], run: ended };
+  const runs: Run[] = [];
+  const runSteps = async (steps: readonly ScheduledStep[]): Promise<Attempt> => {
+    signal.throwIfAborted();
+    const scenario = { ...options.scenario, schedule: () => ({ ...originalSchedule, steps }) };
+    const completedRun = await run({ ...options, scenario });
+    runs.push(completedRun);
+
+    const { results } = completedRun;
+    const isSameFailure = failed.every((name) => failedIn(results).includes(name));
+    return { verdict: results.verdict, failed: isSameFailure ? [checker] : [], run: completedRun };
   };
 
   const describe = (steps: readonly ScheduledStep[]): string => `${steps.length} steps`;
-  const reproducer = new FailureReproducer({ repeats: 0, attempt, describe, progress });
-  const original: Failure<ScheduledStep, Attempt> = {
+  const reproducer = new FailureReproducer({ repeats: 0, attempt: runSteps, describe, progress });
+  const originalFailure: Failure<ScheduledStep, Attempt> = {
     checker,
-    steps: schedule.steps,
-    seed: schedule.seed,
+    steps: originalSchedule.steps,
+    seed: originalSchedule.seed,
     attempt: { verdict: 'fail', failed: [checker], run: null },
     repeated: { failed: 0, of: 0 },
   };
-  const shrunk = await reproducer.shrink(original, { shorten: halveStep, runsMax });
-  return { steps: shrunk.steps, runs, smallest: shrunk.attempt.run };
+
+  const smallestFailure = await reproducer.shrink(originalFailure, { shorten: halveDuration, runsMax });
+  return { steps: smallestFailure.steps, runs, smallest: smallestFailure.attempt.run };
 }
 
-function halveStep(step: ScheduledStep): ScheduledStep | null {
-  return step.holdMs < 2 * HOLD_MIN_MS ? null : { ...step, holdMs: Math.round(step.holdMs / 2) };
+/** Returns the step with half of its duration, or null if that would be too short. */
+function halveDuration(step: ScheduledStep): ScheduledStep | null {
+  const halvedMs = step.holdMs / 2;
+  return halvedMs < MIN_FAULT_DURATION_MS ? null : { ...step, holdMs: Math.round(halvedMs) };
 }

@@ -1,75 +1,97 @@
 /**
- * A variant is a kind of fault with fixed options, such as "the link loses a response". Each kind declares the variants
- * that the searches try, so the searches need no list of faults.
+ * Defines the variants of faults that the searches for failures try. A variant is a kind of fault with fixed options,
+ * such as "the link loses a response". Each kind of fault declares its own variants, so the searches need no list of
+ * faults.
+ *
+ * The `explore` command and the scenario `random` combine variants at random. The `sweep` command tries each variant
+ * systematically at every fault point (a message, a system call or a service) of a recorded run.
  */
 
-/** A step of a scenario file: a verb with its nodes, its options and its times. */
+/** A step as a scenario file contains it, such as `{ freeze: 'leader', for: '6s' }`. */
 export type StepFields = Readonly<Record<string, unknown>>;
 
 interface Variant {
-  /** The verb of its step. Default: the name of the kind. */
+  /** The key that names the fault in a step, such as `freeze`. Default: the name of the kind of fault. */
   readonly verb?: string;
-  /** The options of its step. */
+  /** The options that the variant adds to the step. */
   readonly fields?: object;
   /**
-   * Variants with a lower rank are tried first, in case the time runs out. The built-in ranks go from 1 to 14, by how
-   * often a variant has broken other systems. Default: after all variants that have a rank.
+   * Variants with a lower rank are tried first, in case the time runs out. The built-in ranks go from 1 to 14, and
+   * reflect how often a variant has revealed bugs in other systems. Default: after all variants that have a rank.
    */
   readonly rank?: number;
 }
 
-/** A variant for `explore` and the scenario `random`. It must not destroy flushed data. */
+/** A variant for `explore` and the scenario `random`. Its fault must not destroy data that was flushed to disk. */
 export interface ExploreVariant extends Variant {
   /**
-   * The roles that it hits among three or more replicas, such as `leader`. It also hits every other node alone.
-   * `dependencies` instead means the nodes that other nodes dial.
+   * The roles, such as `leader`, that the variant hits in a system with three or more replicas. In addition, the
+   * variant hits each node that is not such a replica, one at a time. The value `dependencies` restricts the variant to
+   * the nodes that other nodes connect to, such as a database.
    */
   readonly victims: readonly string[] | 'dependencies';
-  /** Whether it arranges three or more replicas, and so means nothing for other nodes. Default: false. */
+  /**
+   * Whether the variant applies only to a group of three or more replicas, as a ring partition does. Default: false.
+   */
   readonly needsReplicas?: boolean;
   /**
-   * Default: both. `random` must prove every fault, and `explore` may overlap any two variants. So a variant that needs
-   * traffic of a certain kind is only for `explore`, and one whose proof a second fault would spoil only for `random`.
+   * Restricts the variant to one of the two searches. Default: both searches use it.
+   *
+   * - Use `explore` if the fault can be proven only under a certain kind of traffic, because `random` must prove that
+   *   every fault took effect.
+   * - Use `random` if a second fault would spoil the proof, because `explore` may overlap any two variants.
    */
   readonly only?: 'explore' | 'random';
 }
 
-/** A variant that `sweep` tries once on each point of one type. */
+/** A variant that `sweep` tries once at each fault point of one type. */
 export interface SweepVariant extends Variant {
+  /** The type of fault point at which the variant is tried. */
   readonly point: 'message' | 'syscall' | 'service';
   /** Completes the sentence "The check fails if …". */
   readonly description: string;
-  /** How long the fault lasts, in ms. Default: only until it is proven. */
+  /** How long the fault lasts. By default, it ends as soon as the lab has proven that it took effect. */
   readonly holdMs?: number;
-  /** Whether it also lasts as long as the claim `latency` allows for a call, which shows a missing timeout. */
+  /**
+   * Whether the fault lasts at least as long as the claim `latency` allows a call to take. This reveals a missing
+   * timeout.
+   */
   readonly outlastsCalls?: boolean;
-  /** The name of the most similar variant. If the trial with that variant passes, their difference is the cause. */
+  /**
+   * The name of the most similar variant. If the system fails with this variant but passes with the similar one, the
+   * difference between the two variants is the cause of the failure.
+   */
   readonly contrast?: string;
 }
 
 /** A variant with its name, its verb and the kind of fault that declares it. */
-export type ListedVariant<Declared, Kind> = Declared & {
+export type ListedVariant<DeclaredVariant, Kind> = DeclaredVariant & {
   readonly name: string;
   readonly verb: string;
   readonly kind: Kind;
 };
 
-/** Returns all variants by their names, in the order of their ranks. Of two kinds with one name, the later counts. */
-export function listVariants<Kind extends { readonly name: string }, Declared extends Variant>(
+/**
+ * Returns all variants by name, in the order of their ranks. If two kinds of fault have the same name, the later one
+ * wins.
+ * @param getDeclaredVariants returns the variants that a kind of fault declares for the calling search
+ */
+export function listVariants<Kind extends { readonly name: string }, DeclaredVariant extends Variant>(
   kinds: readonly Kind[],
-  getDeclared: (kind: Kind) => Readonly<Record<string, Declared>> | undefined,
-): ReadonlyMap<string, ListedVariant<Declared, Kind>> {
+  getDeclaredVariants: (kind: Kind) => Readonly<Record<string, DeclaredVariant>> | undefined,
+): ReadonlyMap<string, ListedVariant<DeclaredVariant, Kind>> {
   const kindsByName = new Map(kinds.map((kind) => [kind.name, kind]));
-  const variants = [...kindsByName.values()].flatMap((kind) =>
-    Object.entries(getDeclared(kind) ?? {}).map(([name, variant]) => ({
+  const variants = [...kindsByName.values()].flatMap((kind) => {
+    const declaredVariants = Object.entries(getDeclaredVariants(kind) ?? {});
+    return declaredVariants.map(([name, variant]) => ({
       ...variant,
       name,
       verb: variant.verb ?? kind.name,
       kind,
-    })),
-  );
+    }));
+  });
 
-  const getRank = ({ rank = Number.MAX_SAFE_INTEGER }: Variant): number => rank;
-  variants.sort((one, other) => getRank(one) - getRank(other));
+  const getRank = (variant: Variant): number => variant.rank ?? Number.MAX_SAFE_INTEGER;
+  variants.sort((a, b) => getRank(a) - getRank(b));
   return new Map(variants.map((variant) => [variant.name, variant]));
 }

@@ -1,16 +1,32 @@
 /**
- * Delta debugging: which parts of a failing list can be left out? Each candidate that it yields is the list without one
- * group of items; if the candidate still fails, keep it and answer `true`. Groups start with half the list and end with
- * single items.
+ * Implements delta debugging (the "ddmin" algorithm), which finds the items that can be removed from a list while the
+ * list still causes a failure. The lab and the simulator use it to shrink the steps of a failed run.
  *
- * @param items returns the current list, without the items removed so far
  * @see Zeller, Hildebrandt: Simplifying and Isolating Failure-Inducing Input, IEEE TSE 2002
  */
-export function* ddmin<T>(items: () => readonly T[]): Generator<readonly T[], void, boolean> {
-  for (let size = Math.ceil(items().length / 2); size >= 1; size = size === 1 ? 0 : Math.ceil(size / 2)) {
-    for (let at = 0; at < items().length;) {
-      const isKept = yield [...items().slice(0, at), ...items().slice(at + size)];
-      if (!isKept) at += size;
+
+/**
+ * Yields candidates, each of which is the current list without one chunk of items. The first chunks are half as long as
+ * the list, and the last chunks are single items.
+ *
+ * The caller tests each candidate. If the candidate still fails, the caller makes it the current list and passes `true`
+ * to `next`. Otherwise, the caller passes `false`.
+ *
+ * @param getItems returns the current list
+ */
+export function* ddmin<T>(getItems: () => readonly T[]): Generator<readonly T[], void, boolean> {
+  let chunkSize = Math.ceil(getItems().length / 2);
+  while (chunkSize >= 1) {
+    let chunkStart = 0;
+    while (chunkStart < getItems().length) {
+      const itemsBefore = getItems().slice(0, chunkStart);
+      const itemsAfter = getItems().slice(chunkStart + chunkSize);
+      const wasChunkRemoved = yield [...itemsBefore, ...itemsAfter];
+      // After a removal, the next chunk has moved up to the same position.
+      if (!wasChunkRemoved) chunkStart += chunkSize;
     }
+
+    if (chunkSize === 1) return;
+    chunkSize = Math.ceil(chunkSize / 2);
   }
 }

@@ -1,26 +1,53 @@
-/** Reads files that people write, in YAML or JSON. Every problem is reported at once, each with its line. */
+/**
+ * Reads and validates the YAML and JSON files that users write, such as target files and scenario files. All problems
+ * of a file are reported together, each with its line number. This file also defines the schemas of values that are
+ * common in those files, such as durations and names.
+ */
 import { existsSync, readFileSync, statSync } from 'node:fs';
 import { relative, sep } from 'node:path';
 import { pathToFileURL } from 'node:url';
 import { isAlias, isMap, isNode, isSeq, LineCounter, parseDocument } from 'yaml';
-import type { Document } from 'yaml';
+import type { Document, YAMLSeq } from 'yaml';
 import { z } from 'zod';
 import { errorMessage } from './error-message.ts';
 
-/** A guess: far more than anybody writes by hand. */
-const FILE_BYTES_MAX = 1_048_576;
-/** A mapping may merge itself. */
-const MERGES_MAX = 5;
+/** This limit is a guess. It is far more than anybody writes by hand. */
+const MAX_FILE_BYTES = 1_048_576;
+/** Limits how many YAML merge keys (`<<`) are followed in a row, because a mapping may merge itself. */
+const MAX_MERGE_DEPTH = 5;
+/** Matches the merge key `<<`, which the YAML parser represents either as a string or as a symbol. */
+const MERGE_KEY_PATTERN = /^(Symbol\()?<</;
 
-/** The message has one line for each problem: `FILE:LINE: what is wrong`. */
+interface FileProblem {
+  /** The position of the problem, in characters from the start of the file. */
+  readonly offset: number;
+  readonly message: string;
+}
+
+/** The result of following a path of keys into a YAML document. */
+interface PathMatch {
+  /** How many keys of the path exist in the document. */
+  readonly depth: number;
+  /** The position of the last existing key, in characters from the start of the file. */
+  readonly offset: number;
+}
+
+/** An entry of a YAML mapping or list. */
+interface YamlEntry {
+  /** The node at which the entry begins: the key in a mapping, or the item itself in a list. */
+  readonly startNode: unknown;
+  readonly valueNode: unknown;
+}
+
+/** A user's file is unreadable or invalid. The message has one line for each problem: `FILE:LINE: what is wrong`. */
 export class BadFileError extends Error {
   readonly code = 'bad_file';
 }
 
-/** @throws BadFileError */
+/** @throws BadFileError if the file cannot be read or is too large */
 export function readText(file: string): string {
   try {
-    if (statSync(file).size > FILE_BYTES_MAX) throw new Error(`larger than ${FILE_BYTES_MAX} bytes`);
+    if (statSync(file).size > MAX_FILE_BYTES) throw new Error(`larger than ${MAX_FILE_BYTES} bytes`);
     return readFileSync(file, 'utf8');
   } catch (cause) {
     const { code, message } = cause as NodeJS.ErrnoException;
@@ -28,7 +55,11 @@ export function readText(file: string): string {
   }
 }
 
-/** Runs the module's code. @returns its exports. @throws BadFileError */
+/**
+ * Imports a user's module, which runs the module's code, and returns its exports.
+ *
+ * @throws BadFileError if the module does not exist or fails to load
+ */
 export async function importModule(file: string): Promise<unknown> {
   if (!existsSync(file)) throw new BadFileError(`${file}: there is no such module`);
   return import(pathToFileURL(file).href).catch((cause: unknown) => {
@@ -36,49 +67,72 @@ export async function importModule(file: string): Promise<unknown> {
   });
 }
 
-/** @param file its name in messages. @throws BadFileError */
+/**
+ * Parses YAML or JSON, and validates the result against the schema.
+ *
+ * @param file the name of the file for error messages
+ * @throws BadFileError if the text is malformed or does not match the schema
+ */
 export function parseText<T>(text: string, schema: z.ZodType<T>, file: string): T {
   const lineCounter = new LineCounter();
   const document = parseDocument(text, { lineCounter, merge: true, prettyErrors: false });
-  const refuse = (problems: readonly (readonly [offset: number, what: string])[]): never => {
-    const lines = problems.map(([offset, what]) => `${file}:${lineCounter.linePos(offset).line}: ${what}`);
-    throw new BadFileError(lines.join('\n'));
+  const createError = (problems: readonly FileProblem[]): BadFileError => {
+    const lines = problems.map(
+      ({ offset, message }) => `${file}:${lineCounter.linePos(offset).line}: ${message}`,
+    );
+    return new BadFileError(lines.join('\n'));
   };
-  if (document.errors.length > 0) refuse(document.errors.map(({ pos, message }) => [pos[0], message]));
+
+  const syntaxProblems = document.errors.map((error) => ({ offset: error.pos[0], message: error.message }));
+  if (syntaxProblems.length > 0) throw createError(syntaxProblems);
+
   let value: unknown;
   try {
     value = document.toJS();
   } catch (error) {
-    // An alias without an anchor, or aliases that expand without end.
-    refuse([[0, (error as Error).message]]);
+    // The conversion fails if a YAML alias has no anchor, or if aliases expand without end.
+    throw createError([{ offset: 0, message: (error as Error).message }]);
   }
-  const parsed = schema.safeParse(value, { error: describeUnknownKeys });
-  if (parsed.success) return parsed.data;
 
-  // A misspelt key also causes a missing one. The misspelling is the useful message, so it comes first.
-  const rank = ({ code }: z.core.$ZodIssue): number => (code === 'unrecognized_keys' ? 0 : 1);
-  const issues = parsed.error.issues.toSorted((a, b) => rank(a) - rank(b));
-  return refuse(
-    issues.map((issue) => {
-      const place =
-        issue.code === 'unrecognized_keys' ? [...issue.path, ...issue.keys.slice(0, 1)] : issue.path;
-      return [locate(document, place).offset, describeIssue(issue)];
-    }),
-  );
+  const result = schema.safeParse(value, { error: describeUnknownKeys });
+  if (result.success) return result.data;
+
+  // A misspelt key is reported both as an unknown key and as a missing key. The unknown key is the more useful
+  // message, so it comes first.
+  const getRank = ({ code }: z.core.$ZodIssue): number => (code === 'unrecognized_keys' ? 0 : 1);
+  const issues = result.error.issues.toSorted((a, b) => getRank(a) - getRank(b));
+  throw createError(issues.map((issue) => toFileProblem(issue, document)));
 }
 
-/** As `parseText`, for a value that no file has. @param origin names the value in messages. @throws BadFileError */
+/**
+ * Validates a value that does not come from a file, with the same messages as `parseText`.
+ *
+ * @param origin names the source of the value in error messages
+ * @throws BadFileError if the value does not match the schema
+ */
 export function parseValue<T>(value: unknown, schema: z.ZodType<T>, origin: string): T {
-  const parsed = schema.safeParse(value, { error: describeUnknownKeys });
-  if (parsed.success) return parsed.data;
-  throw new BadFileError(parsed.error.issues.map((issue) => `${origin}: ${describeIssue(issue)}`).join('\n'));
+  const result = schema.safeParse(value, { error: describeUnknownKeys });
+  if (result.success) return result.data;
+
+  const lines = result.error.issues.map((issue) => `${origin}: ${describeIssue(issue)}`);
+  throw new BadFileError(lines.join('\n'));
+}
+
+function toFileProblem(issue: z.core.$ZodIssue, document: Document): FileProblem {
+  // An issue about unknown keys has the path of the whole mapping. The first unknown key is a more precise location.
+  const keyPath =
+    issue.code === 'unrecognized_keys' ? [...issue.path, ...issue.keys.slice(0, 1)] : issue.path;
+  return { offset: followPath(document, keyPath).offset, message: describeIssue(issue) };
 }
 
 function describeIssue({ path, message }: z.core.$ZodIssue): string {
   return path.length === 0 ? message : `${path.map(String).join('.')}: ${message}`;
 }
 
-/** Words the problem of an unknown key, so that it lists the valid keys. Other problems keep their message. */
+/**
+ * Serves as zod's `error` option. For an unknown key, it returns a message that lists the valid keys. For any other
+ * issue, it returns undefined, so that zod uses its default message.
+ */
 export function describeUnknownKeys(issue: z.core.$ZodRawIssue): string | undefined {
   if (issue.code !== 'unrecognized_keys' || !(issue.inst instanceof z.ZodObject)) return undefined;
 
@@ -87,73 +141,98 @@ export function describeUnknownKeys(issue: z.core.$ZodRawIssue): string | undefi
   return `Unrecognized ${issue.keys.length === 1 ? 'key' : 'keys'}: ${unknownKeys}. The valid keys are ${validKeys}`;
 }
 
-/** @param files later ones override earlier ones. @returns `FILE:LINE` of a setting, or of its nearest parent */
-export function placeOf(files: readonly string[], place: readonly PropertyKey[]): string {
-  let best = { depth: 1, text: files[0] ?? '' };
-  for (const file of files.filter((one) => existsSync(one))) {
+/**
+ * Finds where a setting is defined, for an error message.
+ *
+ * @param files the files to search. A later file overrides an earlier one.
+ * @param keyPath the keys that lead to the setting
+ * @returns `FILE:LINE` of the setting, or else of its nearest parent, or else just the name of the first file
+ */
+export function placeOf(files: readonly string[], keyPath: readonly PropertyKey[]): string {
+  let bestLocation = files[0] ?? '';
+  // A file counts only if it contains at least the first key of the path.
+  let requiredDepth = 1;
+
+  for (const file of files.filter((candidate) => existsSync(candidate))) {
     const lineCounter = new LineCounter();
-    const { depth, offset } = locate(parseDocument(readText(file), { lineCounter }), place);
-    if (depth >= best.depth) best = { depth, text: `${file}:${lineCounter.linePos(offset).line}` };
+    const document = parseDocument(readText(file), { lineCounter });
+    const { depth, offset } = followPath(document, keyPath);
+    if (depth >= requiredDepth) {
+      bestLocation = `${file}:${lineCounter.linePos(offset).line}`;
+      requiredDepth = depth;
+    }
   }
-  return best.text;
+  return bestLocation;
 }
+
+/** Follows a path of keys into the document as far as the keys exist. */
+function followPath(document: Document, keyPath: readonly PropertyKey[]): PathMatch {
+  let match: PathMatch = { depth: 0, offset: 0 };
+  let currentNode: unknown = document.contents;
+  for (const key of keyPath) {
+    const entry = findEntry(document, currentNode, key);
+    if (entry === undefined || !isNode(entry.startNode)) break;
+
+    match = { depth: match.depth + 1, offset: entry.startNode.range?.[0] ?? 0 };
+    currentNode = entry.valueNode;
+  }
+  return match;
+}
+
+/** Looks up a key in a YAML mapping or list. The search follows aliases and merge keys. */
+function findEntry(
+  document: Document,
+  nodeOrAlias: unknown,
+  key: PropertyKey,
+  mergeDepth = 0,
+): YamlEntry | undefined {
+  const node = isAlias(nodeOrAlias) ? nodeOrAlias.resolve(document) : nodeOrAlias;
+  if (isSeq(node)) return findListEntry(node, key);
+  if (!isMap(node) || mergeDepth > MAX_MERGE_DEPTH) return undefined;
+
+  const directPair = node.items.find((pair) => String(pair.key) === String(key));
+  if (directPair !== undefined) return { startNode: directPair.key, valueNode: directPair.value };
+
+  // The value of a merge key is either one mapping or a list of mappings.
+  const mergeValue = node.items.find((pair) => MERGE_KEY_PATTERN.test(String(pair.key)))?.value;
+  const mergedMappings = isSeq(mergeValue) ? mergeValue.items : [mergeValue];
+  const mergedEntries = mergedMappings.map((mapping) => findEntry(document, mapping, key, mergeDepth + 1));
+  return mergedEntries.find((entry) => entry !== undefined);
+}
+
+/** A numeric key is an index into the list. Any other key selects the first item whose text contains that key. */
+function findListEntry(list: YAMLSeq, key: PropertyKey): YamlEntry | undefined {
+  const containsKey = (candidate: unknown): boolean => String(candidate).includes(String(key));
+  const item = typeof key === 'number' ? list.items[key] : list.items.find(containsKey);
+  return item === undefined ? undefined : { startNode: item, valueNode: item };
+}
+
+const MS_PER_UNIT: Readonly<Record<string, number>> = { ms: 1, s: 1_000, m: 60_000 };
+const MAX_DURATION_MS = 600_000;
 
 /**
- * Follows a path as far as it exists, also through aliases and merges. In a list, a text means the first item that
- * contains it.
+ * Accepts a duration of at most ten minutes, such as `250ms`, `1.5s`, `2m` or a number of ms, and converts it to ms.
  */
-function locate(document: Document, place: readonly PropertyKey[]): { depth: number; offset: number } {
-  const inside = (
-    given: unknown,
-    step: PropertyKey,
-    hops = 0,
-  ): readonly [start: unknown, value: unknown] | undefined => {
-    const node = isAlias(given) ? given.resolve(document) : given;
-    if (isSeq(node)) {
-      const item =
-        typeof step === 'number'
-          ? node.items[step]
-          : node.items.find((one) => String(one).includes(String(step)));
-      return item === undefined ? undefined : [item, item];
-    }
-    if (!isMap(node) || hops > MERGES_MAX) return undefined;
-    const own = node.items.find(({ key }) => String(key) === String(step));
-    if (own !== undefined) return [own.key, own.value];
-    const merged = node.items.find(({ key }) => /^(Symbol\()?<</.test(String(key)))?.value;
-    return (isSeq(merged) ? merged.items : [merged]).map((one) => inside(one, step, hops + 1)).find(Boolean);
-  };
-  let [found, value]: [{ depth: number; offset: number }, unknown] = [
-    { depth: 0, offset: 0 },
-    document.contents,
-  ];
-  for (const step of place) {
-    const [start, next] = inside(value, step) ?? [];
-    if (!isNode(start)) break;
-    [found, value] = [{ depth: found.depth + 1, offset: start.range?.[0] ?? 0 }, next];
-  }
-  return found;
-}
-
-const UNIT_MS: Readonly<Record<string, number>> = { ms: 1, s: 1_000, m: 60_000 };
-const DURATION_MAX_MS = 600_000;
-
-/** `250ms`, `1.5s`, `2m`, or a number of ms; at most ten minutes. Becomes ms. */
 export const Duration = z
   .union([z.number(), z.string()], 'must be a time like 250ms, 5s or 2m')
-  .transform((given) => {
-    if (typeof given === 'number') return given;
-    const [, amount = 'NaN', unit = ''] = /^(\d{1,7}(?:\.\d{1,3})?)(ms|s|m)$/.exec(given) ?? [];
-    return Number(amount) * (UNIT_MS[unit] ?? 0);
-  })
-  .refine((ms) => ms >= 0 && ms <= DURATION_MAX_MS, 'must be a time like 250ms, 5s or 2m, at most 10m');
+  .transform((duration) => (typeof duration === 'number' ? duration : parseDurationMs(duration)))
+  .refine((ms) => ms >= 0 && ms <= MAX_DURATION_MS, 'must be a time like 250ms, 5s or 2m, at most 10m');
 
-/** The value of a claim with a time limit. `false` withdraws the claim. */
+/** Returns NaN if the text is not a duration. NaN then fails the range check of `Duration`. */
+function parseDurationMs(text: string): number {
+  const match = /^(\d{1,7}(?:\.\d{1,3})?)(ms|s|m)$/.exec(text);
+  const amount = match?.[1] ?? 'NaN';
+  const unit = match?.[2] ?? '';
+  return Number(amount) * (MS_PER_UNIT[unit] ?? 0);
+}
+
+/** The value of a claim that has a time limit, such as `recovery: 8s`. The value `false` withdraws the claim. */
 export const Budget = z.union([z.literal(false), Duration]).optional();
 
-/** The name of a target, a scenario, a port or a variable. It is safe to use in file and image names. */
+/** The name of a target, a scenario, a port or a variable. Such a name is safe to use in file and image names. */
 export const Name = z.string().regex(/^[a-z0-9][a-z0-9-]{0,39}$/, 'must be 1 to 40 of a-z, 0-9 and -');
 
-/** Returns the path from `directory` to `file` with slashes, so that a file written on Windows also works elsewhere. */
+/** Returns the path from `directory` to `file` with forward slashes, so that a path from Windows works everywhere. */
 export function toPortablePath(directory: string, file: string): string {
   return relative(directory, file).replaceAll(sep, '/');
 }

@@ -1,28 +1,53 @@
-/** `--json`: stdout gets exactly one JSON document, however the command ends. All other output goes to stderr. */
+/**
+ * Implements the flag `--json` of the lab's command line. With that flag, stdout receives exactly one JSON document,
+ * regardless of how the command ends. All other output is redirected to stderr.
+ */
 
-const document: Record<string, unknown> = {};
-let writeDocument: NodeJS.WriteStream['write'] | null = null;
+type WriteFunction = NodeJS.WriteStream['write'];
 
-/** Call it before any output. Without `--json` among the arguments, it does nothing. */
+const documentFields: Record<string, unknown> = {};
+/** Writes to the real stdout. It is null if `--json` was not given, or if the document has already been written. */
+let writeToRealStdout: WriteFunction | null = null;
+
+/** Redirects stdout to stderr if the arguments contain `--json`. Call this function before printing anything. */
 export function chooseOutput(args: readonly string[]): void {
   if (!args.includes('--json')) return;
+
   const { stdout, stderr } = process;
-  writeDocument = stdout.write.bind(stdout);
+  writeToRealStdout = stdout.write.bind(stdout);
   Object.assign(stdout, { write: stderr.write.bind(stderr), isTTY: stderr.isTTY });
-  process.on('exit', (exitCode) => void endOutput(exitCode));
+
+  // The document must also be written if the process exits without having called `flushOutput`.
+  process.on('exit', (exitCode) => {
+    void endOutput(exitCode);
+  });
 }
 
-/** Adds fields to the document. A command calls it with its result, whether or not `--json` was given. */
+/** Adds fields to the JSON document. A command calls this function with its result, even without `--json`. */
 export function addToJson(fields: object): void {
-  Object.assign(document, fields);
+  Object.assign(documentFields, fields);
 }
 
-/** Writes the document, once. Await it before an exit, which drops the output that a full pipe has not taken yet. */
+/**
+ * Writes the JSON document if it is still pending, and waits until all output has been written. Await this function
+ * before exiting, because an exit discards any output that a full pipe has not accepted yet.
+ */
 export function endOutput(exitCode: number): Promise<unknown> {
-  const write = writeDocument;
-  writeDocument = null;
-  return Promise.all([
-    write && new Promise((resolve) => void write(`${JSON.stringify({ exitCode, ...document })}\n`, resolve)),
-    new Promise((resolve) => void process.stdout.write('', resolve)),
-  ]);
+  const write = writeToRealStdout;
+  writeToRealStdout = null;
+
+  const pendingWrites: Promise<unknown>[] = [];
+  if (write !== null) {
+    const documentWrite = new Promise((resolve) => {
+      write(`${JSON.stringify({ exitCode, ...documentFields })}\n`, resolve);
+    });
+    pendingWrites.push(documentWrite);
+  }
+
+  // The callback of an empty write runs after all earlier output has been written.
+  const earlierOutputWrite = new Promise((resolve) => {
+    process.stdout.write('', resolve);
+  });
+  pendingWrites.push(earlierOutputWrite);
+  return Promise.all(pendingWrites);
 }

@@ -1,4 +1,7 @@
-/** For answers that a schema checks next: text that is not JSON stays text, and the schema refuses it. */
+/**
+ * Parses JSON, or returns the text unchanged if it is not valid JSON. Use this function for input that a schema
+ * validates next. The schema then rejects the text, so the caller needs no separate handling of syntax errors.
+ */
 export function jsonOrText(text: string): unknown {
   try {
     return JSON.parse(text);

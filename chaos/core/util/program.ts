@@ -1,10 +1,17 @@
-/** How users start the lab, and which Node it needs. */
+/** Defines the command with which users start the lab, and checks that their version of Node.js can run it. */
 
-/** The command that messages tell users to type. A project that wraps the lab in a script names that script here. */
+const MIN_NODE_MAJOR_VERSION = 24;
+
+/**
+ * The command that the lab's messages suggest to users. A project that wraps the lab in its own script sets the
+ * environment variable to the command for that script.
+ */
 export const PROGRAM = process.env['AETHEL_CHAOS_PROGRAM'] ?? 'npx aethel-chaos';
 
-/** @returns null if this Node can run the lab */
+/** Returns an error message if this version of Node.js is too old for the lab, and null otherwise. */
 export function whyNodeIsTooOld(): string | null {
-  const { node } = process.versions;
-  return Number.parseInt(node, 10) >= 24 ? null : `aethel-chaos needs Node 24 or newer, not ${node}`;
+  const version = process.versions.node;
+  const majorVersion = Number.parseInt(version, 10);
+  if (majorVersion >= MIN_NODE_MAJOR_VERSION) return null;
+  return `aethel-chaos needs Node 24 or newer, not ${version}`;
 }

@@ -1,133 +1,217 @@
 /**
- * Keeps a target's secrets out of the files of a run, which users share. A target may repeat a secret in a log or an
- * answer. Secrets are recognised by the name of their setting, or by their place in a URL, a header or an option.
+ * Keeps the secrets of the system under test out of the files of a run, because users share those files. The system may
+ * repeat a secret in a log or in a response.
+ *
+ * Secrets are recognised in two ways. The values of settings with names such as `password` are registered, and are then
+ * hidden wherever they appear. In addition, any text is hidden that has the position of a secret in a URL, an HTTP
+ * header or a command-line option.
  */
 
 export const REDACTED = '[redacted]';
 
-const NAME = 'password|passwd|passphrase|requirepass|masterauth|secret|token|api[_-]?key';
-const SECRET_NAME = new RegExp(
-  `(${NAME}|authorization|cookie|credentials|(^|[_.-])(pass|pwd|auth)|[_.-]key)$`,
+const SECRET_WORDS = 'password|passwd|passphrase|requirepass|masterauth|secret|token|api[_-]?key';
+/** Matches the names of settings whose values are secret. */
+const SECRET_SETTING_NAME = new RegExp(
+  `(${SECRET_WORDS}|authorization|cookie|credentials|(^|[_.-])(pass|pwd|auth)|[_.-]key)$`,
   'i',
 );
-/** The first group of each is a secret. */
-const PLACES = [
+/** Each pattern finds a secret by the text around it, and captures the secret in its first group. */
+const SECRET_CONTEXT_PATTERNS = [
+  // Example: scheme://user:SECRET@host
   /:\/\/[^\s:/@]*:([^\s/"]+)@/dg,
+  // Example: Bearer SECRET
   /\b(?:Bearer|Basic) +([\w.~+/=-]{16,})/dg,
+  // Example: Authorization: Scheme SECRET
   /authorization["']?[:=] *["']?(?:\w+ +)?([^\s"']+)/dgi,
-  new RegExp(`(?:${NAME})(?:=["']?|": *")([^\\s"'&;]+)`, 'dgi'),
-  new RegExp(`--[a-z-]{0,30}(?:${NAME}) +["']?([^\\s"'-][^\\s"']*)`, 'dgi'),
+  // Examples: password=SECRET and "password": "SECRET"
+  new RegExp(`(?:${SECRET_WORDS})(?:=["']?|": *")([^\\s"'&;]+)`, 'dgi'),
+  // Example: --db-password SECRET
+  new RegExp(`--[a-z-]{0,30}(?:${SECRET_WORDS}) +["']?([^\\s"'-][^\\s"']*)`, 'dgi'),
 ];
-/** Values such as that of ALLOW_EMPTY_PASSWORD. Hiding them everywhere would ruin the logs. */
-const TRIVIAL = /^(.{0,3}|true|false|none)$/i;
-/** The lab shortens answers, also in the middle of a secret. So every part of this length is hidden. */
-const PART_LENGTH = 8;
-/** The values that the lab's clients write. */
-const OWN_VALUE = /^(v|key-)\d+$/;
+const AUTH_SCHEME_PREFIX = /^(Bearer|Basic) +/i;
+/**
+ * Matches values that are too common to be secret, such as `true` in `ALLOW_EMPTY_PASSWORD=true`. Hiding them
+ * everywhere would make the logs unreadable.
+ */
+const TRIVIAL_VALUE = /^(.{0,3}|true|false|none)$/i;
+/**
+ * The lab truncates long responses, possibly in the middle of a secret. It therefore hides every fragment (substring)
+ * of a secret that has this length. A shorter secret is its own only fragment.
+ */
+const FRAGMENT_LENGTH = 8;
+/** Matches the keys and values that the lab's own clients write, which are never secret. */
+const LAB_GENERATED_VALUE = /^(v|key-)\d+$/;
 
+/** A range of a text, from `start` up to but not including `end`. */
+interface Span {
+  readonly start: number;
+  end: number;
+  /** False if the range matches a secret but is also part of a public name, so that it alone is not hidden. */
+  mustHide: boolean;
+}
+
+/** Collects the secrets of one system, and removes them from texts and from JSON values. */
 export class Secrets {
-  /** by length */
-  readonly #parts = new Map<number, Set<string>>();
-  /** what stands in the history for each value with a secret */
+  readonly #fragmentsByLength = new Map<number, Set<string>>();
+  /** Maps each value that contains a secret to the placeholder that replaces it in the history of the run. */
   readonly #aliases = new Map<string, string>();
-
-  readonly #names: readonly string[];
+  readonly #publicNames: readonly string[];
 
   /**
-   * @param names what the files of a run show in any case, such as the names of nodes. Hiding one of them elsewhere
-   * would show that it is a secret, so a name is hidden only at the place of a secret, or within a longer one
+   * @param publicNames names that the files of a run always show, such as the names of nodes. If a password equals such
+   *   a name, hiding the name everywhere would reveal the password. A public name is therefore hidden only in the
+   *   position of a secret, or as part of a longer secret.
    */
-  constructor(names: readonly string[] = []) {
-    this.#names = names;
+  constructor(publicNames: readonly string[] = []) {
+    this.#publicNames = publicNames;
   }
 
-  /** Finds the secrets in settings of any shape. @param fill fills the placeholders in their texts */
-  learn(settings: unknown, fill = (text: string): string => text, name = ''): void {
+  /**
+   * Searches settings of any shape recursively, and registers the secrets in them.
+   *
+   * @param expandPlaceholders replaces the placeholders in a string of the settings with their values
+   * @param settingName the name under which `settings` is stored in its parent
+   */
+  learn(settings: unknown, expandPlaceholders = (text: string): string => text, settingName = ''): void {
     if (typeof settings === 'string') {
-      const text = fill(settings);
-      if (SECRET_NAME.test(name)) this.#add(text.replace(/^(Bearer|Basic) +/i, ''));
-      for (const [start, end] of placesIn(text)) this.#add(text.slice(start, end));
+      const text = expandPlaceholders(settings);
+      if (SECRET_SETTING_NAME.test(settingName)) this.#addSecret(text.replace(AUTH_SCHEME_PREFIX, ''));
+      for (const { start, end } of findSecretsByContext(text)) this.#addSecret(text.slice(start, end));
     } else if (Array.isArray(settings)) {
-      // In a command, an option names the word after it.
-      for (const [i, one] of settings.entries()) this.learn(one, fill, String(settings[i - 1]));
-    } else if (typeof settings === 'object' && settings !== null) {
-      for (const [field, one] of Object.entries(settings)) this.learn(one, fill, field);
-    }
-  }
-
-  /** Learns all that the other knows. */
-  adopt(other: Secrets): void {
-    for (const [length, parts] of other.#parts)
-      this.#parts.set(length, new Set([...parts, ...(this.#parts.get(length) ?? [])]));
-  }
-
-  redact(text: string): string {
-    const spans = placesIn(text).map(([start, end]) => ({ start, end, isSecret: true }));
-    for (const [length, parts] of this.#parts)
-      for (let start = 0; start + length <= text.length; start += 1) {
-        const part = text.slice(start, start + length);
-        if (parts.has(part))
-          spans.push({
-            start,
-            end: start + length,
-            isSecret: !this.#names.some((name) => name.includes(part)),
-          });
+      // An array may be a command such as ['--password', 'SECRET'], so each item is named by the item before it.
+      for (const [index, item] of settings.entries()) {
+        const previousItem = String(settings[index - 1]);
+        this.learn(item, expandPlaceholders, previousItem);
       }
-    const joined: typeof spans = [];
-    for (const span of spans.sort((a, b) => a.start - b.start)) {
-      const last = joined.at(-1);
-      if (last === undefined || span.start > last.end) joined.push(span);
-      else
-        Object.assign(last, { end: Math.max(last.end, span.end), isSecret: last.isSecret || span.isSecret });
+    } else if (typeof settings === 'object' && settings !== null) {
+      for (const [key, value] of Object.entries(settings)) this.learn(value, expandPlaceholders, key);
     }
-    let shown = '';
-    let hiddenTo = 0;
-    for (const { start, end } of joined.filter(({ isSecret }) => isSecret)) {
-      shown += text.slice(hiddenTo, start) + REDACTED;
-      hiddenTo = end;
-    }
-    return shown + text.slice(hiddenTo);
   }
 
-  /** Redacts every text in JSON, but no key. @param isWhole a text with a secret is replaced as a whole */
-  redactAll<Json>(json: Json, isWhole = false): Json {
-    const hide = (_name: string, value: unknown): unknown => {
-      const shown = typeof value === 'string' ? this.redact(value) : value;
-      return isWhole && shown !== value ? REDACTED : shown;
+  /** Registers all secrets that the other instance has registered. */
+  adopt(other: Secrets): void {
+    for (const [length, otherFragments] of other.#fragmentsByLength) {
+      const existingFragments = this.#fragmentsByLength.get(length) ?? [];
+      this.#fragmentsByLength.set(length, new Set([...otherFragments, ...existingFragments]));
+    }
+  }
+
+  /** Returns the text with each secret replaced by `[redacted]`. */
+  redact(text: string): string {
+    const spans = mergeSpans([...findSecretsByContext(text), ...this.#findFragments(text)]);
+
+    let redactedText = '';
+    let position = 0;
+    for (const { start, end, mustHide } of spans) {
+      if (!mustHide) continue;
+      redactedText += text.slice(position, start) + REDACTED;
+      position = end;
+    }
+    return redactedText + text.slice(position);
+  }
+
+  /**
+   * Returns a copy of a JSON value in which every string value is redacted. The keys of objects stay unchanged.
+   *
+   * @param replacesWholeStrings whether a string that contains a secret is replaced completely
+   */
+  redactAll<Json>(json: Json, replacesWholeStrings = false): Json {
+    const redactValue = (_key: string, value: unknown): unknown => {
+      if (typeof value !== 'string') return value;
+
+      const redactedValue = this.redact(value);
+      const containsSecret = redactedValue !== value;
+      return containsSecret && replacesWholeStrings ? REDACTED : redactedValue;
     };
-    return JSON.parse(JSON.stringify(json), hide) as Json;
+    return JSON.parse(JSON.stringify(json), redactValue) as Json;
   }
 
-  /** For JSON whose keys may be secrets too. @returns its redacted text if one of them is */
+  /**
+   * Redacts a JSON value whose keys may contain secrets too, such as a response of the system under test.
+   *
+   * @returns a redacted copy of the value. If a key contains a secret, returns the redacted JSON text instead.
+   */
   redactForeign(json: unknown): unknown {
-    const shown = this.redactAll(json);
-    const text = JSON.stringify(shown);
-    return this.redact(text) === text ? shown : this.redact(text);
+    const redactedJson = this.redactAll(json);
+    const text = JSON.stringify(redactedJson);
+    const redactedText = this.redact(text);
+    return redactedText === text ? redactedJson : redactedText;
   }
 
-  /** Equal values stay equal and different ones stay different, so the checkers decide as they would have. */
+  /**
+   * Returns a numbered placeholder for a value that contains a secret, and any other value unchanged. Equal values get
+   * the same placeholder and different values get different ones, so the checkers' results do not change.
+   */
   getAlias(value: string): string {
-    if (OWN_VALUE.test(value) || this.redact(value) === value) return value;
+    if (LAB_GENERATED_VALUE.test(value) || this.redact(value) === value) return value;
+
     const alias = this.#aliases.get(value) ?? `${REDACTED} ${this.#aliases.size + 1}`;
     this.#aliases.set(value, alias);
     return alias;
   }
 
-  #add(secret: string): void {
-    if (TRIVIAL.test(secret)) return;
-    // `docker compose config` prints each dollar sign twice.
-    const plain = Buffer.from(secret.replaceAll('$$', '$'));
-    const escaped = [encodeURIComponent(String(plain)), JSON.stringify(String(plain)).slice(1, -1)];
-    for (const form of [secret, String(plain), ...escaped, plain.toString('base64')]) {
-      const length = Math.min(form.length, PART_LENGTH);
-      const parts = this.#parts.get(length) ?? new Set();
-      for (let at = 0; at + length <= form.length; at += 1) parts.add(form.slice(at, at + length));
-      this.#parts.set(length, parts);
+  /** Finds every occurrence of a fragment of a registered secret. */
+  #findFragments(text: string): readonly Span[] {
+    const spans: Span[] = [];
+    for (const [length, fragments] of this.#fragmentsByLength) {
+      for (let start = 0; start + length <= text.length; start += 1) {
+        const substring = text.slice(start, start + length);
+        if (!fragments.has(substring)) continue;
+
+        const isPartOfPublicName = this.#publicNames.some((name) => name.includes(substring));
+        spans.push({ start, end: start + length, mustHide: !isPartOfPublicName });
+      }
     }
+    return spans;
+  }
+
+  /** Registers a secret in each encoding in which it may appear. */
+  #addSecret(secret: string): void {
+    if (TRIVIAL_VALUE.test(secret)) return;
+
+    // Secrets may come from the output of `docker compose config`, which prints each dollar sign twice.
+    const plainBytes = Buffer.from(secret.replaceAll('$$', '$'));
+    const plainText = plainBytes.toString();
+    const urlEncoded = encodeURIComponent(plainText);
+    const jsonEscaped = JSON.stringify(plainText).slice(1, -1);
+    const base64Encoded = plainBytes.toString('base64');
+
+    for (const encoding of [secret, plainText, urlEncoded, jsonEscaped, base64Encoded])
+      this.#addFragments(encoding);
+  }
+
+  #addFragments(secret: string): void {
+    const length = Math.min(secret.length, FRAGMENT_LENGTH);
+    const fragments = this.#fragmentsByLength.get(length) ?? new Set();
+    for (let start = 0; start + length <= secret.length; start += 1)
+      fragments.add(secret.slice(start, start + length));
+    this.#fragmentsByLength.set(length, fragments);
   }
 }
 
-function placesIn(text: string): (readonly [start: number, end: number])[] {
-  const matches = PLACES.flatMap((place) => [...text.matchAll(place)]);
-  return matches.map(({ indices }) => indices?.[1]).filter((span) => span !== undefined);
+/** Finds the ranges of the text that have the position of a secret, such as the password in a URL. */
+function findSecretsByContext(text: string): readonly Span[] {
+  const matches = SECRET_CONTEXT_PATTERNS.flatMap((pattern) => [...text.matchAll(pattern)]);
+  const firstGroupRanges = matches.map((match) => match.indices?.[1]).filter((range) => range !== undefined);
+  return firstGroupRanges.map(([start, end]) => ({ start, end, mustHide: true }));
+}
+
+/**
+ * Merges spans that overlap or touch, and returns them in order. A merged span must be hidden if any of its parts must
+ * be hidden. The function modifies its argument.
+ */
+function mergeSpans(spans: Span[]): readonly Span[] {
+  spans.sort((a, b) => a.start - b.start);
+
+  const mergedSpans: Span[] = [];
+  for (const span of spans) {
+    const previousSpan = mergedSpans.at(-1);
+    if (previousSpan === undefined || span.start > previousSpan.end) {
+      mergedSpans.push(span);
+    } else {
+      previousSpan.end = Math.max(previousSpan.end, span.end);
+      if (span.mustHide) previousSpan.mustHide = true;
+    }
+  }
+  return mergedSpans;
 }

@@ -1,23 +1,39 @@
-/** mulberry32: small, portable, and good enough for the lab. @returns numbers in [0, 1) */
+/**
+ * Provides pseudo-random numbers and choices that depend only on a seed, so that a run of the lab can be repeated
+ * exactly. The parameter `random` is always a function that returns numbers in [0, 1), like `Math.random`.
+ */
+
+/**
+ * Creates a generator of numbers in [0, 1). The algorithm and its constants are those of mulberry32, which is small,
+ * portable and good enough for tests.
+ */
 export function seeded(seed: number): () => number {
   let state = seed >>> 0;
   return () => {
     state = (state + 0x6d2b79f5) >>> 0;
-    let mixed = Math.imul(state ^ (state >>> 15), state | 1);
-    mixed ^= mixed + Math.imul(mixed ^ (mixed >>> 7), mixed | 61);
-    return ((mixed ^ (mixed >>> 14)) >>> 0) / 0x1_0000_0000;
+    let mixedBits = Math.imul(state ^ (state >>> 15), state | 1);
+    mixedBits ^= mixedBits + Math.imul(mixedBits ^ (mixedBits >>> 7), mixedBits | 61);
+    const randomUint32 = (mixedBits ^ (mixedBits >>> 14)) >>> 0;
+    return randomUint32 / 0x1_0000_0000;
   };
 }
 
-/** Fisher–Yates shuffle. @returns a shuffled copy */
+/** Returns a copy of the items in a random order, using the Fisher–Yates shuffle. */
 export function shuffled<T>(items: readonly T[], random: () => number): readonly T[] {
-  const left = [...items];
-  const order: T[] = [];
-  while (left.length > 0) order.push(...left.splice(Math.floor(random() * left.length), 1));
-  return order;
+  const remainingItems = [...items];
+  const shuffledItems: T[] = [];
+  while (remainingItems.length > 0) {
+    const index = Math.floor(random() * remainingItems.length);
+    shuffledItems.push(...remainingItems.splice(index, 1));
+  }
+  return shuffledItems;
 }
 
-/** @returns one of them */
+/**
+ * Returns a random item of the list.
+ *
+ * @throws RangeError if the list is empty
+ */
 export function oneOf<T>(choices: readonly T[], random: () => number): T {
   const choice = choices[Math.floor(random() * choices.length)];
   if (choice === undefined) throw new RangeError('nothing to choose from');

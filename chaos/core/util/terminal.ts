@@ -1,5 +1,9 @@
-/** What an output can show, by the conventions of NO_COLOR (no-color.org), TERM and CI. */
+/**
+ * Detects whether an output stream can show colours and redraw lines, which the lab's progress display needs to know.
+ * The detection follows the conventions of the environment variables NO_COLOR (no-color.org), TERM and CI.
+ */
 
+/** The part of a stream such as `process.stdout` that the progress display uses. */
 export interface Output {
   readonly isTTY?: boolean;
   readonly columns?: number;
@@ -7,14 +11,15 @@ export interface Output {
 }
 
 export interface Terminal {
-  /** the cursor may be moved */
+  /** Whether the program may move the cursor to redraw lines, for example for a progress bar. */
   readonly live: boolean;
   readonly colours: boolean;
 }
 
 export function terminalOf(output: Output, env: Readonly<Record<string, string | undefined>>): Terminal {
-  const isCapable = output.isTTY === true && env['TERM'] !== 'dumb';
-  // Some CI services give a job a terminal, but their logs keep every redraw.
+  const supportsEscapeCodes = output.isTTY === true && env['TERM'] !== 'dumb';
+  const areColoursDisabled = (env['NO_COLOR'] ?? '') !== '';
+  // Some CI services give a job a terminal, but their logs would keep every redrawn version of a line.
   const isCi = (env['CI'] ?? '') !== '';
-  return { live: isCapable && !isCi, colours: isCapable && (env['NO_COLOR'] ?? '') === '' };
+  return { live: supportsEscapeCodes && !isCi, colours: supportsEscapeCodes && !areColoursDisabled };
 }

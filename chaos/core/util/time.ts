@@ -1,20 +1,27 @@
 /**
- * The clock of a run: the machine's in the backends of real nodes, virtual in the simulated one. All code that waits or
- * takes a time uses it, so that it runs unchanged in all three backends.
+ * Defines the clock of a run. A run with real nodes uses the machine's clock, and a run in the simulator uses a virtual
+ * clock. All code in the lab that waits or reads the time uses this interface, so the same code works with containers,
+ * with processes and in the simulator.
  */
 import { setTimeout as delay } from 'node:timers/promises';
 
 export interface Time {
-  /** monotonic, in ms */
+  /** Returns a monotonic time in ms. Only the difference between two such times has a meaning. */
   now(): number;
-  /** ms since the epoch */
+  /** Returns the wall-clock time in ms since the Unix epoch. */
   epochMs(): number;
-  /** @param signal ends the wait early, without an error. Virtual time may ignore it: waiting costs nothing there */
+  /**
+   * Resolves after the given time.
+   * @param signal ends the wait early, without an error. A virtual clock may ignore the signal, because its waits take
+   *   no real time.
+   */
   wait(ms: number, signal?: AbortSignal): Promise<void>;
 }
 
+/** The real clock of this machine. */
 export const MACHINE_TIME: Time = {
   now: () => performance.now(),
   epochMs: () => Date.now(),
+  // `delay` rejects when the signal is aborted, but `wait` must resolve in that case.
   wait: (ms, signal) => delay(Math.max(0, ms), undefined, { signal }).catch(() => undefined),
 };

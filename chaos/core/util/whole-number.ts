@@ -1,15 +1,21 @@
-/** Whole numbers on the command lines of the simulator, the lab and the benchmarks. */
+/**
+ * Parses command-line options whose value is a whole number. The simulator, the lab and the benchmarks use these
+ * helpers with the `commander` library.
+ */
 import { InvalidArgumentError, Option } from 'commander';
 
-/** An option that takes a whole number from `min` to `max`, and names that range in its help. */
+/** Creates an option that accepts a whole number from `min` to `max`, and shows that range in its help text. */
 export function whole(flags: string, description: string, min: number, max: number): Option {
-  return new Option(flags, `${description} (${min} to ${max})`).argParser(wholeParser(min, max));
+  const option = new Option(flags, `${description} (${min} to ${max})`);
+  return option.argParser(wholeParser(min, max));
 }
 
-/** @returns a parser for commander, which accepts only digits */
+/** Creates a parser that accepts a number from `min` to `max` that consists only of digits. */
 export function wholeParser(min: number, max: number): (text: string) => number {
   return (text) => {
-    if (/^\d+$/.test(text) && Number(text) >= min && Number(text) <= max) return Number(text);
+    const value = Number(text);
+    const hasOnlyDigits = /^\d+$/.test(text);
+    if (hasOnlyDigits && value >= min && value <= max) return value;
     throw new InvalidArgumentError(`It must be a whole number from ${min} to ${max}.`);
   };
 }

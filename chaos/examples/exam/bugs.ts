@@ -1,68 +1,121 @@
-/** Real bugs that their authors have fixed. Both versions of each can be installed. */
+/**
+ * Lists real bugs in open-source libraries and servers that their authors have since fixed. Both the buggy version and
+ * the fixed version of each can be installed. The exam (./main.ts) checks whether the lab's `sweep` command finds them.
+ */
 import path from 'node:path';
 import { condaFile } from '../../test/support/conda.ts';
 
+/** The environment variables with which the compose files in this folder install and start one version. */
+export type ComposeVariables = Readonly<Record<string, string>>;
+export type BugVersion = 'buggy' | 'fixed' | 'newest';
+
 export interface Bug {
-  readonly report: string;
-  /** in this folder */
-  readonly target: string;
-  /** the variables of the compose files, for each version */
-  readonly buggy: () => Readonly<Record<string, string>>;
-  readonly fixed: Bug['buggy'];
-  readonly newest: Bug['buggy'];
+  /** The URL of the bug report or of the fix. */
+  readonly reportUrl: string;
+  /** The name of the file in this folder that describes the system under test to the lab. */
+  readonly targetFile: string;
+  /** Returns the variables for a version. This may download that version. */
+  readonly getVariables: (version: BugVersion) => ComposeVariables;
 }
 
 export const BUGS: Readonly<Record<string, Bug>> = {
-  ioredis: library('ioredis', 'redis-server', 'ioredis@5.3.0 5.3.1', 'redis/ioredis/issues/1718'),
-  'node-redis': library('node-redis', 'redis-server', 'redis@5.9.0 5.10.0', 'redis/node-redis/issues/3108'),
-  postgres: library('postgres', 'postgresql', 'postgres@3.4.1 3.4.2', 'porsager/postgres/issues/658'),
-  bullmq: {
-    ...library('bullmq', 'redis-server', 'bullmq@5.7.13 5.7.14', 'taskforcesh/bullmq/commit/2cf12b3622b0'),
-    // Version 6 does not bring its client.
-    newest: () => ({ APP: 'bullmq', SERVER: 'redis-server', PACKAGE: 'bullmq@latest ioredis@latest' }),
-  },
+  ioredis: defineLibraryBug({
+    app: 'ioredis',
+    serverPackage: 'redis-server',
+    versions: 'ioredis@5.3.0 5.3.1',
+    gitHubPath: 'redis/ioredis/issues/1718',
+  }),
+  'node-redis': defineLibraryBug({
+    app: 'node-redis',
+    serverPackage: 'redis-server',
+    versions: 'redis@5.9.0 5.10.0',
+    gitHubPath: 'redis/node-redis/issues/3108',
+  }),
+  postgres: defineLibraryBug({
+    app: 'postgres',
+    serverPackage: 'postgresql',
+    versions: 'postgres@3.4.1 3.4.2',
+    gitHubPath: 'porsager/postgres/issues/658',
+  }),
+  bullmq: defineLibraryBug({
+    app: 'bullmq',
+    serverPackage: 'redis-server',
+    versions: 'bullmq@5.7.13 5.7.14',
+    gitHubPath: 'taskforcesh/bullmq/commit/2cf12b3622b0',
+    // Version 6 of BullMQ does not include its Redis client, so ioredis must be installed as well.
+    newestPackages: 'bullmq@latest ioredis@latest',
+  }),
   etcd: {
-    report: 'https://github.com/etcd-io/etcd/issues/14370',
-    target: 'etcd.yml',
-    buggy: () => ({ SERVER: 'etcd-server', ETCD: path.dirname(condaFile('etcd=3.4.16', 'bin/etcd')) }),
-    fixed: () => ({ SERVER: 'etcd-server' }),
-    newest: () => ({ SERVER: 'etcd-server' }),
+    reportUrl: 'https://github.com/etcd-io/etcd/issues/14370',
+    targetFile: 'etcd.yml',
+    getVariables: (version): ComposeVariables => {
+      // Debian's package of etcd contains the fix. The buggy version comes from conda-forge.
+      if (version !== 'buggy') return { SERVER: 'etcd-server' };
+      return { SERVER: 'etcd-server', ETCD: path.dirname(condaFile('etcd=3.4.16', 'bin/etcd')) };
+    },
   },
 
-  // These five were chosen from change logs by somebody who had not run the sweep.
-  memjs: library('memjs', 'memcached', 'memjs@1.3.0 1.3.1', 'memcachier/memjs/pull/170'),
-  'node-fetch': library(
-    'node-fetch',
-    'nginx-light',
-    'node-fetch@2.6.7 2.6.8',
-    'node-fetch/node-fetch/pull/1172',
-  ),
-  nats: library('nats', 'nats-server', 'nats@2.6.1 2.7.1', 'nats-io/nats.js/commit/b6b295024777'),
-  mysql2: library(
-    'mysql2',
-    'mariadb-server',
-    'mysql2@3.23.2 3.23.3',
-    'sidorares/node-mysql2/commit/508a731eb077',
-  ),
-  mariadb: library(
-    'mariadb',
-    'mariadb-server',
-    'mariadb@3.1.0 3.1.1',
-    'mariadb-corporation/mariadb-connector-nodejs/commit/c016856c603a',
-  ),
+  // The following five bugs are a blind test. Somebody who had not run the sweep chose them from change logs.
+  memjs: defineLibraryBug({
+    app: 'memjs',
+    serverPackage: 'memcached',
+    versions: 'memjs@1.3.0 1.3.1',
+    gitHubPath: 'memcachier/memjs/pull/170',
+  }),
+  'node-fetch': defineLibraryBug({
+    app: 'node-fetch',
+    serverPackage: 'nginx-light',
+    versions: 'node-fetch@2.6.7 2.6.8',
+    gitHubPath: 'node-fetch/node-fetch/pull/1172',
+  }),
+  nats: defineLibraryBug({
+    app: 'nats',
+    serverPackage: 'nats-server',
+    versions: 'nats@2.6.1 2.7.1',
+    gitHubPath: 'nats-io/nats.js/commit/b6b295024777',
+  }),
+  mysql2: defineLibraryBug({
+    app: 'mysql2',
+    serverPackage: 'mariadb-server',
+    versions: 'mysql2@3.23.2 3.23.3',
+    gitHubPath: 'sidorares/node-mysql2/commit/508a731eb077',
+  }),
+  mariadb: defineLibraryBug({
+    app: 'mariadb',
+    serverPackage: 'mariadb-server',
+    versions: 'mariadb@3.1.0 3.1.1',
+    gitHubPath: 'mariadb-corporation/mariadb-connector-nodejs/commit/c016856c603a',
+  }),
 };
 
-/** @param app in ./apps. @param server a package of Debian. @param versions like `name@buggy fixed` */
-function library(app: string, server: string, versions: string, onGitHub: string): Bug {
-  const [name, buggy, fixed] = versions.split(/(?<=.)@| /);
-  const of =
-    (version = 'latest') =>
-    () => ({ APP: app, SERVER: server, PACKAGE: `${name}@${version}` });
+/** A bug in a client library from npm. */
+interface LibraryBugDefinition {
+  /** The name of the small application in ./apps that uses the library. */
+  readonly app: string;
+  /** The Debian package of the server that the library connects to. */
+  readonly serverPackage: string;
+  /** The npm package and two of its versions, in the form `name@buggyVersion fixedVersion`. */
+  readonly versions: string;
+  /** The path of the bug report or of the fix on github.com. */
+  readonly gitHubPath: string;
+  /** The npm packages to install for the newest version. Default: the latest release of the library alone. */
+  readonly newestPackages?: string;
+}
+
+function defineLibraryBug(definition: LibraryBugDefinition): Bug {
+  const { app, serverPackage, versions, gitHubPath, newestPackages } = definition;
+  // The text is split at the space and at the `@`. An `@` at the very start would belong to a scoped package's name.
+  const [packageName, buggyVersion, fixedVersion] = versions.split(/(?<=.)@| /);
+  const formatPackage = (version = 'latest'): string => `${packageName}@${version}`;
+  const packagesByVersion: Readonly<Record<BugVersion, string>> = {
+    buggy: formatPackage(buggyVersion),
+    fixed: formatPackage(fixedVersion),
+    newest: newestPackages ?? formatPackage(),
+  };
+
   return {
-    report: `https://github.com/${onGitHub}`,
-    target: 'library.yml',
-    buggy: of(buggy),
-    fixed: of(fixed),
-    newest: of(),
+    reportUrl: `https://github.com/${gitHubPath}`,
+    targetFile: 'library.yml',
+    getVariables: (version) => ({ APP: app, SERVER: serverPackage, PACKAGE: packagesByVersion[version] }),
   };
 }

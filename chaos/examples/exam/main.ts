@@ -1,6 +1,9 @@
 /**
- * `npm run exam`: sweeps the buggy version of each of ./bugs.ts. A bug counts as found if a test that the sweep has
- * written fails there at least four times of five, and passes on the fixed version.
+ * Implements `npm run exam`, which measures whether the lab's `sweep` command finds the real bugs listed in ./bugs.ts.
+ * A sweep injects a fault at each message, flush and service of a system, and writes a test for each failure it finds.
+ *
+ * The exam sweeps the buggy version of each library or server. A bug counts as found if the generated test passes on
+ * the fixed version, and fails on the buggy version in at least four of five runs.
  */
 import { spawn } from 'node:child_process';
 import { once } from 'node:events';
@@ -10,10 +13,20 @@ import { fileURLToPath } from 'node:url';
 import { Argument, Option, program } from 'commander';
 import type { SweepResult } from '../../api/index.ts';
 import { BUGS } from './bugs.ts';
-import type { Bug } from './bugs.ts';
+import type { Bug, BugVersion, ComposeVariables } from './bugs.ts';
 
-const ROOT = fileURLToPath(new URL('../../../', import.meta.url));
-const TRIES = 5;
+const PROJECT_ROOT = fileURLToPath(new URL('../../../', import.meta.url));
+const TEST_RUN_COUNT = 5;
+const MIN_FAILED_TEST_RUNS = 4;
+const EXIT_CODE_INTERRUPTED = 130;
+/** An error of the lab also makes a test fail. These messages show that the test failed because of the bug. */
+const VIOLATION_MESSAGE = / is broken: |the run has ended: fail/;
+
+/** The result for one bug. */
+interface ExamResult {
+  readonly isSuccess: boolean;
+  readonly summary: string;
+}
 
 program
   .name('npm run exam --')
@@ -30,84 +43,111 @@ program
     '\nExit codes: 0 all were found, or with --sweep: nothing was; 1 otherwise; 130 interrupted',
   )
   .parse();
-const { sweep: version } = program.opts<{ sweep?: 'buggy' | 'fixed' | 'newest' }>();
-// The programs that it has started get Ctrl-C too, and clean up first.
-process.on('SIGINT', () => (process.exitCode = 130));
+const { sweep: versionToSweep } = program.opts<{ sweep?: BugVersion }>();
 
-const lines: string[] = [];
-for (const [name, bug] of Object.entries(BUGS).filter(
-  ([one]) => program.args.length === 0 || program.args.includes(one),
-)) {
-  const out = `resilience/exam-${name}`;
-  rmSync(`${ROOT}${out}`, { recursive: true, force: true });
-  const [isGood, said] = version === undefined ? await examine(bug, out) : await sweepOnly(bug, version, out);
-  if (!isGood) process.exitCode ??= 1;
-  lines.push(`${name.padEnd(12)} ${said}`);
+// Child processes receive Ctrl-C too, and need time to clean up. `runNpmScript` exits after the child has ended.
+process.on('SIGINT', () => {
+  process.exitCode = EXIT_CODE_INTERRUPTED;
+});
+
+const summaryLines: string[] = [];
+for (const [name, bug] of Object.entries(BUGS)) {
+  const isSelected = program.args.length === 0 || program.args.includes(name);
+  if (!isSelected) continue;
+
+  const outputDirectory = `resilience/exam-${name}`;
+  rmSync(`${PROJECT_ROOT}${outputDirectory}`, { recursive: true, force: true });
+
+  const result =
+    versionToSweep === undefined
+      ? await examineBug(bug, outputDirectory)
+      : await sweepVersion(bug, versionToSweep, outputDirectory);
+  if (!result.isSuccess) process.exitCode ??= 1;
+  summaryLines.push(`${name.padEnd(12)} ${result.summary}`);
 }
-console.log(['', ...lines].join('\n'));
+console.log(['', ...summaryLines].join('\n'));
 
-async function examine(bug: Bug, out: string): Promise<readonly [isFound: boolean, said: string]> {
-  const { findings } = await sweep(bug, 'buggy', out, '--fail-fast');
-  const [[finding], [test]] = [findings, globSync(`${out}/*.test.ts`, { cwd: ROOT })];
-  if (finding === undefined || test === undefined) return [false, 'MISSED'];
-  const isCured = (await run(['test', '--', test], bug.fixed())).code === 0;
-  let failed = 0;
-  for (let tries = 0; tries < TRIES && isCured; tries += 1) {
-    // An error of the lab fails a test too.
-    const { stdout } = await run(['test', '--', test, '--json'], bug.buggy());
-    failed += Number(/ is broken: |the run has ended: fail/.test(stdout));
-  }
-  const isFound = failed >= TRIES - 1;
-  const outcome = isCured
-    ? `its test failed ${failed} of ${TRIES} times`
+/** Sweeps the buggy version until the first finding, and runs the generated test on the fixed and the buggy version. */
+async function examineBug(bug: Bug, outputDirectory: string): Promise<ExamResult> {
+  const { findings } = await runSweep(bug, 'buggy', outputDirectory, ['--fail-fast']);
+  const [finding] = findings;
+  const [testFile] = globSync(`${outputDirectory}/*.test.ts`, { cwd: PROJECT_ROOT });
+  if (finding === undefined || testFile === undefined) return { isSuccess: false, summary: 'MISSED' };
+
+  const fixedVersionRun = await runNpmScript(['test', '--', testFile], bug.getVariables('fixed'));
+  const passesOnFixedVersion = fixedVersionRun.exitCode === 0;
+  const failureCount = passesOnFixedVersion ? await countFailuresOnBuggyVersion(bug, testFile) : 0;
+  const isFound = failureCount >= MIN_FAILED_TEST_RUNS;
+
+  const status = isFound ? 'found' : 'MISSED';
+  const elapsedTime = `after ${Math.round(finding.foundAtMs / 1_000)} s`;
+  const testOutcome = passesOnFixedVersion
+    ? `its test failed ${failureCount} of ${TEST_RUN_COUNT} times`
     : 'its test also fails on the fixed version';
-  const after = `after ${Math.round(finding.foundAtMs / 1_000)} s`;
-  return [
-    isFound,
-    `${isFound ? 'found' : 'MISSED'} ${after}: ${finding.checker}, ${finding.fault}; ${outcome}`,
-  ];
+  return {
+    isSuccess: isFound,
+    summary: `${status} ${elapsedTime}: ${finding.checker}, ${finding.fault}; ${testOutcome}`,
+  };
 }
 
-async function sweepOnly(
+async function countFailuresOnBuggyVersion(bug: Bug, testFile: string): Promise<number> {
+  let failureCount = 0;
+  for (let run = 0; run < TEST_RUN_COUNT; run += 1) {
+    const { stdout } = await runNpmScript(['test', '--', testFile, '--json'], bug.getVariables('buggy'));
+    if (VIOLATION_MESSAGE.test(stdout)) failureCount += 1;
+  }
+  return failureCount;
+}
+
+/** Implements `--sweep`, which runs a complete sweep of one version. The result is a success if the sweep passes. */
+async function sweepVersion(bug: Bug, version: BugVersion, outputDirectory: string): Promise<ExamResult> {
+  const { verdict, findings } = await runSweep(bug, version, outputDirectory, ['--repeats', '2']);
+  const findingLines = findings.map(({ checker, fault }) => `${checker}: ${fault}`);
+  return { isSuccess: verdict === 'pass', summary: [verdict, ...findingLines].join('\n  ') };
+}
+
+async function runSweep(
   bug: Bug,
-  which: 'buggy' | 'fixed' | 'newest',
-  out: string,
-): Promise<readonly [boolean, string]> {
-  const { verdict, findings } = await sweep(bug, which, out, '--repeats', '2');
-  return [
-    verdict === 'pass',
-    [verdict, ...findings.map(({ checker, fault }) => `${checker}: ${fault}`)].join('\n  '),
-  ];
-}
-
-async function sweep(bug: Bug, which: 'buggy' | 'fixed' | 'newest', out: string, ...more: readonly string[]) {
+  version: BugVersion,
+  outputDirectory: string,
+  extraArgs: readonly string[],
+) {
   const args = [
     'chaos',
     '--',
     'sweep',
     '--target',
-    `chaos/examples/exam/${bug.target}`,
+    `chaos/examples/exam/${bug.targetFile}`,
     '--out',
-    out,
+    outputDirectory,
     '--json',
-    ...more,
+    ...extraArgs,
   ];
-  const { verdict = 'error', findings = [] } = JSON.parse(
-    (await run(args, bug[which]())).stdout,
-  ) as Partial<SweepResult>;
+  const { stdout } = await runNpmScript(args, bug.getVariables(version));
+
+  // If the command fails before the sweep begins, its JSON output has no verdict and no findings.
+  const { verdict = 'error', findings = [] } = JSON.parse(stdout) as Partial<SweepResult>;
   return { verdict, findings };
 }
 
-async function run(args: readonly string[], env: object): Promise<{ code: unknown; stdout: string }> {
-  const options = { cwd: ROOT, env: { ...process.env, ...env } };
-  // On Windows, npm is a batch file, which `spawn` cannot start.
-  const npmScript = process.env['npm_execpath'];
-  const [npm, npmArgs] = npmScript === undefined ? ['npm', []] : [process.execPath, [npmScript]];
-  const child = spawn(npm, [...npmArgs, 'run', '--silent', ...args], {
-    ...options,
+/** Runs `npm run` with these arguments and additional environment variables, and collects its standard output. */
+async function runNpmScript(
+  args: readonly string[],
+  variables: ComposeVariables,
+): Promise<{ exitCode: unknown; stdout: string }> {
+  // On Windows, npm is a batch file, which `spawn` cannot start. So Node.js runs npm's script if its path is known.
+  const npmScriptPath = process.env['npm_execpath'];
+  const executable = npmScriptPath === undefined ? 'npm' : process.execPath;
+  const leadingArgs = npmScriptPath === undefined ? [] : [npmScriptPath];
+  const child = spawn(executable, [...leadingArgs, 'run', '--silent', ...args], {
+    cwd: PROJECT_ROOT,
+    env: { ...process.env, ...variables },
     stdio: ['ignore', 'pipe', 'inherit'],
   });
-  const [stdout, [code]] = await Promise.all([text(child.stdout), once(child, 'close')]);
-  if (process.exitCode === 130) process.exit();
-  return { code, stdout };
+
+  const [stdout, closeEventArgs] = await Promise.all([text(child.stdout), once(child, 'close')]);
+  if (process.exitCode === EXIT_CODE_INTERRUPTED) process.exit();
+
+  const [exitCode] = closeEventArgs;
+  return { exitCode, stdout };
 }

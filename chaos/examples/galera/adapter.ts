@@ -1,41 +1,64 @@
-/** Keys as rows of one table. Each statement is a transaction of its own. */
+/**
+ * An example adapter, which lets the chaos lab use a MariaDB Galera Cluster as a key-value store. The lab loads it
+ * through ./target.yml. Each key is a row of the table `lab`, and each statement is a separate transaction.
+ */
 import type { Adapter, AdapterCall } from 'aethel-chaos';
 import { createPool } from 'mysql2/promise';
 import type { Pool, RowDataPacket } from 'mysql2/promise';
 
-/** By address and port. */
+/** The connection pool of each node, by `host:port`. */
 const pools = new Map<string, Pool>();
 
 export const adapter = {
-  read: async (call) => (await query(call, 'SELECT v FROM lab WHERE k = ?', [call.key]))[0]?.['v'] ?? null,
-  // No error counts as a refusal: a node that loses its majority also fails writes that the others commit.
+  read: async (call) => {
+    const [row] = await query(call, 'SELECT v FROM lab WHERE k = ?', [call.key]);
+    return row?.['v'] ?? null;
+  },
+
+  // Returning false would mean that the write certainly had no effect. No error of Galera guarantees that: a node that
+  // loses its majority also reports errors for writes that the other nodes commit. So every error is thrown, which the
+  // lab records as an unknown outcome.
   write: async (call, value) => {
-    await query(call, 'INSERT INTO lab VALUES (?, ?) ON DUPLICATE KEY UPDATE v = VALUE(v)', [
-      call.key,
-      value,
-    ]);
+    const sql = 'INSERT INTO lab VALUES (?, ?) ON DUPLICATE KEY UPDATE v = VALUE(v)';
+    await query(call, sql, [call.key, value]);
     return true;
   },
-  list: async (call) => (await query(call, 'SELECT k FROM lab', [])).map((row) => String(row['k'])),
+
+  list: async (call) => {
+    const rows = await query(call, 'SELECT k FROM lab', []);
+    return rows.map((row) => String(row['k']));
+  },
 } satisfies Adapter;
 
-/** Closes the connection if the lab stops waiting for the statement. */
+/** Runs a statement on the node of this call. Closes the connection if the lab stops waiting for the result. */
 async function query({ node, signal }: AdapterCall, sql: string, values: string[]): Promise<RowDataPacket[]> {
-  const connection = await poolOf(node.endpoint()).getConnection();
-  const close = (): void => connection.destroy();
-  signal.addEventListener('abort', close);
+  const connection = await getOrCreatePool(node.endpoint()).getConnection();
+  const closeConnection = (): void => connection.destroy();
+  signal.addEventListener('abort', closeConnection);
+
   try {
     signal.throwIfAborted();
-    return (await connection.query<RowDataPacket[]>(sql, values))[0];
+    const [rows] = await connection.query<RowDataPacket[]>(sql, values);
+    return rows;
   } finally {
-    signal.removeEventListener('abort', close);
+    signal.removeEventListener('abort', closeConnection);
     connection.release();
   }
 }
 
-function poolOf({ host, port }: { readonly host: string; readonly port: number }): Pool {
-  const options = { host, port, user: 'lab', database: 'lab', connectionLimit: 50, connectTimeout: 3_000 };
-  const pool = pools.get(`${host}:${port}`) ?? createPool(options);
-  pools.set(`${host}:${port}`, pool);
+function getOrCreatePool({ host, port }: { readonly host: string; readonly port: number }): Pool {
+  const address = `${host}:${port}`;
+  const existingPool = pools.get(address);
+  if (existingPool !== undefined) return existingPool;
+
+  const pool = createPool({
+    host,
+    port,
+    user: 'lab',
+    database: 'lab',
+    connectionLimit: 50,
+    connectTimeout: 3_000,
+  });
+  pools.set(address, pool);
   return pool;
 }

@@ -1,13 +1,21 @@
-/** Keys as rows of one table. Each statement is a transaction of its own. */
+/**
+ * An example adapter, which lets the chaos lab use PostgreSQL as a key-value store and as a bank with accounts. The lab
+ * loads it through ./target.yml. Each key is a row of the table `lab`, each account is a row of the table `accounts`,
+ * and each statement is a separate transaction.
+ *
+ * A method returns false if the server has refused the change, which then certainly had no effect. If a method throws,
+ * the lab records the outcome as unknown.
+ */
 import type { Adapter, AdapterCall } from 'aethel-chaos';
 import { DatabaseError, Pool } from 'pg';
 
-/** SQLSTATE of a write on a standby, and of a server that is starting. */
-const REFUSALS: ReadonlySet<string | undefined> = new Set(['25006', '57P03']);
+/** The SQLSTATE codes for a write on a read-only standby (25006), and for a server that is still starting (57P03). */
+const REFUSAL_CODES: ReadonlySet<string | undefined> = new Set(['25006', '57P03']);
 
-const ADDED = 'ON CONFLICT (key) DO UPDATE SET balance = accounts.balance + excluded.balance';
+const ADD_TO_EXISTING_BALANCE =
+  'ON CONFLICT (key) DO UPDATE SET balance = accounts.balance + excluded.balance';
 
-/** By address and port. Idle connections close by themselves. */
+/** The connection pool of each node, by `host:port`. The pools need no clean-up, because idle connections time out. */
 const pools = new Map<string, Pool>();
 
 export const adapter = {
@@ -15,68 +23,109 @@ export const adapter = {
     const { rows } = await query(call, 'SELECT value FROM lab WHERE key = $1', [call.key]);
     return rows[0]?.value ?? null;
   },
-  write: async (call, value) =>
-    (await change(call, 'INSERT INTO lab VALUES ($1, $2) ON CONFLICT (key) DO UPDATE SET value = $2', [
-      call.key,
-      value,
-    ])) > 0,
-  cas: async (call, from, value) => {
-    const rows = await change(call, 'UPDATE lab SET value = $3 WHERE key = $1 AND value = $2', [
-      call.key,
-      from,
-      value,
-    ]);
-    return rows === 0 ? 'mismatch' : rows > 0;
+
+  write: async (call, value) => {
+    const sql = 'INSERT INTO lab VALUES ($1, $2) ON CONFLICT (key) DO UPDATE SET value = $2';
+    const changedRowCount = await executeWrite(call, sql, [call.key, value]);
+    return changedRowCount !== null && changedRowCount > 0;
   },
-  list: async (call) =>
-    (await query(call, 'SELECT key AS value FROM lab', [])).rows.map(({ value }) => value),
-  transfer: async (call, from, to) => {
-    const add = async (rows: string, values: string[]): Promise<boolean> =>
-      (await change(call, `INSERT INTO accounts VALUES ${rows} ${ADDED}`, values)) > 0;
-    if (call.variables['transactions'] === 'true') return add('($1, -1), ($2, 1)', [from, to]);
-    return (await add('($1, -1)', [from])) && add('($1, 1)', [to]);
+
+  /** Compare-and-set: writes the new value only if the key has the expected value. */
+  cas: async (call, expectedValue, newValue) => {
+    const sql = 'UPDATE lab SET value = $3 WHERE key = $1 AND value = $2';
+    const changedRowCount = await executeWrite(call, sql, [call.key, expectedValue, newValue]);
+    if (changedRowCount === null) return false;
+    return changedRowCount === 0 ? 'mismatch' : true;
   },
+
+  list: async (call) => {
+    const { rows } = await query(call, 'SELECT key AS value FROM lab', []);
+    return rows.map((row) => row.value);
+  },
+
+  /** Moves one unit from one account to another. */
+  transfer: async (call, fromAccount, toAccount) => {
+    const isAtomic = call.variables['transactions'] === 'true';
+    if (isAtomic) return addToBalances(call, '($1, -1), ($2, 1)', [fromAccount, toAccount]);
+
+    // This version is deliberately wrong. It uses two transactions, to show that the lab detects a partial transfer.
+    const isDebited = await addToBalances(call, '($1, -1)', [fromAccount]);
+    if (!isDebited) return false;
+    return addToBalances(call, '($1, 1)', [toAccount]);
+  },
+
   balances: async (call) => {
     const { rows } = await query(call, 'SELECT key, balance AS value FROM accounts', []);
     return Object.fromEntries(rows.map(({ key, value }) => [key, Number(value)]));
   },
 } satisfies Adapter;
 
-/** @returns how many rows it changed; -1: the server refused */
-async function change(call: AdapterCall, text: string, values: string[]): Promise<number> {
+/**
+ * Adds amounts to accounts in one statement, and returns whether the server accepted it.
+ *
+ * @param rowsSql an SQL list of `(account, amount)` rows, with placeholders for the accounts
+ */
+async function addToBalances(call: AdapterCall, rowsSql: string, accounts: string[]): Promise<boolean> {
+  const sql = `INSERT INTO accounts VALUES ${rowsSql} ${ADD_TO_EXISTING_BALANCE}`;
+  const changedRowCount = await executeWrite(call, sql, accounts);
+  return changedRowCount !== null && changedRowCount > 0;
+}
+
+/** Returns how many rows the statement has changed, or null if the server has refused the statement. */
+async function executeWrite(call: AdapterCall, sql: string, values: string[]): Promise<number | null> {
   try {
-    return (await query(call, text, values)).rowCount ?? 0;
+    const result = await query(call, sql, values);
+    return result.rowCount ?? 0;
   } catch (error) {
-    if (error instanceof DatabaseError && REFUSALS.has(error.code)) return -1;
+    if (error instanceof DatabaseError && REFUSAL_CODES.has(error.code)) return null;
     throw error;
   }
 }
 
-/** Closes the connection if the lab stops waiting for the statement. */
-async function query({ node, signal }: AdapterCall, text: string, values: string[]) {
-  const client = await poolOf(node.endpoint()).connect();
-  const { promise: aborted, reject } = Promise.withResolvers<never>();
-  aborted.catch(() => undefined);
-  signal.addEventListener('abort', () => reject(signal.reason));
-  let isUsable = false;
+/** Runs a statement on the node of this call. Closes the connection if the lab stops waiting for the result. */
+async function query({ node, signal }: AdapterCall, sql: string, values: string[]) {
+  const client = await getOrCreatePool(node.endpoint()).connect();
+
+  const cancellation = Promise.withResolvers<never>();
+  signal.addEventListener('abort', () => cancellation.reject(signal.reason));
+  // The signal may be aborted when nothing waits for this promise, which must not cause an unhandled rejection.
+  cancellation.promise.catch(() => undefined);
+
+  let hasStatementEnded = false;
   try {
     signal.throwIfAborted();
-    const answered = client
-      .query<{ key: string; value: string }>(text, values)
-      .finally(() => (isUsable = true));
-    return await Promise.race([answered, aborted]);
+    const result = client.query<{ key: string; value: string }>(sql, values).finally(() => {
+      hasStatementEnded = true;
+    });
+    return await Promise.race([result, cancellation.promise]);
   } finally {
-    client.release(!isUsable);
+    // A connection whose statement is still running cannot be used again.
+    const shouldCloseConnection = !hasStatementEnded;
+    client.release(shouldCloseConnection);
   }
 }
 
-function poolOf({ host, port }: { readonly host: string; readonly port: number }): Pool {
-  const known = pools.get(`${host}:${port}`);
-  if (known !== undefined) return known;
-  const times = { connectionTimeoutMillis: 1_000, idleTimeoutMillis: 2_000 };
-  const pool = new Pool({ host, port, user: 'lab', database: 'postgres', allowExitOnIdle: true, ...times });
-  // A killed server ends connections at any moment. The statement on them fails, and that is enough.
-  pool.on('error', () => undefined).on('connect', (client) => client.on('error', () => undefined));
-  pools.set(`${host}:${port}`, pool);
+function getOrCreatePool({ host, port }: { readonly host: string; readonly port: number }): Pool {
+  const address = `${host}:${port}`;
+  const existingPool = pools.get(address);
+  if (existingPool !== undefined) return existingPool;
+
+  const pool = new Pool({
+    host,
+    port,
+    user: 'lab',
+    database: 'postgres',
+    allowExitOnIdle: true,
+    connectionTimeoutMillis: 1_000,
+    idleTimeoutMillis: 2_000,
+  });
+
+  // The lab kills servers, so a connection can break at any moment. An unhandled error event would crash the process.
+  // The events can be ignored, because any statement on the broken connection fails as well.
+  const ignoreError = (): void => undefined;
+  pool.on('error', ignoreError);
+  pool.on('connect', (client) => client.on('error', ignoreError));
+
+  pools.set(address, pool);
   return pool;
 }

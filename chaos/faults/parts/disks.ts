@@ -1,27 +1,54 @@
-/** Which disks a fault hits. */
+/**
+ * Finds the disks that a fault affects, for the faults `disk-full` and `power-loss`. Several nodes may share one disk,
+ * and a node may have no disk.
+ */
 import type { ClusterNode, NodeDisk } from '../../core/cluster.ts';
 
+/** The members of a node that the disk faults need. */
 export type DiskUser = Pick<ClusterNode, 'name' | 'disk' | 'tryWrite'>;
 
+/** A disk, together with all nodes that store their state on it. */
 export interface UsedDisk {
-  /** the names of its users */
+  /** The name of the disk in messages, which is the comma-separated list of its nodes' names. */
   readonly name: string;
   readonly disk: NodeDisk;
   readonly users: readonly DiskUser[];
 }
 
-export function disksOf(names: readonly string[], nodes: readonly DiskUser[]): readonly UsedDisk[] {
-  return [...Map.groupBy(nodes, ({ disk }) => disk ?? null)].flatMap(([disk, users]) =>
-    disk !== null && users.some(({ name }) => names.includes(name))
-      ? { name: users.map(({ name }) => name).join(', '), disk, users }
-      : [],
-  );
+/** Returns each disk that is used by at least one of the selected nodes. */
+export function disksOf(
+  selectedNames: readonly string[],
+  allNodes: readonly DiskUser[],
+): readonly UsedDisk[] {
+  const nodesByDisk = Map.groupBy(allNodes, (node) => node.disk ?? null);
+  const affectedDisks: UsedDisk[] = [];
+  for (const [disk, users] of nodesByDisk) {
+    if (disk === null) continue;
+
+    const userNames = users.map((node) => node.name);
+    const isAffected = userNames.some((name) => selectedNames.includes(name));
+    if (isAffected) affectedDisks.push({ name: userNames.join(', '), disk, users });
+  }
+  return affectedDisks;
 }
 
-/** Replicas may share a disk. Then a fault must name all of them. */
-export function whyNotOnDisks(names: readonly string[], nodes: readonly DiskUser[]): string | null {
-  const without = nodes.find(({ name, disk }) => disk === null && names.includes(name));
-  if (without !== undefined) return `${without.name} has no disk; name one in the target`;
-  const shared = disksOf(names, nodes).find(({ users }) => users.some(({ name }) => !names.includes(name)));
-  return shared === undefined ? null : `${shared.name} share one disk, so the fault must hit all of them`;
+/**
+ * Checks that every selected node has a disk, and that none of these disks is shared with a node that is not selected.
+ *
+ * @returns The reason why a disk fault cannot be injected into the selected nodes, or null if it can.
+ */
+export function whyNotOnDisks(
+  selectedNames: readonly string[],
+  allNodes: readonly DiskUser[],
+): string | null {
+  const isSelected = (node: DiskUser): boolean => selectedNames.includes(node.name);
+
+  const nodeWithoutDisk = allNodes.find((node) => node.disk === null && isSelected(node));
+  if (nodeWithoutDisk !== undefined) return `${nodeWithoutDisk.name} has no disk; name one in the target`;
+
+  const affectedDisks = disksOf(selectedNames, allNodes);
+  const sharedDisk = affectedDisks.find(({ users }) => !users.every(isSelected));
+  return sharedDisk === undefined
+    ? null
+    : `${sharedDisk.name} share one disk, so the fault must hit all of them`;
 }

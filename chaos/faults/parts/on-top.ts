@@ -1,37 +1,49 @@
-/** A fault that kills or freezes nodes, and changes their disks meanwhile. It adds its evidence to that of the base. */
+/**
+ * Builds a fault on top of a base fault that kills or freezes nodes. The extended fault changes the disks of the nodes
+ * while the nodes do not run. Its evidence (the checks that show that a fault took effect) includes that of the base
+ * fault.
+ */
 import type { EvidenceCheck, Evidence, Fault, InjectionTimes } from '../../core/fault.ts';
 
 export interface FaultExtension {
+  /** The name of the extended fault's kind, such as `power-loss`. */
   readonly name: string;
-  /** what happens to the disks, in words */
+  /** Describes what happens to the disks. Reports show this text after the description of the base fault. */
   readonly means: string;
-  /** runs before the base fault is injected */
+  /** Runs before the base fault is injected. */
   readonly before?: () => Promise<unknown>;
-  /** runs once the base fault is in force. @returns the checks that show its effect */
+  /** Changes the disks once the base fault is in effect, and returns the checks that show the change. */
   readonly change: () => Promise<readonly EvidenceCheck[]>;
 }
 
-export function extendFault(base: Fault, { name, means, before, change }: FaultExtension): Fault {
-  let checks: readonly EvidenceCheck[] = [];
+/** Returns a fault that injects the base fault and then applies the extension. Healing affects only the base fault. */
+export function extendFault(base: Fault, extension: FaultExtension): Fault {
+  const { name, means, before, change } = extension;
+  let extensionChecks: readonly EvidenceCheck[] = [];
+
   return {
     name,
     means: `${base.means}; ${means}`,
     inject: async (options): Promise<InjectionTimes> => {
       await before?.();
-      const injected = await base.inject(options);
-      checks = await change();
-      return injected;
+      const injectionTimes = await base.inject(options);
+      extensionChecks = await change();
+      return injectionTimes;
     },
-    evidence: async (options) => withChecks(await base.evidence(options), checks),
+    evidence: async (options) => {
+      const baseEvidence = await base.evidence(options);
+      return withChecks(baseEvidence, extensionChecks);
+    },
     lift: () => base.lift(),
     heal: (options) => base.heal(options),
   };
 }
 
-export function withChecks(evidence: Evidence, more: readonly EvidenceCheck[]): Evidence {
+/** Returns a copy of the evidence with additional checks. The copy is `ok` only if those checks pass too. */
+export function withChecks(evidence: Evidence, additionalChecks: readonly EvidenceCheck[]): Evidence {
   return {
     ...evidence,
-    ok: evidence.ok && more.every(({ holds }) => holds),
-    checks: [...evidence.checks, ...more],
+    ok: evidence.ok && additionalChecks.every((check) => check.holds),
+    checks: [...evidence.checks, ...additionalChecks],
   };
 }

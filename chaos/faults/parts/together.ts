@@ -1,57 +1,69 @@
-/** One fault on several nodes at once. It is in force when the last node has it, and proven when all are. */
+/**
+ * Combines the faults of several nodes into one fault that affects all of them at once. The combined fault is in effect
+ * when it has reached the last node, and it is proven only if it is proven on every node.
+ */
 import { createEvidence } from '../../core/fault.ts';
 import type { Evidence, EvidenceOptions, Fault, InjectionTimes } from '../../core/fault.ts';
 import { allOrFirstError } from '../../core/util/settle.ts';
 
-/** Combines one fault per named node into a single fault. The spec's schema guarantees at least one name. */
+/**
+ * Creates a fault for each of the named nodes, and combines these faults into a single fault.
+ *
+ * @param names The names of the nodes to affect. The schemas of the faults guarantee at least one name.
+ * @param nodes All nodes of the cluster, or any other objects with a name, such as disks.
+ * @throws RangeError if none of the nodes has one of the names.
+ */
 export function createFaultPerNode<T extends { readonly name: string }>(
   names: readonly string[],
   nodes: readonly T[],
-  make: (node: T) => Fault,
+  createFault: (node: T) => Fault,
 ): Fault {
-  const [first, ...rest] = nodes.filter(({ name }) => names.includes(name)).map(make);
-  if (first === undefined) throw new RangeError('the fault names no existing node');
-  return rest.length === 0 ? first : new Together([first, ...rest]);
+  const selectedNodes = nodes.filter((node) => names.includes(node.name));
+  const [firstFault, ...otherFaults] = selectedNodes.map(createFault);
+  if (firstFault === undefined) throw new RangeError('the fault names no existing node');
+  return otherFaults.length === 0 ? firstFault : new CompositeFault([firstFault, ...otherFaults]);
 }
 
-class Together implements Fault {
+/** A fault that forwards each call to all its parts in parallel, and merges their results. */
+class CompositeFault implements Fault {
   readonly name: string;
   readonly means: string;
   readonly #parts: readonly Fault[];
 
   constructor(parts: readonly [Fault, ...Fault[]]) {
     this.name = parts[0].name;
-    this.means = parts.map(({ means }) => means).join('; ');
+    this.means = parts.map((part) => part.means).join('; ');
     this.#parts = parts;
   }
 
   async inject(options?: EvidenceOptions): Promise<InjectionTimes> {
-    const injected = await allOrFirstError(this.#parts.map((part) => part.inject(options)));
+    const timesPerPart = await allOrFirstError(this.#parts.map((part) => part.inject(options)));
     return {
-      beganAt: Math.min(...injected.map(({ beganAt }) => beganAt)),
-      completeAt: Math.max(...injected.map(({ completeAt }) => completeAt)),
+      beganAt: Math.min(...timesPerPart.map(({ beganAt }) => beganAt)),
+      completeAt: Math.max(...timesPerPart.map(({ completeAt }) => completeAt)),
     };
   }
 
   async evidence(options?: EvidenceOptions): Promise<Evidence> {
-    return merged(await allOrFirstError(this.#parts.map((part) => part.evidence(options))));
+    const evidencePerPart = await allOrFirstError(this.#parts.map((part) => part.evidence(options)));
+    return mergeEvidence(evidencePerPart);
   }
 
   async lift(): Promise<number> {
-    return Math.max(...(await allOrFirstError(this.#parts.map((part) => part.lift()))));
+    const liftTimes = await allOrFirstError(this.#parts.map((part) => part.lift()));
+    return Math.max(...liftTimes);
   }
 
   async heal(options?: EvidenceOptions): Promise<Evidence> {
-    return merged(await allOrFirstError(this.#parts.map((part) => part.heal(options))));
+    const evidencePerPart = await allOrFirstError(this.#parts.map((part) => part.heal(options)));
+    return mergeEvidence(evidencePerPart);
   }
 }
 
-function merged(parts: readonly Evidence[]): Evidence {
-  return createEvidence(
-    parts.flatMap(({ checks }) => checks),
-    {
-      count: parts.reduce((sum, { dropped }) => sum + dropped, 0),
-      bytes: parts.reduce((sum, { droppedBytes }) => sum + droppedBytes, 0),
-    },
-  );
+/** Concatenates the checks of all parts, and adds up the packets and bytes that the parts have dropped. */
+function mergeEvidence(evidencePerPart: readonly Evidence[]): Evidence {
+  const checks = evidencePerPart.flatMap((evidence) => evidence.checks);
+  const droppedPackets = evidencePerPart.reduce((sum, evidence) => sum + evidence.dropped, 0);
+  const droppedBytes = evidencePerPart.reduce((sum, evidence) => sum + evidence.droppedBytes, 0);
+  return createEvidence(checks, { count: droppedPackets, bytes: droppedBytes });
 }

@@ -1,6 +1,15 @@
 /**
- * The script of a report. It switches the language, shows the time under the pointer, and marks the moment of a clicked
- * violation on the timeline. It reads numbers and sets attributes only; no text of the run passes through it.
+ * The JavaScript that is embedded in every HTML report and runs in the browser. It has three tasks:
+ *
+ * - It selects the language of the page. The initial language comes from the query parameter `lang` or from the
+ *   browser, and each button with the attribute `data-speak` switches to the language in that attribute.
+ * - It shows a cursor with the time under the pointer in each timeline chart (`svg.lanes`). A chart's data attributes
+ *   give its time range in ms (`from`, `to`) and the corresponding x coordinates (`left`, `right`).
+ * - When the user clicks a button with the class `jump`, such as a violation, it moves the cursor to the time in the
+ *   button's `data-at` and scrolls to the chart. Scrolling is not animated if the user prefers reduced motion.
+ *
+ * The script only reads numbers and sets attributes. It never handles text from a run, so a run cannot inject code
+ * through it.
  */
 export const BEHAVIOUR = `
 const page = document.documentElement;

@@ -1,30 +1,40 @@
-/** Texts in both languages. A report contains both, and the page shows one of them. */
+/**
+ * Renders texts in English and Portuguese for the HTML reports. A report contains both versions of each text, and its
+ * style sheet hides the language that the reader has not selected.
+ */
 import { inPortuguese } from '../translation.ts';
 import type { Translations } from '../translation.ts';
 import { html } from './markup.ts';
 import type { Markup } from './markup.ts';
 
-export function both(en: string | Markup, pt: string | Markup): Markup {
-  return html`<span lang="en">${en}</span><span lang="pt-BR">${pt}</span>`;
+/** Renders the given English and Portuguese versions of a text. */
+export function both(english: string | Markup, portuguese: string | Markup): Markup {
+  return html`<span lang="en">${english}</span><span lang="pt-BR">${portuguese}</span>`;
 }
 
-/** Inside an SVG. */
-export function svgBoth(en: string, pt: string): Markup {
-  return html`<tspan lang="en">${en}</tspan><tspan lang="pt-BR">${pt}</tspan>`;
+/** Renders the given English and Portuguese versions of a text inside an SVG `<text>` element. */
+export function svgBoth(english: string, portuguese: string): Markup {
+  return html`<tspan lang="en">${english}</tspan><tspan lang="pt-BR">${portuguese}</tspan>`;
 }
 
-/** A text and its translation, if it has one. */
-export function said(en: string, translations: Translations): Markup {
-  const pt = inPortuguese(en, translations);
-  return en === pt ? html`${en}` : both(en, pt);
+/** Looks up the translation of an English text and renders both versions, or only the English if there is none. */
+export function said(english: string, translations: Translations): Markup {
+  const portuguese = inPortuguese(english, translations);
+  return english === portuguese ? html`${english}` : both(english, portuguese);
 }
 
-/** Inside an SVG. @param lettersMax longer texts are cut */
-export function svgSaid(text: string, translations: Translations, lettersMax = Infinity): Markup {
-  const [en, pt] = [text.slice(0, lettersMax), inPortuguese(text, translations).slice(0, lettersMax)];
-  return en === pt ? html`${en}` : svgBoth(en, pt);
+/**
+ * Looks up the translation of an English text, and renders both versions inside an SVG `<text>` element.
+ *
+ * @param maxLength Each version is truncated to this number of characters.
+ */
+export function svgSaid(text: string, translations: Translations, maxLength = Infinity): Markup {
+  const english = text.slice(0, maxLength);
+  const portuguese = inPortuguese(text, translations).slice(0, maxLength);
+  return english === portuguese ? html`${english}` : svgBoth(english, portuguese);
 }
 
+/** The label for each verdict of a run. */
 export const VERDICT_WORDS = {
   pass: both('Pass', 'Aprovado'),
   fail: both('Fail', 'Reprovado'),
@@ -34,6 +44,7 @@ export const VERDICT_WORDS = {
   interrupted: both('Interrupted', 'Interrompido'),
 } as const;
 
+/** The sentence that explains each verdict of a run. */
 export const VERDICT_SENTENCES = {
   pass: both(
     'Every claim held. Every fault is proven to have been in effect, and to be gone.',
@@ -55,18 +66,21 @@ export const VERDICT_SENTENCES = {
   interrupted: both('The run was interrupted.', 'A execução foi interrompida.'),
 } as const;
 
+/** The label for each backend, which is the environment in which the nodes run. */
 export const BACKEND_WORDS = {
   containers: both('containers', 'contêineres'),
   processes: both('processes', 'processos'),
   simulated: both('simulated nodes', 'nós simulados'),
 } as const;
 
+/** The label for each result of checking a single claim. */
 export const CHECK_WORDS = {
   pass: both('held', 'confirmada'),
   fail: both('broken', 'violada'),
   unknown: both('undecided', 'indefinida'),
 } as const;
 
+/** Formats a duration for both languages. A missing duration (null) is shown as a dash. */
 export function milliseconds(ms: number | null): string {
   return ms === null ? '–' : `${Math.round(ms)} ms`;
 }

@@ -1,4 +1,8 @@
-/** The part of a report that says why: a picture of the services, what their logs say, and why calls failed. */
+/**
+ * Renders the section of a run's HTML report that helps to find the cause of a failure. The section has a diagram of
+ * the nodes and their connections, the errors of the clients' calls, and the lines that each node has logged since the
+ * first fault.
+ */
 import { TEST } from '../../core/link.ts';
 import type { Diagnosis } from '../../core/run/results.ts';
 import { both } from './bilingual.ts';
@@ -7,28 +11,35 @@ import { html } from './markup.ts';
 import type { Markup } from './markup.ts';
 import { clockOf } from './scale.ts';
 
-const BOX = { width: 130, height: 34 };
-const ROW = 56;
-const COLUMN_MAX = 260;
-const NAME_LETTERS = 18;
+/** A point in the diagram. All coordinates and sizes in this file are in SVG pixels. */
+interface Point {
+  readonly x: number;
+  readonly y: number;
+}
+
+/** The size of the box that represents a node. */
+const BOX_SIZE = { width: 130, height: 34 };
+const ROW_HEIGHT = 56;
+const MAX_COLUMN_WIDTH = 260;
+const LEFT_MARGIN = 1;
+const TOP_MARGIN = 8;
+/** The distance from the top of a box to the baseline of its label. */
+const LABEL_BASELINE = 21;
+/** The length of the horizontal segment with which an arrow ends. It must match the `h8` in the arrow's path. */
+const ARROW_TIP_LENGTH = 8;
+/** Longer node names are shortened to their last characters. */
+const MAX_NAME_LENGTH = 18;
+/** The maximum number of passes over the connections when nodes are assigned to columns. */
+const MAX_LAYOUT_PASSES = 6;
 
 export function renderDiagnosis(diagnosis: Diagnosis): Markup {
   const { nodes, links, failedCalls } = diagnosis;
-  const rows = nodes.map(({ node, deaths, firstError, lines }) => {
-    const ended = both(`ended by itself: ${deaths} ×`, `parou sozinho: ${deaths} ×`);
-    const said = [firstError ?? [], lines].flat();
-    return html`<tr>
-      <td><a href="${encodeURIComponent(node)}.log">${node}.log</a></td>
-      <td>
-        ${deaths > 0 ? html`<b class="t-bad">${ended}</b>` : null}
-        ${said.length + deaths > 0 ? listOf(said) : '–'}
-      </td>
-    </tr>`;
-  });
-  const calls = html`<tr>
+  const nodeRows = nodes.map(renderNodeRow);
+  const failedCallsRow = html`<tr>
     <td>${both('calls that failed', 'chamadas que falharam')}</td>
-    <td>${listOf(failedCalls)}</td>
+    <td>${renderMessageList(failedCalls)}</td>
   </tr>`;
+
   return html`<section>
     <h2 id="services-title">${both('What the services said', 'O que os serviços disseram')}</h2>
     <p class="note">
@@ -37,18 +48,36 @@ export function renderDiagnosis(diagnosis: Diagnosis): Markup {
         'Tipos de linha de log novos desde a primeira falha, a partir do primeiro erro. Vermelho indica falha.',
       )}
     </p>
-    ${links.length === 0 ? null : html`<div class="wide">${pictureOf(diagnosis)}</div>`}
+    ${links.length === 0 ? null : html`<div class="wide">${renderDiagram(diagnosis)}</div>`}
     <table>
-      ${failedCalls.length === 0 ? null : calls}${rows}
+      ${failedCalls.length === 0 ? null : failedCallsRow}${nodeRows}
     </table>
   </section>`;
 }
 
-function listOf(said: Diagnosis['failedCalls']): Markup {
-  const items = said.map(
-    ({ text, at, times }) =>
+/** Renders a link to a node's log file, the number of the node's unexpected exits, and its notable log lines. */
+function renderNodeRow(nodeDiagnosis: Diagnosis['nodes'][number]): Markup {
+  const { node, deaths: exitCount, firstError, lines } = nodeDiagnosis;
+  const exitNotice = both(`ended by itself: ${exitCount} ×`, `parou sozinho: ${exitCount} ×`);
+  const logMessages = firstError === null ? lines : [firstError, ...lines];
+  const hasFindings = logMessages.length > 0 || exitCount > 0;
+
+  return html`<tr>
+    <td><a href="${encodeURIComponent(node)}.log">${node}.log</a></td>
+    <td>
+      ${exitCount > 0 ? html`<b class="t-bad">${exitNotice}</b>` : null}
+      ${hasFindings ? renderMessageList(logMessages) : '–'}
+    </td>
+  </tr>`;
+}
+
+/** Renders each message with its count, and with a button that shows its first occurrence on the timeline. */
+function renderMessageList(messages: Diagnosis['failedCalls']): Markup {
+  const items = messages.map(
+    ({ text, at: firstSeenAt, times: count }) =>
       html`<li>
-        <button type="button" class="jump plain" data-at="${at}">${clockOf(at)}</button> ${times} ×
+        <button type="button" class="jump plain" data-at="${firstSeenAt}">${clockOf(firstSeenAt)}</button>
+        ${count} ×
         <code>${text}</code>
       </li>`,
   );
@@ -57,52 +86,94 @@ function listOf(said: Diagnosis['failedCalls']): Markup {
   </ul>`;
 }
 
-/** A node stands to the right of all that dial it. */
-function pictureOf({ nodes, links }: Diagnosis): Markup {
-  const names = [
-    ...(links.some(({ from }) => from === TEST) ? [TEST] : []),
-    ...nodes.map(({ node }) => node),
-  ];
-  const depths = new Map(names.map((name) => [name, 0]));
-  // The rounds end a cycle.
-  for (let round = 0; round < Math.min(names.length, 6); round += 1)
-    for (const { from, to } of links)
-      depths.set(to, Math.max(depths.get(to) ?? 0, (depths.get(from) ?? 0) + 1));
-  const columns = [...Map.groupBy(names, (name) => depths.get(name) ?? 0)].toSorted(([a], [b]) => a - b);
-  const step = Math.min(COLUMN_MAX, (WIDTH - BOX.width) / Math.max(1, columns.length - 1));
-  const places = new Map(
-    columns.flatMap(([, own], column) =>
-      own.map((name, row) => [name, { x: 1 + column * step, y: 8 + row * ROW }] as const),
-    ),
-  );
-  const arrows = links.map(({ from, to, isBroken }) => {
-    const [start = { x: 0, y: 0 }, end = start] = [places.get(from), places.get(to)];
-    const [x, y] = [start.x + BOX.width, start.y + BOX.height / 2];
-    return html`<path
-      class="${isBroken ? 'hit' : ''}"
-      d="M${x} ${y} L${end.x - 8} ${end.y + BOX.height / 2} h8 m-6 -4 l6 4 l-6 4"
-      ><title>${from} → ${to}</title></path
-    >`;
+/** Renders a box for each node and an arrow for each connection. Those that a fault has affected are highlighted. */
+function renderDiagram(diagnosis: Diagnosis): Markup {
+  const columns = assignColumns(diagnosis);
+  const positions = computeBoxPositions(columns);
+
+  const arrows = diagnosis.links.map((link) => renderArrow(link, positions));
+  const boxes = Array.from(positions, ([name, position]) => {
+    const isAffected = diagnosis.nodes.some(({ node, isVictim }) => node === name && isVictim);
+    return renderBox(name, position, isAffected);
   });
-  const boxes = Array.from(places, ([name, { x, y }]) => {
-    const isHit = nodes.some(({ node, isVictim }) => node === name && isVictim);
-    return html`<rect
-        class="${isHit ? 'hit' : ''}"
-        x="${x}"
-        y="${y}"
-        width="${BOX.width}"
-        height="${BOX.height}"
-        rx="8"
-      />
-      <text class="node" x="${x + BOX.width / 2}" y="${y + 21}">${name.slice(-NAME_LETTERS)}</text>`;
-  });
-  const height = ROW * Math.max(...columns.map(([, own]) => own.length));
+
+  const rowCount = Math.max(...columns.map((column) => column.length));
   return html`<svg
     class="services"
-    viewBox="0 0 ${WIDTH} ${height}"
+    viewBox="0 0 ${WIDTH} ${ROW_HEIGHT * rowCount}"
     role="img"
     aria-labelledby="services-title"
   >
     ${arrows}${boxes}
   </svg>`;
+}
+
+/**
+ * Groups the names of the nodes into columns, from left to right, so that each node is to the right of all nodes that
+ * connect to it.
+ */
+function assignColumns({ nodes, links }: Diagnosis): readonly (readonly string[])[] {
+  const nodeNames = nodes.map(({ node }) => node);
+  // The test's own process also gets a box if it connects to a node.
+  const isTestConnected = links.some(({ from }) => from === TEST);
+  const names = isTestConnected ? [TEST, ...nodeNames] : nodeNames;
+
+  // Each pass makes the destination of every connection deeper than its source. If the connections form a cycle, the
+  // depths never stop growing, so the number of passes is limited.
+  const depths = new Map(names.map((name) => [name, 0]));
+  const getDepth = (name: string): number => depths.get(name) ?? 0;
+  const passCount = Math.min(names.length, MAX_LAYOUT_PASSES);
+  for (let pass = 0; pass < passCount; pass += 1) {
+    for (const { from, to } of links) depths.set(to, Math.max(getDepth(to), getDepth(from) + 1));
+  }
+
+  const namesByDepth = Map.groupBy(names, getDepth);
+  const sortedDepths = [...namesByDepth.keys()].toSorted((first, second) => first - second);
+  return sortedDepths.map((depth) => namesByDepth.get(depth) ?? []);
+}
+
+/** Returns the top left corner of each node's box, by the node's name. */
+function computeBoxPositions(columns: readonly (readonly string[])[]): ReadonlyMap<string, Point> {
+  const gapCount = Math.max(1, columns.length - 1);
+  const columnWidth = Math.min(MAX_COLUMN_WIDTH, (WIDTH - BOX_SIZE.width) / gapCount);
+
+  const positions = new Map<string, Point>();
+  for (const [columnIndex, names] of columns.entries()) {
+    for (const [rowIndex, name] of names.entries()) {
+      positions.set(name, {
+        x: LEFT_MARGIN + columnIndex * columnWidth,
+        y: TOP_MARGIN + rowIndex * ROW_HEIGHT,
+      });
+    }
+  }
+  return positions;
+}
+
+/** Renders an arrow from the right edge of the source's box to the left edge of the destination's box. */
+function renderArrow(link: Diagnosis['links'][number], positions: ReadonlyMap<string, Point>): Markup {
+  const sourceBox = positions.get(link.from) ?? { x: 0, y: 0 };
+  const destinationBox = positions.get(link.to) ?? sourceBox;
+  const start = { x: sourceBox.x + BOX_SIZE.width, y: sourceBox.y + BOX_SIZE.height / 2 };
+  const end = { x: destinationBox.x - ARROW_TIP_LENGTH, y: destinationBox.y + BOX_SIZE.height / 2 };
+
+  // The relative commands at the end of the path draw the horizontal tip and the arrowhead.
+  return html`<path
+    class="${link.isBroken ? 'hit' : ''}"
+    d="M${start.x} ${start.y} L${end.x} ${end.y} h8 m-6 -4 l6 4 l-6 4"
+    ><title>${link.from} → ${link.to}</title></path
+  >`;
+}
+
+function renderBox(name: string, { x, y }: Point, isAffected: boolean): Markup {
+  const centreX = x + BOX_SIZE.width / 2;
+  const label = name.slice(-MAX_NAME_LENGTH);
+  return html`<rect
+      class="${isAffected ? 'hit' : ''}"
+      x="${x}"
+      y="${y}"
+      width="${BOX_SIZE.width}"
+      height="${BOX_SIZE.height}"
+      rx="8"
+    />
+    <text class="node" x="${centreX}" y="${y + LABEL_BASELINE}">${label}</text>`;
 }

@@ -1,53 +1,62 @@
-/** Where a run took place, and what it left behind. */
+/**
+ * Renders the section of an HTML report that describes where a run took place: the source code, the machine and the
+ * container images. For a single run, the section also shows the number of calls and the result of the clean-up.
+ */
 import type { Environment, Results } from '../../core/run/results.ts';
 import { html } from './markup.ts';
 import type { Markup } from './markup.ts';
 import { both } from './bilingual.ts';
 
+const BYTES_PER_GIB = 2 ** 30;
+
 export function renderEnvironment({ environment, cleanUp, calls }: Results): Markup {
+  // As in Jepsen, `info` is the outcome of a call that may or may not have taken effect.
+  const callCounts = both(
+    `${calls.ok} succeeded, ${calls.fail} failed, ${calls.info} with unknown outcome`,
+    `${calls.ok} bem-sucedidas, ${calls.fail} malsucedidas, ${calls.info} de resultado desconhecido`,
+  );
+  const callsFact = renderFact(both('calls of clients', 'chamadas de clientes'), callCounts);
+  const cleanUpFact = renderFact(both('clean-up', 'limpeza'), renderCleanUpResult(cleanUp));
+
   return html`<section>
     <h2>${both('Environment', 'Ambiente')}</h2>
-    <dl class="facts">
-      ${environmentFacts(environment)}
-      ${fact(
-        both('calls of clients', 'chamadas de clientes'),
-        both(
-          `${calls.ok} succeeded, ${calls.fail} failed, ${calls.info} with unknown outcome`,
-          `${calls.ok} bem-sucedidas, ${calls.fail} malsucedidas, ${calls.info} de resultado desconhecido`,
-        ),
-      )}
-      ${fact(
-        both('clean-up', 'limpeza'),
-        cleanUp.leftovers.length === 0
-          ? both(
-              `${cleanUp.removed} removed, nothing left behind`,
-              `${cleanUp.removed} removidos, nada restou`,
-            )
-          : html`${cleanUp.leftovers.map((what) => html`${what} `)}`,
-      )}
-    </dl>
+    <dl class="facts">${environmentFacts(environment)} ${callsFact} ${cleanUpFact}</dl>
   </section>`;
 }
 
-/** Items of a `<dl class="facts">`. */
-export function environmentFacts(where: Environment): Markup {
-  const source =
-    where.commit === null
-      ? both('no git checkout', 'sem repositório git')
-      : html`<code>${where.commit}</code>
-          ${where.dirty ? html`(${both('with uncommitted changes', 'com alterações não confirmadas')})` : null}`;
-  return html`${fact(both('source', 'código-fonte'), source)}
-  ${fact(both('machine', 'máquina'), machineOf(where))} ${fact(html`kernel`, where.kernel)}
-  ${fact(html`Node.js`, where.node)}
-  ${where.engine === null ? null : fact(both('engine', 'motor'), where.engine)}
-  ${where.images.map(({ name, id }) => fact(html`${name}`, html`<code>${id}</code>`))}`;
+/** Renders the description of an environment as terms and values, which the caller puts in a `<dl class="facts">`. */
+export function environmentFacts(environment: Environment): Markup {
+  const { engine, images } = environment;
+  const sourceFact = renderFact(both('source', 'código-fonte'), renderSourceVersion(environment));
+  const machineFact = renderFact(both('machine', 'máquina'), describeMachine(environment));
+  const kernelFact = renderFact(html`kernel`, environment.kernel);
+  const nodeJsFact = renderFact(html`Node.js`, environment.node);
+  const containerEngineFact = engine === null ? null : renderFact(both('engine', 'motor'), engine);
+  const imageFacts = images.map(({ name, id }) => renderFact(html`${name}`, html`<code>${id}</code>`));
+
+  return html`${sourceFact} ${machineFact} ${kernelFact} ${nodeJsFact} ${containerEngineFact} ${imageFacts}`;
 }
 
-function machineOf({ cpu, cores, memoryBytes, platform }: Environment): string {
-  return `${cpu}, ${cores} cores, ${(memoryBytes / 2 ** 30).toFixed(1)} GiB, ${platform}`;
+function renderCleanUpResult({ leftovers, removed: removedCount }: Results['cleanUp']): Markup {
+  if (leftovers.length > 0) return html`${leftovers.map((resource) => html`${resource} `)}`;
+  return both(`${removedCount} removed, nothing left behind`, `${removedCount} removidos, nada restou`);
 }
 
-function fact(name: Markup, value: string | Markup): Markup {
-  return html`<dt>${name}</dt>
+/** Renders the git commit that was tested, with a remark if the checkout had uncommitted changes. */
+function renderSourceVersion({ commit, dirty: isDirty }: Environment): Markup {
+  if (commit === null) return both('no git checkout', 'sem repositório git');
+
+  const remark = isDirty
+    ? html`(${both('with uncommitted changes', 'com alterações não confirmadas')})`
+    : null;
+  return html`<code>${commit}</code> ${remark}`;
+}
+
+function describeMachine({ cpu, cores, memoryBytes, platform }: Environment): string {
+  return `${cpu}, ${cores} cores, ${(memoryBytes / BYTES_PER_GIB).toFixed(1)} GiB, ${platform}`;
+}
+
+function renderFact(term: Markup, value: string | Markup): Markup {
+  return html`<dt>${term}</dt>
     <dd>${value}</dd>`;
 }

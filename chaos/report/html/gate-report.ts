@@ -1,4 +1,7 @@
-/** The page of a gate: its verdict and its tables, with links to the reports of its runs. */
+/**
+ * Renders report.html for a gate (a set of scenarios that must all pass). The page shows the gate's verdict and its
+ * summary tables, with links to the reports of the individual runs.
+ */
 import path from 'node:path';
 import { remarksOf, tablesOf, totalOf } from '../gate.ts';
 import type { Cell, Table } from '../gate.ts';
@@ -8,29 +11,31 @@ import { both, said, VERDICT_WORDS } from './bilingual.ts';
 import { environmentFacts } from './environment.ts';
 import { html } from './markup.ts';
 import type { Markup } from './markup.ts';
-import { LANGUAGES, renderPage } from './page.ts';
+import { formatStartTime, LANGUAGES, renderPage } from './page.ts';
 
 export function renderGateReport(gate: Gate): string {
   const { title, translations = {} } = gate.target;
-  const { verdict, target, startedAt, gateId, environment } = gate.results;
+  const { verdict, target: targetName, startedAt, gateId, environment } = gate.results;
+  const remarks = remarksOf(gate).map(
+    (remark) => html`<div class="t-unsure">${said(remark, translations)}</div>`,
+  );
+  const tableSections = tablesOf(gate).map((table) => renderTableSection(table, translations));
+
   return renderPage(
     `gate: ${verdict}`,
     html`<header class="top">
         <div>
-          <div class="brand">${title ?? target}</div>
+          <div class="brand">${title ?? targetName}</div>
           <h1>${both('Resilience gate', 'Teste de resiliência')}</h1>
-          <p class="soft">${startedAt.slice(0, 19).replace('T', ' ')} UTC · <code>${gateId}</code></p>
+          <p class="soft">${formatStartTime(startedAt)} UTC · <code>${gateId}</code></p>
         </div>
         ${LANGUAGES}
       </header>
       <div class="verdict v-${verdict}">
         <strong>${VERDICT_WORDS[verdict]}</strong>
-        <div>
-          ${said(totalOf(gate), translations)}.
-          ${remarksOf(gate).map((remark) => html`<div class="t-unsure">${said(remark, translations)}</div>`)}
-        </div>
+        <div>${said(totalOf(gate), translations)}. ${remarks}</div>
       </div>
-      ${tablesOf(gate).map((table) => section(table, translations))}
+      ${tableSections}
       <section>
         <h2>${both('Environment', 'Ambiente')}</h2>
         <dl class="facts">${environmentFacts(environment)}</dl>
@@ -38,21 +43,19 @@ export function renderGateReport(gate: Gate): string {
   );
 }
 
-function section({ title, note, head, rows }: Table, translations: Translations): Markup {
-  const kinds = head.map(({ means }) => (means === undefined ? '' : 'property'));
-  const heading = ({ text, means }: Cell, i: number): Markup =>
-    html`<th class="${kinds[i] ?? ''}">
-      ${said(text, translations)}${means === undefined ? null : html`<small>${said(means, translations)}</small>`}
-    </th>`;
-  const cell = ({ text, tone, run, chapter }: Cell, i: number): Markup => {
-    const anchor = chapter === undefined ? '' : `#${chapter}`;
-    const link =
-      run &&
-      html`<a href="${encodeURIComponent(path.basename(run.directory))}/report.html${anchor}"
-        >${said(text, translations)}</a
-      >`;
-    return html`<td class="${kinds[i] ?? ''} t-${tone ?? 'none'}">${link ?? said(text, translations)}</td>`;
-  };
+function renderTableSection({ title, note, head, rows }: Table, translations: Translations): Markup {
+  // A column whose header has an explanation shows the status of a tested property, and has a style of its own.
+  const columnClasses = head.map((cell) => (cell.means === undefined ? '' : 'property'));
+  const headerCells = head.map((cell, column) =>
+    renderHeaderCell(cell, columnClasses[column] ?? '', translations),
+  );
+  const bodyRows = rows.map((row) => {
+    const cells = row.map((cell, column) => renderBodyCell(cell, columnClasses[column] ?? '', translations));
+    return html`<tr>
+      ${cells}
+    </tr>`;
+  });
+
   return html`<section class="long gate">
     <h2>${said(title, translations)}</h2>
     ${note === undefined ? null : html`<p class="note">${said(note, translations)}</p>`}
@@ -60,18 +63,30 @@ function section({ title, note, head, rows }: Table, translations: Translations)
       <table>
         <thead>
           <tr>
-            ${head.map(heading)}
+            ${headerCells}
           </tr>
         </thead>
         <tbody>
-          ${rows.map(
-            (row) =>
-              html`<tr>
-                ${row.map(cell)}
-              </tr>`,
-          )}
+          ${bodyRows}
         </tbody>
       </table>
     </div>
   </section>`;
+}
+
+function renderHeaderCell(cell: Cell, columnClass: string, translations: Translations): Markup {
+  const explanation =
+    cell.means === undefined ? null : html`<small>${said(cell.means, translations)}</small>`;
+  return html`<th class="${columnClass}">${said(cell.text, translations)}${explanation}</th>`;
+}
+
+/** Renders a cell of the table's body. A cell that refers to a run links to the report in that run's directory. */
+function renderBodyCell(cell: Cell, columnClass: string, translations: Translations): Markup {
+  let content = said(cell.text, translations);
+  if (cell.run !== undefined) {
+    const runDirectory = encodeURIComponent(path.basename(cell.run.directory));
+    const anchor = cell.chapter === undefined ? '' : `#${cell.chapter}`;
+    content = html`<a href="${runDirectory}/report.html${anchor}">${content}</a>`;
+  }
+  return html`<td class="${columnClass} t-${cell.tone ?? 'none'}">${content}</td>`;
 }

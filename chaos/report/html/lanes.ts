@@ -1,4 +1,10 @@
-/** The picture of a run. Each node has a strip for each lane in which it has a state. Faults are bands over them. */
+/**
+ * Renders the timeline chart in a run's HTML report as SVG. Time runs from left to right, and each node has one row.
+ *
+ * A row contains one strip (a coloured horizontal bar) for each lane, which is an aspect of the node's state such as
+ * the outcome of its latest read. Faults are shaded bands on top of the rows, and events are labelled vertical lines
+ * called marks. All coordinates and sizes are in SVG pixels.
+ */
 import { hash } from 'node:crypto';
 import type { Band, Mark, Strip, Timeline } from '../timeline.ts';
 import type { PlayedChapter } from '../../core/run/results.ts';
@@ -7,221 +13,416 @@ import type { Translations } from '../translation.ts';
 import { both, said, svgSaid } from './bilingual.ts';
 import { html } from './markup.ts';
 import type { Markup } from './markup.ts';
-import { clockOf, round, scaleOf, ticksOf } from './scale.ts';
+import { clamp, clockOf, round, scaleOf, ticksOf } from './scale.ts';
 import type { Scale } from './scale.ts';
 
+/** The width of all charts in a report. */
 export const WIDTH = 1_120;
-const LEFT = 180;
-const RIGHT = WIDTH - 14;
-const LABELS = 46;
-/** labels above the lanes alternate between two rows, so that neighbours do not overlap */
-const ROWS = [28, 14] as const;
-const LETTER = 6.2;
-/** Longer labels are cut; the title has the whole text. */
-const LABEL_LETTERS = 40;
-const NAME_LETTERS = 14;
-const STRIP = 17;
-/** below the strips of a node, for the label of a fault */
-const GAP = 20;
-const AXIS = 26;
-/** A larger cluster shows its first nodes, and a line says so. */
-const NODES_MAX = 40;
 
-/** The strips of one node, and where they stand. */
-interface Row {
+// The plot area leaves room for the names of nodes and lanes on the left, for the labels of marks at the top, and for
+// the labels of the time axis at the bottom.
+const PLOT_LEFT = 180;
+const PLOT_RIGHT = WIDTH - 14;
+const PLOT_TOP = 46;
+const TIME_AXIS_HEIGHT = 26;
+
+// The vertical lines begin slightly above the plot area.
+const GRID_LINE_TOP = PLOT_TOP - 4;
+const CURSOR_LINE_TOP = PLOT_TOP - 12;
+const MARK_LINE_TOP = PLOT_TOP - 14;
+const CURSOR_LABEL_Y = PLOT_TOP - 3;
+
+/** The labels of marks are placed on two text lines with these y coordinates, so that close labels do not overlap. */
+const MARK_LABEL_BASELINES = [28, 14] as const;
+
+/** The height of a strip, including the space that separates it from the next strip. */
+const STRIP_HEIGHT = 17;
+const STRIP_SPACING = 2;
+/** The distance from the top of a row to its first strip. */
+const ROW_TOP_PADDING = 3;
+/** The space that each row has below its strips, for the label of a fault. */
+const FAULT_LABEL_HEIGHT = 20;
+/** The space between the parts of a band in two adjacent rows. */
+const BAND_SPACING = 3;
+
+/** The position of each kind of label, relative to the element that the label belongs to. */
+const LABEL_OFFSETS = {
+  tick: { belowPlot: 17 },
+  nodeName: { belowRowTop: 15 },
+  laneName: { leftOfPlot: 8, belowStripTop: 12 },
+  state: { padding: 6, belowStripTop: 11.5 },
+  fault: { padding: 5, aboveRowBottom: 6 },
+} as const;
+
+// Very short states and faults are drawn at least this wide, so that they stay visible.
+const MIN_STATE_WIDTH = 0.6;
+const MIN_BAND_WIDTH = 1.5;
+
+// A state that its lane's legend does not list gets a generated colour with a medium lightness.
+const MIN_LIGHTNESS_PERCENT = 42;
+const LIGHTNESS_RANGE_PERCENT = 26;
+
+/** The average width of a character, which is used to estimate the width of a label. */
+const CHARACTER_WIDTH = 6.2;
+/** Longer labels of marks are truncated. Their tooltips show the whole text. */
+const MAX_MARK_LABEL_LENGTH = 40;
+/** Longer names of nodes and lanes are truncated. */
+const MAX_NAME_LENGTH = 14;
+/** For a larger cluster, the chart shows only the first nodes, and a note states how many are left out. */
+const MAX_SHOWN_NODES = 40;
+
+/** The strips of one node, and their vertical position in the chart. */
+interface NodeRow {
   readonly node: string;
   readonly strips: readonly Strip[];
   readonly top: number;
   readonly height: number;
 }
 
-export function timelineScale(timeline: Timeline): Scale {
-  return scaleOf(timeline.from, timeline.to, LEFT, RIGHT);
+/** The data that all charts of one report have in common. */
+interface ChartContext {
+  readonly timeline: Timeline;
+  readonly rows: readonly NodeRow[];
+  readonly translations: Translations;
 }
 
-/** One chart for the whole run, or one for each chapter. */
+/** Creates the scale that maps the whole duration of a run to the plot area. */
+export function timelineScale(timeline: Timeline): Scale {
+  return scaleOf(timeline.from, timeline.to, PLOT_LEFT, PLOT_RIGHT);
+}
+
+/**
+ * Renders the timeline section of a report. A run with chapters (several scenarios that have shared one cluster) gets
+ * one chart for each chapter. Any other run gets a single chart.
+ */
 export function renderLanes(
   timeline: Timeline,
   chapters: readonly PlayedChapter[],
   translations: Translations,
 ): Markup {
-  const byNode = Map.groupBy(timeline.strips, ({ node }) => node);
-  // A node that no client uses, such as a database, has a row for its faults.
-  for (const node of timeline.bands.flatMap(({ nodes }) => nodes)) byNode.set(node, byNode.get(node) ?? []);
-  const all = [...byNode];
-  let bottom = LABELS;
-  const rows = all.slice(0, NODES_MAX).map(([node, strips]): Row => {
-    const [top, height] = [bottom, Math.max(1, strips.length) * STRIP + GAP];
-    bottom += height;
-    return { node, strips, top, height };
-  });
-  const chart = ({ from, to }: Pick<Timeline, 'from' | 'to'>): Markup => {
-    const scale = scaleOf(from, to, LEFT, RIGHT);
-    const bands = timeline.bands.filter((band) => band.from <= to && (band.to ?? to) >= from);
-    const marks = timeline.marks.filter(({ at }) => from <= at && at <= to);
-    const content = html`${renderBands(bands, rows, scale, translations)}
-    ${rows.map((row) => renderRow(row, scale, translations))}
-    ${renderMarks(marks, scale, bottom, translations)}`;
-    return html`<div class="wide">${renderChart(scale, bottom, content)}</div>`;
-  };
-  const ofChapter = ({ name, says, skipped, ...times }: PlayedChapter): Markup =>
-    html`<h3 id="${name}">${name}</h3>
-      <p class="note">${said(says, translations)}</p>
-      ${skipped === undefined ? chart(times) : html`<p class="t-unsure">${said('skipped', {})}: ${skipped}</p>`}`;
-  const lastTo = chapters.at(-1)?.to ?? Infinity;
-  const end = (): Markup =>
-    html`<h3>${both('Final reads', 'Leituras finais')}</h3>
-      ${chart({ from: lastTo, to: timeline.to })}`;
-  const lanes = [...new Set(timeline.strips.map(({ lane }) => lane))];
-  const legend = new Map(
-    lanes.flatMap((lane) => Object.values(lane.legend)).map((one) => [one.means, one.colour]),
+  const stripsByNode = groupStripsByNode(timeline);
+  const rows = layOutRows(stripsByNode);
+  const context: ChartContext = { timeline, rows, translations };
+
+  const lanes = [...new Set(timeline.strips.map((strip) => strip.lane))];
+  const laneDescriptions = lanes.map((lane) =>
+    lane.says === undefined ? null : html`${said(lane.says, translations)} `,
   );
-  const more = all.length - rows.length;
+
+  const hiddenNodeCount = stripsByNode.size - rows.length;
+  const hiddenNodesNote = both(
+    `${hiddenNodeCount} more nodes are in history.jsonl.`,
+    `Mais ${hiddenNodeCount} nós estão em history.jsonl.`,
+  );
+
+  const wholeRunChart = chapters.length === 0 ? renderChart(context, timeline.from, timeline.to) : null;
+  const chapterCharts = chapters.map((chapter) => renderChapter(context, chapter));
+
   return html`<section>
     <h2 id="lanes-title">${both('Timeline of every node', 'Linha do tempo de cada nó')}</h2>
-    <p class="note">
-      ${lanes.map(({ says }) => (says === undefined ? null : html`${said(says, translations)} `))}
-      ${more > 0 ? both(`${more} more nodes are in history.jsonl.`, `Mais ${more} nós estão em history.jsonl.`) : null}
-    </p>
-    ${chapters.length === 0 ? chart(timeline) : null}
+    <p class="note">${laneDescriptions} ${hiddenNodeCount > 0 ? hiddenNodesNote : null}</p>
+    ${wholeRunChart}
     <p class="legend">
-      ${Array.from(legend, ([means, colour]) => swatch(colour, said(means, translations)))}
+      ${renderLegendItems(lanes, translations)}
       <span><i class="k-band"></i>${both('fault', 'falha')}</span>
     </p>
-    ${chapters.map(ofChapter)} ${lastTo < timeline.to ? end() : null}
+    ${chapterCharts} ${renderFinalReads(context, chapters)}
   </section>`;
 }
 
-function swatch(colour: string, label: Markup): Markup {
-  return html`<span><i class="c-${colour}"></i>${label}</span>`;
+function groupStripsByNode(timeline: Timeline): ReadonlyMap<string, readonly Strip[]> {
+  const stripsByNode = Map.groupBy(timeline.strips, (strip) => strip.node);
+
+  // A node that no client uses, such as a database, has no strips. It still needs a row to show its faults.
+  const nodesWithFaults = timeline.bands.flatMap((band) => band.nodes);
+  for (const node of nodesWithFaults) {
+    if (!stripsByNode.has(node)) stripsByNode.set(node, []);
+  }
+  return stripsByNode;
 }
 
-/** The frame of a timeline: its axis, and the cursor that the page's script moves. */
-function renderChart(scale: Scale, bottom: number, content: Markup): Markup {
+/** Stacks the rows of the nodes from top to bottom. */
+function layOutRows(stripsByNode: ReadonlyMap<string, readonly Strip[]>): readonly NodeRow[] {
+  const shownEntries = [...stripsByNode].slice(0, MAX_SHOWN_NODES);
+  const rows: NodeRow[] = [];
+  let top = PLOT_TOP;
+  for (const [node, strips] of shownEntries) {
+    const height = Math.max(1, strips.length) * STRIP_HEIGHT + FAULT_LABEL_HEIGHT;
+    rows.push({ node, strips, top, height });
+    top += height;
+  }
+  return rows;
+}
+
+/** Renders a colour sample and a description for each distinct state that the lanes define. */
+function renderLegendItems(lanes: readonly Strip['lane'][], translations: Translations): readonly Markup[] {
+  const legendEntries = lanes.flatMap((lane) => Object.values(lane.legend));
+  const coloursByDescription = new Map(legendEntries.map((entry) => [entry.means, entry.colour]));
+  return Array.from(
+    coloursByDescription,
+    ([description, colour]) =>
+      html`<span><i class="c-${colour}"></i>${said(description, translations)}</span>`,
+  );
+}
+
+/** Renders the heading of a chapter, followed by its chart or by the reason why the chapter was skipped. */
+function renderChapter(context: ChartContext, chapter: PlayedChapter): Markup {
+  const { name, says: description, skipped: skipReason } = chapter;
+  const content =
+    skipReason === undefined
+      ? renderChart(context, chapter.from, chapter.to)
+      : html`<p class="t-unsure">${said('skipped', {})}: ${skipReason}</p>`;
+
+  return html`<h3 id="${name}">${name}</h3>
+    <p class="note">${said(description, context.translations)}</p>
+    ${content}`;
+}
+
+/** Renders a chart of the time after the last chapter, or returns null if there is no such time or no chapter. */
+function renderFinalReads(context: ChartContext, chapters: readonly PlayedChapter[]): Markup | null {
+  const lastChapter = chapters.at(-1);
+  const runEnd = context.timeline.to;
+  if (lastChapter === undefined || lastChapter.to >= runEnd) return null;
+
+  return html`<h3>${both('Final reads', 'Leituras finais')}</h3>
+    ${renderChart(context, lastChapter.to, runEnd)}`;
+}
+
+/** Renders the chart for one period of the run. */
+function renderChart(
+  { timeline, rows, translations }: ChartContext,
+  startTime: number,
+  endTime: number,
+): Markup {
+  const scale = scaleOf(startTime, endTime, PLOT_LEFT, PLOT_RIGHT);
+  const lastRow = rows.at(-1);
+  const plotBottom = lastRow === undefined ? PLOT_TOP : lastRow.top + lastRow.height;
+
+  const visibleBands = timeline.bands.filter((band) => {
+    const bandEnd = band.to ?? endTime;
+    return band.from <= endTime && bandEnd >= startTime;
+  });
+  const visibleMarks = timeline.marks.filter((mark) => startTime <= mark.at && mark.at <= endTime);
+
+  const content = html`${renderBands(visibleBands, rows, scale, translations)}
+  ${rows.map((row) => renderRow(row, scale, translations))}
+  ${renderMarks(visibleMarks, scale, plotBottom, translations)}`;
+  return html`<div class="wide">${renderChartFrame(scale, plotBottom, content)}</div>`;
+}
+
+/** Renders the SVG element around a chart's content, with the time axis and a cursor that the page's script moves. */
+function renderChartFrame(scale: Scale, plotBottom: number, content: Markup): Markup {
   return html`<svg
     class="lanes"
-    viewBox="0 0 ${WIDTH} ${bottom + AXIS}"
+    viewBox="0 0 ${WIDTH} ${plotBottom + TIME_AXIS_HEIGHT}"
     role="img"
     aria-labelledby="lanes-title"
     data-from="${scale.from}"
     data-to="${scale.to}"
-    data-left="${LEFT}"
-    data-right="${RIGHT}"
+    data-left="${PLOT_LEFT}"
+    data-right="${PLOT_RIGHT}"
   >
-    ${axis(scale, bottom)} ${content}
+    ${renderTimeAxis(scale, plotBottom)} ${content}
     <g class="cursor" visibility="hidden">
-      <line x1="0" x2="0" y1="${LABELS - 12}" y2="${bottom}" />
-      <text y="${LABELS - 3}"></text>
+      <line x1="0" x2="0" y1="${CURSOR_LINE_TOP}" y2="${plotBottom}" />
+      <text y="${CURSOR_LABEL_Y}"></text>
     </g>
   </svg>`;
 }
 
-function axis(scale: Scale, bottom: number): Markup {
-  return html`<g class="axis"
-    >${ticksOf(scale).map(
-      (at) =>
-        html`<line x1="${scale.x(at)}" x2="${scale.x(at)}" y1="${LABELS - 4}" y2="${bottom}" /><text
-            x="${scale.x(at)}"
-            y="${bottom + 17}"
-            >${clockOf(at)}</text
-          >`,
-    )}</g
-  >`;
+function renderTimeAxis(scale: Scale, plotBottom: number): Markup {
+  const labelY = plotBottom + LABEL_OFFSETS.tick.belowPlot;
+  const ticks = ticksOf(scale).map((time) => {
+    const x = scale.x(time);
+    return html`<line x1="${x}" x2="${x}" y1="${GRID_LINE_TOP}" y2="${plotBottom}" /><text
+        x="${x}"
+        y="${labelY}"
+        >${clockOf(time)}</text
+      >`;
+  });
+  return html`<g class="axis">${ticks}</g>`;
 }
 
-function renderRow({ node, strips, top }: Row, scale: Scale, translations: Translations): Markup {
+function renderRow({ node, strips, top }: NodeRow, scale: Scale, translations: Translations): Markup {
+  const nameY = top + LABEL_OFFSETS.nodeName.belowRowTop;
+  const renderedStrips = strips.map((strip, index) => {
+    const stripTop = top + ROW_TOP_PADDING + index * STRIP_HEIGHT;
+    return renderStrip(strip, scale, stripTop, translations);
+  });
+
   return html`<g class="lane">
-    <text class="node" x="0" y="${top + 15}">${node.slice(-NAME_LETTERS)}</text>
-    ${strips.map((strip, i) => renderStrip(strip, scale, top + 3 + i * STRIP, translations))}
+    <text class="node" x="0" y="${nameY}">${node.slice(-MAX_NAME_LENGTH)}</text>
+    ${renderedStrips}
   </g>`;
 }
 
-function renderStrip({ lane, changes }: Strip, scale: Scale, y: number, translations: Translations): Markup {
-  // Of the changes within one pixel, only the first and the last are drawn.
-  const within = changes.filter(
-    ({ at }, i) => at <= scale.to && (changes[i + 1]?.at ?? Infinity) > scale.from,
-  );
-  const pixels = within.map(({ at }) => Math.floor(scale.x(at)));
-  const shown = within.filter((_, i) => pixels[i] !== pixels[i - 1] || pixels[i] !== pixels[i + 1]);
-  const boxes = shown.map(({ at, state }, i) => {
-    if (state === '') return null;
-    const x = scale.x(at);
-    const width = round(Math.max(0.6, scale.x(shown[i + 1]?.at ?? scale.to) - x));
-    const known = Object.hasOwn(lane.legend, state) ? lane.legend[state] : undefined;
-    const paint = known === undefined ? html`fill="${colourOf(state)}"` : html`class="c-${known.colour}"`;
-    const hasRoom = known !== undefined && width > 12 + LETTER * lettersOf(known.means, translations);
-    return html`<rect ${paint} x="${x}" y="${y}" width="${width}" height="${STRIP - 2}" />${
-        hasRoom
-          ? html`<text class="state" x="${x + 6}" y="${y + 11.5}"
-              >${svgSaid(known.means, translations)}</text
-            >`
-          : null
-      }`;
+/** Renders the name of a strip's lane, and a rectangle for each state that the strip has within the scale's period. */
+function renderStrip(strip: Strip, scale: Scale, top: number, translations: Translations): Markup {
+  const changes = selectVisibleChanges(strip.changes, scale);
+  const rectangles = changes.map((change, index) => {
+    // An empty state means that the node has no state in this lane, which leaves a gap in the strip.
+    if (change.state === '') return null;
+
+    const endTime = changes[index + 1]?.at ?? scale.to;
+    const left = scale.x(change.at);
+    const width = round(Math.max(MIN_STATE_WIDTH, scale.x(endTime) - left));
+    return renderState(change.state, strip.lane, { left, top, width }, translations);
   });
-  const name = svgSaid(lane.name, translations, NAME_LETTERS);
-  return html`<text class="name" x="${LEFT - 8}" y="${y + 12}">${name}</text>${boxes}`;
+
+  const name = svgSaid(strip.lane.name, translations, MAX_NAME_LENGTH);
+  const nameX = PLOT_LEFT - LABEL_OFFSETS.laneName.leftOfPlot;
+  const nameY = top + LABEL_OFFSETS.laneName.belowStripTop;
+  return html`<text class="name" x="${nameX}" y="${nameY}">${name}</text>${rectangles}`;
 }
 
-/** Different states most likely differ in colour. */
-function colourOf(state: string): string {
+/**
+ * Returns the changes whose states overlap the scale's period. If several changes fall on the same pixel, only the
+ * first and the last of them are kept.
+ */
+function selectVisibleChanges(changes: Strip['changes'], scale: Scale): Strip['changes'] {
+  const changesInPeriod = changes.filter((change, index) => {
+    const endTime = changes[index + 1]?.at ?? Infinity;
+    return change.at <= scale.to && endTime > scale.from;
+  });
+
+  const pixels = changesInPeriod.map((change) => Math.floor(scale.x(change.at)));
+  return changesInPeriod.filter((_change, index) => {
+    const isFirstInPixel = pixels[index] !== pixels[index - 1];
+    const isLastInPixel = pixels[index] !== pixels[index + 1];
+    return isFirstInPixel || isLastInPixel;
+  });
+}
+
+/** Renders the rectangle for one state. A state from the lane's legend also gets a label, if the label fits. */
+function renderState(
+  state: string,
+  lane: Strip['lane'],
+  bounds: { readonly left: number; readonly top: number; readonly width: number },
+  translations: Translations,
+): Markup {
+  const { left, top, width } = bounds;
+  const legendEntry = Object.hasOwn(lane.legend, state) ? lane.legend[state] : undefined;
+  const colourAttribute =
+    legendEntry === undefined
+      ? html`fill="${computeStateColour(state)}"`
+      : html`class="c-${legendEntry.colour}"`;
+
+  let label: Markup | null = null;
+  if (legendEntry !== undefined) {
+    const { padding, belowStripTop } = LABEL_OFFSETS.state;
+    const requiredWidth = 2 * padding + CHARACTER_WIDTH * getLabelLength(legendEntry.means, translations);
+    if (width > requiredWidth) {
+      const text = svgSaid(legendEntry.means, translations);
+      label = html`<text class="state" x="${left + padding}" y="${top + belowStripTop}">${text}</text>`;
+    }
+  }
+
+  const height = STRIP_HEIGHT - STRIP_SPACING;
+  return html`<rect ${colourAttribute} x="${left}" y="${top}" width="${width}" height="${height}" />${label}`;
+}
+
+/** Derives a colour from the hash of a state, so that equal states look equal and different states usually differ. */
+function computeStateColour(state: string): string {
   const digest = hash('sha256', state, 'buffer');
-  return `hsl(${digest.readUInt16BE() % 360} 62% ${42 + (digest.readUInt8(2) % 26)}%)`;
+  const hueDegrees = digest.readUInt16BE() % 360;
+  const lightnessPercent = MIN_LIGHTNESS_PERCENT + (digest.readUInt8(2) % LIGHTNESS_RANGE_PERCENT);
+  return `hsl(${hueDegrees} 62% ${lightnessPercent}%)`;
 }
 
-/** A label stands in the first of the band's rows that has room. Without one, only the title has it. */
+/**
+ * Renders the band of each fault over the rows of the affected nodes. A band's label goes into the first of these rows
+ * in which it does not overlap an earlier label. If there is no such row, only the band's tooltip shows the label.
+ */
 function renderBands(
   bands: readonly Band[],
-  rows: readonly Row[],
+  rows: readonly NodeRow[],
   scale: Scale,
   translations: Translations,
 ): readonly Markup[] {
-  const ends = new Map<Row, number>();
+  // This map holds the x coordinate at which the last label in each row ends.
+  const labelEndsByRow = new Map<NodeRow, number>();
+
   return bands.map((band) => {
-    const affected = rows.filter(({ node }) => band.nodes.length === 0 || band.nodes.includes(node));
-    const x = scale.x(band.from);
-    const width = round(Math.max(1.5, scale.x(band.to ?? scale.to) - x));
-    const length = LETTER * lettersOf(band.label, translations);
-    const left = round(Math.min(x + 5, RIGHT - length));
-    const label = svgSaid(band.label, translations);
-    const row = affected.find((one) => (ends.get(one) ?? -Infinity) < left);
-    if (row !== undefined) ends.set(row, left + length);
+    const affectedRows = rows.filter(({ node }) => band.nodes.length === 0 || band.nodes.includes(node));
+    const left = scale.x(band.from);
+    const width = computeBandWidth(band, scale);
+    const rectangles = affectedRows.map(
+      (row) =>
+        html`<rect x="${left}" y="${row.top}" width="${width}" height="${row.height - BAND_SPACING}" />`,
+    );
+
+    const labelWidth = CHARACTER_WIDTH * getLabelLength(band.label, translations);
+    const labelLeft = round(Math.min(left + LABEL_OFFSETS.fault.padding, PLOT_RIGHT - labelWidth));
+    const labelRow = affectedRows.find((row) => (labelEndsByRow.get(row) ?? -Infinity) < labelLeft);
+
+    let label: Markup | null = null;
+    if (labelRow !== undefined) {
+      labelEndsByRow.set(labelRow, labelLeft + labelWidth);
+      const labelY = labelRow.top + labelRow.height - LABEL_OFFSETS.fault.aboveRowBottom;
+      label = html`<text x="${labelLeft}" y="${labelY}">${svgSaid(band.label, translations)}</text>`;
+    }
+
     return html`<g class="band"
-      ><title>${titleOf(band)}</title>
-      ${affected.map(({ top, height }) => html`<rect x="${x}" y="${top}" width="${width}" height="${height - 3}" />`)}
-      ${row ? html`<text x="${left}" y="${row.top + row.height - 6}">${label}</text>` : null}
+      ><title>${formatBandTooltip(band)}</title>
+      ${rectangles} ${label}
     </g>`;
   });
 }
 
-function titleOf({ label, from, to, nodes }: Band): string {
-  const until = to === null ? '…' : clockOf(to);
-  return `${label}${nodes.length === 0 ? '' : `: ${nodes.join(', ')}`} (${clockOf(from)} – ${until})`;
+/** Returns the width of a fault's band. The band of a fault that was never lifted extends to the end of the scale. */
+export function computeBandWidth(band: Band, scale: Scale): number {
+  const endTime = band.to ?? scale.to;
+  return round(Math.max(MIN_BAND_WIDTH, scale.x(endTime) - scale.x(band.from)));
 }
 
-/** The label's length in the language in which it is longer. */
-function lettersOf(label: string, translations: Translations): number {
+function formatBandTooltip({ label, from, to, nodes }: Band): string {
+  const nodeList = nodes.length === 0 ? '' : `: ${nodes.join(', ')}`;
+  const endText = to === null ? '…' : clockOf(to);
+  return `${label}${nodeList} (${clockOf(from)} – ${endText})`;
+}
+
+/** Returns the number of characters of a label in English or in Portuguese, whichever is longer. */
+function getLabelLength(label: string, translations: Translations): number {
   return Math.max(label.length, inPortuguese(label, translations).length);
 }
 
+/**
+ * Renders a vertical line for each mark. A mark's label goes on the first text line on which it does not overlap an
+ * earlier label. If there is no such line, only the mark's tooltip shows the label.
+ */
 function renderMarks(
   marks: readonly Mark[],
   scale: Scale,
-  bottom: number,
+  plotBottom: number,
   translations: Translations,
 ): readonly Markup[] {
-  const ends = ROWS.map(() => -Infinity);
-  return marks.map(({ at, label, node }) => {
-    const x = scale.x(at);
-    const half = (Math.min(lettersOf(label, translations), LABEL_LETTERS) * LETTER) / 2;
-    const middle = round(Math.min(Math.max(x, LEFT + half), RIGHT - half));
-    const row = ends.findIndex((end) => end < middle - half);
-    if (row >= 0) ends[row] = middle + half;
-    const text = html`<text x="${middle}" y="${ROWS[row] ?? 0}"
-      >${svgSaid(label, translations, LABEL_LETTERS)}</text
-    >`;
+  // This array holds the x coordinate at which the last label on each text line ends.
+  const labelEndsByLine = MARK_LABEL_BASELINES.map(() => -Infinity);
+
+  return marks.map((mark) => {
+    const x = scale.x(mark.at);
+    const labelLength = Math.min(getLabelLength(mark.label, translations), MAX_MARK_LABEL_LENGTH);
+    const halfLabelWidth = (labelLength * CHARACTER_WIDTH) / 2;
+    // The label is centred on the mark, unless it would then extend beyond the plot area.
+    const labelCentre = round(clamp(x, PLOT_LEFT + halfLabelWidth, PLOT_RIGHT - halfLabelWidth));
+    const freeLineIndex = labelEndsByLine.findIndex((labelEnd) => labelEnd < labelCentre - halfLabelWidth);
+
+    let label: Markup | null = null;
+    if (freeLineIndex >= 0) {
+      labelEndsByLine[freeLineIndex] = labelCentre + halfLabelWidth;
+      const text = svgSaid(mark.label, translations, MAX_MARK_LABEL_LENGTH);
+      label = html`<text x="${labelCentre}" y="${MARK_LABEL_BASELINES[freeLineIndex] ?? 0}">${text}</text>`;
+    }
+
     return html`<g class="mark"
-      ><title>${node === '' || label.startsWith(`${node}: `) ? label : `${node}: ${label}`}</title
-      ><line x1="${x}" x2="${x}" y1="${LABELS - 14}" y2="${bottom}" />${row >= 0 ? text : null}</g
+      ><title>${formatMarkTooltip(mark)}</title
+      ><line x1="${x}" x2="${x}" y1="${MARK_LINE_TOP}" y2="${plotBottom}" />${label}</g
     >`;
   });
+}
+
+/** Returns a mark's label, prefixed with the name of its node unless the label already begins with that name. */
+function formatMarkTooltip({ node, label }: Mark): string {
+  const needsNodePrefix = node !== '' && !label.startsWith(`${node}: `);
+  return needsNodePrefix ? `${node}: ${label}` : label;
 }

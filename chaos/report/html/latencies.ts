@@ -1,71 +1,126 @@
-/** The time that each acknowledged write took to be readable on all nodes, on a logarithmic scale. */
-import type { Timeline } from '../timeline.ts';
-import { WIDTH, timelineScale } from './lanes.ts';
+/**
+ * Renders the chart in a run's HTML report that shows how long each acknowledged write took to become readable on all
+ * nodes. The x axis is the time of the write, and the y axis is its latency on a logarithmic scale. All coordinates and
+ * sizes are in SVG pixels.
+ */
+import type { Band, Timeline } from '../timeline.ts';
+import { computeBandWidth, WIDTH, timelineScale } from './lanes.ts';
 import { html } from './markup.ts';
 import type { Markup } from './markup.ts';
-import { clockOf, round, ticksOf } from './scale.ts';
+import { clamp, clockOf, round, ticksOf } from './scale.ts';
+import type { Scale } from './scale.ts';
 import { svgBoth } from './bilingual.ts';
 
-const TOP = 10;
-const HEIGHT = 150;
-const BOTTOM = TOP + HEIGHT;
-const DECADES = [1, 10, 100, 1_000, 10_000];
-/** pixels per cell; each cell has one dot, however many writes are in it */
-const CELL = 3;
+const PLOT_TOP = 10;
+const PLOT_HEIGHT = 150;
+const PLOT_BOTTOM = PLOT_TOP + PLOT_HEIGHT;
+const TIME_AXIS_HEIGHT = 26;
+const TIME_LABEL_Y = PLOT_BOTTOM + 18;
 
+/** The space between a label of the latency axis and the plot area. */
+const LATENCY_LABEL_MARGIN = 10;
+/** Moving a label's baseline down by this distance centres the label on its grid line. */
+const LATENCY_LABEL_BASELINE_SHIFT = 4;
+/** The distance of the budget's label from the budget's line, and from the right edge of the plot area. */
+const BUDGET_LABEL_MARGIN = 4;
+
+// Latencies outside this range are drawn at the edge of the chart.
+const MIN_LATENCY_MS = 1;
+const MAX_LATENCY_MS = 10_000;
+const GRID_LINE_LATENCIES_MS = [1, 10, 100, 1_000, 10_000];
+
+/** The chart is divided into square cells of this size. All writes in one cell share a dot, to keep the file small. */
+const CELL_SIZE = 3;
+const MIN_DOT_RADIUS = 1.7;
+const MAX_DOT_RADIUS = 4;
+
+interface ChartPoint {
+  readonly x: number;
+  readonly y: number;
+  writeCount: number;
+}
+
+/**
+ * Renders the chart as an SVG element.
+ *
+ * @param budgetMs The limit for the 99th percentile of the latencies, which is drawn as a horizontal line.
+ */
 export function renderLatencies(timeline: Timeline, budgetMs: number): Markup {
   const scale = timelineScale(timeline);
-  const y = (ms: number): number =>
-    round(BOTTOM - (Math.log10(Math.min(Math.max(ms, 1), 10_000)) / 4) * HEIGHT);
-  const cells = new Map<string, { readonly x: number; readonly y: number; count: number }>();
-  for (const { ackedAt, tookMs } of timeline.writes) {
-    if (tookMs === null) continue;
-    const x = Math.round(scale.x(ackedAt) / CELL) * CELL;
-    const height = Math.round(y(tookMs) / CELL) * CELL;
-    const cell = cells.get(`${x} ${height}`);
-    if (cell === undefined) cells.set(`${x} ${height}`, { x, y: height, count: 1 });
-    else cell.count += 1;
-  }
+  const timeLabels = ticksOf(scale).map(
+    (time) => html`<text x="${scale.x(time)}" y="${TIME_LABEL_Y}">${clockOf(time)}</text>`,
+  );
+  const gridLines = GRID_LINE_LATENCIES_MS.map((latencyMs) => renderGridLine(latencyMs, scale));
+  const faultBands = timeline.bands.map((band) => renderFaultBand(band, scale));
+  const dots = groupWritesIntoDots(timeline, scale).map(renderDot);
+  const budgetY = convertLatencyToY(budgetMs);
+
   return html`<svg
     class="latencies"
-    viewBox="0 0 ${WIDTH} ${BOTTOM + 26}"
+    viewBox="0 0 ${WIDTH} ${PLOT_BOTTOM + TIME_AXIS_HEIGHT}"
     role="img"
     aria-labelledby="latencies-title"
   >
-    <g class="axis">
-      ${ticksOf(scale).map((at) => html`<text x="${scale.x(at)}" y="${BOTTOM + 18}">${clockOf(at)}</text>`)}
-      ${DECADES.map(
-        (ms) =>
-          html`<line x1="${scale.left}" x2="${scale.right}" y1="${y(ms)}" y2="${y(ms)}" /><text
-              class="name"
-              x="${scale.left - 10}"
-              y="${y(ms) + 4}"
-              >${ms < 1_000 ? `${ms} ms` : `${ms / 1_000} s`}</text
-            >`,
-      )}
-    </g>
-    ${timeline.bands.map(
-      (band) =>
-        html`<g class="band"
-          ><rect
-            x="${scale.x(band.from)}"
-            y="${TOP}"
-            width="${round(Math.max(1.5, scale.x(band.to ?? scale.to) - scale.x(band.from)))}"
-            height="${HEIGHT}"
-        /></g>`,
-    )}
-    <line class="budget" x1="${scale.left}" x2="${scale.right}" y1="${y(budgetMs)}" y2="${y(budgetMs)}" />
-    <text class="budget" x="${scale.right - 4}" y="${y(budgetMs) - 4}">
+    <g class="axis">${timeLabels} ${gridLines}</g>
+    ${faultBands}
+    <line class="budget" x1="${scale.left}" x2="${scale.right}" y1="${budgetY}" y2="${budgetY}" />
+    <text class="budget" x="${scale.right - BUDGET_LABEL_MARGIN}" y="${budgetY - BUDGET_LABEL_MARGIN}">
       ${svgBoth(`budget p99, ${budgetMs} ms`, `meta p99, ${budgetMs} ms`)}
     </text>
-    ${[...cells.values()].map(
-      (cell) =>
-        html`<circle
-          class="dot"
-          cx="${cell.x}"
-          cy="${cell.y}"
-          r="${round(Math.min(4, 1.7 + Math.log10(cell.count)))}"
-        />`,
-    )}
+    ${dots}
   </svg>`;
+}
+
+function convertLatencyToY(latencyMs: number): number {
+  const clampedMs = clamp(latencyMs, MIN_LATENCY_MS, MAX_LATENCY_MS);
+  const heightFraction = Math.log10(clampedMs) / Math.log10(MAX_LATENCY_MS);
+  return round(PLOT_BOTTOM - heightFraction * PLOT_HEIGHT);
+}
+
+/** Returns one dot for each cell that contains a write. Writes that never reached all nodes are left out. */
+function groupWritesIntoDots(timeline: Timeline, scale: Scale): readonly ChartPoint[] {
+  const dotsByCell = new Map<string, ChartPoint>();
+  for (const { ackedAt, tookMs } of timeline.writes) {
+    if (tookMs === null) continue;
+
+    const x = snapToCell(scale.x(ackedAt));
+    const y = snapToCell(convertLatencyToY(tookMs));
+    const cellKey = `${x} ${y}`;
+    const dot = dotsByCell.get(cellKey);
+    if (dot === undefined) dotsByCell.set(cellKey, { x, y, writeCount: 1 });
+    else dot.writeCount += 1;
+  }
+  return [...dotsByCell.values()];
+}
+
+function snapToCell(coordinate: number): number {
+  return Math.round(coordinate / CELL_SIZE) * CELL_SIZE;
+}
+
+function renderGridLine(latencyMs: number, scale: Scale): Markup {
+  const y = convertLatencyToY(latencyMs);
+  const label = latencyMs < 1_000 ? `${latencyMs} ms` : `${latencyMs / 1_000} s`;
+  return html`<line x1="${scale.left}" x2="${scale.right}" y1="${y}" y2="${y}" /><text
+      class="name"
+      x="${scale.left - LATENCY_LABEL_MARGIN}"
+      y="${y + LATENCY_LABEL_BASELINE_SHIFT}"
+      >${label}</text
+    >`;
+}
+
+/** Shades the period in which a fault was active. */
+function renderFaultBand(band: Band, scale: Scale): Markup {
+  return html`<g class="band"
+    ><rect
+      x="${scale.x(band.from)}"
+      y="${PLOT_TOP}"
+      width="${computeBandWidth(band, scale)}"
+      height="${PLOT_HEIGHT}"
+  /></g>`;
+}
+
+/** Renders a dot whose radius grows with the logarithm of the number of its writes. */
+function renderDot({ x, y, writeCount }: ChartPoint): Markup {
+  const radius = round(Math.min(MAX_DOT_RADIUS, MIN_DOT_RADIUS + Math.log10(writeCount)));
+  return html`<circle class="dot" cx="${x}" cy="${y}" r="${radius}" />`;
 }

@@ -1,8 +1,10 @@
 /**
- * HTML that is safe against injection. The template escapes everything put into it except other markup. All names,
- * values and errors of a run pass through here.
+ * Provides the template tag `html`, with which the reports build HTML that is safe against injection. The tag escapes
+ * every interpolated value, except values that are already `Markup`. All names, values and error messages of a run are
+ * inserted through this tag.
  */
 
+/** A piece of trusted HTML, which the tag `html` inserts without escaping it. */
 export class Markup {
   readonly text: string;
 
@@ -15,24 +17,24 @@ export class Markup {
   }
 }
 
-type Hole = string | number | null | Markup | readonly Hole[];
+type TemplateValue = string | number | null | Markup | readonly TemplateValue[];
 
-/** Escapes its parameters. Null becomes nothing, and a list its items. */
-export function html(pieces: TemplateStringsArray, ...holes: readonly Hole[]): Markup {
-  return new Markup(
-    pieces.map((piece, i) => piece + (i < holes.length ? render(holes[i] ?? null) : '')).join(''),
-  );
+/** A template tag that escapes the interpolated values. Null renders as nothing, and an array as its joined items. */
+export function html(literalParts: TemplateStringsArray, ...values: readonly TemplateValue[]): Markup {
+  // Each literal part is followed by one value, except for the last part.
+  const renderedParts = literalParts.map((literal, index) => literal + renderValue(values[index] ?? null));
+  return new Markup(renderedParts.join(''));
 }
 
-function render(hole: Hole): string {
-  if (hole === null) return '';
-  if (hole instanceof Markup) return hole.text;
-  if (typeof hole === 'number') return String(hole);
-  if (typeof hole === 'string') return escape(hole);
-  return hole.map(render).join('');
+function renderValue(value: TemplateValue): string {
+  if (value === null) return '';
+  if (value instanceof Markup) return value.text;
+  if (typeof value === 'number') return String(value);
+  if (typeof value === 'string') return escapeHtml(value);
+  return value.map(renderValue).join('');
 }
 
-const ENTITIES: Readonly<Record<string, string>> = {
+const HTML_ENTITIES: Readonly<Record<string, string>> = {
   '&': '&amp;',
   '<': '&lt;',
   '>': '&gt;',
@@ -40,10 +42,13 @@ const ENTITIES: Readonly<Record<string, string>> = {
   "'": '&#39;',
 };
 
-/** Also replaces control characters and those that change the direction of text. */
-function escape(text: string): string {
+/** Matches all control characters except tab and line feed, and the characters that change the direction of text. */
+const UNSAFE_CHARACTERS = /[^\P{Cc}\t\n]|[\u202a-\u202e\u2066-\u2069]/gu;
+
+/** Escapes the special characters of HTML, and replaces unsafe characters with the Unicode replacement character. */
+function escapeHtml(text: string): string {
   return text
     .toWellFormed()
-    .replaceAll(/[^\P{Cc}\t\n]|[\u202a-\u202e\u2066-\u2069]/gu, '\ufffd')
-    .replaceAll(/[&<>"']/g, (character) => ENTITIES[character] ?? '');
+    .replaceAll(UNSAFE_CHARACTERS, '\ufffd')
+    .replaceAll(/[&<>"']/g, (character) => HTML_ENTITIES[character] ?? '');
 }

@@ -1,4 +1,8 @@
-/** report.html: the verdict of one run, then its timeline, then every measurement, claim and proof. */
+/**
+ * Renders report.html for a single run. The page shows the verdict and the key figures first, then the diagnosis and
+ * the charts, and finally tables of all measured times, all checked claims, and the evidence that the faults took
+ * effect.
+ */
 
 import type { EvidenceFile, Results, TargetTexts } from '../../core/run/results.ts';
 import { quantile } from '../../core/util/quantile.ts';
@@ -9,7 +13,7 @@ import { renderLatencies } from './latencies.ts';
 import { renderLanes } from './lanes.ts';
 import { html } from './markup.ts';
 import type { Markup } from './markup.ts';
-import { LANGUAGES, renderPage } from './page.ts';
+import { formatStartTime, LANGUAGES, renderPage } from './page.ts';
 import { renderChecks, renderEvidence, renderMeasurements } from './tables.ts';
 import { both, milliseconds, said, VERDICT_SENTENCES, VERDICT_WORDS, BACKEND_WORDS } from './bilingual.ts';
 
@@ -17,99 +21,158 @@ export interface ReportOf {
   readonly results: Results;
   readonly evidence: EvidenceFile;
   readonly timeline: Timeline;
+  /** The title, descriptions and translations that the system under test supplies for its reports. */
   readonly target?: TargetTexts;
 }
+
+/** The maximum number of reasons that are listed next to the verdict. */
+const MAX_SHOWN_REASONS = 12;
 
 export function renderReport(report: ReportOf): string {
   const { results, evidence, timeline, target = {} } = report;
   const { translations = {} } = target;
   const { diagnosis, chapters = [] } = results;
-  const errors = (diagnosis?.nodes ?? []).flatMap(({ node, firstError }) =>
-    firstError === null ? [] : { node, at: firstError.at, label: `${node}: ${firstError.text}` },
-  );
-  const marks = [...timeline.marks, ...errors].toSorted((a, b) => a.at - b.at);
-  const pictures = html`${diagnosis === undefined ? null : renderDiagnosis(diagnosis)}
-  ${renderLanes({ ...timeline, marks }, chapters, translations)} ${latencies(timeline)}`;
+
+  const header = renderHeader(results, target);
+  const verdict = renderVerdict(results);
+  const keyFigures = renderKeyFigures(report);
+
+  const diagnosisSection = diagnosis === undefined ? null : renderDiagnosis(diagnosis);
+  const timelineSection = renderLanes(addErrorMarks(timeline, results), chapters, translations);
+  const charts = html`${diagnosisSection} ${timelineSection} ${renderLatencySection(timeline)}`;
+
   return renderPage(
     `${results.scenario}: ${results.verdict}`,
-    html`${head(results, target)}${verdict(results)}${figures(report)}${pictures}
+    html`${header}${verdict}${keyFigures}${charts}
     ${renderMeasurements(results, target)}${renderChecks(results, timeline, translations)}
-    ${renderEvidence(evidence.proofs)}${renderEnvironment(results)}${guide()}`,
+    ${renderEvidence(evidence.proofs)}${renderEnvironment(results)}${renderFooter()}`,
   );
 }
 
-function head(results: Results, { title, translations = {} }: TargetTexts): Markup {
-  const { scenario, says, backend, nodes, seed, rounds, startedAt, runId } = results;
+/** Returns a copy of the timeline that also marks the first error that each node has logged since the first fault. */
+function addErrorMarks(timeline: Timeline, { diagnosis }: Results): Timeline {
+  const marks = [...timeline.marks];
+  for (const { node, firstError } of diagnosis?.nodes ?? []) {
+    if (firstError !== null) marks.push({ node, at: firstError.at, label: `${node}: ${firstError.text}` });
+  }
+  return { ...timeline, marks: marks.toSorted((first, second) => first.at - second.at) };
+}
+
+function renderHeader(results: Results, target: TargetTexts): Markup {
+  const { title, translations = {} } = target;
+  const { scenario, says: description, backend, nodes, seed, rounds, startedAt, runId } = results;
+  const roundCount = rounds > 1 ? html` · ${rounds} ${both('rounds', 'rodadas')}` : null;
+
   return html`<header class="top">
     <div>
       <div class="brand">
         ${title ?? results.target} · ${both('resilience report', 'relatório de resiliência')}
       </div>
       <h1>${scenario}</h1>
-      <p class="soft">${said(says, translations)}</p>
+      <p class="soft">${said(description, translations)}</p>
       <p class="soft">
         ${nodes.length} ${BACKEND_WORDS[backend]} · ${both('seed', 'semente')}
-        <code>${seed}</code>${rounds > 1 ? html` · ${rounds} ${both('rounds', 'rodadas')}` : null} ·
-        ${startedAt.slice(0, 19).replace('T', ' ')} UTC · ${both('run', 'execução')} <code>${runId}</code>
+        <code>${seed}</code>${roundCount} · ${formatStartTime(startedAt)} UTC · ${both('run', 'execução')}
+        <code>${runId}</code>
       </p>
     </div>
     ${LANGUAGES}
   </header>`;
 }
 
-/** Violations are listed with their claims further down; here are only the other reasons. */
-function verdict({ verdict: word, reasons: all, checks }: Results): Markup {
-  const told = new Set(checks.flatMap(({ violations }) => violations.map(({ what }) => what)));
-  const reasons = all.filter((reason) => !told.has(reason));
-  return html`<div class="verdict v-${word}">
-    <strong>${VERDICT_WORDS[word]}</strong>
-    <div>
-      ${VERDICT_SENTENCES[word]}${
-        reasons.length === 0
-          ? null
-          : html`<ul>
-              ${reasons.slice(0, 12).map((reason) => html`<li>${reason}</li>`)}
-            </ul>`
-      }
-    </div>
+/** Renders the verdict with its reasons. Violations of claims are left out, because the table of claims lists them. */
+function renderVerdict({ verdict, reasons, checks }: Results): Markup {
+  const violations = checks.flatMap((check) => check.violations);
+  const violationTexts = new Set(violations.map((violation) => violation.what));
+  const otherReasons = reasons.filter((reason) => !violationTexts.has(reason));
+
+  const reasonItems = otherReasons.slice(0, MAX_SHOWN_REASONS).map((reason) => html`<li>${reason}</li>`);
+  const reasonList = html`<ul>
+    ${reasonItems}
+  </ul>`;
+
+  return html`<div class="verdict v-${verdict}">
+    <strong>${VERDICT_WORDS[verdict]}</strong>
+    <div>${VERDICT_SENTENCES[verdict]}${otherReasons.length === 0 ? null : reasonList}</div>
   </div>`;
 }
 
-function figures({ results, evidence: { proofs }, timeline }: ReportOf): Markup {
-  const times = timeline.writes.flatMap(({ tookMs }) => (tookMs === null ? [] : [tookMs]));
-  const timeOf = (share: number): string => milliseconds(times.length === 0 ? null : quantile(times, share));
-  const claims = results.checks.map(({ verdict: one }) => one === 'pass');
-  const proven = proofs.flatMap(({ evidence: { checks } }) => checks.map(({ holds }) => holds));
-  const share = (all: readonly boolean[]): string => `${all.filter(Boolean).length} / ${all.length}`;
-  const figure = (label: Markup, value: string): Markup =>
-    html`<div>
-      <dt>${label}</dt>
-      <dd>${value}</dd>
-    </div>`;
-  const lost = results.checks.find(({ checker }) => checker === 'no-lost-writes');
-  const spread = [
-    figure(both('readable everywhere, median', 'legível em todos, mediana'), timeOf(0.5)),
-    figure(both('readable everywhere, p99', 'legível em todos, p99'), timeOf(0.99)),
-  ];
+/** Renders the row of large numbers below the verdict. */
+function renderKeyFigures({ results, evidence, timeline }: ReportOf): Markup {
+  const lostWritesCheck = results.checks.find(({ checker }) => checker === 'no-lost-writes');
+  const lostWritesFigure =
+    lostWritesCheck === undefined
+      ? null
+      : renderFigure(both('writes lost', 'escritas perdidas'), formatLostWriteCount(lostWritesCheck));
+
+  const passedClaims = results.checks.filter((check) => check.verdict === 'pass');
+  const claimRatio = formatRatio(passedClaims.length, results.checks.length);
+
+  const faultChecks = evidence.proofs.flatMap((proof) => proof.evidence.checks);
+  const passedFaultChecks = faultChecks.filter((check) => check.holds);
+  const faultCheckRatio = formatRatio(passedFaultChecks.length, faultChecks.length);
+
   return html`<dl class="figures">
-    ${figure(both('calls that succeeded', 'chamadas bem-sucedidas'), String(results.calls.ok))}
-    ${lost === undefined ? null : figure(both('writes lost', 'escritas perdidas'), lostOf(lost))}
-    ${timeline.budgetMs === null ? null : spread}
-    ${figure(both('claims that held', 'afirmações confirmadas'), share(claims))}
-    ${figure(both('fault checks that held', 'verificações das falhas'), share(proven))}
-    ${figure(both('run time', 'duração'), `${(results.tookMs / 1000).toFixed(1)} s`)}
+    ${renderFigure(both('calls that succeeded', 'chamadas bem-sucedidas'), String(results.calls.ok))}
+    ${lostWritesFigure} ${renderLatencyFigures(timeline)}
+    ${renderFigure(both('claims that held', 'afirmações confirmadas'), claimRatio)}
+    ${renderFigure(both('fault checks that held', 'verificações das falhas'), faultCheckRatio)}
+    ${renderFigure(both('run time', 'duração'), `${(results.tookMs / 1000).toFixed(1)} s`)}
   </dl>`;
 }
 
-/** `?` where the checker came to no verdict. */
-function lostOf(check: Results['checks'][number]): string {
-  const lost = check.numbers?.['lost'];
-  return check.verdict === 'unknown' || lost === undefined ? '?' : String(lost);
+/** Renders how long writes took to become readable on all nodes. Returns null if the run has not measured that. */
+function renderLatencyFigures(timeline: Timeline): readonly Markup[] | null {
+  const isLatencyMeasured = timeline.budgetMs !== null;
+  if (!isLatencyMeasured) return null;
+
+  const latenciesMs = timeline.writes.map((write) => write.tookMs).filter((tookMs) => tookMs !== null);
+  const formatQuantile = (fraction: number): string =>
+    milliseconds(latenciesMs.length === 0 ? null : quantile(latenciesMs, fraction));
+  return [
+    renderFigure(both('readable everywhere, median', 'legível em todos, mediana'), formatQuantile(0.5)),
+    renderFigure(both('readable everywhere, p99', 'legível em todos, p99'), formatQuantile(0.99)),
+  ];
 }
 
-function latencies(timeline: Timeline): Markup | null {
+function renderFigure(label: Markup, value: string): Markup {
+  return html`<div>
+    <dt>${label}</dt>
+    <dd>${value}</dd>
+  </div>`;
+}
+
+function formatRatio(passedCount: number, totalCount: number): string {
+  return `${passedCount} / ${totalCount}`;
+}
+
+/** Returns the number of lost writes, or a question mark if the checker could not determine that number. */
+function formatLostWriteCount(check: Results['checks'][number]): string {
+  const lostCount = check.numbers?.['lost'];
+  const isUnknown = check.verdict === 'unknown' || lostCount === undefined;
+  return isUnknown ? '?' : String(lostCount);
+}
+
+/** Renders the chart of write latencies with its explanation. Returns null if the run has not measured them. */
+function renderLatencySection(timeline: Timeline): Markup | null {
   if (timeline.budgetMs === null) return null;
-  const unseen = timeline.writes.filter(({ tookMs }) => tookMs === null).length;
+
+  const unseenCount = timeline.writes.filter(({ tookMs }) => tookMs === null).length;
+  const englishWarning =
+    unseenCount === 0
+      ? ''
+      : ` ${unseenCount} writes were not seen on all nodes in time; the claims below say whether any is lost.`;
+  const portugueseWarning =
+    unseenCount === 0
+      ? ''
+      : ` ${unseenCount} escritas não chegaram a todos os nós a tempo; as afirmações abaixo dizem se alguma se perdeu.`;
+
+  const englishNote =
+    'Each dot is one write or more. The budget applies to an undisturbed cluster; a fault may cost more.';
+  const portugueseNote =
+    'Cada ponto é uma ou mais escritas. A meta vale para um cluster sem falhas; uma falha pode custar mais.';
+  const explanation = both(englishNote + englishWarning, portugueseNote + portugueseWarning);
+
   return html`<section>
     <h2 id="latencies-title">
       ${both(
@@ -117,25 +180,12 @@ function latencies(timeline: Timeline): Markup | null {
         'Tempo da confirmação até ser legível em todos os nós',
       )}
     </h2>
-    <p class="note">
-      ${both(
-        `Each dot is one write or more. The budget applies to an undisturbed cluster; a fault may cost more.${
-          unseen > 0
-            ? ` ${unseen} writes were not seen on all nodes in time; the claims below say whether any is lost.`
-            : ''
-        }`,
-        `Cada ponto é uma ou mais escritas. A meta vale para um cluster sem falhas; uma falha pode custar mais.${
-          unseen > 0
-            ? ` ${unseen} escritas não chegaram a todos os nós a tempo; as afirmações abaixo dizem se alguma se perdeu.`
-            : ''
-        }`,
-      )}
-    </p>
+    <p class="note">${explanation}</p>
     <div class="wide">${renderLatencies(timeline, timeline.budgetMs)}</div>
   </section>`;
 }
 
-function guide(): Markup {
+function renderFooter(): Markup {
   return html`<footer>
     <p>
       ${both(

@@ -1,49 +1,86 @@
-/** Maps times to positions on a chart, and picks the times to label. */
+/**
+ * Maps the times of a run to x coordinates on the charts of an HTML report, and chooses and formats the labels of the
+ * time axis. Times are in ms, and coordinates are in SVG pixels.
+ */
 
+/** A linear mapping from a period of time to a range of x coordinates. */
 export interface Scale {
+  /** The time at the left edge. */
   readonly from: number;
+  /** The time at the right edge. */
   readonly to: number;
+  /** The x coordinate of the left edge. */
   readonly left: number;
+  /** The x coordinate of the right edge. */
   readonly right: number;
-  x(at: number): number;
-  /** the inverse */
+  /** Returns the x coordinate of a time. A time outside the period maps to the nearest edge. */
+  x(time: number): number;
+  /** Returns the time at an x coordinate. */
   at(x: number): number;
 }
 
+/** Creates a scale for the period between two times. The period is extended to at least 1 ms. */
 export function scaleOf(from: number, to: number, left: number, right: number): Scale {
-  const span = Math.max(1, to - from);
-  const clamp = (at: number): number => Math.min(Math.max(at, from), from + span);
+  const durationMs = Math.max(1, to - from);
+  const endTime = from + durationMs;
+  const width = right - left;
+
   return {
     from,
-    to: from + span,
+    to: endTime,
     left,
     right,
-    x: (at) => round(left + ((clamp(at) - from) / span) * (right - left)),
-    at: (x) => from + ((x - left) / (right - left)) * span,
+    x: (time) => {
+      const fraction = (clamp(time, from, endTime) - from) / durationMs;
+      return round(left + fraction * width);
+    },
+    at: (x) => {
+      const fraction = (x - left) / width;
+      return from + fraction * durationMs;
+    },
   };
 }
 
-const STEPS = [1, 2, 5, 10, 20, 30, 60, 120, 300, 600, 1_200, 1_800, 3_600, 7_200].map(
-  (seconds) => seconds * 1_000,
-);
-const TICKS_MAX = 16;
+/** The round intervals that may separate two ticks of the time axis. */
+const TICK_INTERVALS_SECONDS = [1, 2, 5, 10, 20, 30, 60, 120, 300, 600, 1_200, 1_800, 3_600, 7_200];
+const TICK_INTERVALS_MS = TICK_INTERVALS_SECONDS.map((seconds) => seconds * 1_000);
 
-/** @returns round times within the scale, ms; at most seventeen */
-export function ticksOf({ from, to }: Scale): readonly number[] {
-  const step = STEPS.find((one) => (to - from) / one <= TICKS_MAX) ?? (to - from) / TICKS_MAX;
-  const first = Math.ceil(from / step);
-  const last = Math.floor(to / step);
-  return Array.from({ length: Math.max(0, last - first + 1) }, (_, i) => (first + i) * step);
+/** The time axis is divided into at most this many intervals, so it has at most 17 ticks. */
+const MAX_INTERVAL_COUNT = 16;
+
+/** Times of at least this many seconds are shown as minutes and seconds. */
+const MINUTES_THRESHOLD_SECONDS = 120;
+
+/** Returns the times within the scale at which the time axis has a tick. They are multiples of a round interval. */
+export function ticksOf(scale: Scale): readonly number[] {
+  const durationMs = scale.to - scale.from;
+  const roundIntervalMs = TICK_INTERVALS_MS.find(
+    (candidateMs) => durationMs / candidateMs <= MAX_INTERVAL_COUNT,
+  );
+  const intervalMs = roundIntervalMs ?? durationMs / MAX_INTERVAL_COUNT;
+
+  const firstMultiple = Math.ceil(scale.from / intervalMs);
+  const lastMultiple = Math.floor(scale.to / intervalMs);
+  const tickCount = Math.max(0, lastMultiple - firstMultiple + 1);
+  return Array.from({ length: tickCount }, (_element, index) => (firstMultiple + index) * intervalMs);
 }
 
-/** To a tenth of a pixel, which keeps reports small. */
-export function round(x: number): number {
-  return Math.round(x * 10) / 10;
+/** Rounds a coordinate to a tenth of a pixel, which keeps the report's file small. */
+export function round(coordinate: number): number {
+  return Math.round(coordinate * 10) / 10;
 }
 
-/** @returns '12 s', '2:05' */
-export function clockOf(ms: number): string {
-  const seconds = Math.round(ms / 1000);
-  if (Math.abs(seconds) < 120) return `${seconds} s`;
-  return `${Math.floor(seconds / 60)}:${String(seconds % 60).padStart(2, '0')}`;
+/** Limits a value to the range from `min` to `max`. */
+export function clamp(value: number, min: number, max: number): number {
+  return Math.min(Math.max(value, min), max);
+}
+
+/** Formats a time since the start of the run, for example as `12 s` or, from two minutes on, as `2:05`. */
+export function clockOf(elapsedMs: number): string {
+  const totalSeconds = Math.round(elapsedMs / 1000);
+  if (Math.abs(totalSeconds) < MINUTES_THRESHOLD_SECONDS) return `${totalSeconds} s`;
+
+  const minutes = Math.floor(totalSeconds / 60);
+  const paddedSeconds = String(totalSeconds % 60).padStart(2, '0');
+  return `${minutes}:${paddedSeconds}`;
 }

@@ -1,4 +1,16 @@
-/** The style of a report, for light and dark screens and for paper. */
+/**
+ * The style sheet that is embedded in every HTML report. It supports light screens, dark screens and printing.
+ *
+ * Some class names have a one-letter prefix:
+ *
+ * - `v-` selects the colour of a verdict, as in `v-pass`.
+ * - `t-` selects the tone of a text, which is `t-good`, `t-bad` or `t-unsure`.
+ * - `c-` selects the colour of a state on the timeline and in its legend, as in `c-green`.
+ * - `k-` marks a key in the legend. `k-band` is the sample of the shaded band that shows a fault.
+ *
+ * The rule for `html[data-lang]` hides the language that the reader has not selected. The class `jump` marks a button
+ * that shows a moment on the timeline, and `hit` marks a node or a connection that a fault has affected.
+ */
 export const STYLE = `
 :root{color-scheme:light dark;--ink:#16202b;--soft:#5a6875;--faint:#8794a1;--line:#dde3e9;--ground:#f6f8fa;
 --card:#fff;

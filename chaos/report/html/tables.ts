@@ -1,6 +1,8 @@
-/** The tables of a report: measurements, claims, and the evidence of the faults. */
+/**
+ * Renders the three tables in a run's HTML report: the measured times, the results of the checked claims, and the
+ * evidence that each fault took effect and was healed.
+ */
 import type { Violation } from '../../core/checker.ts';
-
 import type { Proof, Results, TargetTexts } from '../../core/run/results.ts';
 import type { Timeline } from '../timeline.ts';
 import type { Translations } from '../translation.ts';
@@ -8,24 +10,35 @@ import { html } from './markup.ts';
 import type { Markup } from './markup.ts';
 import { both, CHECK_WORDS, milliseconds, said } from './bilingual.ts';
 
-/** Longer tables are cut; results.json has all rows. */
-const ROWS_MAX = 400;
+/** The maximum number of measurements, and of proofs, that a table shows. The run's JSON files contain all of them. */
+const MAX_SHOWN_ENTRIES = 400;
 
-export function renderMeasurements(
-  results: Results,
-  { budgetsDescription, translations = {} }: TargetTexts,
-): Markup | null {
-  const { measurements: all, rounds } = results;
-  if (all.length === 0) return null;
-  const shown = all.slice(0, ROWS_MAX);
+/** Renders each measured time next to its budget (its time limit). Returns null if the run has measured nothing. */
+export function renderMeasurements(results: Results, target: TargetTexts): Markup | null {
+  const { measurements, rounds } = results;
+  if (measurements.length === 0) return null;
+
+  const { budgetsDescription, translations = {} } = target;
+  const budgetsNote =
+    budgetsDescription === undefined
+      ? null
+      : html`<p class="note">${said(budgetsDescription, translations)}</p>`;
+
+  const hasRoundColumn = rounds > 1;
+  const shownMeasurements = measurements.slice(0, MAX_SHOWN_ENTRIES);
+  const rows = shownMeasurements.map((measurement) =>
+    renderMeasurementRow(measurement, hasRoundColumn, translations),
+  );
+  const omittedCount = measurements.length - shownMeasurements.length;
+
   return html`<section class="long">
     <h2>${both('Measured times and budgets', 'Tempos medidos e metas')}</h2>
-    ${budgetsDescription === undefined ? null : html`<p class="note">${said(budgetsDescription, translations)}</p>`}
+    ${budgetsNote}
     <div class="wide">
       <table>
         <thead>
           <tr>
-            ${rounds > 1 ? html`<th>${both('round', 'rodada')}</th>` : null}
+            ${hasRoundColumn ? html`<th>${both('round', 'rodada')}</th>` : null}
             <th>${both('measured', 'medido')}</th>
             <th class="number">${both('took', 'levou')}</th>
             <th class="number">${both('budget', 'meta')}</th>
@@ -34,54 +47,68 @@ export function renderMeasurements(
           </tr>
         </thead>
         <tbody>
-          ${shown.map(
-            ({ what, ms, budgetMs, round }) =>
-              html`<tr>
-                ${rounds > 1 ? html`<td>${round}</td>` : null}
-                <td>${said(what, translations)}</td>
-                <td class="number">${milliseconds(ms)}</td>
-                <td class="number">${budgetMs === null ? null : `≤ ${milliseconds(budgetMs)}`}</td>
-                <td class="bar">${meter(ms, budgetMs)}</td>
-                <td>${kept(ms, budgetMs)}</td>
-              </tr>`,
-          )}
+          ${rows}
         </tbody>
       </table>
     </div>
-    ${all.length > shown.length ? more(all.length - shown.length) : null}
+    ${omittedCount > 0 ? renderOmittedNote(omittedCount) : null}
   </section>`;
 }
 
-function more(count: number): Markup {
+function renderMeasurementRow(
+  measurement: Results['measurements'][number],
+  hasRoundColumn: boolean,
+  translations: Translations,
+): Markup {
+  const { what: description, ms: durationMs, budgetMs, round } = measurement;
+  return html`<tr>
+    ${hasRoundColumn ? html`<td>${round}</td>` : null}
+    <td>${said(description, translations)}</td>
+    <td class="number">${milliseconds(durationMs)}</td>
+    <td class="number">${budgetMs === null ? null : `≤ ${milliseconds(budgetMs)}`}</td>
+    <td class="bar">${renderBudgetBar(durationMs, budgetMs)}</td>
+    <td>${renderBudgetStatus(durationMs, budgetMs)}</td>
+  </tr>`;
+}
+
+function renderOmittedNote(count: number): Markup {
   return html`<p class="note">
     ${both(`${count} more are in results.json.`, `Mais ${count} estão em results.json.`)}
   </p>`;
 }
 
-function meter(ms: number | null, budgetMs: number | null): Markup | null {
+/** Renders a bar that shows how much of its budget a duration has used. Returns null if there is no budget. */
+function renderBudgetBar(durationMs: number | null, budgetMs: number | null): Markup | null {
   if (budgetMs === null) return null;
-  const share = Math.min(100, Math.round(((ms ?? Infinity) / budgetMs) * 100));
-  return html`<div class="meter ${isKept(ms, budgetMs) ? '' : 'over'}"><i style="width:${share}%"></i></div>`;
+
+  const usedFraction = (durationMs ?? Infinity) / budgetMs;
+  const widthPercent = Math.min(100, Math.round(usedFraction * 100));
+  const statusClass = isWithinBudget(durationMs, budgetMs) ? '' : 'over';
+  return html`<div class="meter ${statusClass}"><i style="width:${widthPercent}%"></i></div>`;
 }
 
-function kept(ms: number | null, budgetMs: number | null): Markup | null {
+function renderBudgetStatus(durationMs: number | null, budgetMs: number | null): Markup | null {
   if (budgetMs === null) return null;
-  return isKept(ms, budgetMs)
+  return isWithinBudget(durationMs, budgetMs)
     ? html`<span class="tag t-good">${both('met', 'cumprida')}</span>`
     : html`<span class="tag t-bad">${both('over', 'excedida')}</span>`;
 }
 
-function isKept(ms: number | null, budgetMs: number): boolean {
-  return ms !== null && ms <= budgetMs;
+/** A null duration means that the awaited event never happened, which exceeds any budget. */
+function isWithinBudget(durationMs: number | null, budgetMs: number): boolean {
+  return durationMs !== null && durationMs <= budgetMs;
 }
 
-const TONES = { pass: 't-good', fail: 't-bad', unknown: 't-unsure' } as const;
+const CSS_CLASS_BY_VERDICT = { pass: 't-good', fail: 't-bad', unknown: 't-unsure' } as const;
 
-export function renderChecks(
-  { checks: all, exceptions = [] }: Results,
-  timeline: Timeline,
-  translations: Translations,
-): Markup {
+/** Renders the result of each checked claim, followed by the checkers that the scenario has switched off. */
+export function renderChecks(results: Results, timeline: Timeline, translations: Translations): Markup {
+  const checkRows = results.checks.map((check) => renderCheckRow(check, timeline, translations));
+  const disabledCheckers = results.exceptions ?? [];
+  const disabledCheckerRows = disabledCheckers.map(({ checker, reason }) =>
+    renderDisabledCheckerRow(checker, reason),
+  );
+
   return html`<section class="long">
     <h2>${both('Claims', 'Afirmações')}</h2>
     <p class="note">
@@ -100,77 +127,67 @@ export function renderChecks(
           </tr>
         </thead>
         <tbody>
-          ${all.map(
-            ({ claim, verdict: word, detail, violations, numbers = {} }) =>
-              html`<tr>
-                <td>${said(claim, translations)}</td>
-                <td><span class="tag ${TONES[word]}">${CHECK_WORDS[word]}</span></td>
-                <td>
-                  ${detail}${counted(numbers)}${
-                    violations.length === 0
-                      ? null
-                      : html`<ul class="violations">
-                          ${violations.map((one) => violation(one, timeline))}
-                        </ul>`
-                  }
-                </td>
-              </tr>`,
-          )}
-          ${exceptions.map(
-            ({ checker, reason }) =>
-              html`<tr>
-                <td>${checker}</td>
-                <td><span class="tag ${TONES.unknown}">${both('not checked', 'não verificada')}</span></td>
-                <td>${reason}</td>
-              </tr>`,
-          )}
+          ${checkRows} ${disabledCheckerRows}
         </tbody>
       </table>
     </div>
   </section>`;
 }
 
-/** The names end in the unit. */
-function counted(numbers: Readonly<Record<string, number>>): Markup | null {
-  const all = Object.entries(numbers);
-  if (all.length === 0) return null;
-  return html`<div class="numbers">
-    ${all.map(([name, value]) => `${name} ${Math.round(value * 10) / 10}`).join(' · ')}
-  </div>`;
+function renderCheckRow(
+  check: Results['checks'][number],
+  timeline: Timeline,
+  translations: Translations,
+): Markup {
+  const { claim, verdict, detail, violations, numbers = {} } = check;
+  const violationList = html`<ul class="violations">
+    ${violations.map((violation) => renderViolation(violation, timeline))}
+  </ul>`;
+
+  return html`<tr>
+    <td>${said(claim, translations)}</td>
+    <td><span class="tag ${CSS_CLASS_BY_VERDICT[verdict]}">${CHECK_WORDS[verdict]}</span></td>
+    <td>${detail}${renderStatistics(numbers)}${violations.length === 0 ? null : violationList}</td>
+  </tr>`;
 }
 
-function violation({ what, at: seenAt }: Violation, timeline: Timeline): Markup {
-  // A lost write is detected at the end of the run, so jump to the time when it was made.
-  const words = new Set(what.split(/[,:]? /));
-  const at = timeline.writes.find(({ key }) => words.has(key))?.ackedAt ?? seenAt;
-  if (at === null) return html`<li>${what}</li>`;
-  return html`<li><button type="button" class="jump" data-at="${Math.round(at)}">${what}</button></li>`;
+function renderDisabledCheckerRow(checker: string, reason: string): Markup {
+  return html`<tr>
+    <td>${checker}</td>
+    <td><span class="tag ${CSS_CLASS_BY_VERDICT.unknown}">${both('not checked', 'não verificada')}</span></td>
+    <td>${reason}</td>
+  </tr>`;
 }
 
+/** Renders the statistics of a checker, rounded to one decimal. The name of each value already ends in its unit. */
+function renderStatistics(valuesByName: Readonly<Record<string, number>>): Markup | null {
+  const texts = Object.entries(valuesByName).map(([name, value]) => `${name} ${Math.round(value * 10) / 10}`);
+  if (texts.length === 0) return null;
+
+  return html`<div class="numbers">${texts.join(' · ')}</div>`;
+}
+
+/** Renders a violation of a claim. If its time is known, it is a button that shows that time on the timeline. */
+function renderViolation(violation: Violation, timeline: Timeline): Markup {
+  const { what: description, at: detectedAt } = violation;
+
+  // A lost write is detected only at the end of the run, when the time of the write itself is more useful. So if the
+  // description contains the key of a write, the button shows the time at which that write was acknowledged.
+  const words = new Set(description.split(/[,:]? /));
+  const mentionedWrite = timeline.writes.find(({ key }) => words.has(key));
+  const time = mentionedWrite?.ackedAt ?? detectedAt;
+
+  if (time === null) return html`<li>${description}</li>`;
+  return html`<li>
+    <button type="button" class="jump" data-at="${Math.round(time)}">${description}</button>
+  </li>`;
+}
+
+/** Renders the proofs that each fault took effect and was healed. Returns null if the run has no proofs. */
 export function renderEvidence(proofs: readonly Proof[]): Markup | null {
   if (proofs.length === 0) return null;
-  const rows = proofs
-    .slice(0, ROWS_MAX)
-    .flatMap(({ what, at, evidence: { checks: all, dropped, droppedBytes } }) => [
-      html`<tr>
-        <td rowspan="${all.length + 1}">
-          <button type="button" class="jump plain" data-at="${Math.round(at)}">${what}</button>
-        </td>
-        <td>${dropped > 0 ? `${dropped} packets or chunks dropped (${droppedBytes} bytes)` : null}</td>
-        <td></td>
-      </tr>`,
-      ...all.map(
-        ({ claim, holds }) =>
-          html`<tr>
-            <td>${claim}</td>
-            <td>
-              <span class="tag ${holds ? 't-good' : 't-unsure'}"
-                >${holds ? both('yes', 'sim') : both('no', 'não')}</span
-              >
-            </td>
-          </tr>`,
-      ),
-    ]);
+
+  const rows = proofs.slice(0, MAX_SHOWN_ENTRIES).flatMap(renderProofRows);
   return html`<section class="long">
     <h2>${both('Evidence of the faults', 'Evidências das falhas')}</h2>
     <p class="note">
@@ -194,4 +211,31 @@ export function renderEvidence(proofs: readonly Proof[]): Markup | null {
       </table>
     </div>
   </section>`;
+}
+
+/** Renders a first row that names the fault, followed by one row for each check of the proof. */
+function renderProofRows(proof: Proof): readonly Markup[] {
+  const { checks, dropped: droppedCount, droppedBytes } = proof.evidence;
+  const droppedText =
+    droppedCount > 0 ? `${droppedCount} packets or chunks dropped (${droppedBytes} bytes)` : null;
+
+  const firstRow = html`<tr>
+    <td rowspan="${checks.length + 1}">
+      <button type="button" class="jump plain" data-at="${Math.round(proof.at)}">${proof.what}</button>
+    </td>
+    <td>${droppedText}</td>
+    <td></td>
+  </tr>`;
+  return [firstRow, ...checks.map(renderProofCheckRow)];
+}
+
+function renderProofCheckRow({ claim, holds: hasPassed }: Proof['evidence']['checks'][number]): Markup {
+  const cssClass = hasPassed ? 't-good' : 't-unsure';
+  const result = hasPassed ? both('yes', 'sim') : both('no', 'não');
+  return html`<tr>
+    <td>${claim}</td>
+    <td>
+      <span class="tag ${cssClass}">${result}</span>
+    </td>
+  </tr>`;
 }

@@ -1,90 +1,133 @@
-/** The operations that the clients of a target file write into a history, through its adapter or its steady probe. */
+/**
+ * Defines how the operations of the lab's built-in clients are stored in a history (the record of a run), and how
+ * checkers read them back. The clients (./clients.ts) reach the system under test through an adapter, which is a user's
+ * module with functions such as `read` and `write`. Without an adapter, they only send a health probe.
+ */
 import { z } from 'zod';
 import { defineCall } from '../../core/history/call.ts';
 import { defineNodeEvent } from '../../core/history/op.ts';
 import type { Call } from '../../core/history/call.ts';
 
-const text = z.string().max(1_000);
-const keys = z.array(text).readonly();
+const Text = z.string().max(1_000);
+const KeyList = z.array(Text).readonly();
 
-/** Every transfer of the bank takes from this account. */
+/** The bank account from which every transfer takes its money. */
 export const COMMON_ACCOUNT = 'bank';
-/** The reason of a failed swap that has observed another value than it expected. */
+/** The recorded error of a compare-and-swap that failed because the key did not have the expected value. */
 export const MISMATCH = 'mismatch';
 
 /**
- * `add` writes a key that nobody writes again. `insert` writes a key that one `update` may overwrite. `transfer` moves
- * one unit from the common account to `key`. `probe` asks a target without an adapter.
+ * The kinds of operation.
+ *
+ * - `read`, `write` and `cas` (compare-and-swap) act on a register, which is one of a few keys that all clients share.
+ * - `add` writes a new key that is never written again.
+ * - `insert` writes a new key that one `update` may later overwrite.
+ * - `transfer` moves one unit from the common account to the account `key`, and `balances` reads all accounts.
+ * - `probe` checks the health of a system that has no adapter.
  */
-const KINDS = ['read', 'write', 'cas', 'add', 'insert', 'update', 'transfer', 'balances', 'probe'] as const;
+const OPERATION_KINDS = [
+  'read',
+  'write',
+  'cas',
+  'add',
+  'insert',
+  'update',
+  'transfer',
+  'balances',
+  'probe',
+] as const;
 
-/** `value`: what it writes. `from`: what a swap expects */
-const input = z.strictObject({ key: text, value: text.nullable(), from: text.optional() });
-const output = z.strictObject({
-  /** as read; null: the key had none. Of a probe over HTTP: the class of its status, like `2xx` */
-  value: text.nullable().optional(),
-  /** by account */
-  balances: z.record(text, z.number()).optional(),
+const CallInput = z.strictObject({
+  key: Text,
+  /** The value to write, or null if the operation writes no value. */
+  value: Text.nullable(),
+  /** The value that a compare-and-swap expects. */
+  from: Text.optional(),
 });
-const CALLS = KINDS.map((kind) => [kind, defineCall(`adapter.${kind}`, { input, output })] as const);
-
-/** What a node showed in the end. A new key is in neither list if the node gave no answer for it. */
-const Shown = z.strictObject({
-  shown: keys,
-  /** without the value that was written */
-  missing: keys,
-  /** the missing keys that have another value, each with a hash of that value */
-  wrong: z.record(text, text).optional(),
-  /** the keys that are overwritten; null: it gave no answer for one of them */
-  registers: z.record(text, text.nullable()).nullable(),
+const CallOutput = z.strictObject({
+  /**
+   * The value that was read, or null if the key had no value. For an HTTP probe, it is the class of the response's
+   * status, such as `2xx`.
+   */
+  value: Text.nullable().optional(),
+  /** The balance of each account. */
+  balances: z.record(Text, z.number()).optional(),
 });
-export const READBACK = defineNodeEvent('adapter', 'readback', Shown);
-export type Readback = z.infer<typeof Shown> & { readonly node: string; readonly at: number };
+const CALL_TYPES = OPERATION_KINDS.map((kind) => ({
+  kind,
+  callType: defineCall(`adapter.${kind}`, { input: CallInput, output: CallOutput }),
+}));
 
-/** A call of an adapter, with its two values in one. */
+/**
+ * The data that one node returned at the end of a run. `shown` and `missing` cover the keys of all `add` and `update`
+ * operations. A key is in neither list if the node did not respond to its read.
+ */
+const ReadbackData = z.strictObject({
+  /** The keys that have the value that was written. */
+  shown: KeyList,
+  /** The keys that have no value, or another value than the one that was written. */
+  missing: KeyList,
+  /** For each key in `missing` that has another value, a hash of that value. */
+  wrong: z.record(Text, Text).optional(),
+  /** The value of each register. The whole field is null if the read of any register failed. */
+  registers: z.record(Text, Text.nullable()).nullable(),
+});
+export const READBACK = defineNodeEvent('adapter', 'readback', ReadbackData);
+/** The final data of one node, with the node's name and the time of the read. */
+export type Readback = z.infer<typeof ReadbackData> & { readonly node: string; readonly at: number };
+
+/** A call of a built-in client, with its input and its output merged into one object. */
 export interface Operation {
-  readonly f: (typeof KINDS)[number];
+  /** The kind of operation. The name `f`, for "function", comes from Jepsen's history format. */
+  readonly f: (typeof OPERATION_KINDS)[number];
   readonly node: string;
   readonly key: string;
-  /** written or read */
+  /** The value that was written or read, or null if there is none. */
   readonly value: string | null;
+  /** The value that a compare-and-swap expected. */
   readonly from?: string | undefined;
-  /** see `MISMATCH` */
+  /** Set if a compare-and-swap failed because the key did not have the expected value. */
   readonly isMismatch?: true | undefined;
   readonly balances?: Readonly<Record<string, number>> | undefined;
   readonly invokedAt: number;
   readonly endedAt: number;
-  /** `fail`: certainly not done. `info`: nobody knows */
+  /** `fail` means that the operation certainly had no effect. `info` means that its effect is unknown. */
   readonly outcome: 'ok' | 'fail' | 'info';
+  /** Why the operation did not succeed. */
   readonly reason?: string | undefined;
 }
 
-/** @returns null for the calls of other workloads */
+/** Converts a call from the history into an operation. Returns null unless a built-in client made the call. */
 export function operationOf(call: Call | null): Operation | null {
-  for (const [f, type] of CALLS) {
-    if (!type.is(call)) continue;
-    const { node, invokedAt, endedAt, outcome, error: reason } = call;
-    const { value = call.input.value, balances } = call.output ?? {};
-    const mismatch = outcome === 'fail' && reason === MISMATCH && { isMismatch: true as const };
-    return { ...call.input, f, node, value, balances, invokedAt, endedAt, outcome, reason, ...mismatch };
+  for (const { kind, callType } of CALL_TYPES) {
+    if (!callType.is(call)) continue;
+
+    const { input, output, node, invokedAt, endedAt, outcome, error: reason } = call;
+    // A read has its value in the output, and a write has it in the input. Null is a valid result of a read.
+    const value = output?.value === undefined ? input.value : output.value;
+    const balances = output?.balances;
+    const operation = { ...input, f: kind, node, value, balances, invokedAt, endedAt, outcome, reason };
+
+    const isMismatch = outcome === 'fail' && reason === MISMATCH;
+    return isMismatch ? { ...operation, isMismatch } : operation;
   }
   return null;
 }
 
-/** Whether it changes a key. */
-export function isWrite({ f }: Pick<Operation, 'f'>): boolean {
-  return !isRead({ f }) && f !== 'probe';
+/** Returns whether the operation is of a kind that changes data. */
+export function isWrite(operation: Pick<Operation, 'f'>): boolean {
+  return !isRead(operation) && operation.f !== 'probe';
 }
 
-export function isOnRegister({ f }: Operation): boolean {
-  return f === 'read' || f === 'write' || f === 'cas';
+export function isOnRegister({ f: kind }: Operation): boolean {
+  return kind === 'read' || kind === 'write' || kind === 'cas';
 }
 
-export function isRead({ f }: Pick<Operation, 'f'>): boolean {
-  return f === 'read' || f === 'balances';
+export function isRead({ f: kind }: Pick<Operation, 'f'>): boolean {
+  return kind === 'read' || kind === 'balances';
 }
 
-/** Whether it shows that the target does its work: an acknowledged write, or an answered probe. */
-export function isService(one: Operation): boolean {
-  return one.outcome === 'ok' && !isRead(one);
+/** Returns whether the operation shows that the system works. An acknowledged write or a successful probe does. */
+export function isService(operation: Operation): boolean {
+  return operation.outcome === 'ok' && !isRead(operation);
 }

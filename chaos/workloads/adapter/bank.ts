@@ -1,7 +1,9 @@
 /**
- * Judges the bank. All accounts start at 0. Clients move one unit at a time from the common account to that of their
- * node, and read all balances at once. So all transfers compete for one account, and a read shows how many transfers
- * of each node have happened.
+ * The checkers of the bank workload, which tests the transactions of a database.
+ *
+ * All accounts start at 0. Each node has its own account, and its clients (./clients.ts) move one unit at a time from a
+ * common account into that account. They also read all balances at once. All transfers therefore compete for the common
+ * account, and a read shows how many transfers of each node have taken effect.
  */
 import { createFinding, requireCoverage, createUnknownFinding } from '../../core/checker.ts';
 import type { Finding, Violation } from '../../core/checker.ts';
@@ -12,74 +14,115 @@ import { overlap } from './conditions.ts';
 import { search } from './linearizability.ts';
 import type { Decision, Timed } from './linearizability.ts';
 
-/** With fewer reads that show a non-zero balance, a pass would prove little. */
-const READS_MIN = 10;
+/** A pass needs at least this many reads that show a non-zero balance, because fewer would prove little. */
+const MIN_NON_ZERO_READS = 10;
 
 export type BankOperation = Timed & Pick<Operation, 'f' | 'key' | 'balances'>;
 
-/** The balances of every read add up to 0. */
-export function conservation(observed: Observed): Finding {
-  const operations = bankOf(observed);
-  const violations = operations.flatMap(({ balances, node, invokedAt: at }) => {
-    const sum = sumOf(balances);
-    return sum === 0 ? [] : { what: `the balances that ${node} showed add up to ${sum}, not to 0`, at, node };
-  });
-  return ifEnough(operations, violations);
+/** Checks that no money is created or destroyed, which means that the balances of every read add up to 0. */
+export function conservation(observations: Observed): Finding {
+  const operations = listBankOperations(observations);
+
+  const violations: Violation[] = [];
+  for (const { balances, node, invokedAt } of operations) {
+    const sum = sumBalances(balances);
+    if (sum === 0) continue;
+    violations.push({
+      what: `the balances that ${node} showed add up to ${sum}, not to 0`,
+      at: invokedAt,
+      node,
+    });
+  }
+  return createBankFinding(operations, violations);
 }
 
-export function linearizableBank(observed: Observed): Finding {
-  const operations = bankOf(observed);
-  const decision = decideBank(operations);
-  if (decision.is === 'undecided')
-    return createUnknownFinding(`${COMMON_ACCOUNT}: no decision after ${decision.states} states`);
-  if (decision.is !== 'impossible') return ifEnough(operations, []);
-  const { f, node, invokedAt: at } = decision.stuck;
-  const what = `no order fits the ${f} on ${node}; the longest order ends with the balances ${decision.value ?? ''}`;
-  return ifEnough(operations, [{ what, at, node }]);
+/** Checks that the transfers and reads are linearizable. ./linearizability.ts explains what that means. */
+export function linearizableBank(observations: Observed): Finding {
+  const operations = listBankOperations(observations);
+  const searchResult = decideBank(operations);
+  if (searchResult.is === 'undecided')
+    return createUnknownFinding(`${COMMON_ACCOUNT}: no decision after ${searchResult.states} states`);
+  if (searchResult.is !== 'impossible') return createBankFinding(operations, []);
+
+  const { f: kind, node, invokedAt } = searchResult.stuck;
+  const balances = searchResult.value ?? '';
+  const message = `no order fits the ${kind} on ${node}; the longest order ends with the balances ${balances}`;
+  return createBankFinding(operations, [{ what: message, at: invokedAt, node }]);
 }
 
 /**
- * Transfers commute, and those to one account are interchangeable. So the search tries one for each account, the one
- * that ends first. It skips any that would raise a balance above what an open read shows, because balances never fall.
+ * Searches for a sequential order of the bank's operations that explains all reads. The search's state is the
+ * comma-separated list of the nodes' balances.
+ *
+ * Two rules keep the search small. Transfers commute, and transfers to the same account are interchangeable, so the
+ * search tries only the earliest-ending transfer of each account. And the nodes' balances never fall, so it skips a
+ * transfer that would raise a balance above the value in a read that has yet to be ordered.
  */
-export function decideBank<One extends BankOperation>(history: readonly One[]): Decision<One> {
+export function decideBank<T extends BankOperation>(history: readonly T[]): Decision<T> {
+  // A transfer with an unknown outcome (`info`) may have taken effect.
   const operations = history.filter(
-    ({ f, outcome }) => outcome === 'ok' || (outcome === 'info' && f === 'transfer'),
+    ({ f: kind, outcome }) => outcome === 'ok' || (outcome === 'info' && kind === 'transfer'),
   );
-  const named = operations.flatMap(({ f, key, balances = {} }) =>
-    f === 'transfer' ? key : Object.keys(balances),
-  );
-  const accounts = [...new Set(named)].filter((account) => account !== COMMON_ACCOUNT).toSorted();
-  const shownBy = ({ balances }: One): readonly number[] => accounts.map((name) => balances?.[name] ?? 0);
-  return search(operations, accounts.map(() => 0).join(), (value, open) => {
-    const reads = open.filter(({ f }) => f === 'balances');
-    const fitting = reads.find((read) => shownBy(read).join() === value && sumOf(read.balances) === 0);
-    if (fitting !== undefined) return [[fitting, value]];
-    const held = (value ?? '').split(',').map(Number);
-    return accounts.flatMap((account, i) => {
-      const raised = (held[i] ?? 0) + 1;
-      const first = open.find(({ f, key }) => f === 'transfer' && key === account);
-      if (first === undefined || reads.some((read) => (shownBy(read)[i] ?? 0) < raised)) return [];
+  const accounts = listNodeAccounts(operations);
+  const getReadBalances = (read: T): readonly number[] =>
+    accounts.map((account) => read.balances?.[account] ?? 0);
+  const initialState = accounts.map(() => 0).join();
+
+  return search(operations, initialState, (state, candidates) => {
+    // A read that matches the state changes nothing, so it can be ordered right away.
+    const reads = candidates.filter((operation) => operation.f === 'balances');
+    const matchingRead = reads.find(
+      (read) => getReadBalances(read).join() === state && sumBalances(read.balances) === 0,
+    );
+    if (matchingRead !== undefined) return [[matchingRead, state]];
+
+    const balances = (state ?? '').split(',').map(Number);
+    const transitions: (readonly [T, string])[] = [];
+    accounts.forEach((account, index) => {
+      const transfer = candidates.find(
+        (operation) => operation.f === 'transfer' && operation.key === account,
+      );
+      if (transfer === undefined) return;
+
+      const raisedBalance = (balances[index] ?? 0) + 1;
+      const contradictsRead = reads.some((read) => (getReadBalances(read)[index] ?? 0) < raisedBalance);
       // A transfer with an unknown outcome can wait until a read needs it.
-      if (first.outcome === 'info' && reads.length === 0) return [];
-      return [[first, held.with(i, raised).join()] as const];
+      const canWait = transfer.outcome === 'info' && reads.length === 0;
+      if (contradictsRead || canWait) return;
+
+      transitions.push([transfer, balances.with(index, raisedBalance).join()]);
     });
+    return transitions;
   });
 }
 
-function bankOf(observed: Observed): readonly Operation[] {
-  return observed.operations.filter(({ f }) => f === 'transfer' || f === 'balances');
+function listBankOperations(observations: Observed): readonly Operation[] {
+  return observations.operations.filter(({ f: kind }) => kind === 'transfer' || kind === 'balances');
 }
 
-function sumOf(balances: Operation['balances'] = {}): number {
+/** Returns the sorted names of all accounts that the operations mention, except for the common account. */
+function listNodeAccounts(operations: readonly BankOperation[]): readonly string[] {
+  const mentionedAccounts = operations.flatMap(({ f: kind, key, balances = {} }) =>
+    kind === 'transfer' ? [key] : Object.keys(balances),
+  );
+  const accounts = new Set(mentionedAccounts);
+  accounts.delete(COMMON_ACCOUNT);
+  return [...accounts].toSorted();
+}
+
+function sumBalances(balances: Operation['balances'] = {}): number {
   return Object.values(balances).reduce((sum, balance) => sum + balance, 0);
 }
 
-function ifEnough(operations: readonly Operation[], violations: readonly Violation[]): Finding {
-  const count = operations.filter(({ balances = {} }) => Object.values(balances).some(Boolean)).length;
+/** Creates a finding that is `unknown` instead of `pass` if the operations have tested too little. */
+function createBankFinding(operations: readonly Operation[], violations: readonly Violation[]): Finding {
+  const nonZeroReads = operations.filter(({ balances = {} }) =>
+    Object.values(balances).some((balance) => balance !== 0),
+  );
+  const readCount = nonZeroReads.length;
   return requireCoverage(
-    createFinding(violations, `${count} reads with a value`),
-    [count >= READS_MIN, `only ${count} reads with a value`],
+    createFinding(violations, `${readCount} reads with a value`),
+    [readCount >= MIN_NON_ZERO_READS, `only ${readCount} reads with a value`],
     [overlap(operations), 'no write overlapped another operation'],
   );
 }

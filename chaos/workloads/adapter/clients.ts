@@ -1,11 +1,19 @@
 /**
- * The clients of a target. Each stays with one node, so that a fault shows what that node tells its users.
+ * The lab's built-in clients. They read and write the system under test through an adapter (a user's module, see
+ * ./adapter-types.ts), and record every operation in the run's history for the checkers. Each client uses only one
+ * node, so the history shows what the users of that node experience during a fault.
  *
- *   adding      writes new keys at a steady pace, whether or not earlier writes are answered: shows losses and gaps
- *   updating    writes keys, overwrites each once and then leaves it alone: shows lost updates
- *   registers   several clients read, write and swap one of a few keys at the same moment: shows stale reads and races
- *   banking     several clients transfer and read balances at the same moment, if a claim asks for it
- *   probing     asks the steady probe, where there is no adapter
+ * Every node gets these clients:
+ *
+ * - One client adds new keys at a steady rate, without waiting for earlier writes. It reveals lost writes and outages.
+ * - One client inserts keys, and later overwrites each key once. It reveals lost updates.
+ * - Several clients concurrently read, write and compare-and-swap the registers, which are a few keys that all clients
+ *   share. They reveal stale reads and races.
+ * - If the run checks bank transfers, several clients concurrently transfer money and read all balances.
+ *
+ * Without an adapter, a node instead gets one client that repeats the target's health probe.
+ *
+ * An operation's outcome is `ok`, `fail` (it certainly had no effect) or `info` (its effect is unknown).
  */
 import { hash } from 'node:crypto';
 import { setTimeout as delay } from 'node:timers/promises';
@@ -22,379 +30,597 @@ import { unkeptRegisters } from './finals.ts';
 import { untilAborted } from '../../core/util/poll.ts';
 import { FAULT_EVENT } from '../../core/history/events.ts';
 
+/** A node that serves clients. */
 export interface Server extends AdapterNode {
   readonly isUp: boolean;
 }
 
 export interface ClientsModules {
+  /** The parts of the target file that concern the clients. */
   readonly target: {
     readonly adapter: Adapter | null;
+    /** `every` is the mean time between two requests of a client, and `timeout` is a request's limit, both in ms. */
     readonly clients: { readonly every: number; readonly timeout: number };
   };
-  /** Asks the steady probe. @returns the class of its status, like `2xx`, if it has one. Rejects unless it is ok */
+  /**
+   * Sends the target's health probe, and rejects if the probe fails.
+   *
+   * @returns The class of the HTTP status, such as `2xx`, or null if the probe does not use HTTP.
+   */
   readonly probe?: (call: AdapterCall) => Promise<string | null>;
   readonly servers: readonly Server[];
   readonly variables: AdapterCall['variables'];
-  /** in [0, 1) */
+  /** Returns a random number that is at least 0 and less than 1. */
   readonly random: () => number;
   readonly history: History;
   readonly secrets: Secrets;
 }
 
-/** Few, so that different clients contend for them. */
-const REGISTERS = ['register-a', 'register-b', 'register-c'];
-/** Clients of one node that send their requests together. Independent clients of a fast node would hardly overlap. */
-const RIVALS = 3;
-const READ_SHARE = 0.4;
-const CAS_SHARE = 0.35;
-/** The share of swaps that expect an old value, and so must be refused. */
-const OLD_SHARE = 0.3;
-/** The maximum number of requests in flight per client. */
-const UNANSWERED_MAX = 32;
-/** Concurrent final reads per node. */
-const READERS = 8;
-/** Of keys that a node lists, the final reads fetch about this many values at most. */
-const VALUES_MAX = 2_000;
-/** Final reads ask what a node has, not how fast it is. They come in a burst, which a busy machine answers slowly. */
-const FINAL_TIMEOUT_MS = 10_000;
+/** There are only a few registers, so that different clients contend for them. */
+const REGISTER_KEYS = ['register-a', 'register-b', 'register-c'];
+/**
+ * The number of clients of one node that send their requests together. The requests of independent clients would hardly
+ * overlap on a fast node.
+ */
+const CONCURRENT_CLIENTS = 3;
+/** The rounds of concurrent requests are this many times as far apart as the requests of a single client. */
+const ROUND_INTERVAL_FACTOR = 2;
+const READ_PROBABILITY = 0.4;
+const CAS_PROBABILITY = 0.35;
+/** The probability that a compare-and-swap expects an outdated value, which the node must refuse. */
+const OUTDATED_CAS_PROBABILITY = 0.3;
+/** How many recent values of each register are remembered for compare-and-swap operations. */
+const MAX_RECENT_VALUES = 2 * CONCURRENT_CLIENTS;
+/** The probability that the updating client overwrites a key instead of inserting a new key. */
+const UPDATE_PROBABILITY = 0.5;
+/** The probability that an update uses compare-and-swap instead of a plain write. */
+const UPDATE_BY_CAS_PROBABILITY = 0.5;
+const MAX_IN_FLIGHT_PER_CLIENT = 32;
+const FINAL_READ_CONCURRENCY_PER_NODE = 8;
+/** If a node can list its keys, the final reads fetch the values of only about this many listed keys. */
+const MAX_SAMPLED_VALUES = 2_000;
+/**
+ * The final reads test a node's data, not its speed. They get a long timeout, because they come in a burst, which a
+ * busy machine serves slowly.
+ */
+const FINAL_READ_TIMEOUT_MS = 10_000;
+/** This many requests before the first fault suffice to show how a node normally responds. */
+const BASELINE_REQUEST_COUNT = 5;
+/** Longer values and errors are truncated before they are recorded. */
+const MAX_VALUE_LENGTH = 1_000;
+const MAX_ERROR_LENGTH = 250;
+const VALUE_HASH_LENGTH = 16;
+const MAX_ACCOUNTS = 100;
 
-/** So many requests to a node show what it serves. */
-const KNOWN_AFTER = 5;
+/** Validates the result of the adapter's function `balances`. */
+const Balances = z
+  .record(z.string().max(100), z.int())
+  .refine((balances) => Object.keys(balances).length <= MAX_ACCOUNTS);
 
-const Balances = z.record(z.string().max(100), z.int()).refine((all) => Object.keys(all).length <= 100);
-
-type Asking = Pick<Operation, 'f' | 'key' | 'value' | 'from'>;
-type Answer = Pick<Operation, 'outcome'> &
+type OperationRequest = Pick<Operation, 'f' | 'key' | 'value' | 'from'>;
+type OperationResult = Pick<Operation, 'outcome'> &
   Partial<Pick<Operation, 'value' | 'balances' | 'isMismatch' | 'reason'>>;
 
 export class AdapterClients {
-  readonly #modules: ClientsModules;
-  /** every `add` and `update`. Each writes the name of its key as the value, and is the last write of this key */
-  readonly #lastWrites: Operation[] = [];
-  readonly #onRegisters: Operation[] = [];
-  /** by register: the last few values that any client has seen, the newest first */
-  readonly #seen = new Map<string, readonly string[]>();
-  /** by node: its last few new keys or probes before the first fault */
-  readonly #early = new Map<string, readonly Operation[]>();
-  /** by kind of request: when its newest success began */
-  readonly #succeededAt = new Map<Operation['f'], number>();
-  /** by node: since when it may have lost its registers */
-  readonly #disturbedAt = new Map<string, number>();
-  /** by node and register: when its newest successful read began */
-  readonly #readAt = new Map<string, number>();
-  /** null: there has been no fault yet */
-  #healedAt: number | null = null;
-  /** the last node that has acknowledged a write or answered a probe */
-  #served: Server | undefined;
+  readonly #dependencies: ClientsModules;
+  /** Every `add` and `update`. Each is the last write of its key, and writes the key's own name as the value. */
+  readonly #finalWrites: Operation[] = [];
+  readonly #registerOperations: Operation[] = [];
+  /** For each register, the last few values that any client has read or written, the newest first. */
+  readonly #recentValuesByRegister = new Map<string, readonly string[]>();
+  /** For each node, its last few `add` or `probe` operations before the first fault. */
+  readonly #baselineByNode = new Map<string, readonly Operation[]>();
+  /** For each kind of operation that was tried, when its latest success was invoked, or -1 if it never succeeded. */
+  readonly #lastSuccessAtByKind = new Map<Operation['f'], number>();
+  /** For each node, the latest time at which a fault may have made it lose the values of its registers. */
+  readonly #lastFaultAtByNode = new Map<string, number>();
+  /** For each pair of a node and a register, when the latest successful read was invoked. */
+  readonly #lastReadAtByNodeAndRegister = new Map<string, number>();
+  /** When the last fault was healed. It is null before the first fault, and -Infinity until that fault is healed. */
+  #lastHealedAt: number | null = null;
+  /** The last node that has acknowledged a write or passed a probe. */
+  #lastWorkingNode: Server | undefined;
+  /** The latest error of any request. The initial text applies if all requests are refused without an error. */
   #lastError = 'all are refused';
-  #loops: readonly Promise<void>[] = [];
+  #clientLoops: readonly Promise<void>[] = [];
   #isRunning = false;
-  #isTried = false;
-  #count = 0;
+  /** Whether `findOverwriteProblem` has written the first value of its key. */
+  #hasWrittenFirstValue = false;
+  #lastId = 0;
 
-  constructor(modules: ClientsModules) {
-    this.#modules = modules;
-    const { history, servers } = modules;
+  constructor(dependencies: ClientsModules) {
+    this.#dependencies = dependencies;
+
+    const { history, servers } = dependencies;
     history.listen((op) => {
       if (!FAULT_EVENT.is(op)) return;
-      const isLifted = op.value.phase === 'lifted';
-      if (isLifted) this.#healedAt = Math.max(this.#healedAt ?? 0, op.time);
-      for (const node of isLifted ? servers.map(({ name }) => name) : op.value.nodes)
-        this.#disturbedAt.set(node, history.now());
+
+      const isHealed = op.value.phase === 'lifted';
+      if (isHealed) this.#lastHealedAt = Math.max(this.#lastHealedAt ?? 0, op.time);
+
+      // Once a fault is healed, any damage can spread to every node.
+      const affectedNodes = isHealed ? servers.map((server) => server.name) : op.value.nodes;
+      for (const nodeName of affectedNodes) this.#lastFaultAtByNode.set(nodeName, history.now());
     });
   }
 
+  /** Starts the clients of all nodes. The bank's clients are started only if `hasBank` is set. */
   start({ hasBank = false } = {}): void {
-    const { servers, target } = this.#modules;
+    const { servers, target } = this.#dependencies;
     const { adapter } = target;
+
     this.#isRunning = true;
-    this.#loops = servers.flatMap((node, i) => {
-      if (adapter === null) return this.#repeat(node, UNANSWERED_MAX, () => this.#probe(node));
-      const inserted: Operation[] = [];
-      const account = `account-${i + 1}`;
-      return [
-        this.#repeat(node, UNANSWERED_MAX, () => this.#add(node, adapter)),
-        this.#repeat(node, 1, () => this.#update(node, adapter, inserted)),
-        this.#contend(node, (key) => this.#useRegister(node, adapter, key)),
-        ...(hasBank ? [this.#contend(node, () => this.#useBank(node, adapter, account))] : []),
+    this.#clientLoops = servers.flatMap((node, index) => {
+      if (adapter === null)
+        return [this.#runClient(node, MAX_IN_FLIGHT_PER_CLIENT, () => this.#sendProbe(node))];
+
+      const pendingInserts: Operation[] = [];
+      const loops = [
+        this.#runClient(node, MAX_IN_FLIGHT_PER_CLIENT, () => this.#addKey(node, adapter)),
+        this.#runClient(node, 1, () => this.#insertOrUpdateKey(node, adapter, pendingInserts)),
+        this.#runConcurrentClients(node, (key) => this.#sendRegisterOperation(node, adapter, key)),
       ];
+      if (hasBank) {
+        const account = `account-${index + 1}`;
+        loops.push(this.#runConcurrentClients(node, () => this.#sendBankOperation(node, adapter, account)));
+      }
+      return loops;
     });
   }
 
   /**
-   * @returns null once a request has succeeded, each node was asked often enough to know what it serves, and a fault
-   * would have an update to lose, unless updates keep failing
+   * Returns why the first fault must still wait, or null if it may begin. Three conditions must be met: some request
+   * has succeeded, each node has had enough requests to show how it normally responds, and there is an acknowledged
+   * update that a fault could lose. The last condition is dropped if updates keep failing.
    */
   whyNotServed(): string | null {
-    const { servers, target } = this.#modules;
-    const isKnown = servers.every(({ name }) => this.#early.get(name)?.length === KNOWN_AFTER);
-    if (!isKnown || this.#served === undefined) return this.#lastError;
-    const updates = this.#lastWrites.filter(({ f }) => f === 'update');
-    const isUpdated = updates.length >= KNOWN_AFTER || updates.some(({ outcome }) => outcome === 'ok');
-    return target.adapter === null || isUpdated ? null : 'no update was acknowledged';
-  }
+    const { servers, target } = this.#dependencies;
 
-  /** Writes one key twice, outside the history. @returns null unless its first value stays; checkers judge the rest */
-  async whyNoOverwrite(adapter: Adapter): Promise<string | null> {
-    const shown = await this.#call(this.#served as Server, 'key-0', async (call) => {
-      if (!this.#isTried && !(this.#isTried = await adapter.write(call, 'v0'))) return null;
-      await adapter.write(call, 'key-0').catch(() => false);
-      return adapter.read(call);
-    }).catch(() => null);
-    return shown === 'v0' ? 'a key keeps its first value, even before any fault' : null;
-  }
+    const hasAllBaselines = servers.every(
+      (server) => this.#baselineByNode.get(server.name)?.length === BASELINE_REQUEST_COUNT,
+    );
+    if (!hasAllBaselines || this.#lastWorkingNode === undefined) return this.#lastError;
+    if (target.adapter === null) return null;
 
-  /** @returns null once each kind of request that was tried has succeeded after the last fault */
-  whyNoLateSuccess(): string | null {
-    return [...this.#succeededAt].find(([, at]) => at < (this.#healedAt ?? -Infinity))?.[0] ?? null;
-  }
-
-  /** These nodes may restart before the history has the fault. Until then, their registers are only read. */
-  expectFault(nodes: readonly string[]): void {
-    this.#healedAt ??= -Infinity;
-    for (const node of nodes) this.#disturbedAt.set(node, Infinity);
-  }
-
-  /** Resolves when every request has ended. */
-  async stop(): Promise<void> {
-    this.#isRunning = false;
-    await Promise.all(this.#loops);
+    const updates = this.#finalWrites.filter((write) => write.f === 'update');
+    const hasAcknowledgedUpdate = updates.some((update) => update.outcome === 'ok');
+    const hasTriedEnoughUpdates = updates.length >= BASELINE_REQUEST_COUNT;
+    return hasAcknowledgedUpdate || hasTriedEnoughUpdates ? null : 'no update was acknowledged';
   }
 
   /**
-   * Reads the registers, and every key that was added or updated.
+   * Tests that the adapter's `write` can overwrite a key, by writing one key twice without recording that in the
+   * history. Call it only after `findStartupProblem` has returned null.
    *
-   * @param deadline keys that are not read by then stay unanswered
+   * @returns A description of the problem if the key keeps its first value. Returns null in every other case, including
+   *   errors, which are left to the checkers.
+   */
+  async whyNoOverwrite(adapter: Adapter): Promise<string | null> {
+    const writeTwiceAndRead = async (call: AdapterCall): Promise<string | null> => {
+      // This method may be called repeatedly, but the first value must be written only once.
+      if (!this.#hasWrittenFirstValue) {
+        this.#hasWrittenFirstValue = await adapter.write(call, 'v0');
+        if (!this.#hasWrittenFirstValue) return null;
+      }
+      await adapter.write(call, 'key-0').catch(() => false);
+      return adapter.read(call);
+    };
+
+    const node = this.#lastWorkingNode as Server;
+    const value = await this.#callAdapter(node, 'key-0', writeTwiceAndRead).catch(() => null);
+    return value === 'v0' ? 'a key keeps its first value, even before any fault' : null;
+  }
+
+  /** Returns a kind of operation that was tried, but has not succeeded since the last fault. Otherwise returns null. */
+  whyNoLateSuccess(): string | null {
+    const lastHealedAt = this.#lastHealedAt ?? -Infinity;
+    for (const [kind, lastSuccessAt] of this.#lastSuccessAtByKind) {
+      if (lastSuccessAt < lastHealedAt) return kind;
+    }
+    return null;
+  }
+
+  /**
+   * Announces a fault on these nodes. A node may restart before the fault appears in the history, so until it appears,
+   * the clients only read the node's registers.
+   */
+  expectFault(nodeNames: readonly string[]): void {
+    this.#lastHealedAt ??= -Infinity;
+    for (const nodeName of nodeNames) this.#lastFaultAtByNode.set(nodeName, Infinity);
+  }
+
+  /** Stops the clients, and resolves when all of their requests have ended. */
+  async stop(): Promise<void> {
+    this.#isRunning = false;
+    await Promise.all(this.#clientLoops);
+  }
+
+  /**
+   * Reads a node's registers, and every key that was added or updated.
+   *
+   * @param deadline After this signal aborts, the remaining keys are skipped, as if the node had not responded.
    */
   async readFinal(node: Server, adapter: Adapter, deadline: AbortSignal): Promise<Readback> {
-    const read = (key: string): Promise<string | null | undefined> =>
-      this.#call(node, key, (call) => adapter.read(call), FINAL_TIMEOUT_MS).catch(() => undefined);
-    const listed = new Set(
-      await this.#call(node, '', async (call) => adapter.list?.(call), FINAL_TIMEOUT_MS).catch(() => []),
-    );
-    // A listing has no values, so it says nothing about an update.
-    const stride = Math.ceil(this.#lastWrites.length / VALUES_MAX);
-    const { trusted = [], open = [] } = Object.groupBy(this.#lastWrites, ({ f, key, outcome }, i) =>
-      f === 'add' && outcome !== 'fail' && i % stride !== 0 && listed.has(key) ? 'trusted' : 'open',
-    );
-    const shown = trusted.map(({ key }) => key);
-    const missing: string[] = [];
-    const wrong: Record<string, string> = {};
-    const unread = open.map(({ key }) => key).values();
-    const reader = async (): Promise<void> => {
-      for (const key of unread) {
-        const value = deadline.aborted ? undefined : await read(key);
+    const listKeys = async (call: AdapterCall) => adapter.list?.(call);
+    const listing = await this.#callAdapter(node, '', listKeys, FINAL_READ_TIMEOUT_MS).catch(() => []);
+    const { presentKeys, keysToRead } = this.#planFinalReads(new Set(listing));
+    const missingKeys: string[] = [];
+    const wrongValueHashes: Record<string, string> = {};
+
+    // Resolves with null if the key has no value, and with undefined if the read fails.
+    const readValue = (key: string): Promise<string | null | undefined> =>
+      this.#callAdapter(node, key, (call) => adapter.read(call), FINAL_READ_TIMEOUT_MS).catch(
+        () => undefined,
+      );
+
+    // The concurrent readers share one iterator, so each key is read once.
+    const unreadKeys = keysToRead.values();
+    const runReader = async (): Promise<void> => {
+      for (const key of unreadKeys) {
+        if (deadline.aborted) continue;
+        const value = await readValue(key);
         if (value === undefined) continue;
-        (value === key ? shown : missing).push(key);
-        // Only a hash, because all keys share one line of the history.
-        if (value !== key && value !== null) wrong[key] = hash('sha256', JSON.stringify(value)).slice(0, 16);
+
+        // The expected value of a key is the key's own name.
+        if (value === key) {
+          presentKeys.push(key);
+          continue;
+        }
+        missingKeys.push(key);
+        // Only a hash of the value is kept, because all keys must fit into one line of the history.
+        if (value !== null)
+          wrongValueHashes[key] = hash('sha256', JSON.stringify(value)).slice(0, VALUE_HASH_LENGTH);
       }
     };
-    await Promise.all(Array.from({ length: READERS }, reader));
-    const reads = await Promise.all(REGISTERS.map((key) => this.#read(node, adapter, key, FINAL_TIMEOUT_MS)));
-    const values = reads.map(({ outcome, value }) => (outcome === 'ok' ? value : undefined));
-    const registers = values.includes(undefined)
-      ? null
-      : Object.fromEntries(REGISTERS.map((key, i) => [key, values[i]?.slice(0, 1_000) ?? null]));
-    return { node: node.name, at: this.#modules.history.now(), shown, missing, wrong, registers };
+    await Promise.all(Array.from({ length: FINAL_READ_CONCURRENCY_PER_NODE }, runReader));
+
+    const registerReads = await Promise.all(
+      REGISTER_KEYS.map((key) => this.#readRegister(node, adapter, key, FINAL_READ_TIMEOUT_MS)),
+    );
+    return {
+      node: node.name,
+      at: this.#dependencies.history.now(),
+      shown: presentKeys,
+      missing: missingKeys,
+      wrong: wrongValueHashes,
+      registers: toRegisterValues(registerReads),
+    };
   }
 
-  /** As it may stand in a history. */
-  redacted(final: Readback): Readback {
-    const { secrets } = this.#modules;
-    const registers =
-      final.registers && mapValues(final.registers, (value) => value && secrets.getAlias(value));
-    return { ...final, registers };
+  /** Returns a copy of the readback without secrets, which is safe to record in the history. */
+  redacted(readback: Readback): Readback {
+    if (readback.registers === null) return { ...readback };
+    return { ...readback, registers: mapValues(readback.registers, (value) => this.#redactValue(value)) };
   }
 
-  /** Whether all nodes gave the same answers, and no acknowledged write is missing. */
-  areSettled(finals: readonly Readback[]): boolean {
-    const [first, ...others] = finals.map(({ shown, missing, wrong, registers }) => ({
-      shown: new Set(shown),
-      answers: shown.length + missing.length,
+  /** Returns whether all nodes have returned the same complete data, and no acknowledged write is missing from it. */
+  areSettled(readbacks: readonly Readback[]): boolean {
+    const [firstNode, ...otherNodes] = readbacks.map(({ shown, missing, wrong, registers }) => ({
+      presentKeys: new Set(shown),
+      readKeyCount: shown.length + missing.length,
       wrong,
       registers,
     }));
-    return (
-      first?.answers === this.#lastWrites.length &&
-      first.registers !== null &&
-      this.#lastWrites.every(({ key, outcome }) => outcome !== 'ok' || first.shown.has(key)) &&
-      unkeptRegisters(this.#onRegisters, finals).length === 0 &&
-      others.every((other) => isDeepStrictEqual(other, first))
+    if (firstNode === undefined) return false;
+
+    const isComplete = firstNode.readKeyCount === this.#finalWrites.length && firstNode.registers !== null;
+    if (!isComplete) return false;
+
+    const hasLostKey = this.#finalWrites.some(
+      (write) => write.outcome === 'ok' && !firstNode.presentKeys.has(write.key),
     );
+    if (hasLostKey) return false;
+    if (unkeptRegisters(this.#registerOperations, readbacks).length > 0) return false;
+
+    return otherNodes.every((otherNode) => isDeepStrictEqual(otherNode, firstNode));
   }
 
-  async #repeat(node: Server, atOnce: number, request: () => Promise<unknown>, pauses = 1): Promise<void> {
-    const { target, random } = this.#modules;
-    const unanswered = new Set<Promise<unknown>>();
-    while (this.#isRunning) {
-      if (node.isUp && unanswered.size < atOnce) {
-        const answered = request().finally(() => unanswered.delete(answered));
-        unanswered.add(answered);
-      }
-      await delay(pauses * target.clients.every * (0.5 + random()));
+  /**
+   * Decides which keys the final reads can skip. A key that was added and that the node has listed counts as present,
+   * except for an evenly spaced sample. An updated key is always read, because a listing does not show values.
+   */
+  #planFinalReads(listedKeys: ReadonlySet<string>): { presentKeys: string[]; keysToRead: string[] } {
+    const sampleInterval = Math.ceil(this.#finalWrites.length / MAX_SAMPLED_VALUES);
+    const presentKeys: string[] = [];
+    const keysToRead: string[] = [];
+
+    for (const [index, { f: kind, key, outcome }] of this.#finalWrites.entries()) {
+      const isSampled = index % sampleInterval === 0;
+      const isListedAddition = kind === 'add' && outcome !== 'fail' && listedKeys.has(key);
+      if (isListedAddition && !isSampled) presentKeys.push(key);
+      else keysToRead.push(key);
     }
-    await Promise.all(unanswered);
+    return { presentKeys, keysToRead };
   }
 
-  /** Repeats rounds of requests about one key. Half of them start at once, the others while those are under way. */
-  #contend(node: Server, request: (key: string) => Promise<Operation>): Promise<void> {
-    const { random, target } = this.#modules;
-    let tookMs = 0;
-    const round = async (): Promise<void> => {
-      const key = REGISTERS[Math.floor(random() * REGISTERS.length)] ?? '';
-      const rival = async (): Promise<number> => {
-        const lateMs = (2 * random() - 1) * Math.min(tookMs, target.clients.every);
-        if (lateMs >= 1) await delay(lateMs);
-        const { invokedAt, endedAt } = await request(key);
-        return endedAt - invokedAt;
-      };
-      tookMs = Math.max(...(await Promise.all(Array.from({ length: RIVALS }, rival))));
+  /**
+   * Sends requests to a node until the clients are stopped. A request is skipped if the node is down, or if
+   * `maxInFlight` requests are still open.
+   *
+   * @param intervalFactor Multiplies the target's mean time between two requests.
+   */
+  async #runClient(
+    node: Server,
+    maxInFlight: number,
+    sendRequest: () => Promise<unknown>,
+    intervalFactor = 1,
+  ): Promise<void> {
+    const { target, random } = this.#dependencies;
+    const requestsInFlight = new Set<Promise<unknown>>();
+
+    while (this.#isRunning) {
+      if (node.isUp && requestsInFlight.size < maxInFlight) {
+        const request = sendRequest().finally(() => requestsInFlight.delete(request));
+        requestsInFlight.add(request);
+      }
+      const jitterFactor = 0.5 + random();
+      await delay(intervalFactor * target.clients.every * jitterFactor);
+    }
+    await Promise.all(requestsInFlight);
+  }
+
+  /**
+   * Sends rounds of concurrent requests, which all get the same randomly chosen register. About half of a round's
+   * requests start immediately, and the others start while those are in flight.
+   */
+  #runConcurrentClients(node: Server, sendRequest: (key: string) => Promise<Operation>): Promise<void> {
+    const { random, target } = this.#dependencies;
+    let previousRoundMs = 0;
+
+    const sendAndMeasure = async (key: string): Promise<number> => {
+      const maxDelayMs = Math.min(previousRoundMs, target.clients.every);
+      // The result is negative half of the time, and then the request starts immediately.
+      const delayMs = (2 * random() - 1) * maxDelayMs;
+      if (delayMs >= 1) await delay(delayMs);
+
+      const { invokedAt, endedAt } = await sendRequest(key);
+      return endedAt - invokedAt;
     };
-    return this.#repeat(node, 1, round, 2);
+
+    const runRound = async (): Promise<void> => {
+      const key = REGISTER_KEYS[Math.floor(random() * REGISTER_KEYS.length)] ?? '';
+      const requests = Array.from({ length: CONCURRENT_CLIENTS }, () => sendAndMeasure(key));
+      const durationsMs = await Promise.all(requests);
+      previousRoundMs = Math.max(...durationsMs);
+    };
+
+    return this.#runClient(node, 1, runRound, ROUND_INTERVAL_FACTOR);
   }
 
-  async #add(node: Server, adapter: Adapter): Promise<void> {
-    const key = `key-${this.#next()}`;
-    this.#lastWrites.push(
-      await this.#perform(node, { f: 'add', key, value: key }, (call) => adapter.write(call, key)),
+  async #addKey(node: Server, adapter: Adapter): Promise<void> {
+    const key = `key-${this.#generateId()}`;
+    const addition = await this.#performOperation(node, { f: 'add', key, value: key }, (call) =>
+      adapter.write(call, key),
     );
+    this.#finalWrites.push(addition);
   }
 
-  /** @param inserted what this node has acknowledged, and no update has touched */
-  async #update(node: Server, adapter: Adapter, inserted: Operation[]): Promise<void> {
-    const { random } = this.#modules;
-    const [old] = random() < 0.5 ? inserted.splice(Math.floor(random() * inserted.length), 1) : [];
-    if (old === undefined) {
-      const [key, value] = [`key-${this.#next()}`, `v${this.#next()}`];
-      const done = await this.#perform(node, { f: 'insert', key, value }, (call) =>
+  /**
+   * Either inserts a new key, or overwrites a key that this client has inserted before.
+   *
+   * @param pendingInserts The inserts that this node has acknowledged, and whose keys have not been updated yet.
+   */
+  async #insertOrUpdateKey(node: Server, adapter: Adapter, pendingInserts: Operation[]): Promise<void> {
+    const { random } = this.#dependencies;
+
+    let insertToUpdate: Operation | undefined;
+    if (random() < UPDATE_PROBABILITY) {
+      const index = Math.floor(random() * pendingInserts.length);
+      insertToUpdate = pendingInserts.splice(index, 1)[0];
+    }
+
+    if (insertToUpdate === undefined) {
+      const key = `key-${this.#generateId()}`;
+      const value = `v${this.#generateId()}`;
+      const insert = await this.#performOperation(node, { f: 'insert', key, value }, (call) =>
         adapter.write(call, value),
       );
-      if (done.outcome === 'ok') inserted.push(done);
+      if (insert.outcome === 'ok') pendingInserts.push(insert);
       return;
     }
-    const { key, value: from } = old;
-    // A store may keep what is written, and forget what is swapped.
-    const cas = random() < 0.5 ? adapter.cas?.bind(adapter) : undefined;
-    this.#lastWrites.push(
-      await this.#perform(node, { f: 'update', key, value: key }, (call) =>
-        cas === undefined ? adapter.write(call, key) : cas(call, from ?? '', key),
-      ),
+
+    // Some updates use compare-and-swap, because a store might persist plain writes but lose swaps.
+    const { key, value: oldValue } = insertToUpdate;
+    const compareAndSwap = random() < UPDATE_BY_CAS_PROBABILITY ? adapter.cas?.bind(adapter) : undefined;
+    const update = await this.#performOperation(node, { f: 'update', key, value: key }, (call) =>
+      compareAndSwap === undefined ? adapter.write(call, key) : compareAndSwap(call, oldValue ?? '', key),
     );
+    this.#finalWrites.push(update);
   }
 
-  /** Every written value is unique, so a read shows which write it saw. */
-  async #useRegister(node: Server, adapter: Adapter, key: string): Promise<Operation> {
-    const { random } = this.#modules;
-    const seen = this.#seen.get(key) ?? [];
-    const [lot, from, value] = [random(), seen.at(random() < OLD_SHARE ? -1 : 0), `v${this.#next()}`];
-    const cas = adapter.cas?.bind(adapter);
-    let done: Operation;
-    // After a fault, a write would cover up what the node has lost.
-    const isUnread = (this.#readAt.get(`${node.name} ${key}`) ?? 0) < (this.#disturbedAt.get(node.name) ?? 0);
-    if (lot < READ_SHARE || isUnread) done = await this.#read(node, adapter, key);
-    else if (lot < READ_SHARE + CAS_SHARE && cas !== undefined && from !== undefined)
-      done = await this.#perform(node, { f: 'cas', key, from, value }, (call) => cas(call, from, value));
-    else done = await this.#perform(node, { f: 'write', key, value }, (call) => adapter.write(call, value));
-    this.#onRegisters.push(done);
-    if (done.outcome === 'ok' && done.value !== null)
-      this.#seen.set(key, [...new Set([done.value, ...(this.#seen.get(key) ?? [])])].slice(0, 2 * RIVALS));
-    return done;
+  /** Reads, writes or swaps a register. Every written value is unique, so a read shows which write it has seen. */
+  async #sendRegisterOperation(node: Server, adapter: Adapter, key: string): Promise<Operation> {
+    const { random } = this.#dependencies;
+    const recentValues = this.#recentValuesByRegister.get(key) ?? [];
+    const randomChoice = random();
+    const expectedValue = random() < OUTDATED_CAS_PROBABILITY ? recentValues.at(-1) : recentValues.at(0);
+    const value = `v${this.#generateId()}`;
+    const compareAndSwap = adapter.cas?.bind(adapter);
+
+    // After a fault, the register is read first, because a write would hide a value that the node has lost.
+    const lastReadAt = this.#lastReadAtByNodeAndRegister.get(`${node.name} ${key}`) ?? 0;
+    const lastFaultAt = this.#lastFaultAtByNode.get(node.name) ?? 0;
+    const mustRead = lastReadAt < lastFaultAt;
+    const canSwap = compareAndSwap !== undefined && expectedValue !== undefined;
+
+    let operation: Operation;
+    if (mustRead || randomChoice < READ_PROBABILITY) {
+      operation = await this.#readRegister(node, adapter, key);
+    } else if (canSwap && randomChoice < READ_PROBABILITY + CAS_PROBABILITY) {
+      operation = await this.#performOperation(node, { f: 'cas', key, from: expectedValue, value }, (call) =>
+        compareAndSwap(call, expectedValue, value),
+      );
+    } else {
+      operation = await this.#performOperation(node, { f: 'write', key, value }, (call) =>
+        adapter.write(call, value),
+      );
+    }
+
+    this.#registerOperations.push(operation);
+    if (operation.outcome === 'ok' && operation.value !== null) this.#rememberValue(key, operation.value);
+    return operation;
   }
 
-  async #read(node: Server, adapter: Adapter, key: string, leastMs = 0): Promise<Operation> {
-    const done = await this.#perform(
+  #rememberValue(key: string, value: string): void {
+    const earlierValues = this.#recentValuesByRegister.get(key) ?? [];
+    const distinctValues = [...new Set([value, ...earlierValues])];
+    this.#recentValuesByRegister.set(key, distinctValues.slice(0, MAX_RECENT_VALUES));
+  }
+
+  async #readRegister(node: Server, adapter: Adapter, key: string, minTimeoutMs = 0): Promise<Operation> {
+    const read = await this.#performOperation(
       node,
       { f: 'read', key, value: null },
       (call) => adapter.read(call),
-      leastMs,
+      minTimeoutMs,
     );
-    if (done.outcome === 'ok') this.#readAt.set(`${node.name} ${key}`, done.invokedAt);
-    return done;
+    if (read.outcome === 'ok') this.#lastReadAtByNodeAndRegister.set(`${node.name} ${key}`, read.invokedAt);
+    return read;
   }
 
-  #useBank(node: Server, adapter: Adapter, account: string): Promise<Operation> {
-    if (this.#modules.random() < READ_SHARE)
-      return this.#perform(node, { f: 'balances', key: '', value: null }, async (call) =>
+  /** Either reads all balances, or transfers one unit from the common account to `account`. */
+  #sendBankOperation(node: Server, adapter: Adapter, account: string): Promise<Operation> {
+    if (this.#dependencies.random() < READ_PROBABILITY) {
+      return this.#performOperation(node, { f: 'balances', key: '', value: null }, async (call) =>
         adapter.balances?.(call),
       );
-    return this.#perform(node, { f: 'transfer', key: account, value: null }, async (call) =>
+    }
+    return this.#performOperation(node, { f: 'transfer', key: account, value: null }, async (call) =>
       adapter.transfer?.(call, COMMON_ACCOUNT, account),
     );
   }
 
-  #probe(node: Server): Promise<Operation> {
-    return this.#perform(node, { f: 'probe', key: '', value: null }, async (call) => {
-      const value = (await this.#modules.probe?.(call)) ?? null;
-      const isUsual = (one: Operation): boolean => one.outcome === 'ok' && one.value === value;
-      if (this.#healedAt === null || [...this.#early.values()].flat().some(isUsual)) return value;
-      throw new Error(`unlike before: ${value}`);
+  /** Sends the health probe. After the first fault, it succeeds only with a status class that was seen before. */
+  #sendProbe(node: Server): Promise<Operation> {
+    return this.#performOperation(node, { f: 'probe', key: '', value: null }, async (call) => {
+      const statusClass = (await this.#dependencies.probe?.(call)) ?? null;
+      const isBeforeFirstFault = this.#lastHealedAt === null;
+      if (isBeforeFirstFault) return statusClass;
+
+      const baselineProbes = [...this.#baselineByNode.values()].flat();
+      const wasSeenBefore = baselineProbes.some(
+        (probe) => probe.outcome === 'ok' && probe.value === statusClass,
+      );
+      if (wasSeenBefore) return statusClass;
+      throw new Error(`unlike before: ${statusClass}`);
     });
   }
 
-  async #perform(
+  /** Calls `execute`, and records the operation's invocation and completion in the history. */
+  async #performOperation(
     node: Server,
-    asking: Asking,
-    work: (call: AdapterCall) => Promise<unknown>,
-    leastMs = 0,
+    request: OperationRequest,
+    execute: (call: AdapterCall) => Promise<unknown>,
+    minTimeoutMs = 0,
   ): Promise<Operation> {
-    const { history, secrets } = this.#modules;
-    const { f, ...input } = asking;
-    const value = { ...input, from: input.from && secrets.getAlias(input.from) };
-    const { invokedAt, complete } = history.invoke({ f: `adapter.${f}`, value, node: node.name });
-    const result: Answer = await this.#call(node, asking.key, work, leastMs).then(
-      (answer) => resultOf(asking, answer),
-      (error: unknown) => ({
-        // Reads and probes change nothing, so an unanswered one counts as failed.
-        outcome: isRead(asking) || asking.f === 'probe' ? ('fail' as const) : ('info' as const),
-        reason: errorMessage(error).slice(0, 250),
-      }),
+    const { history, secrets } = this.#dependencies;
+
+    // The expected value of a compare-and-swap was read from the system, so it could contain a secret.
+    const { f: kind, ...input } = request;
+    const redactedInput = { ...input, from: this.#redactValue(input.from) };
+    const { invokedAt, complete } = history.invoke({
+      f: `adapter.${kind}`,
+      value: redactedInput,
+      node: node.name,
+    });
+
+    const result = await this.#callAdapter(node, request.key, execute, minTimeoutMs).then(
+      (returnValue) => interpretReturnValue(request, returnValue),
+      (error: unknown) => interpretError(request, error),
     );
-    const { outcome, value: read, balances, isMismatch, reason = isMismatch ? MISMATCH : 'refused' } = result;
-    const endedAt =
-      outcome === 'ok'
-        ? complete(outcome, { value: read && secrets.getAlias(read), balances })
-        : complete(outcome, null, secrets.redact(reason));
-    const operation = { ...asking, node: node.name, invokedAt, endedAt, ...result };
-    this.#succeededAt.set(f, Math.max(this.#succeededAt.get(f) ?? -1, outcome === 'ok' ? invokedAt : -1));
-    if (result.reason !== undefined) this.#lastError = `${node.name}: ${result.reason}`;
-    if (isService(operation)) this.#served = node;
-    if (this.#healedAt === null && (f === 'add' || f === 'probe'))
-      this.#early.set(node.name, [...(this.#early.get(node.name) ?? []), operation].slice(-KNOWN_AFTER));
+
+    let endedAt: number;
+    if (result.outcome === 'ok') {
+      endedAt = complete(result.outcome, {
+        value: this.#redactValue(result.value),
+        balances: result.balances,
+      });
+    } else {
+      const defaultReason = result.isMismatch ? MISMATCH : 'refused';
+      endedAt = complete(result.outcome, null, secrets.redact(result.reason ?? defaultReason));
+    }
+
+    const operation = { ...request, node: node.name, invokedAt, endedAt, ...result };
+    this.#trackOperation(node, operation);
     return operation;
   }
 
-  async #call<T>(
-    node: Server,
-    key: string,
-    work: (call: AdapterCall) => Promise<T>,
-    leastMs = 0,
-  ): Promise<T> {
-    const { target, variables } = this.#modules;
-    const signal = AbortSignal.timeout(Math.max(leastMs, target.clients.timeout));
-    return untilAborted(
-      work({ node, key, variables: { ...variables, id: String(this.#next()) }, signal }),
-      signal,
-    );
+  /** Updates the state that shows whether the nodes work, before the first fault and after the last fault. */
+  #trackOperation(node: Server, operation: Operation): void {
+    const { f: kind, outcome, invokedAt, reason } = operation;
+
+    const previousSuccessAt = this.#lastSuccessAtByKind.get(kind) ?? -1;
+    const lastSuccessAt = outcome === 'ok' ? Math.max(previousSuccessAt, invokedAt) : previousSuccessAt;
+    this.#lastSuccessAtByKind.set(kind, lastSuccessAt);
+
+    if (reason !== undefined) this.#lastError = `${node.name}: ${reason}`;
+    if (isService(operation)) this.#lastWorkingNode = node;
+
+    const isBeforeFirstFault = this.#lastHealedAt === null;
+    if (isBeforeFirstFault && (kind === 'add' || kind === 'probe')) {
+      const baseline = this.#baselineByNode.get(node.name) ?? [];
+      this.#baselineByNode.set(node.name, [...baseline, operation].slice(-BASELINE_REQUEST_COUNT));
+    }
   }
 
-  #next(): number {
-    return (this.#count += 1);
+  /** Calls `execute` with the context of an adapter call. Rejects at the timeout, even if the adapter ignores it. */
+  async #callAdapter<T>(
+    node: Server,
+    key: string,
+    execute: (call: AdapterCall) => Promise<T>,
+    minTimeoutMs = 0,
+  ): Promise<T> {
+    const { target, variables } = this.#dependencies;
+    const signal = AbortSignal.timeout(Math.max(minTimeoutMs, target.clients.timeout));
+    const call = { node, key, variables: { ...variables, id: String(this.#generateId()) }, signal };
+    return untilAborted(execute(call), signal);
+  }
+
+  /** Replaces a value that contains a secret with an alias. Equal values get equal aliases. */
+  #redactValue<Absent extends null | undefined>(value: string | Absent): string | Absent {
+    return value ? this.#dependencies.secrets.getAlias(value) : value;
+  }
+
+  #generateId(): number {
+    this.#lastId += 1;
+    return this.#lastId;
   }
 }
 
-/** An adapter module is third-party code, so a return value outside the contract tells us nothing. */
-function resultOf(asking: Asking, answer: unknown): Answer {
-  if (asking.f === 'probe') return { outcome: 'ok', value: answer as string | null };
-  if (answer === 'mismatch' && ['cas', 'update'].includes(asking.f))
+/** Returns the value of each register, or null if any of the reads has failed. */
+function toRegisterValues(reads: readonly Operation[]): Readback['registers'] {
+  if (reads.some((read) => read.outcome !== 'ok')) return null;
+  return Object.fromEntries(reads.map(({ key, value }) => [key, value?.slice(0, MAX_VALUE_LENGTH) ?? null]));
+}
+
+/**
+ * Converts the value that an adapter's function has returned into a result. An adapter is third-party code, so a value
+ * that violates its contract is treated like an error.
+ */
+function interpretReturnValue(request: OperationRequest, returnValue: unknown): OperationResult {
+  const kind = request.f;
+  if (kind === 'probe') return { outcome: 'ok', value: returnValue as string | null };
+
+  if (returnValue === 'mismatch' && ['cas', 'update'].includes(kind))
     return { outcome: 'fail', isMismatch: true };
-  if (!isRead(asking) && typeof answer === 'boolean') return { outcome: answer ? 'ok' : 'fail' };
-  if (asking.f === 'read' && (answer === null || typeof answer === 'string'))
-    return { outcome: 'ok', value: answer?.slice(0, 1_000) ?? null };
-  const balances = asking.f === 'balances' ? Balances.safeParse(answer).data : undefined;
-  if (balances !== undefined) return { outcome: 'ok', balances };
+  if (!isRead(request) && typeof returnValue === 'boolean') return { outcome: returnValue ? 'ok' : 'fail' };
+
+  if (kind === 'read' && (returnValue === null || typeof returnValue === 'string'))
+    return { outcome: 'ok', value: returnValue?.slice(0, MAX_VALUE_LENGTH) ?? null };
+
+  if (kind === 'balances') {
+    const balances = Balances.safeParse(returnValue).data;
+    if (balances !== undefined) return { outcome: 'ok', balances };
+  }
+
   return {
-    outcome: isRead(asking) ? 'fail' : 'info',
-    reason: `the adapter returned a wrong ${typeof answer}`,
+    outcome: isRead(request) ? 'fail' : 'info',
+    reason: `the adapter returned a wrong ${typeof returnValue}`,
   };
+}
+
+/** After an error, a write may still have taken effect. Reads and probes change nothing, so they count as failed. */
+function interpretError(request: OperationRequest, error: unknown): OperationResult {
+  const isReadOnly = isRead(request) || request.f === 'probe';
+  return { outcome: isReadOnly ? 'fail' : 'info', reason: errorMessage(error).slice(0, MAX_ERROR_LENGTH) };
 }

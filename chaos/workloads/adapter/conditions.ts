@@ -1,37 +1,51 @@
-/** What must have happened in a history for several checkers to pass. */
+/**
+ * Coverage conditions that several checkers share. A coverage condition is something that must have happened in a run
+ * for a pass to be meaningful. If it has not happened, the checker's verdict is `unknown` instead of `pass`.
+ */
 import type { CoverageCondition } from '../../core/checker.ts';
 import { isRead } from './adapter-lines.ts';
 import type { Operation } from './adapter-lines.ts';
 import type { Observed } from './observed.ts';
 
-/** Whether a write was under way together with another operation, and both succeeded. */
+/** Returns whether a successful write has overlapped in time with another successful operation. */
 export function overlap(operations: readonly Operation[]): boolean {
-  const answered = operations.filter(({ outcome }) => outcome === 'ok');
-  let [anyEndsAt, writeEndsAt] = [-Infinity, -Infinity];
-  return answered
-    .toSorted((a, b) => a.invokedAt - b.invokedAt)
-    .some((one) => {
-      if (one.invokedAt < (isRead(one) ? writeEndsAt : anyEndsAt)) return true;
-      anyEndsAt = Math.max(anyEndsAt, one.endedAt);
-      if (!isRead(one)) writeEndsAt = Math.max(writeEndsAt, one.endedAt);
-      return false;
-    });
+  const successfulOperations = operations.filter((operation) => operation.outcome === 'ok');
+  const operationsByStart = successfulOperations.toSorted((a, b) => a.invokedAt - b.invokedAt);
+
+  let latestOperationEnd = -Infinity;
+  let latestWriteEnd = -Infinity;
+  for (const operation of operationsByStart) {
+    // A read must overlap an earlier write, whereas a write may overlap any earlier operation.
+    const relevantEnd = isRead(operation) ? latestWriteEnd : latestOperationEnd;
+    if (operation.invokedAt < relevantEnd) return true;
+
+    latestOperationEnd = Math.max(latestOperationEnd, operation.endedAt);
+    if (!isRead(operation)) latestWriteEnd = Math.max(latestWriteEnd, operation.endedAt);
+  }
+  return false;
 }
 
 /**
- * Each kind of operation that clients tried has succeeded after the last fault. Earlier ones cannot show what it broke.
+ * Creates one condition for each kind of operation that the clients have tried: such an operation must have succeeded
+ * after the last fault was healed. Earlier operations cannot reveal the damage of that fault.
  *
- * @param kinds default: all
+ * @param requiredKinds The kinds of operation to consider. The default is all kinds.
  */
 export function succeededLate(
-  observed: Observed,
-  kinds?: readonly Operation['f'][],
+  observations: Observed,
+  requiredKinds?: readonly Operation['f'][],
 ): readonly CoverageCondition[] {
-  const healedAt = observed.healedAt ?? -Infinity;
-  return [...Map.groupBy(observed.operations, ({ f }) => f)]
-    .filter(([f]) => kinds?.includes(f) ?? true)
-    .map(([f, all]) => [
-      all.some(({ outcome, invokedAt }) => outcome === 'ok' && invokedAt >= healedAt),
-      `no ${f} succeeded after the last fault`,
-    ]);
+  const lastHealedAt = observations.healedAt ?? -Infinity;
+  const operationsByKind = Map.groupBy(observations.operations, (operation) => operation.f);
+
+  const conditions: CoverageCondition[] = [];
+  for (const [kind, operations] of operationsByKind) {
+    if (requiredKinds !== undefined && !requiredKinds.includes(kind)) continue;
+
+    const hasSucceeded = operations.some(
+      ({ outcome, invokedAt }) => outcome === 'ok' && invokedAt >= lastHealedAt,
+    );
+    conditions.push([hasSucceeded, `no ${kind} succeeded after the last fault`]);
+  }
+  return conditions;
 }

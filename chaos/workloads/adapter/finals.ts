@@ -1,134 +1,216 @@
-/** Judges what the nodes show in the end, when all faults are gone and the clients have stopped. */
+/**
+ * Checks the final state of the system under test. When all faults are healed and the built-in clients have stopped,
+ * the lab reads all keys from each node. The checkers here compare these readbacks with the clients' writes, and with
+ * each other.
+ *
+ * There are two groups of keys. A key written by `add` or `update` has one known final value. A register is a key that
+ * all clients overwrite concurrently, so several final values may be correct.
+ *
+ * A write's outcome is `ok` (acknowledged), `fail` (refused) or `info` (unknown).
+ */
 import { createFinding, requireCoverage } from '../../core/checker.ts';
-import type { Finding } from '../../core/checker.ts';
+import type { Finding, Violation } from '../../core/checker.ts';
 import { isOnRegister, isWrite } from './adapter-lines.ts';
 import type { Operation, Readback } from './adapter-lines.ts';
 import type { Observed } from './observed.ts';
 
-/** Fewer acknowledged writes prove little. */
-const WRITES_MIN = 10;
+/** A pass needs at least this many acknowledged writes, because fewer would prove little. */
+const MIN_ACKNOWLEDGED_WRITES = 10;
+
+/** Where the value of an `add` or an `update` was found at the end of the run. */
+interface WritePresence {
+  readonly write: Operation;
+  /** The number of nodes that returned the written value. */
+  readonly presentNodeCount: number;
+  /** The nodes that responded, but without the written value. */
+  readonly missingNodes: readonly string[];
+}
+
+/** The last acknowledged write of a register for which no node has returned an acceptable value. */
+interface UnconfirmedRegisterWrite {
+  readonly write: Operation;
+  /** False if some node did not respond, because that node might have an acceptable value. */
+  readonly isLost: boolean;
+}
 
 /**
- * A write is lost if every node answers for its key, and none shows it. A register may show a later write instead.
- * A refused write must not be there.
+ * Checks that no acknowledged write is lost, and that no refused write has taken effect. A write is lost if every node
+ * responds to the read of its key, and none returns its value. A register may have the value of a later write instead.
  */
-export function noLostWrites(observed: Observed): Finding {
-  const { fates, nodes } = fatesOf(observed, ['ok']);
-  const registers = unkeptRegisters(observed.operations, observed.finals);
-  const lost = [
-    ...fates
-      .filter(({ missingOn }) => nodes > 0 && missingOn.length === nodes)
-      .map(({ write: { f, key, node, endedAt } }) => ({
-        what:
-          f === 'add'
-            ? `${node} acknowledged ${key}, but no node has it`
-            : `${node} acknowledged an update of ${key}, but no node has the new value`,
-        at: endedAt,
-        node,
-      })),
-    ...registers
-      .filter(({ isLost }) => isLost)
-      .map(({ write: { key, value, node, endedAt } }) => ({
-        what: `${node} acknowledged ${value ?? ''} for ${key}, but no node has it or a value that may be newer`,
-        at: endedAt,
-        node,
-      })),
-  ];
-  const kept = fatesOf(observed, ['fail'])
-    .fates.filter(({ shownOn }) => shownOn > 0)
-    .map(({ write: { key, node, endedAt: at } }) => ({
-      what: `${node} refused to write ${key}, but the value is there`,
-      at,
-      node,
-    }));
-  const unseen = fates.filter(({ shownOn }) => shownOn === 0).length + registers.length;
-  const healedAt = observed.healedAt ?? Infinity;
-  const count = fates.length;
+export function noLostWrites(observations: Observed): Finding {
+  const nodeCount = observations.finals.length;
+  const acknowledgedWrites = locateWrites(observations, ['ok']);
+  const unconfirmedRegisterWrites = unkeptRegisters(observations.operations, observations.finals);
+
+  const lostKeys = acknowledgedWrites
+    .filter(({ missingNodes }) => nodeCount > 0 && missingNodes.length === nodeCount)
+    .map(({ write }) => createWriteViolation(write, describeLostKey(write)));
+  const lostRegisters = unconfirmedRegisterWrites
+    .filter(({ isLost }) => isLost)
+    .map(({ write }) => createWriteViolation(write, describeLostRegister(write)));
+  const appliedRefusals = locateWrites(observations, ['fail'])
+    .filter(({ presentNodeCount }) => presentNodeCount > 0)
+    .map(({ write }) =>
+      createWriteViolation(write, `${write.node} refused to write ${write.key}, but the value is there`),
+    );
+
+  const acknowledgedCount = acknowledgedWrites.length;
+  const finding = createFinding(
+    [...lostKeys, ...lostRegisters, ...appliedRefusals],
+    `${acknowledgedCount} acknowledged keys, read from ${nodeCount} nodes`,
+    { acknowledged: acknowledgedCount, lost: lostKeys.length + lostRegisters.length },
+  );
+
+  const unconfirmedKeys = acknowledgedWrites.filter(({ presentNodeCount }) => presentNodeCount === 0);
+  const unconfirmedCount = unconfirmedKeys.length + unconfirmedRegisterWrites.length;
+  const lastHealedAt = observations.healedAt ?? Infinity;
+  const hasUpdateBeforeLastHeal = acknowledgedWrites.some(
+    ({ write }) => write.f === 'update' && write.endedAt < lastHealedAt,
+  );
   return requireCoverage(
-    createFinding([...lost, ...kept], `${count} acknowledged keys, read from ${nodes} nodes`, {
-      acknowledged: count,
-      lost: lost.length,
-    }),
-    [unseen === 0, `${unseen} keys could not be read in the end`],
-    [count >= WRITES_MIN, `only ${count} acknowledged keys were read in the end`],
+    finding,
+    [unconfirmedCount === 0, `${unconfirmedCount} keys could not be read in the end`],
     [
-      fates.some(({ write }) => write.f === 'update' && write.endedAt < healedAt),
-      'no update was acknowledged before the last fault ended',
+      acknowledgedCount >= MIN_ACKNOWLEDGED_WRITES,
+      `only ${acknowledgedCount} acknowledged keys were read in the end`,
     ],
+    [hasUpdateBeforeLastHeal, 'no update was acknowledged before the last fault ended'],
   );
 }
 
 /**
- * The registers with an acknowledged write for which no node shows a value that may be the last one.
+ * Finds the registers that had an acknowledged write, but for which no node has returned an acceptable final value.
  *
- * A value cannot be the last if nobody wrote it, or if its own client went on to write another, and both were
- * acknowledged. Writes on different nodes are not compared: a store without consensus may keep either.
- *
- * @returns the last acknowledged write of each. `isLost` is false if some node gave no answer
+ * A value is acceptable if some client has written it, unless that write was superseded. An acknowledged write is
+ * superseded if the same node has acknowledged a write that began after it ended. Writes on different nodes are not
+ * compared, because a store without consensus may keep either of them.
  */
 export function unkeptRegisters(
   operations: readonly Operation[],
-  finals: readonly Readback[],
-): readonly { readonly write: Operation; readonly isLost: boolean }[] {
-  const byKey = Map.groupBy(operations.filter(isOnRegister).filter(isWrite), ({ key }) => key);
-  return [...byKey].flatMap(([key, writes]) => {
-    const acknowledged = writes.filter(({ outcome }) => outcome === 'ok');
-    const isReplaced = ({ outcome, node, endedAt }: Operation): boolean =>
-      outcome === 'ok' && acknowledged.some((later) => later.node === node && later.invokedAt > endedAt);
-    const values = finals.map(({ registers }) => registers?.[key]);
-    const write = acknowledged.at(-1);
-    if (write === undefined || writes.some((one) => values.includes(one.value) && !isReplaced(one)))
-      return [];
-    return { write, isLost: values.length > 0 && !values.includes(undefined) };
-  });
+  readbacks: readonly Readback[],
+): readonly UnconfirmedRegisterWrite[] {
+  const registerWrites = operations.filter(isOnRegister).filter(isWrite);
+  const writesByKey = Map.groupBy(registerWrites, (write) => write.key);
+
+  const unconfirmedWrites: UnconfirmedRegisterWrite[] = [];
+  for (const [key, writes] of writesByKey) {
+    const acknowledgedWrites = writes.filter((write) => write.outcome === 'ok');
+    const lastAcknowledgedWrite = acknowledgedWrites.at(-1);
+    if (lastAcknowledgedWrite === undefined) continue;
+
+    const isSuperseded = (write: Operation): boolean =>
+      write.outcome === 'ok' &&
+      acknowledgedWrites.some((other) => other.node === write.node && other.invokedAt > write.endedAt);
+
+    // A value is undefined if the node did not respond.
+    const finalValues = readbacks.map((readback) => readback.registers?.[key]);
+    const hasAcceptableValue = writes.some(
+      (write) => finalValues.includes(write.value) && !isSuperseded(write),
+    );
+    if (hasAcceptableValue) continue;
+
+    const haveAllNodesResponded = finalValues.length > 0 && !finalValues.includes(undefined);
+    unconfirmedWrites.push({ write: lastAcknowledgedWrite, isLost: haveAllNodesResponded });
+  }
+  return unconfirmedWrites;
 }
 
-/** All nodes show the same value for each key, right or wrong, including the keys of unanswered writes. */
-export function convergence(observed: Observed): Finding {
-  const { fates, nodes } = fatesOf(observed, ['ok', 'info']);
-  const count = fates.filter(({ write }) => write.outcome === 'ok').length;
-  const finals = observed.finals;
-  const apart = fates.flatMap(({ write: { key, endedAt: at }, shownOn, missingOn }) => {
-    const wrongOn = (name: string): string | undefined =>
-      finals.find(({ node }) => node === name)?.wrong?.[key];
-    const [node] = missingOn;
-    if (node === undefined) return [];
-    if (shownOn > 0) return { what: `${key} is missing on ${node}, but others have it`, at, node };
-    const other = missingOn.find((name) => wrongOn(name) !== wrongOn(node));
-    return other === undefined ? [] : { what: `${key} differs between ${node} and ${other}`, at, node };
-  });
-  const [first, ...others] = finals.filter(({ registers }) => registers !== null);
-  const unlike = others.flatMap(({ node, at, registers }) =>
-    Object.entries(registers ?? {})
-      .filter(([key, value]) => value !== first?.registers?.[key])
-      .map(([key]) => ({ what: `${key} differs between ${node} and ${first?.node ?? ''}`, at, node })),
+/**
+ * Checks that all nodes end with the same value for each key, whether or not that value is correct. This includes the
+ * keys of writes whose outcome is unknown.
+ */
+export function convergence(observations: Observed): Finding {
+  const readbacks = observations.finals;
+  const nodeCount = readbacks.length;
+  const writes = locateWrites(observations, ['ok', 'info']);
+  const acknowledgedCount = writes.filter(({ write }) => write.outcome === 'ok').length;
+
+  const keyViolations = writes.flatMap((presence) => findKeyDivergence(presence, readbacks) ?? []);
+  const violations = [...keyViolations, ...listRegisterDivergences(readbacks)];
+  const finding = createFinding(
+    violations,
+    `${acknowledgedCount} acknowledged keys, read from ${nodeCount} nodes`,
   );
-  const violations = [...apart, ...unlike];
-  const unread =
-    fates.filter(({ shownOn, missingOn }) => shownOn + missingOn.length < nodes).length +
-    finals.filter(({ registers }) => registers === null).length;
+
+  const partlyReadKeys = writes.filter(
+    ({ presentNodeCount, missingNodes }) => presentNodeCount + missingNodes.length < nodeCount,
+  );
+  const readbacksWithoutRegisters = readbacks.filter((readback) => readback.registers === null);
+  const unreadCount = partlyReadKeys.length + readbacksWithoutRegisters.length;
+  const checkedCount = nodeCount === 0 ? 0 : acknowledgedCount;
   return requireCoverage(
-    createFinding(violations, `${count} acknowledged keys, read from ${nodes} nodes`),
-    [unread === 0, `${unread} keys could not be read in the end`],
-    [
-      nodes > 0 && count >= WRITES_MIN,
-      `only ${nodes === 0 ? 0 : count} acknowledged keys were read in the end`,
-    ],
+    finding,
+    [unreadCount === 0, `${unreadCount} keys could not be read in the end`],
+    [checkedCount >= MIN_ACKNOWLEDGED_WRITES, `only ${checkedCount} acknowledged keys were read in the end`],
   );
 }
 
-function fatesOf(observed: Observed, outcomes: readonly string[]) {
-  const finals = observed.finals.map(({ node, shown, missing }) => ({
+/** Returns a violation if the nodes disagree about the key of this write, and null if they agree. */
+function findKeyDivergence(
+  { write, presentNodeCount, missingNodes }: WritePresence,
+  readbacks: readonly Readback[],
+): Violation | null {
+  const { key, endedAt } = write;
+  const [node] = missingNodes;
+  if (node === undefined) return null;
+  if (presentNodeCount > 0)
+    return { what: `${key} is missing on ${node}, but others have it`, at: endedAt, node };
+
+  // No node has the written value. The nodes still agree if they all have no value, or all have the same wrong value.
+  const findWrongValueHash = (nodeName: string): string | undefined =>
+    readbacks.find((readback) => readback.node === nodeName)?.wrong?.[key];
+  const differingNode = missingNodes.find(
+    (otherNode) => findWrongValueHash(otherNode) !== findWrongValueHash(node),
+  );
+  if (differingNode === undefined) return null;
+  return { what: `${key} differs between ${node} and ${differingNode}`, at: endedAt, node };
+}
+
+/** Compares the registers of each node with those of the first node that has returned its registers. */
+function listRegisterDivergences(readbacks: readonly Readback[]): readonly Violation[] {
+  const [reference, ...otherReadbacks] = readbacks.filter((readback) => readback.registers !== null);
+  if (reference === undefined) return [];
+
+  const violations: Violation[] = [];
+  for (const { node, at: readAt, registers } of otherReadbacks) {
+    for (const [key, value] of Object.entries(registers ?? {})) {
+      if (value === reference.registers?.[key]) continue;
+      violations.push({ what: `${key} differs between ${node} and ${reference.node}`, at: readAt, node });
+    }
+  }
+  return violations;
+}
+
+/** Looks up each `add` and `update` that has one of these outcomes in the readbacks of all nodes. */
+function locateWrites(
+  observations: Observed,
+  outcomes: readonly Operation['outcome'][],
+): readonly WritePresence[] {
+  const nodeStates = observations.finals.map(({ node, shown, missing }) => ({
     node,
-    shown: new Set(shown),
-    missing: new Set(missing),
+    presentKeys: new Set(shown),
+    missingKeys: new Set(missing),
   }));
-  const fates = observed.operations
-    .filter(({ f, outcome }) => (f === 'add' || f === 'update') && outcomes.includes(outcome))
-    .map((write) => ({
-      write,
-      shownOn: finals.filter(({ shown }) => shown.has(write.key)).length,
-      missingOn: finals.filter(({ missing }) => missing.has(write.key)).map(({ node }) => node),
-    }));
-  return { fates, nodes: finals.length };
+  const writes = observations.operations.filter(
+    ({ f: kind, outcome }) => (kind === 'add' || kind === 'update') && outcomes.includes(outcome),
+  );
+
+  return writes.map((write) => ({
+    write,
+    presentNodeCount: nodeStates.filter((state) => state.presentKeys.has(write.key)).length,
+    missingNodes: nodeStates.filter((state) => state.missingKeys.has(write.key)).map((state) => state.node),
+  }));
+}
+
+function describeLostKey({ f: kind, key, node }: Operation): string {
+  if (kind === 'add') return `${node} acknowledged ${key}, but no node has it`;
+  return `${node} acknowledged an update of ${key}, but no node has the new value`;
+}
+
+function describeLostRegister({ key, value, node }: Operation): string {
+  return `${node} acknowledged ${value ?? ''} for ${key}, but no node has it or a value that may be newer`;
+}
+
+function createWriteViolation(write: Operation, message: string): Violation {
+  return { what: message, at: write.endedAt, node: write.node };
 }

@@ -1,4 +1,11 @@
-/** The checkers of a target file, by the names of its claims. */
+/**
+ * Lists the checkers for the data of a system that the lab accesses through an adapter. An adapter is a user's module
+ * with functions such as `read` and `write`. A target file enables a checker by listing its name under `claims`.
+ *
+ * This folder contains the lab's built-in workload for key-value stores and databases. Read ./adapter-types.ts for the
+ * adapter's interface, ./clients.ts for the clients, and ./operations.ts for what they record. The checks themselves
+ * are in ./final-state.ts, ./registers.ts and ./bank.ts.
+ */
 import type { Operation } from './adapter-lines.ts';
 import { requireCoverage } from '../../core/checker.ts';
 import type { Checker, Finding } from '../../core/checker.ts';
@@ -10,48 +17,66 @@ import { observing } from './observed.ts';
 import type { Observed } from './observed.ts';
 import { linearizable, monotonicReads, noStaleReads } from './registers.ts';
 
-/** Other kinds of call fail by design, such as a swap. */
+/**
+ * The strips in the report's timeline that show the outcomes of each node's calls. The other kinds of call have no
+ * strip, because some of them fail by design, such as a compare-and-swap that expects an outdated value.
+ */
 export const ADAPTER_LANES = ['adapter.add', 'adapter.read', 'adapter.probe'].map(createOutcomeLane);
 
-/** These need an adapter with `transfer` and `balances`. */
+/** The checkers that need an adapter with the functions `transfer` and `balances`. */
 export const OF_BANK: readonly Checker[] = [
-  ofReads('conservation', 'the accounts add up to the same sum in every read on every node', conservation, [
-    'balances',
-    'transfer',
-  ]),
-  ofReads('linearizable-bank', 'transfers and reads of all balances are linearizable', linearizableBank, [
-    'balances',
-    'transfer',
-  ]),
+  createReadChecker({
+    name: 'conservation',
+    claim: 'the accounts add up to the same sum in every read on every node',
+    check: conservation,
+    requiredKinds: ['balances', 'transfer'],
+  }),
+  createReadChecker({
+    name: 'linearizable-bank',
+    claim: 'transfers and reads of all balances are linearizable',
+    check: linearizableBank,
+    requiredKinds: ['balances', 'transfer'],
+  }),
 ];
 
-/** These need an adapter. */
+/** All checkers that need an adapter. */
 export const OF_DATA: readonly Checker[] = [
   { name: 'no-lost-writes', claim: 'no acknowledged write is lost', begin: observing(noLostWrites) },
-  ofReads('no-stale-reads', 'no read misses a write that was acknowledged before it', noStaleReads, [
-    'read',
-    'write',
-  ]),
-  ofReads('monotonic-reads', 'no node shows an older value after a newer one', monotonicReads, [
-    'read',
-    'write',
-  ]),
-  ofReads('linearizable', 'reads and writes of each key are linearizable', linearizable, [
-    'read',
-    'write',
-    'cas',
-  ]),
+  createReadChecker({
+    name: 'no-stale-reads',
+    claim: 'no read misses a write that was acknowledged before it',
+    check: noStaleReads,
+    requiredKinds: ['read', 'write'],
+  }),
+  createReadChecker({
+    name: 'monotonic-reads',
+    claim: 'no node shows an older value after a newer one',
+    check: monotonicReads,
+    requiredKinds: ['read', 'write'],
+  }),
+  createReadChecker({
+    name: 'linearizable',
+    claim: 'reads and writes of each key are linearizable',
+    check: linearizable,
+    requiredKinds: ['read', 'write', 'cas'],
+  }),
   { name: 'convergence', claim: 'all nodes end with the same data', begin: observing(convergence) },
   ...OF_BANK,
 ];
 
-/** @param kinds each must succeed after the last fault */
-function ofReads(
-  name: string,
-  claim: string,
-  check: (observed: Observed) => Finding,
-  kinds: readonly Operation['f'][],
-): Checker {
-  const begin = observing((observed) => requireCoverage(check(observed), ...succeededLate(observed, kinds)));
-  return { name, claim, begin };
+interface ReadCheckerDefinition {
+  readonly name: string;
+  readonly claim: string;
+  readonly check: (observations: Observed) => Finding;
+  /** If the clients have tried one of these kinds of operation, a pass requires its success after the last fault. */
+  readonly requiredKinds: readonly Operation['f'][];
+}
+
+/** Creates a checker for the values that the clients have read during the run. */
+function createReadChecker({ name, claim, check, requiredKinds }: ReadCheckerDefinition): Checker {
+  const checkWithCoverage = (observations: Observed): Finding => {
+    const finding = check(observations);
+    return requireCoverage(finding, ...succeededLate(observations, requiredKinds));
+  };
+  return { name, claim, begin: observing(checkWithCoverage) };
 }

@@ -1,10 +1,14 @@
 /**
- * The calls of an adapter with the names and values that Jepsen's checkers expect. A checker takes one workload:
+ * Converts the operations of the lab's built-in clients into histories that the checkers of Jepsen (a testing library
+ * for distributed systems) can read. Each of Jepsen's checkers expects the history of one workload:
  *
- *   registers    :read, :write and :cas with [key value] tuples, for jepsen.independent
- *   register-a   the same for this key alone and without tuples, for Knossos's cas-register
- *   set          :add of integers and one final :read, for jepsen.checker/set
- *   bank         :transfer and :read of all balances, for jepsen.tests.bank
+ * - `registers` has :read, :write and :cas operations with [key value] tuples, for jepsen.independent.
+ * - A workload such as `register-a` has the same operations for that key alone and without tuples, for the model
+ *   cas-register of Knossos.
+ * - `set` has :add operations with integers and one final :read, for jepsen.checker/set.
+ * - `bank` has :transfer operations and :read operations of all balances, for jepsen.tests.bank.
+ *
+ * As in Jepsen, the field `f` names the kind of an operation, and `process` is the number of its client.
  */
 import { CallTracker, opsOf } from '../../core/history/call.ts';
 import type { Call } from '../../core/history/call.ts';
@@ -13,82 +17,144 @@ import type { Op } from '../../core/history/op.ts';
 import { COMMON_ACCOUNT, isOnRegister, operationOf, READBACK } from './adapter-lines.ts';
 import type { Operation } from './adapter-lines.ts';
 
-/** As in Jepsen, each action of the nemesis has two lines: for its beginning and for its end. */
-const NEMESIS = new Map(
+/**
+ * Maps the phases of a fault to the operations of Jepsen's nemesis (its fault injector). Jepsen records `start` and
+ * `stop` twice each: when the action begins, and when it ends.
+ */
+const NEMESIS_ACTIONS_BY_PHASE = new Map(
   Object.entries({ begun: 'start', complete: 'start', lifting: 'stop', lifted: 'stop' }),
 );
 
-/** @returns by name, the workloads that this history has */
+/** An operation together with the call from which it was derived. */
+type OperationWithCall = Operation & { readonly call: Call };
+
+/** Returns the history of each workload by its name. Workloads without operations are omitted. */
 export function jepsenWorkloadsOf(history: readonly Op[]): ReadonlyMap<string, readonly Op[]> {
-  const pairing = new CallTracker();
-  const calls = [...history.flatMap((op) => pairing.add(op) ?? []), ...pairing.close()];
-  const all = calls.flatMap((call) => {
+  const tracker = new CallTracker();
+  const completedCalls = history.flatMap((op) => tracker.add(op) ?? []);
+  const unfinishedCalls = tracker.close();
+  const calls = [...completedCalls, ...unfinishedCalls];
+  const operations = calls.flatMap((call) => {
     const operation = operationOf(call);
-    return operation === null ? [] : { ...operation, call };
+    return operation === null ? [] : [{ ...operation, call }];
   });
-  /** @param change returns the `f`, the value, and the value of an `ok` if that differs */
-  const as = (some: typeof all, change: (one: Operation) => readonly [string, unknown, unknown?]): Call[] =>
-    some.map((one) => {
-      const [f, input, output = input] = change(one);
-      return { ...one.call, f, input, output: one.outcome === 'ok' ? output : input };
-    });
-  const onRegisters = (some: typeof all, wrap: (key: string, value: unknown) => unknown): Call[] =>
-    as(some, ({ f, key, value, from }) =>
-      f === 'read'
-        ? [f, wrap(key, null), wrap(key, value)]
-        : [f, wrap(key, f === 'cas' ? [from, value] : value)],
-    );
-  const registers = all.filter(isOnRegister);
-  // An update also writes its key for the last time, and `no-lost-writes` judges it like a new key.
-  const adds = all.filter(({ f }) => f === 'add' || f === 'update');
-  const bank = all.filter(({ f }) => f === 'transfer' || f === 'balances');
-  // The checker may take the accounts from the first read, which shows only those that exist by then.
-  const zeros = Object.fromEntries(
-    bank.flatMap(({ balances = {} }) => Object.keys(balances)).map((one) => [one, 0]),
-  );
-  const freeProcess = calls.reduce((next, { process }) => Math.max(next, process + 1), 0);
-  const workloads: (readonly [string, readonly Call[]])[] = [
-    ['registers', onRegisters(registers, (key, value) => [key, value])],
-    ...Array.from(
-      Map.groupBy(registers, ({ key }) => key),
-      ([key, some]) => [key, onRegisters(some, (_, value) => value)] as const,
-    ),
-    ['set', [...as(adds, ({ key }) => ['add', numberOf(key)]), ...finalRead(adds, history, freeProcess)]],
-    [
-      'bank',
-      as(bank, ({ f, key, balances }) =>
-        f === 'transfer'
-          ? [f, { from: COMMON_ACCOUNT, to: key, amount: 1 }]
-          : ['read', null, new Map(Object.entries({ ...zeros, ...balances }))],
-      ),
-    ],
+
+  const unusedProcess = calls.reduce((nextProcess, call) => Math.max(nextProcess, call.process + 1), 0);
+  const workloads: readonly (readonly [name: string, calls: readonly Call[]])[] = [
+    ...createRegisterWorkloads(operations),
+    ['set', createSetCalls(operations, history, unusedProcess)],
+    ['bank', createBankCalls(operations)],
   ];
-  const faults = history.filter(FAULT_EVENT.is).flatMap((op) => {
-    const f = NEMESIS.get(op.value.phase);
-    return f === undefined ? [] : { ...op, f, value: op.value.spec };
-  });
-  return new Map(
-    workloads.flatMap(([name, some]) =>
-      some.length === 0 ? [] : [[name, [...some.flatMap(opsOf), ...faults]]],
-    ),
+
+  const nemesisOps = createNemesisOps(history);
+  const historiesByName = new Map<string, readonly Op[]>();
+  for (const [name, workloadCalls] of workloads) {
+    if (workloadCalls.length > 0) historiesByName.set(name, [...workloadCalls.flatMap(opsOf), ...nemesisOps]);
+  }
+  return historiesByName;
+}
+
+/** Creates one workload with all registers (the keys that clients share), and one workload for each register. */
+function createRegisterWorkloads(
+  operations: readonly OperationWithCall[],
+): readonly (readonly [name: string, calls: readonly Call[]])[] {
+  const registerOperations = operations.filter(isOnRegister);
+  const combinedCalls = registerOperations.map((operation) =>
+    toRegisterCall(operation, (value) => [operation.key, value]),
   );
+
+  const operationsByKey = Map.groupBy(registerOperations, (operation) => operation.key);
+  const singleKeyWorkloads = Array.from(operationsByKey, ([key, keyOperations]) => {
+    const calls = keyOperations.map((operation) => toRegisterCall(operation, (value) => value));
+    return [key, calls] as const;
+  });
+  return [['registers', combinedCalls], ...singleKeyWorkloads];
 }
 
-/** What any node shows, as for `no-lost-writes`. It fails if an acknowledged key may be on a silent node. */
-function finalRead(adds: readonly Operation[], history: readonly Op[], process: number): readonly Call[] {
-  const finals = history.filter(READBACK.is);
-  if (finals.length === 0) return [];
-  const shown = new Set(finals.flatMap(({ value }) => value.shown));
-  const missing = finals.map(({ value }) => new Set(value.missing));
-  const isKnown = ({ key, outcome }: Operation): boolean =>
-    outcome !== 'ok' || shown.has(key) || missing.every((keys) => keys.has(key));
-  const at = Math.max(...finals.map(({ time }) => time));
-  const read = { process, f: 'read', node: '', input: null, invokedAt: at, endedAt: at };
-  if (!adds.every(isKnown)) return [{ ...read, outcome: 'fail', output: null }];
-  return [{ ...read, outcome: 'ok', output: new Set(Array.from(shown, numberOf)) }];
+/** @param wrapValue Converts a value into the form that the workload uses, such as a [key value] tuple. */
+function toRegisterCall(operation: OperationWithCall, wrapValue: (value: unknown) => unknown): Call {
+  const { f: kind, value, from: expectedValue } = operation;
+  if (kind === 'read') return toJepsenCall(operation, kind, wrapValue(null), wrapValue(value));
+  if (kind === 'cas') return toJepsenCall(operation, kind, wrapValue([expectedValue, value]));
+  return toJepsenCall(operation, kind, wrapValue(value));
 }
 
-/** Jepsen's report of a set needs integers. */
-function numberOf(key: string): number {
+/** @param readerProcess The client number for the final read, which no real client may have. */
+function createSetCalls(
+  operations: readonly OperationWithCall[],
+  history: readonly Op[],
+  readerProcess: number,
+): readonly Call[] {
+  // An update is also the last write of its key, and the checker `no-lost-writes` treats it like a new key.
+  const additions = operations.filter(({ f: kind }) => kind === 'add' || kind === 'update');
+  const calls = additions.map((addition) => toJepsenCall(addition, 'add', parseKeyNumber(addition.key)));
+
+  const finalRead = createFinalRead(additions, history, readerProcess);
+  return finalRead === null ? calls : [...calls, finalRead];
+}
+
+/**
+ * Creates the set's final read, which returns every key that any node has at the end, as `no-lost-writes` does. The
+ * read fails if an acknowledged key might be on a node that did not respond. Returns null if no node was read.
+ */
+function createFinalRead(
+  additions: readonly Operation[],
+  history: readonly Op[],
+  process: number,
+): Call | null {
+  const readbacks = history.filter(READBACK.is);
+  if (readbacks.length === 0) return null;
+
+  const presentKeys = new Set(readbacks.flatMap((readback) => readback.value.shown));
+  const missingKeysPerNode = readbacks.map((readback) => new Set(readback.value.missing));
+  const isKeyAccountedFor = (key: string): boolean =>
+    presentKeys.has(key) || missingKeysPerNode.every((missingKeys) => missingKeys.has(key));
+  const hasUnreadKey = additions.some(({ key, outcome }) => outcome === 'ok' && !isKeyAccountedFor(key));
+
+  const readAt = Math.max(...readbacks.map((readback) => readback.time));
+  const read = { process, f: 'read', node: '', input: null, invokedAt: readAt, endedAt: readAt };
+  if (hasUnreadKey) return { ...read, outcome: 'fail', output: null };
+  return { ...read, outcome: 'ok', output: new Set(Array.from(presentKeys, parseKeyNumber)) };
+}
+
+function createBankCalls(operations: readonly OperationWithCall[]): readonly Call[] {
+  const bankOperations = operations.filter(({ f: kind }) => kind === 'transfer' || kind === 'balances');
+
+  // Every read lists all accounts, with 0 for those that do not exist yet, because Jepsen's checker may take the set of
+  // accounts from the first read.
+  const accounts = bankOperations.flatMap(({ balances = {} }) => Object.keys(balances));
+  const zeroBalances = Object.fromEntries(accounts.map((account) => [account, 0]));
+
+  return bankOperations.map((operation) => {
+    if (operation.f === 'transfer')
+      return toJepsenCall(operation, operation.f, { from: COMMON_ACCOUNT, to: operation.key, amount: 1 });
+
+    const balances = new Map(Object.entries({ ...zeroBalances, ...operation.balances }));
+    return toJepsenCall(operation, 'read', null, balances);
+  });
+}
+
+function createNemesisOps(history: readonly Op[]): readonly Op[] {
+  return history.filter(FAULT_EVENT.is).flatMap((op) => {
+    const action = NEMESIS_ACTIONS_BY_PHASE.get(op.value.phase);
+    return action === undefined ? [] : [{ ...op, f: action, value: op.value.spec }];
+  });
+}
+
+/**
+ * Returns the operation's call with the name and the values that Jepsen expects. In Jepsen, the completion of a call
+ * repeats its input, unless the call has succeeded and returned something.
+ */
+function toJepsenCall(
+  operation: OperationWithCall,
+  name: string,
+  input: unknown,
+  successOutput: unknown = input,
+): Call {
+  return { ...operation.call, f: name, input, output: operation.outcome === 'ok' ? successOutput : input };
+}
+
+/** Converts a key such as `key-17` into 17, because Jepsen's report of a set needs integers. */
+function parseKeyNumber(key: string): number {
   return Number(key.replace('key-', ''));
 }

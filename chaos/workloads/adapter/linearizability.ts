@@ -1,131 +1,207 @@
 /**
- * Decides whether a history is linearizable: whether its operations can be put into one order that respects real time,
- * and in which every read returns the latest value. The search is that of Wing and Gong, with Lowe's cache of visited
- * states.
+ * Decides whether a history of concurrent operations is linearizable. That is the case if the operations can be put
+ * into one sequential order that respects real time, and in which every read returns the latest value. The checkers in
+ * ./registers.ts and ./bank.ts use this file.
  *
- * @see Herlihy, Wing: Linearizability, TOPLAS 1990. Lowe: Testing for linearizability, CCPE 2017
+ * The algorithm is the depth-first search of Wing and Gong, with Lowe's cache of visited states.
+ *
+ * @see Herlihy, Wing: Linearizability, TOPLAS 1990
+ * @see Lowe: Testing for linearizability, CCPE 2017
  */
 
 export interface Timed {
   readonly invokedAt: number;
   readonly endedAt: number;
-  /** `info` may take effect at any time after its invocation, or never */
+  /** `info` means that the outcome is unknown: the operation may take effect any time after its start, or never. */
   readonly outcome: 'ok' | 'fail' | 'info';
 }
 
+/** An operation on a register, which is a single key. */
 export interface RegisterOperation extends Timed {
+  /** The kind of operation: `read`, `write` or `cas` (compare-and-swap). */
   readonly f: string;
-  /** written or read; null: none, as at the beginning */
+  /** The value that was written or read. Null means that the register has no value, as is the case initially. */
   readonly value: string | null;
-  /** of a `cas`: the value that it replaces */
+  /** The value that a compare-and-swap expects. */
   readonly from?: string | undefined;
-  /** a failed `cas` that has observed another value than `from` */
+  /** Whether a compare-and-swap failed because the register did not have the expected value. */
   readonly isMismatch?: boolean | undefined;
 }
 
-/**
- * The sequential specification of an object whose state is one string.
- *
- * @param open the operations that may come next, in the order of their ends
- * @returns those that are worth trying, the best first, each with the state after it
- */
-type Model<Operation> = (
-  value: string | null,
-  open: readonly Operation[],
-) => readonly (readonly [Operation, string | null])[];
+/** An operation that can come next, and the value of the object after that operation. */
+type Transition<Operation> = readonly [operation: Operation, newValue: string | null];
 
+/**
+ * The sequential specification of an object whose whole state is one string.
+ *
+ * @param value The object's current value.
+ * @param candidates The operations that real time allows to come next, ordered by their end times.
+ * @returns The transitions that are worth trying, the most promising first.
+ */
+type SequentialModel<Operation> = (
+  value: string | null,
+  candidates: readonly Operation[],
+) => readonly Transition<Operation>[];
+
+/** The result of a search. `undecided` means that the search has reached its limit of states. */
 export type Decision<Operation> =
   | { readonly is: 'linearizable' | 'undecided'; readonly states: number }
-  /** the order that got farthest ends in `value`, and the operation `stuck` cannot follow it */
   | {
       readonly is: 'impossible';
       readonly states: number;
+      /** The operation that could not be appended to the longest valid order. */
       readonly stuck: Operation;
+      /** The object's value at the end of the longest valid order. */
       readonly value: string | null;
     };
 
-/** Measured: two million states take about four seconds and 300 MB. */
-const STATES_MAX = 2_000_000;
+/** In a measurement, two million states took about four seconds and 300 MB. */
+const DEFAULT_MAX_STATES = 2_000_000;
 
-/** A prefix of an order. It contains all operations before `next` except those in `open`. */
-interface State {
+/**
+ * A prefix of a sequential order. The indexes refer to the operations sorted by their start times. The prefix contains
+ * all operations before `nextIndex`, except for those in `pendingIndexes`.
+ */
+interface SearchState {
+  /** The object's value after the prefix. */
   readonly value: string | null;
-  readonly next: number;
-  readonly open: readonly number[];
+  readonly nextIndex: number;
+  readonly pendingIndexes: readonly number[];
 }
 
 /**
- * For one register. Two rules keep the search small. A read or a mismatch that fits the present value is taken at once,
- * because it changes nothing. A write with an unknown outcome whose value nobody saw may as well not have happened, so
- * it is tried only where it would explain a mismatch.
+ * Searches for a linearization of the operations on one register.
+ *
+ * Two rules keep the search small. First, a read or a failed compare-and-swap that is consistent with the current value
+ * is ordered immediately, because it changes nothing. Second, a write with an unknown outcome whose value nobody has
+ * observed may as well not have happened, so it is tried only where it could explain a failed compare-and-swap.
  */
 export function decide<Operation extends RegisterOperation>(
   history: readonly Operation[],
-  statesMax = STATES_MAX,
+  maxStates = DEFAULT_MAX_STATES,
 ): Decision<Operation> {
-  const possible = history.filter(({ f, outcome, isMismatch = false }) =>
-    outcome === 'fail' ? isMismatch : outcome === 'ok' || f !== 'read',
+  const operations = history.filter(mayHaveChangedOrObservedValue);
+  // The only failed operations that remain are compare-and-swaps that found an unexpected value.
+  const isFailedCas = (operation: Operation): boolean => operation.outcome === 'fail';
+
+  const observedValues = new Set(
+    operations.map(({ f: kind, value, from }) => (kind === 'read' ? value : from)),
   );
-  const seen = new Set(possible.map(({ f, value, from }) => (f === 'read' ? value : from)));
-  const isUnseen = ({ outcome, value }: Operation): boolean => outcome === 'info' && !seen.has(value);
-  const isMismatch = ({ outcome }: Operation): boolean => outcome === 'fail';
-  const register: Model<Operation> = (value, open) => {
-    const fitting = open.find((one) =>
-      isMismatch(one) ? one.from !== value : one.f === 'read' && one.value === value,
+  const isUnobservedWrite = ({ outcome, value }: Operation): boolean =>
+    outcome === 'info' && !observedValues.has(value);
+
+  const listTransitions: SequentialModel<Operation> = (value, candidates) => {
+    const consistentObservation = candidates.find((operation) => {
+      if (isFailedCas(operation)) return operation.from !== value;
+      return operation.f === 'read' && operation.value === value;
+    });
+    if (consistentObservation !== undefined) return [[consistentObservation, value]];
+
+    const possibleWrites = candidates.filter(
+      (operation) => !isFailedCas(operation) && canWrite(operation, value),
     );
-    if (fitting !== undefined) return [[fitting, value]];
-    const writes = open.filter((one) => !isMismatch(one) && canWrite(one, value));
-    // Unseen writes of one kind are interchangeable.
-    const unseen = ['cas', 'write'].flatMap((f) => writes.find((one) => isUnseen(one) && one.f === f) ?? []);
-    const tried = [...writes.filter((one) => !isUnseen(one)), ...(open.some(isMismatch) ? unseen : [])];
-    return tried.map((one) => [one, one.value]);
+    const writesToTry = possibleWrites.filter((write) => !isUnobservedWrite(write));
+    if (candidates.some(isFailedCas)) {
+      // Unobserved writes of the same kind are interchangeable, so one of each kind suffices.
+      for (const kind of ['cas', 'write']) {
+        const unobservedWrite = possibleWrites.find((write) => isUnobservedWrite(write) && write.f === kind);
+        if (unobservedWrite !== undefined) writesToTry.push(unobservedWrite);
+      }
+    }
+    return writesToTry.map((write) => [write, write.value]);
   };
-  const relevant = possible.some(isMismatch) ? possible : possible.filter((one) => !isUnseen(one));
-  return search(relevant, null, register, statesMax);
+
+  const relevantOperations = operations.some(isFailedCas)
+    ? operations
+    : operations.filter((operation) => !isUnobservedWrite(operation));
+  return search(relevantOperations, null, listTransitions, maxStates);
 }
 
 /**
- * @param history without operations that neither changed nor observed anything.
- * @param statesMax beyond this many states, the answer is `undecided`
+ * Searches for a linearization of the operations on any object that has a sequential model.
+ *
+ * @param history The operations. The caller must leave out those that have neither changed nor observed anything.
+ * @param maxStates The result is `undecided` if the search would have to visit more states.
  */
 export function search<Operation extends Timed>(
   history: readonly Operation[],
-  initial: string | null,
-  model: Model<Operation>,
-  statesMax = STATES_MAX,
+  initialValue: string | null,
+  listTransitions: SequentialModel<Operation>,
+  maxStates = DEFAULT_MAX_STATES,
 ): Decision<Operation> {
   const operations = history.toSorted((a, b) => a.invokedAt - b.invokedAt);
-  const at = (i: number): Operation => operations[i] as Operation;
-  const ends = operations.map(({ outcome, endedAt }) => (outcome === 'info' ? Infinity : endedAt));
-  const endOf = (i: number): number => ends[i] ?? Infinity;
-  const visited = new Set<string>();
-  const stack: State[] = [{ value: initial, next: 0, open: [] }];
-  let farthest = { stuck: 0, value: initial, end: -Infinity };
-  for (let state = stack.pop(); state !== undefined; state = stack.pop()) {
-    // Any operation that began before the first open operation ended may come next.
-    const open = [...state.open];
-    let { next } = state;
-    let end = Math.min(...open.map(endOf));
-    for (; next < operations.length && at(next).invokedAt <= end; next += 1) {
-      open.push(next);
-      end = Math.min(end, endOf(next));
-    }
-    if (end === Infinity) return { is: 'linearizable', states: visited.size };
+  const getOperation = (index: number): Operation => operations[index] as Operation;
+
+  // An operation with an unknown outcome never ends, so the order may place it arbitrarily late, or omit it.
+  const endTimes = operations.map(({ outcome, endedAt }) => (outcome === 'info' ? Infinity : endedAt));
+  const getEndTime = (index: number): number => endTimes[index] ?? Infinity;
+  const compareByEndTime = (a: number, b: number): number =>
+    getEndTime(a) === getEndTime(b) ? a - b : getEndTime(a) - getEndTime(b);
+
+  const visitedKeys = new Set<string>();
+  const stack: SearchState[] = [{ value: initialValue, nextIndex: 0, pendingIndexes: [] }];
+  // The state that has advanced furthest in time. It explains the failure if no order exists.
+  let furthest = { blockingIndex: 0, value: initialValue, endTime: -Infinity };
+
+  while (stack.length > 0) {
+    const state = stack.pop() as SearchState;
     const { value } = state;
-    if (end > farthest.end) farthest = { stuck: open.find((i) => endOf(i) === end) ?? 0, value, end };
-    const byEnd = open.toSorted((a, b) => (endOf(a) === endOf(b) ? a - b : endOf(a) - endOf(b))).map(at);
-    for (const [chosen, changed] of model(value, byEnd).toReversed()) {
-      const after = { value: changed, next, open: open.filter((i) => at(i) !== chosen) };
-      const name = `${next} ${after.open.join()} ${after.value === null ? '' : `=${after.value}`}`;
-      if (visited.has(name)) continue;
-      if (visited.size >= statesMax) return { is: 'undecided', states: visited.size };
-      visited.add(name);
-      stack.push(after);
+
+    // An operation may come next only if it began before every pending operation ended.
+    const candidateIndexes = [...state.pendingIndexes];
+    let { nextIndex } = state;
+    let earliestEndTime = Math.min(...candidateIndexes.map(getEndTime));
+    while (nextIndex < operations.length && getOperation(nextIndex).invokedAt <= earliestEndTime) {
+      candidateIndexes.push(nextIndex);
+      earliestEndTime = Math.min(earliestEndTime, getEndTime(nextIndex));
+      nextIndex += 1;
+    }
+
+    // The order is complete if all operations that remain have an unknown outcome.
+    if (earliestEndTime === Infinity) return { is: 'linearizable', states: visitedKeys.size };
+
+    if (earliestEndTime > furthest.endTime) {
+      const blockingIndex = candidateIndexes.find((index) => getEndTime(index) === earliestEndTime) ?? 0;
+      furthest = { blockingIndex, value, endTime: earliestEndTime };
+    }
+
+    // The transitions are pushed in reverse, so that the most promising transition is popped first.
+    const candidates = candidateIndexes.toSorted(compareByEndTime).map(getOperation);
+    for (const [operation, newValue] of listTransitions(value, candidates).toReversed()) {
+      const pendingIndexes = candidateIndexes.filter((index) => getOperation(index) !== operation);
+      const nextState = { value: newValue, nextIndex, pendingIndexes };
+      const stateKey = formatStateKey(nextState);
+      if (visitedKeys.has(stateKey)) continue;
+      if (visitedKeys.size >= maxStates) return { is: 'undecided', states: visitedKeys.size };
+
+      visitedKeys.add(stateKey);
+      stack.push(nextState);
     }
   }
-  return { is: 'impossible', states: visited.size, stuck: at(farthest.stuck), value: farthest.value };
+
+  return {
+    is: 'impossible',
+    states: visitedKeys.size,
+    stuck: getOperation(furthest.blockingIndex),
+    value: furthest.value,
+  };
 }
 
-function canWrite({ f, from }: RegisterOperation, value: string | null): boolean {
-  return f === 'write' || (f === 'cas' && from === value);
+function formatStateKey({ value, nextIndex, pendingIndexes }: SearchState): string {
+  // The prefix distinguishes the empty string from null.
+  const valueKey = value === null ? '' : `=${value}`;
+  return `${nextIndex} ${pendingIndexes.join()} ${valueKey}`;
+}
+
+function mayHaveChangedOrObservedValue({ f: kind, outcome, isMismatch = false }: RegisterOperation): boolean {
+  if (outcome === 'ok') return true;
+  // A compare-and-swap that failed with a mismatch has observed that the value was not the expected one.
+  if (outcome === 'fail') return isMismatch;
+  // With an unknown outcome, a write may have taken effect, but a read has returned nothing.
+  return kind !== 'read';
+}
+
+/** Returns whether the operation can write to a register that has this value. */
+function canWrite({ f: kind, from: expectedValue }: RegisterOperation, currentValue: string | null): boolean {
+  return kind === 'write' || (kind === 'cas' && expectedValue === currentValue);
 }

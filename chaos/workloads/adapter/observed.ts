@@ -1,45 +1,64 @@
-/** The checkers of an adapter's data compare operations with each other, so they judge when they have seen all. */
+/**
+ * Collects the operations of the lab's built-in clients from a run's history. The checkers of their data compare
+ * operations with each other, so they cannot work incrementally. They share one collector instead, and evaluate its
+ * observations at the end of the run.
+ */
 import type { Operation, Readback } from './adapter-lines.ts';
 import type { Checker, Finding } from '../../core/checker.ts';
 import type { Op, InferOp } from '../../core/history/op.ts';
 import { CallTracker } from '../../core/history/call.ts';
+import type { Call } from '../../core/history/call.ts';
 import { LAB_EVENTS, FAULT_EVENT } from '../../core/history/events.ts';
 import { READBACK, operationOf } from './adapter-lines.ts';
 
 export interface Observed {
-  /** in the order of their ends */
+  /** The clients' operations in the order in which they ended. Operations that never ended come last. */
   readonly operations: readonly Operation[];
+  /** The data that each node returned at the end of the run. */
   readonly finals: readonly Readback[];
+  /** The durations that the lab has measured, such as the time of a recovery. */
   readonly measured: readonly InferOp<typeof LAB_EVENTS.measured>['value'][];
-  /** when the last fault was healed; null: none was */
+  /** When the last fault was healed, or null if no fault was healed. */
   readonly healedAt: number | null;
 }
 
-export function observing(check: (observed: Observed) => Finding): Checker['begin'] {
-  return (_nodes, share) => {
-    const observed = share(Observing);
-    return { add: () => undefined, evaluate: () => check(observed) };
+/** Creates the `begin` function of a checker that calls `check` once, with the observations of the whole run. */
+export function observing(check: (observations: Observed) => Finding): Checker['begin'] {
+  return (_nodes, getSharedState) => {
+    // The shared collector receives the history's entries, so the checker's own `add` has nothing to do.
+    const collector = getSharedState(ObservationCollector);
+    return { add: () => undefined, evaluate: () => check(collector) };
   };
 }
 
-class Observing implements Observed {
+class ObservationCollector implements Observed {
   readonly finals: Readback[] = [];
-  readonly measured: Observed['measured'][number][] = [];
+  readonly measured: InferOp<typeof LAB_EVENTS.measured>['value'][] = [];
   healedAt: number | null = null;
-  readonly #calls = new CallTracker();
-  readonly #ended: Operation[] = [];
+  readonly #tracker = new CallTracker();
+  readonly #operations: Operation[] = [];
 
+  /** Read this property only at the end of the run, because it gives all open calls an unknown outcome. */
   get operations(): readonly Operation[] {
-    this.#ended.push(...this.#calls.close().flatMap((call) => operationOf(call) ?? []));
-    return this.#ended;
+    const unfinishedCalls = this.#tracker.close();
+    for (const call of unfinishedCalls) this.#addCall(call);
+    return this.#operations;
   }
 
   add(op: Op): void {
-    const operation = operationOf(this.#calls.add(op));
-    if (operation !== null) this.#ended.push(operation);
+    const completedCall = this.#tracker.add(op);
+    if (completedCall !== null) this.#addCall(completedCall);
+
     if (READBACK.is(op)) this.finals.push({ ...op.value, node: op.node, at: op.time });
     if (LAB_EVENTS.measured.is(op)) this.measured.push(op.value);
-    if (FAULT_EVENT.is(op) && op.value.phase === 'lifted')
-      this.healedAt = Math.max(this.healedAt ?? 0, op.time);
+
+    const isFaultHealed = FAULT_EVENT.is(op) && op.value.phase === 'lifted';
+    if (isFaultHealed) this.healedAt = Math.max(this.healedAt ?? 0, op.time);
+  }
+
+  /** Ignores the calls of other workloads. */
+  #addCall(call: Call): void {
+    const operation = operationOf(call);
+    if (operation !== null) this.#operations.push(operation);
   }
 }

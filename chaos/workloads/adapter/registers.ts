@@ -1,6 +1,9 @@
 /**
- * Judges what clients read from the registers. Every written value is unique, so each read names the write that it saw.
- * These judges report a violation only where real time leaves no doubt.
+ * The checkers of the registers, which are a few keys that the lab's built-in clients (./clients.ts) concurrently read,
+ * write and compare-and-swap (`cas`). Every written value is unique, so each read identifies the write that it has
+ * seen, which is called its source. A checker reports a violation only if the operations' times leave no doubt.
+ *
+ * An operation's outcome is `ok` (acknowledged), `fail` (it certainly had no effect) or `info` (its effect is unknown).
  */
 import { createFinding, requireCoverage, createUnknownFinding } from '../../core/checker.ts';
 import type { CoverageCondition, Finding, Violation } from '../../core/checker.ts';
@@ -10,218 +13,313 @@ import type { Observed } from './observed.ts';
 import { overlap } from './conditions.ts';
 import { decide } from './linearizability.ts';
 
-/** Fewer reads with a value prove little. */
-const READS_MIN = 10;
+/** A pass needs at least this many reads that returned a value, because fewer would prove little. */
+const MIN_READS_WITH_VALUE = 10;
 
-export function linearizable(observed: Observed): Finding {
-  const registers = registersOf(observed);
-  const decisions = registers.map((register) => ({ key: register.key, decision: decide(register.all) }));
-  const violations: Violation[] = decisions.flatMap(({ key, decision }) => {
-    if (decision.is !== 'impossible') return [];
-    const { f, value, node, isMismatch } = decision.stuck;
-    const held = shown(decision.value);
-    if (isMismatch === true)
-      return violation(
-        `${key}: ${node} refused a cas as a mismatch, but the key had the expected ${held}`,
-        decision.stuck,
-      );
-    return violation(
-      `${key}: no order fits the ${f} of ${shown(value)} on ${node}; the longest order ends with ${held}`,
-      decision.stuck,
-    );
-  });
-  violations.push(...unreadKeys(observed));
-  const open = decisions.find(({ decision }) => decision.is === 'undecided');
-  if (violations.length === 0 && open !== undefined)
-    return createUnknownFinding(`${open.key}: no decision after ${open.decision.states} states`);
-  const count = registers.reduce((sum, { all }) => sum + all.length, 0);
-  const hasSwaps = registers.some(({ writes }) => writes.some(({ f }) => f === 'cas'));
+/** The operations on one register. All lists are ordered by start time. */
+interface RegisterHistory {
+  readonly key: string;
+  readonly operations: readonly Operation[];
+  /** Only the successful reads. */
+  readonly reads: readonly Operation[];
+  /** All writes and compare-and-swaps, whatever their outcome. */
+  readonly writes: readonly Operation[];
+  /** The write of each value. Writes with an unknown outcome are adjusted by `resolveUnknownOutcome`. */
+  readonly sourceByValue: ReadonlyMap<string | null, Operation>;
+}
+
+/** A read that has returned, or may have returned, an older value than an earlier read on the same node. */
+interface ReadRegression {
+  readonly read: Operation;
+  readonly message: string;
+  /** False if the history also allows an innocent explanation. */
+  readonly isCertain: boolean;
+}
+
+/** Checks that the operations on each register are linearizable. ./linearizability.ts explains what that means. */
+export function linearizable(observations: Observed): Finding {
+  const registers = groupByRegister(observations);
+  const searches = registers.map(({ key, operations }) => ({ key, result: decide(operations) }));
+
+  const violations: Violation[] = [];
+  for (const { key, result } of searches) {
+    if (result.is === 'impossible') violations.push(createOrderViolation(key, result.stuck, result.value));
+  }
+  violations.push(...listStaleFinalReads(observations));
+
+  const undecidedSearch = searches.find(({ result }) => result.is === 'undecided');
+  if (violations.length === 0 && undecidedSearch !== undefined) {
+    const { key, result } = undecidedSearch;
+    return createUnknownFinding(`${key}: no decision after ${result.states} states`);
+  }
+
+  const operationCount = registers.reduce((sum, register) => sum + register.operations.length, 0);
+  const hasOverlap = registers.some((register) => overlap(register.operations));
+  const usesCas = registers.some((register) => register.writes.some((write) => write.f === 'cas'));
   return requireCoverage(
-    createFinding(violations, `${count} operations on ${registers.length} keys`),
-    enoughReads(registers),
-    [registers.some(({ all }) => overlap(all)), 'no write overlapped another operation'],
-    [!hasSwaps || registers.some(hasRightRefusal), 'no cas of an old value was refused'],
-  );
-}
-
-/** The final reads are reads too. They begin after all writes, so each must show the last one that was acknowledged. */
-function unreadKeys({ operations, finals }: Observed): readonly Violation[] {
-  const lastWrites = operations.filter(
-    ({ f, outcome }) => (f === 'add' || f === 'update') && outcome === 'ok',
-  );
-  const acknowledged = new Set(lastWrites.map(({ key }) => key));
-  return finals.flatMap(({ missing, node, at }) =>
-    missing
-      .filter((key) => acknowledged.has(key))
-      .map((key) => ({
-        what: `in the end, ${node} does not show the acknowledged write of ${key}`,
-        at,
-        node,
-      })),
-  );
-}
-
-/** Whether a node that takes writes has refused a swap whose expected value was certainly replaced. */
-function hasRightRefusal({ writes, writeOf }: Register): boolean {
-  const acknowledged = writes.filter(({ outcome }) => outcome === 'ok');
-  const writers = new Set(acknowledged.map(({ node }) => node));
-  return writes.some(({ from, outcome, node, invokedAt }) => {
-    const expected = from === undefined ? undefined : writeOf.get(from);
-    if (outcome !== 'fail' || expected === undefined || !writers.has(node)) return false;
-    return acknowledged.some((later) => isBefore(expected, later) && later.endedAt < invokedAt);
-  });
-}
-
-/** A read is stale if a later write than the one it saw was acknowledged before the read began. */
-export function noStaleReads(observed: Observed): Finding {
-  const registers = registersOf(observed);
-  const violations = registers.flatMap(({ key, reads, writes, writeOf }) => {
-    const acknowledged = writes.filter(({ outcome }) => outcome === 'ok');
-    return reads.flatMap((read) => {
-      const showed = `${key}: ${read.node} showed ${shown(read.value)}`;
-      const source = read.value === null ? null : writeOf.get(read.value);
-      if (
-        source === undefined ||
-        source?.outcome === 'fail' ||
-        (source?.invokedAt ?? -Infinity) > read.endedAt
-      )
-        return violation(`${showed}, which nobody had written, or which was refused`, read);
-      const newer = acknowledged.find((write) => write.endedAt < read.invokedAt && isBefore(source, write));
-      if (newer === undefined) return [];
-      const ms = Math.round(read.invokedAt - newer.endedAt);
-      return violation(`${showed}, although ${shown(newer.value)} was acknowledged ${ms} ms before`, read);
-    });
-  });
-  return requireCoverage(
-    createFinding([...violations, ...unreadKeys(observed)], `${readsOf(registers)} reads with a value`),
-    enoughReads(registers),
-  );
-}
-
-/** One node's client never reads an older write after a newer one. A read that cannot be judged prevents a pass. */
-export function monotonicReads(observed: Observed): Finding {
-  const registers = registersOf(observed);
-  const steps = registers.flatMap((register) =>
-    [...Map.groupBy(register.reads, ({ node }) => node).values()]
-      .flatMap((reads) => [...stepsBack(reads, register)])
-      .toSorted((a, b) => a.read.invokedAt - b.read.invokedAt),
-  );
-  const violations = steps
-    .filter(({ isCertain }) => isCertain)
-    .map(({ what, read }) => violation(what, read));
-  if (violations.length === 0 && steps[0] !== undefined) return createUnknownFinding(steps[0].what);
-  return requireCoverage(
-    createFinding(violations, `${readsOf(registers)} reads with a value`),
-    enoughReads(registers),
+    createFinding(violations, `${operationCount} operations on ${registers.length} keys`),
+    createEnoughReadsCondition(registers),
+    [hasOverlap, 'no write overlapped another operation'],
+    [!usesCas || registers.some(hasRefusedOutdatedCas), 'no cas of an old value was refused'],
   );
 }
 
 /**
- * A read goes back if its write ended before the write of an earlier read began. Overlapping writes may take effect in
- * either order, but only in one: so a read also goes back if it returns to a value that the node has left. Reads that
- * overlap are not compared.
+ * Describes why a register has no linearization.
  *
- * @param reads of one node, by start time
+ * @param operation The operation that could not be appended to the longest valid order.
+ * @param registerValue The register's value at the end of that order.
  */
-function* stepsBack(
-  reads: readonly Operation[],
-  { key, writes, writeOf }: Register,
-): Generator<{ readonly read: Operation; readonly what: string; readonly isCertain: boolean }> {
-  const writesOf = Map.groupBy(writes, ({ value }) => value);
-  const sourceOf = ({ value }: Operation): Operation | undefined =>
-    writesOf.get(value)?.length === 1 ? writeOf.get(value) : undefined;
-  // What the node has shown in the reads that have ended.
-  const firstShownAt = new Map<string | null, number>();
-  let newest: Operation | undefined;
-  let last: Operation | undefined;
-  let lastOfOtherValue: Operation | undefined;
-  const remember = (ended: Operation): void => {
-    const source = sourceOf(ended);
-    if (source !== undefined && source.invokedAt > (newest?.invokedAt ?? -Infinity)) newest = source;
-    if (!firstShownAt.has(ended.value)) firstShownAt.set(ended.value, ended.endedAt);
-    if (last?.value !== ended.value) lastOfOtherValue = last;
-    last = ended;
-  };
-  const unended = reads.toSorted((a, b) => b.endedAt - a.endedAt);
-  for (const read of reads) {
-    while ((unended.at(-1)?.endedAt ?? Infinity) < read.invokedAt) remember(unended.pop() as Operation);
-    const showed = `${key}: ${read.node} showed ${shown(read.value)}`;
-    const after = ({ value }: Operation): string => `${showed} after the newer ${shown(value)}`;
-    const source = read.value === null ? null : sourceOf(read);
-    const other = last?.value === read.value ? lastOfOtherValue : last;
-    if (source === undefined)
-      yield { read, what: `${showed}, which cannot be traced to one write`, isCertain: false };
-    else if (newest !== undefined && isBefore(source, newest))
-      yield { read, what: after(newest), isCertain: true };
-    else if (other !== undefined && other.invokedAt > (firstShownAt.get(read.value) ?? Infinity)) {
-      // Until a write is answered, an adapter or a proxy may send it again.
-      const mayBeRetried = writesOf
-        .get(read.value)
-        ?.some(({ outcome, endedAt }) => outcome === 'info' || endedAt >= other.invokedAt);
-      yield mayBeRetried === true
-        ? {
-            read,
-            what: `${key}: ${read.node} returned to ${shown(read.value)}, whose write may have been sent twice`,
-            isCertain: false,
-          }
-        : { read, what: after(other), isCertain: true };
-    }
-  }
+function createOrderViolation(key: string, operation: Operation, registerValue: string | null): Violation {
+  const { f: kind, value, node, isMismatch } = operation;
+  const lastValue = formatValue(registerValue);
+  const operationValue = formatValue(value);
+  const message =
+    isMismatch === true
+      ? `${key}: ${node} refused a cas as a mismatch, but the key had the expected ${lastValue}`
+      : `${key}: no order fits the ${kind} of ${operationValue} on ${node}; the longest order ends with ${lastValue}`;
+  return createViolation(message, operation);
 }
 
-interface Register {
-  readonly key: string;
-  readonly all: readonly Operation[];
-  /** successful reads, by start time */
-  readonly reads: readonly Operation[];
-  readonly writes: readonly Operation[];
-  readonly writeOf: ReadonlyMap<string | null, Operation>;
+/**
+ * Checks the reads at the end of the run, which cover the keys that were added or updated. These reads begin after all
+ * writes have ended, so every node must return every acknowledged write.
+ */
+function listStaleFinalReads({ operations, finals: readbacks }: Observed): readonly Violation[] {
+  const acknowledgedWrites = operations.filter(
+    ({ f: kind, outcome }) => (kind === 'add' || kind === 'update') && outcome === 'ok',
+  );
+  const acknowledgedKeys = new Set(acknowledgedWrites.map((write) => write.key));
+
+  return readbacks.flatMap(({ missing: missingKeys, node, at: readAt }) => {
+    const staleKeys = missingKeys.filter((key) => acknowledgedKeys.has(key));
+    return staleKeys.map((key) => ({
+      what: `in the end, ${node} does not show the acknowledged write of ${key}`,
+      at: readAt,
+      node,
+    }));
+  });
 }
 
-function registersOf(observed: Observed): readonly Register[] {
-  const operations = observed.operations.filter(isOnRegister).toSorted((a, b) => a.invokedAt - b.invokedAt);
-  return Array.from(
-    Map.groupBy(operations, ({ key }) => key),
-    ([key, all]) => {
-      const writes = all.filter(({ f }) => f !== 'read');
-      const reads = all.filter(({ f, outcome }) => f === 'read' && outcome === 'ok');
-      const readsByValue = Map.groupBy(reads, ({ value }) => value);
-      const sources = writes.map(
-        (write) => [write.value, asSeen(write, readsByValue.get(write.value) ?? [])] as const,
-      );
-      return { key, all, reads, writes, writeOf: new Map(sources) };
-    },
+/**
+ * Returns whether a node has refused a compare-and-swap whose expected value had certainly been overwritten. Only nodes
+ * that have acknowledged some write count, because a read-only node refuses everything.
+ */
+function hasRefusedOutdatedCas({ writes, sourceByValue }: RegisterHistory): boolean {
+  const acknowledgedWrites = writes.filter((write) => write.outcome === 'ok');
+  const writableNodes = new Set(acknowledgedWrites.map((write) => write.node));
+
+  return writes.some(({ from: expectedValue, outcome, node, invokedAt }) => {
+    if (outcome !== 'fail' || expectedValue === undefined || !writableNodes.has(node)) return false;
+
+    const expectedSource = sourceByValue.get(expectedValue);
+    if (expectedSource === undefined) return false;
+    return acknowledgedWrites.some(
+      (write) => isCertainlyBefore(expectedSource, write) && write.endedAt < invokedAt,
+    );
+  });
+}
+
+/** Checks that no read is stale. A read is stale if a newer write than its source was acknowledged before it began. */
+export function noStaleReads(observations: Observed): Finding {
+  const registers = groupByRegister(observations);
+  const violations = [...registers.flatMap(listStaleReads), ...listStaleFinalReads(observations)];
+  return requireCoverage(
+    createFinding(violations, `${countReadsWithValue(registers)} reads with a value`),
+    createEnoughReadsCondition(registers),
   );
 }
 
-/** A write without an answer has taken effect by the end of the first read that saw it. */
-function asSeen(write: Operation, reads: readonly Operation[]): Operation {
-  if (write.outcome !== 'info') return write;
-  return {
-    ...write,
-    outcome: 'ok',
-    endedAt: reads.reduce((first, read) => Math.min(first, read.endedAt), Infinity),
-  };
+function listStaleReads({ key, reads, writes, sourceByValue }: RegisterHistory): readonly Violation[] {
+  const acknowledgedWrites = writes.filter((write) => write.outcome === 'ok');
+
+  const violations: Violation[] = [];
+  for (const read of reads) {
+    const readDescription = `${key}: ${read.node} showed ${formatValue(read.value)}`;
+
+    // The source is null for the register's initial state, and undefined for a value that no client has written.
+    const source = read.value === null ? null : sourceByValue.get(read.value);
+    if (source === undefined || (source !== null && !canBeSourceOfRead(source, read))) {
+      violations.push(
+        createViolation(`${readDescription}, which nobody had written, or which was refused`, read),
+      );
+      continue;
+    }
+
+    const missedWrite = acknowledgedWrites.find(
+      (write) => write.endedAt < read.invokedAt && isCertainlyBefore(source, write),
+    );
+    if (missedWrite === undefined) continue;
+
+    const missedValue = formatValue(missedWrite.value);
+    const ageMs = Math.round(read.invokedAt - missedWrite.endedAt);
+    const message = `${readDescription}, although ${missedValue} was acknowledged ${ageMs} ms before`;
+    violations.push(createViolation(message, read));
+  }
+  return violations;
 }
 
-/** @param first null: the beginning, when no key has a value */
-function isBefore(first: Operation | null, second: Operation): boolean {
+/** A read cannot have seen a write that was refused, or that began only after the read had ended. */
+function canBeSourceOfRead(write: Operation, read: Operation): boolean {
+  return write.outcome !== 'fail' && write.invokedAt <= read.endedAt;
+}
+
+/**
+ * Checks that a node never returns an older value after a newer value. If some read can be neither confirmed nor
+ * refuted, the verdict is `unknown` instead of `pass`.
+ */
+export function monotonicReads(observations: Observed): Finding {
+  const registers = groupByRegister(observations);
+  const regressions = registers.flatMap((register) => {
+    const readsByNode = Map.groupBy(register.reads, (read) => read.node);
+    const registerRegressions = [...readsByNode.values()].flatMap((reads) =>
+      listRegressions(reads, register),
+    );
+    return registerRegressions.toSorted((a, b) => a.read.invokedAt - b.read.invokedAt);
+  });
+
+  const certainRegressions = regressions.filter((regression) => regression.isCertain);
+  const violations = certainRegressions.map(({ message, read }) => createViolation(message, read));
+  const [firstRegression] = regressions;
+  if (violations.length === 0 && firstRegression !== undefined)
+    return createUnknownFinding(firstRegression.message);
+
+  return requireCoverage(
+    createFinding(violations, `${countReadsWithValue(registers)} reads with a value`),
+    createEnoughReadsCondition(registers),
+  );
+}
+
+/**
+ * Compares each read of one node with the reads that had ended before it began. A read regresses in two cases:
+ *
+ * 1. Its source ended before the source of an earlier read began.
+ * 2. It returns a value that the node had returned before and had then replaced, as in the sequence A, B, A. Writes
+ *    that overlap may take effect in either order, but not in both.
+ *
+ * @param reads The reads of one node, ordered by start time.
+ */
+function listRegressions(
+  reads: readonly Operation[],
+  { key, writes, sourceByValue }: RegisterHistory,
+): readonly ReadRegression[] {
+  const writesByValue = Map.groupBy(writes, (write) => write.value);
+  const findUniqueSource = ({ value }: Operation): Operation | undefined =>
+    writesByValue.get(value)?.length === 1 ? sourceByValue.get(value) : undefined;
+
+  // These variables summarise the reads that ended before the current read began.
+  const firstReadEndByValue = new Map<string | null, number>();
+  let newestSource: Operation | undefined;
+  let lastRead: Operation | undefined;
+  let lastReadOfPreviousValue: Operation | undefined;
+  const addEndedRead = (endedRead: Operation): void => {
+    const source = findUniqueSource(endedRead);
+    if (source !== undefined && source.invokedAt > (newestSource?.invokedAt ?? -Infinity))
+      newestSource = source;
+    if (!firstReadEndByValue.has(endedRead.value))
+      firstReadEndByValue.set(endedRead.value, endedRead.endedAt);
+    if (lastRead?.value !== endedRead.value) lastReadOfPreviousValue = lastRead;
+    lastRead = endedRead;
+  };
+
+  const findRegression = (read: Operation): ReadRegression | null => {
+    const readDescription = `${key}: ${read.node} showed ${formatValue(read.value)}`;
+    const createCertainRegression = (newerValue: string | null): ReadRegression => {
+      const message = `${readDescription} after the newer ${formatValue(newerValue)}`;
+      return { read, message, isCertain: true };
+    };
+
+    // The source is null for the register's initial state.
+    const source = read.value === null ? null : findUniqueSource(read);
+    if (source === undefined)
+      return { read, message: `${readDescription}, which cannot be traced to one write`, isCertain: false };
+
+    // This is case 1.
+    if (newestSource !== undefined && isCertainlyBefore(source, newestSource))
+      return createCertainRegression(newestSource.value);
+
+    // Case 2 needs a read of another value that began after this value had first been read.
+    const readOfOtherValue = lastRead?.value === read.value ? lastReadOfPreviousValue : lastRead;
+    const firstReadEnd = firstReadEndByValue.get(read.value) ?? Infinity;
+    if (readOfOtherValue === undefined || readOfOtherValue.invokedAt <= firstReadEnd) return null;
+
+    // Until a write has its response, an adapter or a proxy may send it again, which would restore its value.
+    const writesOfValue = writesByValue.get(read.value) ?? [];
+    const mayHaveBeenResent = writesOfValue.some(
+      (write) => write.outcome === 'info' || write.endedAt >= readOfOtherValue.invokedAt,
+    );
+    if (!mayHaveBeenResent) return createCertainRegression(readOfOtherValue.value);
+
+    const value = formatValue(read.value);
+    const message = `${key}: ${read.node} returned to ${value}, whose write may have been sent twice`;
+    return { read, message, isCertain: false };
+  };
+
+  const regressions: ReadRegression[] = [];
+  // The read that ends first is on top of this stack.
+  const unendedReads = reads.toSorted((a, b) => b.endedAt - a.endedAt);
+  const getNextEndTime = (): number => unendedReads.at(-1)?.endedAt ?? Infinity;
+  for (const read of reads) {
+    while (getNextEndTime() < read.invokedAt) addEndedRead(unendedReads.pop() as Operation);
+
+    const regression = findRegression(read);
+    if (regression !== null) regressions.push(regression);
+  }
+  return regressions;
+}
+
+function groupByRegister(observations: Observed): readonly RegisterHistory[] {
+  const registerOperations = observations.operations.filter(isOnRegister);
+  const operationsByStart = registerOperations.toSorted((a, b) => a.invokedAt - b.invokedAt);
+  const operationsByKey = Map.groupBy(operationsByStart, (operation) => operation.key);
+
+  return Array.from(operationsByKey, ([key, operations]) => {
+    const writes = operations.filter((operation) => operation.f !== 'read');
+    const reads = operations.filter((operation) => operation.f === 'read' && operation.outcome === 'ok');
+
+    const readsByValue = Map.groupBy(reads, (read) => read.value);
+    const sourceByValue = new Map<string | null, Operation>();
+    for (const write of writes)
+      sourceByValue.set(write.value, resolveUnknownOutcome(write, readsByValue.get(write.value) ?? []));
+
+    return { key, operations, reads, writes, sourceByValue };
+  });
+}
+
+/**
+ * Treats a write with an unknown outcome as if it had succeeded at the end of the first read that saw its value. If no
+ * read saw the value, the write ends at Infinity. Other writes are returned unchanged.
+ */
+function resolveUnknownOutcome(write: Operation, readsOfValue: readonly Operation[]): Operation {
+  if (write.outcome !== 'info') return write;
+
+  const firstReadEnd = readsOfValue.reduce((earliest, read) => Math.min(earliest, read.endedAt), Infinity);
+  return { ...write, outcome: 'ok', endedAt: firstReadEnd };
+}
+
+/**
+ * Returns whether the first write had succeeded before the second write began.
+ *
+ * @param first Null stands for the register's initial state, which precedes every write.
+ */
+function isCertainlyBefore(first: Operation | null, second: Operation): boolean {
   return first === null || (first.outcome === 'ok' && first.endedAt < second.invokedAt);
 }
 
-function readsOf(registers: readonly Register[]): number {
-  return registers.flatMap(({ reads }) => reads).filter(({ value }) => value !== null).length;
+function countReadsWithValue(registers: readonly RegisterHistory[]): number {
+  const reads = registers.flatMap((register) => register.reads);
+  return reads.filter((read) => read.value !== null).length;
 }
 
-function enoughReads(registers: readonly Register[]): CoverageCondition {
-  const count = readsOf(registers);
-  return [count >= READS_MIN, `only ${count} reads with a value`];
+function createEnoughReadsCondition(registers: readonly RegisterHistory[]): CoverageCondition {
+  const readCount = countReadsWithValue(registers);
+  return [readCount >= MIN_READS_WITH_VALUE, `only ${readCount} reads with a value`];
 }
 
-function violation(what: string, { invokedAt, node }: Operation): Violation {
-  return { what, at: invokedAt, node };
+function createViolation(message: string, { invokedAt, node }: Operation): Violation {
+  return { what: message, at: invokedAt, node };
 }
 
-function shown(value: string | null): string {
+function formatValue(value: string | null): string {
   return value ?? '∅';
 }

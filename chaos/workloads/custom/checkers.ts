@@ -1,11 +1,15 @@
 /**
- * Judges the items that a user's workloads have submitted and listed, and the results of a user's checks.
+ * The checkers for a user's own workloads and checks (see ./types.ts).
+ *
+ * A workload may submit items, such as orders or jobs, and list them at the end of the run. The item checkers compare
+ * that final list with the items that the system has accepted. A user's check has already run by the time the history
+ * is evaluated, so its checker only reports the recorded result.
  *
  * @see Jepsen, total-queue in src/jepsen/checker.clj
  */
 import { z } from 'zod';
 import { createFinding, requireCoverage, createUnknownFinding } from '../../core/checker.ts';
-import type { Checker, Finding } from '../../core/checker.ts';
+import type { Checker, Finding, Violation } from '../../core/checker.ts';
 import { CallTracker } from '../../core/history/call.ts';
 import type { Op } from '../../core/history/op.ts';
 import type { RunClaims } from '../../core/history/properties.ts';
@@ -13,125 +17,172 @@ import { Budget } from '../../core/util/files.ts';
 import { CHECKED, isCustom, LISTED } from './history.ts';
 import type { CustomCall } from './history.ts';
 
-/** @param listed for each time that the item is listed: how often it was processed. @returns what is wrong with it */
-type Rule = (isAccepted: boolean, listed: readonly number[]) => string | null;
+/** A claim that must be true of every submitted item. */
+interface ItemRule {
+  /** The description of the claim in reports. */
+  readonly claim: string;
+  /**
+   * Returns what is wrong with an item, or null if the item satisfies the claim.
+   *
+   * @param isAccepted Whether the call that submitted the item has succeeded.
+   * @param processedCounts One entry for each time that the item appears in the final list. The entry is the number of
+   *   times that the item was processed.
+   */
+  readonly findProblem: (isAccepted: boolean, processedCounts: readonly number[]) => string | null;
+}
 
-export const ITEM_RULES: Readonly<Record<string, readonly [claim: string, Rule]>> = {
-  'no-lost-items': [
-    'nothing that was accepted is lost',
-    (isAccepted, listed) => (isAccepted && listed.length === 0 ? 'was accepted, but is not listed' : null),
-  ],
-  'no-duplicates': [
-    'nothing takes effect twice',
-    (_isAccepted, [processed = 0, ...more]) => {
-      if (more.length > 0) return `is listed ${more.length + 1} times`;
-      return processed > 1 ? `was processed ${processed} times` : null;
+export const ITEM_RULES: Readonly<Record<string, ItemRule>> = {
+  'no-lost-items': {
+    claim: 'nothing that was accepted is lost',
+    findProblem: (isAccepted, processedCounts) =>
+      isAccepted && processedCounts.length === 0 ? 'was accepted, but is not listed' : null,
+  },
+  'no-duplicates': {
+    claim: 'nothing takes effect twice',
+    findProblem: (_isAccepted, processedCounts) => {
+      if (processedCounts.length > 1) return `is listed ${processedCounts.length} times`;
+
+      const processedCount = processedCounts[0] ?? 0;
+      return processedCount > 1 ? `was processed ${processedCount} times` : null;
     },
-  ],
-  'all-processed': [
-    'everything that was accepted is processed in the end',
-    (isAccepted, listed) =>
-      isAccepted && listed.length > 0 && listed.every((count) => count === 0) ? 'was never processed' : null,
-  ],
+  },
+  'all-processed': {
+    claim: 'everything that was accepted is processed in the end',
+    findProblem: (isAccepted, processedCounts) => {
+      const isListed = processedCounts.length > 0;
+      const isUnprocessed = processedCounts.every((count) => count === 0);
+      return isAccepted && isListed && isUnprocessed ? 'was never processed' : null;
+    },
+  },
 };
 
+/** The schemas of the values that a scenario may give for these claims. */
 export const ITEM_CLAIMS = {
   'no-lost-items': z.boolean().optional(),
   'no-duplicates': z.boolean().optional(),
   'all-processed': Budget.describe('how long items may take after the clients have stopped'),
 };
 
-const NO_COUNT = 'list gives no count in `processed`, so a second effect on one item would not show';
-/** By claim and kind of list: what a pass does not mean. */
-const UNSEEN: Readonly<Record<string, readonly string[]>> = {
-  'no-duplicates ids': [NO_COUNT],
-  'no-duplicates flags': [NO_COUNT],
-  'all-processed ids': ['list gives bare ids, so each listed item counts as processed'],
+const NO_COUNT_CAVEAT = 'list gives no count in `processed`, so a second effect on one item would not show';
+/**
+ * A pass proves less if the user's list has only ids, or only boolean flags instead of counts. These caveats are added
+ * to the report. Their keys consist of the claim's name and the list's format.
+ */
+const PASS_CAVEATS: Readonly<Record<string, string>> = {
+  'no-duplicates ids': NO_COUNT_CAVEAT,
+  'no-duplicates flags': NO_COUNT_CAVEAT,
+  'all-processed ids': 'list gives bare ids, so each listed item counts as processed',
 };
 
-/** Fewer accepted items prove little. */
-const ITEMS_MIN = 10;
+/** A pass needs at least this many accepted items, because fewer would prove little. */
+const MIN_ACCEPTED_ITEMS = 10;
 
+/** Creates a checker for each claim about items that the run makes. */
 export function itemCheckers(claims: RunClaims): readonly Checker[] {
-  return Object.entries(ITEM_RULES)
-    .filter(([name]) => name in claims)
-    .map(([name, [claim, rule]]) => ({
-      name,
-      claim,
-      category: name === 'all-processed' ? 'calls' : 'safety',
-      begin: (_nodes, share) => {
-        const items = share(Items);
-        return { add: () => undefined, evaluate: () => items.judge(name, rule) };
-      },
-    }));
+  const claimedRules = Object.entries(ITEM_RULES).filter(([name]) => name in claims);
+  return claimedRules.map(([name, rule]) => ({
+    name,
+    claim: rule.claim,
+    // A busy machine can delay the processing, so a failure of `all-processed` is not ranked as a safety violation.
+    category: name === 'all-processed' ? 'calls' : 'safety',
+    begin: (_nodes, getSharedState) => {
+      // The item checkers share one log, which receives the history's operations in their place.
+      const itemLog = getSharedState(ItemLog);
+      return { add: () => undefined, evaluate: () => itemLog.evaluateRule(name, rule) };
+    },
+  }));
 }
 
-/** The checker of a user's check. It repeats what the check said at its last try. */
+/** Creates the checker that reports the result of the last attempt of a user's check. */
 export function checkerOf(name: string): Checker {
   return {
     name,
     claim: name,
     begin: () => {
       let finding = createUnknownFinding('the check has not run');
+
       const add = (op: Op): void => {
         if (!CHECKED.is(op) || op.value.name !== name) return;
-        const { error, tries } = op.value;
-        const violations = error === undefined ? [] : [{ what: error, at: op.time, node: null }];
-        finding = {
-          ...createFinding(violations, ''),
-          detail:
-            error === undefined
-              ? `held at try ${tries}`
-              : `failed in all ${tries} tries; the last error follows`,
-        };
+
+        const { error, tries: attemptCount } = op.value;
+        const hasPassed = error === undefined;
+        const violations = hasPassed ? [] : [{ what: error, at: op.time, node: null }];
+        const detail = hasPassed
+          ? `held at try ${attemptCount}`
+          : `failed in all ${attemptCount} tries; the last error follows`;
+        finding = { ...createFinding(violations, ''), detail };
       };
       return { add, evaluate: () => finding };
     },
   };
 }
 
-class Items {
-  readonly #pairing = new CallTracker();
-  readonly #submitted: CustomCall[] = [];
-  readonly #listed = new Map<string, readonly number[]>();
-  /** the calls `submit` of the workloads that have a final list */
-  readonly #complete = new Set<string>();
-  #shows: 'ids' | 'flags' | undefined;
-  #error: string | undefined;
+/** Collects the submitted items and the final lists from a history. */
+class ItemLog {
+  readonly #tracker = new CallTracker();
+  readonly #submitCalls: CustomCall[] = [];
+  readonly #processedCountsById = new Map<string, readonly number[]>();
+  /** The call names, such as `orders.submit`, of the workloads whose final list was recorded. */
+  readonly #listedCallNames = new Set<string>();
+  /** The format of the first list that lacks counts. It is undefined if all lists have counts. */
+  #listFormat: 'ids' | 'flags' | undefined;
+  /** The error of the first final list that failed. */
+  #listError: string | undefined;
 
   add(op: Op): void {
-    const call = this.#pairing.add(op);
-    if (isCustom(call) && call.f.endsWith('.submit')) this.#submitted.push({ ...call, output: null });
+    const call = this.#tracker.add(op);
+    // No checker here reads the output, so it is not kept.
+    if (isCustom(call) && call.f.endsWith('.submit')) this.#submitCalls.push({ ...call, output: null });
     if (!LISTED.is(op)) return;
-    const { workload, items, shows, error } = op.value;
-    this.#shows ??= shows;
-    this.#error ??= error;
-    if (error === undefined) this.#complete.add(`${workload}.submit`);
-    for (const [id, count] of items) this.#listed.set(id, [...(this.#listed.get(id) ?? []), count]);
+
+    const { workload, items, shows: listFormat, error } = op.value;
+    this.#listFormat ??= listFormat;
+    this.#listError ??= error;
+    if (error === undefined) this.#listedCallNames.add(`${workload}.submit`);
+
+    for (const [id, processedCount] of items) {
+      const earlierCounts = this.#processedCountsById.get(id) ?? [];
+      this.#processedCountsById.set(id, [...earlierCounts, processedCount]);
+    }
   }
 
-  judge(name: string, rule: Rule): Finding {
-    if (this.#complete.size === 0 && this.#error === undefined)
+  /** Applies a rule to every submitted item of the workloads that have a final list. */
+  evaluateRule(claimName: string, rule: ItemRule): Finding {
+    const hasListFailed = this.#listError !== undefined;
+    if (this.#listedCallNames.size === 0 && !hasListFailed)
       return createUnknownFinding('the run ended before the final list');
-    const calls = this.#submitted.filter(({ f }) => this.#complete.has(f));
-    const violations = calls.flatMap(({ input: { id }, outcome, node, invokedAt: at }) => {
-      const wrong = rule(outcome === 'ok', this.#listed.get(id) ?? []);
-      return wrong === null
-        ? []
-        : { what: `${id}, submitted at ${(at / 1000).toFixed(1)} s, ${wrong}`, at, node };
-    });
-    const accepted = calls.filter(({ outcome }) => outcome === 'ok').length;
-    const counted =
-      violations.length === 0
-        ? `true of all ${accepted} accepted items`
-        : `NOT true of ${violations.length} of ${calls.length} items`;
-    const detail = [counted, ...((violations.length === 0 && UNSEEN[`${name} ${this.#shows}`]) || [])].join(
-      '; ',
-    );
+
+    const calls = this.#submitCalls.filter((call) => this.#listedCallNames.has(call.f));
+    const violations = calls.flatMap((call) => this.#findViolation(call, rule) ?? []);
+    const acceptedCount = calls.filter((call) => call.outcome === 'ok').length;
+
+    const detailParts: string[] = [];
+    if (violations.length === 0) {
+      detailParts.push(`true of all ${acceptedCount} accepted items`);
+      const caveat = PASS_CAVEATS[`${claimName} ${this.#listFormat}`];
+      if (caveat !== undefined) detailParts.push(caveat);
+    } else {
+      detailParts.push(`NOT true of ${violations.length} of ${calls.length} items`);
+    }
+    const finding = {
+      ...createFinding(violations, '', { accepted: acceptedCount }),
+      detail: detailParts.join('; '),
+    };
+
+    // A failed list already explains a low number of items, so only one of the two problems is reported.
+    const hasTooFewItems = !hasListFailed && acceptedCount < MIN_ACCEPTED_ITEMS;
     return requireCoverage(
-      { ...createFinding(violations, '', { accepted }), detail },
-      [this.#error === undefined, `list failed in the end: ${this.#error}`],
-      [this.#error !== undefined || accepted >= ITEMS_MIN, `only ${accepted} items were accepted and listed`],
+      finding,
+      [!hasListFailed, `list failed in the end: ${this.#listError}`],
+      [!hasTooFewItems, `only ${acceptedCount} items were accepted and listed`],
     );
+  }
+
+  #findViolation({ input, outcome, node, invokedAt }: CustomCall, rule: ItemRule): Violation | null {
+    const problem = rule.findProblem(outcome === 'ok', this.#processedCountsById.get(input.id) ?? []);
+    if (problem === null) return null;
+
+    const submittedAtSeconds = (invokedAt / 1000).toFixed(1);
+    return { what: `${input.id}, submitted at ${submittedAtSeconds} s, ${problem}`, at: invokedAt, node };
   }
 }

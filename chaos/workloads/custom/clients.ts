@@ -1,4 +1,8 @@
-/** The clients of a user's workloads. They call the user's functions, and record each call and the final checks. */
+/**
+ * The clients of a user's workloads (see ./types.ts). They call the user's functions throughout a run, and record each
+ * call in the run's history. At the end, they record the final list of the submitted items and the results of the
+ * user's checks, which ./checkers.ts then evaluates.
+ */
 import { z } from 'zod';
 import type { Cluster, ClusterNode } from '../../core/cluster.ts';
 import { findBudgetMs } from '../../core/history/properties.ts';
@@ -16,209 +20,337 @@ import type { CallRecord } from './types.ts';
 
 export interface CustomOptions {
   readonly workloads: readonly CustomWorkload[];
+  /** The names of the user's checks. */
   readonly checks: readonly string[];
+  /** Calls one of the user's functions. */
   readonly invoke: Invoke;
   readonly claims: RunClaims;
-  /** how long each call may take to succeed: before the first fault, and after a heal */
+  /** How long the lab waits for every kind of call to succeed, before the first fault and after each recovery. */
   readonly limitMs: number;
 }
 
+/** The settings of a user's workload, without its functions. */
 export interface CustomWorkload {
   readonly name: string;
+  /** The number of concurrent clients, if the user has set it. */
   readonly clients?: number | undefined;
+  /** The mean pause of a client between two calls. */
   readonly everyMs: number;
-  /** `submit` among them, if it has items */
+  /** The names of the functions that the clients call. They include `submit` if the workload has items. */
   readonly calls: readonly string[];
+  /** Whether the workload submits items, and can list them at the end. */
   readonly hasItems: boolean;
 }
 
-/** How long a final check is repeated, unless its claim says otherwise. A guess: queues retry within seconds. */
-export const SETTLE_MS = 20_000;
-const CLIENTS = 4;
-const LOOK_EVERY_MS = 250;
-/** A try of a check or a list may always take this long. */
-const TRY_MS_MIN = 10_000;
-/** A longer value is recorded as the start of its text. */
-const VALUE_CHARS_MAX = 4_000;
-const PAGE_ITEMS = 10_000;
+/** The recent results of one kind of call, such as `orders.submit`. */
+interface CallStatus {
+  /** When the latest successful call began, or -1 if no call has succeeded. */
+  readonly lastSuccessAt: number;
+  readonly lastError: string;
+}
 
-const Items = z.array(
+/**
+ * How long a final check is retried, unless its claim sets another limit. The value is a guess, based on queues
+ * retrying their work within seconds.
+ */
+export const SETTLE_MS = 20_000;
+const DEFAULT_CLIENT_COUNT = 4;
+const POLL_INTERVAL_MS = 250;
+const STOP_POLL_INTERVAL_MS = 10;
+/** One attempt of a check or a list may take at least this long, even if the overall limit is shorter. */
+const MIN_ATTEMPT_TIMEOUT_MS = 10_000;
+/** If the JSON of a returned value is longer than this, only the start of that text is recorded. */
+const MAX_VALUE_LENGTH = 4_000;
+/** An error message quotes at most this many characters of an invalid list. */
+const MAX_QUOTED_LENGTH = 200;
+/** A call's id begins with this many characters from the end of the run's id. */
+const RUN_ID_SUFFIX_LENGTH = 11;
+/** A longer final list is split into several entries of the history. */
+const MAX_ITEMS_PER_HISTORY_ENTRY = 10_000;
+
+/** Validates the result of a workload's function `list`. */
+const ItemList = z.array(
   z.union([z.string(), z.object({ id: z.string(), processed: z.union([z.boolean(), z.int().min(0)]) })]),
 );
 
-/** A cluster may outlive a run, with its items. */
-const LAST_IDS = new WeakMap<Cluster, number>();
-
-function nextIdOn(cluster: Cluster): number {
-  const id = (LAST_IDS.get(cluster) ?? 0) + 1;
-  LAST_IDS.set(cluster, id);
-  return id;
-}
+/** Calls are numbered per cluster instead of per run, because a shared cluster keeps the items of its earlier runs. */
+const lastCallNumberByCluster = new WeakMap<Cluster, number>();
 
 export class CustomClients implements WorkloadClients {
-  readonly #lab: RunContext;
+  readonly #context: RunContext;
   readonly #servers: readonly ClusterNode[];
   readonly #options: CustomOptions;
-  readonly #calls: CallRecord[] = [];
-  /** by `f`: when its newest successful call began, and its last error */
-  readonly #latest = new Map<string, { readonly okAt: number; readonly error: string }>();
-  readonly #stopping = new AbortController();
-  /** the open calls, each with when it began */
-  readonly #open = new Map<AbortController, number>();
-  readonly #loops: Promise<void>[] = [];
-  /** by workload: what its last list said about processing */
-  readonly #shows = new Map<string, 'ids' | 'flags' | undefined>();
-  #healedAt = 0;
+  readonly #completedCalls: CallRecord[] = [];
+  /** The keys have the form `<workload>.<call>`. */
+  readonly #statusByCallName = new Map<string, CallStatus>();
+  readonly #stopController = new AbortController();
+  /** Maps the controller that aborts an open call to the time at which that call began. */
+  readonly #openCalls = new Map<AbortController, number>();
+  readonly #clientLoops: Promise<void>[] = [];
+  /** The format of each workload's latest list. See `detectListFormat`. */
+  readonly #listFormatByWorkload = new Map<string, 'ids' | 'flags' | undefined>();
+  #lastHealedAt = 0;
 
-  /** @param servers the nodes that clients use */
-  constructor(lab: RunContext, servers: readonly ClusterNode[], options: CustomOptions) {
-    this.#lab = lab;
+  /** @param servers The nodes that serve clients. */
+  constructor(context: RunContext, servers: readonly ClusterNode[], options: CustomOptions) {
+    this.#context = context;
     this.#servers = servers;
     this.#options = options;
   }
 
+  /**
+   * Starts the clients, and waits until every function of every workload has worked once.
+   *
+   * @throws NotSteadyError if some function does not work in time.
+   */
   async start(): Promise<void> {
     const { workloads, limitMs } = this.#options;
-    for (const workload of workloads) {
-      const { name, calls, clients = Math.max(CLIENTS, this.#servers.length) } = workload;
-      for (const call of calls) this.#latest.set(`${name}.${call}`, { okAt: -1, error: 'no call has ended' });
-      for (let client = 0; client < clients; client += 1) this.#loops.push(this.#work(workload, client));
-    }
-    const failing = await this.#until(limitMs, async () => this.#whyNotServed(0));
-    if (failing !== null)
-      throw new NotSteadyError(`a call never succeeded in ${limitMs / 1000} s: ${failing}`);
-    for (const { name } of workloads.filter(({ hasItems }) => hasItems)) {
-      const missing = await this.#until(limitMs, async () => {
-        const listed = await this.#list(name, limitMs);
-        if (typeof listed === 'string') return listed;
-        if (listed.length === 0) return 'it has none of the ids that were given to submit';
-        return listed.some(([, processed]) => processed > 0) ? null : 'no item is processed';
-      });
-      if (missing !== null)
-        throw new NotSteadyError(`${name}.list does not work before any fault: ${missing}`);
+    for (const workload of workloads) this.#startClients(workload);
+
+    const callProblem = await this.#waitForNoProblem(limitMs, async () => this.#describeFailingCalls(0));
+    if (callProblem !== null)
+      throw new NotSteadyError(`a call never succeeded in ${limitMs / 1000} s: ${callProblem}`);
+
+    for (const { name, hasItems } of workloads) {
+      if (!hasItems) continue;
+
+      const listProblem = await this.#waitForNoProblem(limitMs, () => this.#findListProblem(name, limitMs));
+      if (listProblem !== null)
+        throw new NotSteadyError(`${name}.list does not work before any fault: ${listProblem}`);
     }
   }
 
-  watch(): { onHealed(at: number): void } {
-    return { onHealed: (at) => void (this.#healedAt = Math.max(this.#healedAt, at)) };
+  /** Called before each fault. These clients only need to know when the fault is healed. */
+  watch(): { onHealed(healedAt: number): void } {
+    return {
+      onHealed: (healedAt) => {
+        this.#lastHealedAt = Math.max(this.#lastHealedAt, healedAt);
+      },
+    };
   }
 
+  /** Waits until every kind of call has succeeded again after the faults were healed. */
   async recover(healedAt: number): Promise<void> {
     const { limitMs } = this.#options;
-    const failing = await this.#until(limitMs, async () => this.#whyNotServed(healedAt));
-    if (failing !== null) throw new LimitExceededError('each call to succeed again', limitMs, failing);
+    const problem = await this.#waitForNoProblem(limitMs, async () => this.#describeFailingCalls(healedAt));
+    if (problem !== null) throw new LimitExceededError('each call to succeed again', limitMs, problem);
   }
 
-  /** Gives up on a call that has outlasted the claim `calls-end`. */
+  /** Stops the clients and waits for their open calls. A call is aborted once it exceeds the limit of `calls-end`. */
   async stop(): Promise<void> {
-    const { history, signal, time } = this.#lab;
-    const limitMs = findBudgetMs(this.#options.claims, 'calls-end') ?? SETTLE_MS;
-    this.#stopping.abort();
-    while (this.#open.size > 0) {
-      for (const [call, invokedAt] of this.#open)
-        if (signal.aborted || history.now() - Math.max(invokedAt, this.#healedAt) > limitMs) call.abort();
-      await time.wait(10);
+    const { history, signal, time } = this.#context;
+    const callLimitMs = findBudgetMs(this.#options.claims, 'calls-end') ?? SETTLE_MS;
+    this.#stopController.abort();
+
+    while (this.#openCalls.size > 0) {
+      for (const [callController, invokedAt] of this.#openCalls) {
+        // Only the time since the last fault was healed counts towards the limit.
+        const faultFreeMs = history.now() - Math.max(invokedAt, this.#lastHealedAt);
+        if (signal.aborted || faultFreeMs > callLimitMs) callController.abort();
+      }
+      await time.wait(STOP_POLL_INTERVAL_MS);
     }
-    await Promise.all(this.#loops);
+    await Promise.all(this.#clientLoops);
   }
 
-  /** A system that has not recovered has failed already, and may still be working its way back. */
-  async readFinal(isWhole: boolean): Promise<void> {
+  /**
+   * Records the final lists, and runs the user's checks. Both are skipped if the system has not recovered, because the
+   * run has then failed already, and the system's state may still be changing.
+   */
+  async readFinal(hasRecovered: boolean): Promise<void> {
     const { workloads, checks, claims } = this.#options;
-    if (!isWhole) return;
-    this.#lab.progress('final checks');
-    for (const { name, hasItems } of workloads) if (hasItems) await this.#listFinal(name);
-    await Promise.all(checks.filter((name) => name in claims).map((name) => this.#check(name)));
+    if (!hasRecovered) return;
+
+    this.#context.progress('final checks');
+    for (const { name, hasItems } of workloads) {
+      if (hasItems) await this.#recordFinalList(name);
+    }
+
+    const claimedChecks = checks.filter((name) => name in claims);
+    await Promise.all(claimedChecks.map((name) => this.#runCheck(name)));
   }
 
-  async #work(workload: CustomWorkload, client: number): Promise<void> {
-    const { time, random } = this.#lab;
-    const { signal } = this.#stopping;
-    for (await time.wait(workload.everyMs * random(), signal); !signal.aborted;) {
-      await this.#call(workload, workload.calls[Math.floor(random() * workload.calls.length)] ?? '', client);
-      await time.wait(workload.everyMs * (0.5 + random()), signal);
+  #startClients(workload: CustomWorkload): void {
+    for (const functionName of workload.calls) {
+      const callName = `${workload.name}.${functionName}`;
+      this.#statusByCallName.set(callName, { lastSuccessAt: -1, lastError: 'no call has ended' });
+    }
+
+    const clientCount = workload.clients ?? Math.max(DEFAULT_CLIENT_COUNT, this.#servers.length);
+    for (let clientIndex = 0; clientIndex < clientCount; clientIndex += 1)
+      this.#clientLoops.push(this.#runClient(workload, clientIndex));
+  }
+
+  /** Calls randomly chosen functions of the workload, one at a time, until the clients are stopped. */
+  async #runClient(workload: CustomWorkload, clientIndex: number): Promise<void> {
+    const { time, random } = this.#context;
+    const { signal } = this.#stopController;
+
+    // A random initial delay keeps the clients from running in lockstep.
+    await time.wait(workload.everyMs * random(), signal);
+    while (!signal.aborted) {
+      const functionName = workload.calls[Math.floor(random() * workload.calls.length)] ?? '';
+      await this.#performCall(workload, functionName, clientIndex);
+
+      const jitterFactor = 0.5 + random();
+      await time.wait(workload.everyMs * jitterFactor, signal);
     }
   }
 
-  async #call({ name: workload, hasItems }: CustomWorkload, call: string, client: number): Promise<void> {
-    const { history, secrets, cluster, random } = this.#lab;
-    const node = this.#servers[client % this.#servers.length];
-    const [f, id] = [`${workload}.${call}`, `${cluster.runId.slice(-11)}-${nextIdOn(cluster)}`];
-    const { invokedAt, complete } = history.invoke({ f, value: { id, client }, node: node?.name });
-    const giveUp = new AbortController();
-    this.#open.set(giveUp, invokedAt);
-    const path = ['workloads', workload, ...(hasItems && call === 'submit' ? [] : ['calls']), call];
-    const returned = await this.#invoke(path, { id, client, random: random() }, giveUp.signal, node);
-    const { outcome, error } = returned;
-    const text = JSON.stringify(returned.value ?? null);
-    const value = text.length > VALUE_CHARS_MAX ? text.slice(0, VALUE_CHARS_MAX) : returned.value;
-    const endedAt = complete(outcome, secrets.redactForeign(value ?? null), error && secrets.redact(error));
-    this.#open.delete(giveUp);
-    this.#calls.push({ workload, call, id, client, ...returned, value, invokedAt, endedAt });
-    const { okAt = -1, error: before = '' } = this.#latest.get(f) ?? {};
-    this.#latest.set(f, {
-      okAt: outcome === 'ok' ? Math.max(okAt, invokedAt) : okAt,
-      error: error ?? before,
+  /** Calls one function of a workload, and records the call in the history. */
+  async #performCall(workload: CustomWorkload, functionName: string, clientIndex: number): Promise<void> {
+    const { history, secrets, cluster, random } = this.#context;
+    const node = this.#servers[clientIndex % this.#servers.length];
+    const callName = `${workload.name}.${functionName}`;
+    const input = { id: generateCallId(cluster), client: clientIndex };
+
+    const { invokedAt, complete } = history.invoke({ f: callName, value: input, node: node?.name });
+    const callController = new AbortController();
+    this.#openCalls.set(callController, invokedAt);
+
+    const path = getFunctionPath(workload, functionName);
+    const result = await this.#invokeFunction(
+      path,
+      { ...input, random: random() },
+      callController.signal,
+      node,
+    );
+
+    const value = truncateValue(result.value);
+    const redactedValue = secrets.redactForeign(value ?? null);
+    const redactedError = result.error ? secrets.redact(result.error) : result.error;
+    const endedAt = complete(result.outcome, redactedValue, redactedError);
+    this.#openCalls.delete(callController);
+
+    this.#completedCalls.push({
+      workload: workload.name,
+      call: functionName,
+      ...input,
+      ...result,
+      value,
+      invokedAt,
+      endedAt,
+    });
+    this.#updateCallStatus(callName, result, invokedAt);
+  }
+
+  #updateCallStatus(callName: string, result: InvocationResult, invokedAt: number): void {
+    const previous = this.#statusByCallName.get(callName) ?? { lastSuccessAt: -1, lastError: '' };
+    const hasSucceeded = result.outcome === 'ok';
+    this.#statusByCallName.set(callName, {
+      lastSuccessAt: hasSucceeded ? Math.max(previous.lastSuccessAt, invokedAt) : previous.lastSuccessAt,
+      lastError: result.error ?? previous.lastError,
     });
   }
 
-  /** Lists until nothing is lost or unprocessed. Only the last list counts. */
-  async #listFinal(workload: string): Promise<void> {
-    const { history, secrets } = this.#lab;
+  /** Returns null if the workload lists at least one processed item, and otherwise what is wrong with its list. */
+  async #findListProblem(workloadName: string, limitMs: number): Promise<string | null> {
+    const itemsOrError = await this.#fetchList(workloadName, limitMs);
+    if (typeof itemsOrError === 'string') return itemsOrError;
+    if (itemsOrError.length === 0) return 'it has none of the ids that were given to submit';
+
+    const hasProcessedItem = itemsOrError.some(([, processedCount]) => processedCount > 0);
+    return hasProcessedItem ? null : 'no item is processed';
+  }
+
+  /** Lists the items repeatedly until none is lost or unprocessed, or the time is up. Records only the last list. */
+  async #recordFinalList(workloadName: string): Promise<void> {
+    const { history, secrets } = this.#context;
     const limitMs = findBudgetMs(this.#options.claims, 'all-processed') ?? SETTLE_MS;
-    const accepted = this.#submitted(workload).filter(({ outcome }) => outcome === 'ok');
-    const awaited = ['no-lost-items', 'all-processed'].filter((name) => name in this.#options.claims);
-    let listed = [] as Listed | string;
-    await this.#until(limitMs, async () => {
-      if (typeof (listed = await this.#list(workload, limitMs)) === 'string') return listed;
-      const byId = Map.groupBy(listed, ([id]) => id);
-      const countsOf = (id: string): readonly number[] => (byId.get(id) ?? []).map(([, count]) => count);
-      const isOpen = (id: string): boolean =>
-        awaited.some((name) => ITEM_RULES[name]?.[1](true, countsOf(id)));
-      return accepted.find(({ id }) => isOpen(id))?.id ?? null;
+    const acceptedCalls = this.#listSubmitCalls(workloadName).filter((call) => call.outcome === 'ok');
+
+    let itemsOrError = [] as Listed | string;
+    await this.#waitForNoProblem(limitMs, async () => {
+      itemsOrError = await this.#fetchList(workloadName, limitMs);
+      if (typeof itemsOrError === 'string') return itemsOrError;
+      return this.#findPendingItemId(acceptedCalls, itemsOrError);
     });
-    if (typeof listed === 'string')
-      return void history.add(LISTED.op({ workload, items: [], error: secrets.redact(listed) }));
-    for (let at = 0; at === 0 || at < listed.length; at += PAGE_ITEMS)
-      history.add(
-        LISTED.op({ workload, shows: this.#shows.get(workload), items: listed.slice(at, at + PAGE_ITEMS) }),
-      );
+
+    if (typeof itemsOrError === 'string') {
+      history.add(LISTED.op({ workload: workloadName, items: [], error: secrets.redact(itemsOrError) }));
+      return;
+    }
+
+    // An empty list gets an entry too, which shows that the listing has succeeded.
+    const entryCount = Math.max(1, Math.ceil(itemsOrError.length / MAX_ITEMS_PER_HISTORY_ENTRY));
+    const listFormat = this.#listFormatByWorkload.get(workloadName);
+    for (let entryIndex = 0; entryIndex < entryCount; entryIndex += 1) {
+      const start = entryIndex * MAX_ITEMS_PER_HISTORY_ENTRY;
+      const items = itemsOrError.slice(start, start + MAX_ITEMS_PER_HISTORY_ENTRY);
+      history.add(LISTED.op({ workload: workloadName, shows: listFormat, items }));
+    }
   }
 
-  /** @returns the submitted items that it lists, or why there is no list */
-  async #list(workload: string, limitMs: number): Promise<Listed | string> {
-    const { value, error } = await this.#invoke(['workloads', workload, 'list'], {}, this.#deadline(limitMs));
-    const items = Items.safeParse(value).data;
-    if (items === undefined)
-      return error ?? `it must return ids or { id, processed }, not ${JSON.stringify(value)?.slice(0, 200)}`;
-    const kinds = new Set(items.map((item) => (typeof item === 'string' ? 'ids' : typeof item.processed)));
-    this.#shows.set(workload, kinds.has('number') ? undefined : kinds.has('boolean') ? 'flags' : 'ids');
-    const ids = new Set(this.#submitted(workload).map(({ id }) => id));
-    return items
-      .map((item) =>
-        typeof item === 'string' ? ([item, 1] as const) : ([item.id, Number(item.processed)] as const),
-      )
-      .filter(([id]) => ids.has(id));
+  /** Returns the id of an accepted item that is missing or unprocessed in violation of a claim, or else null. */
+  #findPendingItemId(acceptedCalls: readonly CallRecord[], items: Listed): string | null {
+    // These are the claims that waiting can still satisfy.
+    const claimNames = ['no-lost-items', 'all-processed'].filter((name) => name in this.#options.claims);
+    const rules = claimNames.flatMap((name) => ITEM_RULES[name] ?? []);
+    const itemsById = Map.groupBy(items, ([id]) => id);
+
+    const pendingCall = acceptedCalls.find((call) => {
+      const processedCounts = (itemsById.get(call.id) ?? []).map(([, processedCount]) => processedCount);
+      const isAccepted = true;
+      return rules.some((rule) => rule.findProblem(isAccepted, processedCounts) !== null);
+    });
+    return pendingCall?.id ?? null;
   }
 
-  async #check(name: string): Promise<void> {
-    const { history, secrets } = this.#lab;
+  /**
+   * Calls the workload's function `list`.
+   *
+   * @returns The listed items that this run has submitted, or an error message if the function did not return a list.
+   */
+  async #fetchList(workloadName: string, limitMs: number): Promise<Listed | string> {
+    const path = ['workloads', workloadName, 'list'];
+    const { value, error } = await this.#invokeFunction(path, {}, this.#createAttemptSignal(limitMs));
+
+    const items = ItemList.safeParse(value).data;
+    if (items === undefined) {
+      if (error !== undefined) return error;
+      const quotedValue = JSON.stringify(value)?.slice(0, MAX_QUOTED_LENGTH);
+      return `it must return ids or { id, processed }, not ${quotedValue}`;
+    }
+    this.#listFormatByWorkload.set(workloadName, detectListFormat(items));
+
+    // A bare id counts as processed once, and so does `processed: true`.
+    const itemsWithCounts = items.map((item) =>
+      typeof item === 'string' ? ([item, 1] as const) : ([item.id, Number(item.processed)] as const),
+    );
+    const submittedIds = new Set(this.#listSubmitCalls(workloadName).map((call) => call.id));
+    return itemsWithCounts.filter(([id]) => submittedIds.has(id));
+  }
+
+  /** Repeats a user's check until it passes or the time is up, and records the last result. */
+  async #runCheck(name: string): Promise<void> {
+    const { history, secrets } = this.#context;
     const limitMs = findBudgetMs(this.#options.claims, name) ?? SETTLE_MS;
-    let tries = 0;
-    const problem = await this.#until(limitMs, async () => {
-      tries += 1;
-      const { value = true, error } = await this.#invoke(
+
+    let attemptCount = 0;
+    const problem = await this.#waitForNoProblem(limitMs, async () => {
+      attemptCount += 1;
+      const signal = this.#createAttemptSignal(limitMs);
+      const { value, error } = await this.#invokeFunction(
         ['checks', name],
-        { calls: this.#calls },
-        this.#deadline(limitMs),
+        { calls: this.#completedCalls },
+        signal,
       );
-      return error ?? (value ? null : `it returned ${JSON.stringify(value)}`);
+      if (error !== undefined) return error;
+
+      // A check that returns nothing passes, but any other falsy value fails.
+      const hasPassed = value === undefined || Boolean(value);
+      return hasPassed ? null : `it returned ${JSON.stringify(value)}`;
     });
-    history.add(CHECKED.op({ name, tries, ...(problem !== null && { error: secrets.redact(problem) }) }));
+
+    const errorField = problem === null ? {} : { error: secrets.redact(problem) };
+    history.add(CHECKED.op({ name, tries: attemptCount, ...errorField }));
   }
 
-  /** @param node whose URL the function gets */
-  async #invoke(
+  /**
+   * Calls one of the user's functions with the URL of a node added to its context. If that node is not running, the
+   * call fails without reaching the function.
+   */
+  async #invokeFunction(
     path: string[],
     context: object,
     signal: AbortSignal,
@@ -226,34 +358,79 @@ export class CustomClients implements WorkloadClients {
   ): Promise<InvocationResult> {
     let url: string;
     try {
-      // This throws if the node does not run.
-      const direct = node?.endpoint();
-      const { host, port } = node?.stableEndpoint?.() ?? direct ?? {};
-      url = `http://${host}:${port}`;
+      // The direct endpoint is looked up even if it is not used, because the lookup throws if the node is not running.
+      const directEndpoint = node?.endpoint();
+      const endpoint = node?.stableEndpoint?.() ?? directEndpoint;
+      url = `http://${endpoint?.host}:${endpoint?.port}`;
     } catch (error) {
       return { outcome: 'fail', error: errorMessage(error) };
     }
     return this.#options.invoke({ path, context: { ...context, url } }, signal);
   }
 
-  #deadline(limitMs: number): AbortSignal {
-    return AbortSignal.any([this.#lab.signal, AbortSignal.timeout(Math.max(TRY_MS_MIN, limitMs))]);
+  /** Creates a signal that aborts when one attempt of a check or a list times out, or when the run is interrupted. */
+  #createAttemptSignal(limitMs: number): AbortSignal {
+    const timeoutSignal = AbortSignal.timeout(Math.max(MIN_ATTEMPT_TIMEOUT_MS, limitMs));
+    return AbortSignal.any([this.#context.signal, timeoutSignal]);
   }
 
-  #submitted(name: string): readonly CallRecord[] {
-    return this.#calls.filter(({ workload, call }) => workload === name && call === 'submit');
+  #listSubmitCalls(workloadName: string): readonly CallRecord[] {
+    return this.#completedCalls.filter(
+      (record) => record.workload === workloadName && record.call === 'submit',
+    );
   }
 
-  #whyNotServed(since: number): string | null {
-    const failing = [...this.#latest].filter(([, { okAt }]) => okAt < since);
-    return failing.map(([f, { error }]) => `${f}: ${error}`).join('; ') || null;
+  /** Describes the kinds of call that have not succeeded since this time. Returns null if all have succeeded. */
+  #describeFailingCalls(sinceTime: number): string | null {
+    const descriptions: string[] = [];
+    for (const [callName, { lastSuccessAt, lastError }] of this.#statusByCallName) {
+      if (lastSuccessAt < sinceTime) descriptions.push(`${callName}: ${lastError}`);
+    }
+    return descriptions.length === 0 ? null : descriptions.join('; ');
   }
 
-  /** Asks until nothing is wrong. @returns what was still wrong at the limit */
-  async #until(limitMs: number, question: () => Promise<string | null>): Promise<string | null> {
-    const { signal, time } = this.#lab;
-    const wrong = await pollProblem(question, { everyMs: LOOK_EVERY_MS, budgetMs: limitMs, signal, time });
+  /** Calls `findProblem` until it returns null, and then returns null. If the time is up, returns the last problem. */
+  async #waitForNoProblem(
+    limitMs: number,
+    findProblem: () => Promise<string | null>,
+  ): Promise<string | null> {
+    const { signal, time } = this.#context;
+    const problem = await pollProblem(findProblem, {
+      everyMs: POLL_INTERVAL_MS,
+      budgetMs: limitMs,
+      signal,
+      time,
+    });
     signal.throwIfAborted();
-    return wrong;
+    return problem;
   }
+}
+
+function generateCallId(cluster: Cluster): string {
+  const callNumber = (lastCallNumberByCluster.get(cluster) ?? 0) + 1;
+  lastCallNumberByCluster.set(cluster, callNumber);
+  return `${cluster.runId.slice(-RUN_ID_SUFFIX_LENGTH)}-${callNumber}`;
+}
+
+/** Returns where the user has defined a function. `submit` is a field of its workload. The others are in `calls`. */
+function getFunctionPath(workload: CustomWorkload, functionName: string): string[] {
+  const workloadPath = ['workloads', workload.name];
+  const isSubmit = workload.hasItems && functionName === 'submit';
+  return isSubmit ? [...workloadPath, functionName] : [...workloadPath, 'calls', functionName];
+}
+
+/** Returns the value itself if it is small, and otherwise the start of its JSON text. */
+function truncateValue(value: unknown): unknown {
+  const json = JSON.stringify(value ?? null);
+  return json.length > MAX_VALUE_LENGTH ? json.slice(0, MAX_VALUE_LENGTH) : value;
+}
+
+/**
+ * Returns how much a list reveals about the processing of its items: `ids` if it has only bare ids, `flags` if it has
+ * booleans, and undefined if it has counts, which is the complete information.
+ */
+function detectListFormat(items: z.infer<typeof ItemList>): 'ids' | 'flags' | undefined {
+  const processedValues = items.flatMap((item) => (typeof item === 'string' ? [] : [item.processed]));
+  if (processedValues.some((processed) => typeof processed === 'number')) return undefined;
+  return processedValues.some((processed) => typeof processed === 'boolean') ? 'flags' : 'ids';
 }

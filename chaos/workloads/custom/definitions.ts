@@ -1,4 +1,8 @@
-/** Checks what a user has defined, before anything starts. */
+/**
+ * Validates the workloads, checks and faults that a user has defined (see ./types.ts), before a run starts. It sees
+ * only their outline, in which each function is replaced by the text `function`, because the functions themselves may
+ * be in another process.
+ */
 import { z } from 'zod';
 import { listCheckers } from '../../core/run/judgement.ts';
 import { claimsOf } from '../../core/scenario/file.ts';
@@ -10,71 +14,118 @@ import type { CustomWorkload } from './clients.ts';
 import { KINDS } from './host.ts';
 import type { Hosted } from './module.ts';
 
+/** The settings of a user's workloads, and the names of the user's checks and faults. */
 export interface Definitions {
   readonly workloads: readonly CustomWorkload[];
   readonly checks: readonly string[];
   readonly faults: readonly string[];
 }
 
-/** The fields of a step beside its verb. */
-const RESERVED = [...Object.keys(TIMING), 'kind', 'nodes', 'ports'];
+/** A fault's name becomes a key of a scenario's step, so it must differ from the other keys that a step can have. */
+const RESERVED_STEP_KEYS = [...Object.keys(TIMING), 'kind', 'nodes', 'ports'];
+const MAX_CLIENTS = 1_000;
+const DEFAULT_CALL_INTERVAL_MS = 100;
 
-const Fn = z.literal('function', 'must be a function');
+const FunctionPlaceholder = z.literal('function', 'must be a function');
+const CallName = z.string().regex(/^(?!submit$)[\w-]{1,40}$/, 'must be a word other than submit');
+/** The name `adapter` belongs to the lab's built-in workload. */
+const WorkloadName = Name.regex(/^(?!adapter$)/, 'this name is taken');
+
 const WorkloadOutline = z
   .strictObject({
-    clients: z.int().min(1).max(1_000).optional(),
-    every: Duration.default(100),
-    calls: z
-      .record(z.string().regex(/^(?!submit$)[\w-]{1,40}$/, 'must be a word other than submit'), Fn)
-      .default({}),
-    submit: Fn.optional(),
-    list: Fn.optional(),
+    clients: z.int().min(1).max(MAX_CLIENTS).optional(),
+    every: Duration.default(DEFAULT_CALL_INTERVAL_MS),
+    calls: z.record(CallName, FunctionPlaceholder).default({}),
+    submit: FunctionPlaceholder.optional(),
+    list: FunctionPlaceholder.optional(),
   })
+  // Each of the two fields is either the placeholder or undefined, so they are equal if both or neither are set.
   .refine(({ submit, list }) => submit === list, 'needs both submit and list, or neither')
   .refine(
     ({ submit, calls }) => submit !== undefined || Object.keys(calls).length > 0,
     'needs calls, or submit and list',
   );
-const Checked = z.strictObject({
-  workloads: z.record(Name.regex(/^(?!adapter$)/, 'this name is taken'), WorkloadOutline),
-  checks: z.record(Name, Fn),
-  faults: z.record(Name, z.object({ inject: Fn, heal: Fn, isActive: Fn })),
+const FaultOutline = z.object({
+  inject: FunctionPlaceholder,
+  heal: FunctionPlaceholder,
+  isActive: FunctionPlaceholder,
+});
+const OutlineSchema = z.strictObject({
+  workloads: z.record(WorkloadName, WorkloadOutline),
+  checks: z.record(Name, FunctionPlaceholder),
+  faults: z.record(Name, FaultOutline),
 });
 
-/** @param target its names are taken. @throws BadFileError */
-export function definitionsOf(hosts: readonly Hosted[], target: TargetSchema): Definitions {
-  const outlines = hosts.map(parsed);
-  const namesOf = (kind: (typeof KINDS)[number]): readonly string[] =>
-    outlines.flatMap((one) => Object.keys(one[kind]));
-  const twice = KINDS.flatMap((kind) => namesOf(kind).filter((name, i, all) => all.indexOf(name) < i));
-  if (twice.length > 0) throw new BadFileError(`${twice.join(', ')} is defined twice`);
-  const [checks, faults] = [namesOf('checks'), namesOf('faults')];
-  const always = listCheckers(target, { claims: {}, exceptions: {} }).map(({ name }) => name);
-  const claims = [...Object.keys(claimsOf(target)), ...always];
-  const verbs = [...verbsOf(target).keys(), ...target.faults.map(({ name }) => name), ...RESERVED];
-  const taken = [
-    ...checks.filter((name) => claims.includes(name)),
-    ...faults.filter((name) => verbs.includes(name)),
-  ];
-  if (taken.length > 0) throw new BadFileError(`the lab uses the name ${taken.join(', ')}; choose another`);
-  const workloads = outlines
-    .flatMap((one) => Object.entries(one.workloads))
-    .map(([name, { clients, every: everyMs, calls, submit }]) => ({
-      name,
-      clients,
-      everyMs,
-      calls: [...Object.keys(calls), ...(submit === undefined ? [] : ['submit'])],
-      hasItems: submit !== undefined,
-    }));
+/**
+ * Validates and merges the definitions from several sources, such as a test and a module.
+ *
+ * @param target The system under test. The user's checks and faults must not reuse the names of its claims and faults.
+ * @throws BadFileError if a definition is invalid, or if a name is used twice.
+ */
+export function definitionsOf(sources: readonly Hosted[], target: TargetSchema): Definitions {
+  const outlines = sources.map(parseOutline);
+  const listNames = (kind: (typeof KINDS)[number]): readonly string[] =>
+    outlines.flatMap((outline) => Object.keys(outline[kind]));
+
+  const duplicateNames = KINDS.flatMap((kind) => listDuplicates(listNames(kind)));
+  if (duplicateNames.length > 0) throw new BadFileError(`${duplicateNames.join(', ')} is defined twice`);
+
+  const checks = listNames('checks');
+  const faults = listNames('faults');
+  requireUnusedNames(checks, faults, target);
+
+  const workloadEntries = outlines.flatMap((outline) => Object.entries(outline.workloads));
+  const workloads = workloadEntries.map(([name, outline]) => toCustomWorkload(name, outline));
   return { workloads, checks, faults };
 }
 
-function parsed({ source, outline }: Hosted): z.output<typeof Checked> {
-  const { data, error } = Checked.safeParse(outline);
+function parseOutline({ source, outline }: Hosted): z.output<typeof OutlineSchema> {
+  const { data, error } = OutlineSchema.safeParse(outline);
   if (error === undefined) return data;
+
   const problems = error.issues.map((issue) => {
-    const [{ message } = issue] = issue.code === 'invalid_key' ? issue.issues : [];
+    // For an invalid name, zod puts the specific message into a nested issue.
+    const nestedIssue = issue.code === 'invalid_key' ? issue.issues[0] : undefined;
+    const message = nestedIssue?.message ?? issue.message;
     return `${source}: ${issue.path.join('.')}: ${message}`;
   });
   throw new BadFileError(problems.join('\n'));
+}
+
+function listDuplicates(names: readonly string[]): readonly string[] {
+  return names.filter((name, index) => names.indexOf(name) < index);
+}
+
+/** Throws a BadFileError if the lab already uses the name of one of the user's checks or faults. */
+function requireUnusedNames(
+  checkNames: readonly string[],
+  faultNames: readonly string[],
+  target: TargetSchema,
+): void {
+  // A run without any claims has only the checkers that are always active.
+  const permanentCheckers = listCheckers(target, { claims: {}, exceptions: {} });
+  const usedCheckNames = [
+    ...Object.keys(claimsOf(target)),
+    ...permanentCheckers.map((checker) => checker.name),
+  ];
+  const usedFaultNames = [
+    ...verbsOf(target).keys(),
+    ...target.faults.map((faultKind) => faultKind.name),
+    ...RESERVED_STEP_KEYS,
+  ];
+
+  const conflictingNames = [
+    ...checkNames.filter((name) => usedCheckNames.includes(name)),
+    ...faultNames.filter((name) => usedFaultNames.includes(name)),
+  ];
+  if (conflictingNames.length > 0)
+    throw new BadFileError(`the lab uses the name ${conflictingNames.join(', ')}; choose another`);
+}
+
+function toCustomWorkload(name: string, outline: z.output<typeof WorkloadOutline>): CustomWorkload {
+  const hasItems = outline.submit !== undefined;
+  const callNames = Object.keys(outline.calls);
+  if (hasItems) callNames.push('submit');
+
+  return { name, clients: outline.clients, everyMs: outline.every, calls: callNames, hasItems };
 }

@@ -1,4 +1,8 @@
-/** A user's fault as a kind of fault. Its function `isActive` is the proof, both of the fault and of the heal. */
+/**
+ * Turns a fault that a user has defined with the functions `inject`, `heal` and `isActive` (see ./types.ts) into a kind
+ * of fault that the lab can use like its built-in kinds. The lab calls `isActive` to verify that the fault has taken
+ * effect, and later that it is gone.
+ */
 import type { Cluster } from '../../core/cluster.ts';
 import { FaultError } from '../../core/fault.ts';
 import type { EvidenceCheck, Fault } from '../../core/fault.ts';
@@ -7,57 +11,86 @@ import { allOrFirstError } from '../../core/util/settle.ts';
 import { StepFault } from '../../faults/parts/steps.ts';
 import type { Invoke } from './host.ts';
 
-/** Guesses. */
-const STEP_LIMIT_MS = 60_000;
-const INTERRUPTED_LIMIT_MS = 10_000;
-
-/** @param hostOn how to call the functions on this cluster, and the signal that interrupts its run */
-export function customFault(
-  name: string,
-  hostOn: (cluster: Cluster) => readonly [Invoke, AbortSignal | undefined],
-): FaultKind {
-  return { name, create: ({ nodes = [] }, cluster) => faultOf(name, nodes, ...hostOn(cluster)) };
+/** How the lab calls the user's functions during one run. */
+export interface FaultDependencies {
+  readonly invoke: Invoke;
+  /** Aborted when the run is interrupted. */
+  readonly runSignal: AbortSignal | undefined;
 }
 
-function faultOf(name: string, nodes: readonly string[], invoke: Invoke, interrupt?: AbortSignal): Fault {
-  /** @returns what the function has returned for each node */
-  const each = (step: string): Promise<readonly unknown[]> =>
-    allOrFirstError(
-      nodes.map(async (victim) => {
-        // After an interruption, `heal` still gets a moment.
-        const signal = interrupt?.aborted
-          ? AbortSignal.timeout(INTERRUPTED_LIMIT_MS)
-          : AbortSignal.any([AbortSignal.timeout(STEP_LIMIT_MS), ...(interrupt ? [interrupt] : [])]);
-        const { outcome, value, error } = await invoke(
-          { path: ['faults', name, step], context: { victim } },
-          signal,
-        );
-        if (outcome === 'info') throw new FaultError(`${name}.${step} on ${victim}: ${error}`);
-        return outcome === 'ok' ? value : false;
-      }),
-    );
-  const checks = async (wanted: boolean): Promise<readonly EvidenceCheck[]> => {
-    const answers = await each('isActive').catch((error: unknown) => nodes.map(() => String(error)));
-    return answers.map((answer, i) => ({
-      claim: `isActive on ${nodes[i]} is ${wanted} (${JSON.stringify(answer)?.slice(0, 300)})`,
-      holds: answer === wanted,
-    }));
+/** How long each of the user's functions may take. The value is a guess. */
+const FUNCTION_TIMEOUT_MS = 60_000;
+/** After the run was interrupted, `heal` still gets this long to clean up. The value is a guess. */
+const TIMEOUT_AFTER_INTERRUPT_MS = 10_000;
+/** The report quotes at most this many characters of the result of `isActive`. */
+const MAX_QUOTED_LENGTH = 300;
+
+export function customFault(
+  name: string,
+  getDependencies: (cluster: Cluster) => FaultDependencies,
+): FaultKind {
+  return { name, create: ({ nodes = [] }, cluster) => createFault(name, nodes, getDependencies(cluster)) };
+}
+
+function createFault(
+  name: string,
+  nodes: readonly string[],
+  { invoke, runSignal }: FaultDependencies,
+): Fault {
+  /** Calls one of the fault's functions. Throws a FaultError if that function throws or times out. */
+  const callForNode = async (functionName: string, victim: string): Promise<unknown> => {
+    const invocation = { path: ['faults', name, functionName], context: { victim } };
+    const { outcome, value, error } = await invoke(invocation, createTimeoutSignal(runSignal));
+    if (outcome === 'info') throw new FaultError(`${name}.${functionName} on ${victim}: ${error}`);
+
+    // A function that returns false has the outcome `fail`, and no value.
+    return outcome === 'ok' ? value : false;
   };
+
+  const callForAllNodes = (functionName: string): Promise<readonly unknown[]> =>
+    allOrFirstError(nodes.map((victim) => callForNode(functionName, victim)));
+
+  const verifyIsActive = async (expectedResult: boolean): Promise<readonly EvidenceCheck[]> => {
+    // If any call throws, its error stands in for the results of all nodes, so the verification fails.
+    const results = await callForAllNodes('isActive').catch((error: unknown) =>
+      nodes.map(() => String(error)),
+    );
+    return results.map((result, index) => {
+      const quotedResult = JSON.stringify(result)?.slice(0, MAX_QUOTED_LENGTH);
+      return {
+        claim: `isActive on ${nodes[index]} is ${expectedResult} (${quotedResult})`,
+        holds: result === expectedResult,
+      };
+    });
+  };
+
   let isInjected = false;
-  let lifting: Promise<unknown> | undefined;
+  let healPromise: Promise<unknown> | undefined;
   return new StepFault({
     name,
     means: `your function inject, on ${nodes.join(', ')}`,
     inject: async () => {
-      await each('inject');
+      await callForAllNodes('inject');
       isInjected = true;
     },
-    checkActive: () => checks(true),
+    checkActive: () => verifyIsActive(true),
     lift: async () => {
-      // `heal` is called once. After a failed `inject`, it may fail for want of anything to undo.
-      lifting ??= each('heal');
-      await (isInjected ? lifting : lifting.catch(() => undefined));
+      // The lab may lift a fault several times, but the user's `heal` is called only once.
+      healPromise ??= callForAllNodes('heal');
+
+      // After a failed `inject`, there may be nothing to undo, so an error of `heal` is ignored.
+      if (isInjected) await healPromise;
+      else await healPromise.catch(() => undefined);
     },
-    checkHealed: () => checks(false),
+    checkHealed: () => verifyIsActive(false),
   });
+}
+
+/** Creates the signal that ends the wait for one call of a user's function. */
+function createTimeoutSignal(runSignal: AbortSignal | undefined): AbortSignal {
+  if (runSignal?.aborted) return AbortSignal.timeout(TIMEOUT_AFTER_INTERRUPT_MS);
+
+  const signals = [AbortSignal.timeout(FUNCTION_TIMEOUT_MS)];
+  if (runSignal !== undefined) signals.push(runSignal);
+  return AbortSignal.any(signals);
 }

@@ -1,35 +1,52 @@
-/** What a user's workloads and checks record in a history. */
+/**
+ * Defines the entries that a user's workloads and checks add to a history, which is the record of a run. ./clients.ts
+ * writes these entries, and ./checkers.ts reads them.
+ */
 import { z } from 'zod';
 import type { Call } from '../../core/history/call.ts';
 import { defineEvent, LongText, ShortText } from '../../core/history/op.ts';
 
-/** `f` of such a call is `<workload>.<call>`. */
-const Input = z.strictObject({ id: ShortText, client: z.int() });
-export type CustomCall = Call<z.infer<typeof Input>>;
+/** The input of every call of a user's workload: the call's unique id, and the number of the client that made it. */
+const CustomCallInput = z.strictObject({ id: ShortText, client: z.int() });
 
+/** A call of a user's workload. Its field `f`, the function's name, has the form `<workload>.<call>`. */
+export type CustomCall = Call<z.infer<typeof CustomCallInput>>;
+
+/** Recognises the calls of a user's workloads by the shape of their input. */
 export function isCustom(call: Call | null): call is CustomCall {
-  return Input.safeParse(call?.input).success;
+  return CustomCallInput.safeParse(call?.input).success;
 }
 
-/** The submitted items that a workload lists in the end, each with how often it was processed. */
+/** The items that a workload has listed, each with the number of times that the system has processed it. */
+export type Listed = readonly (readonly [id: string, processedCount: number])[];
+
+/** Records which of its submitted items a workload has listed at the end of the run. */
 export const LISTED = defineEvent(
   'checks',
   'listed',
   z.strictObject({
     workload: ShortText,
-    /** one page of them */
+    /** Pairs of an item's id and how often the item was processed. A long list is split over several events. */
     items: z.array(z.tuple([ShortText, z.number()]).readonly()).readonly(),
-    /** what the list says about processing, if it is less than a count */
+    /**
+     * Set if the user's list had no real counts. `ids` means that it had only ids, and `flags` means that it had a
+     * boolean for whether an item was processed.
+     */
     shows: z.enum(['ids', 'flags']).optional(),
-    /** why there is no list */
+    /** Set if the listing has failed, in which case `items` is empty. */
     error: LongText.optional(),
   }),
 );
-export type Listed = readonly (readonly [id: string, processed: number])[];
 
-/** The last try of a user's check. */
+/** Records the result of a user's check, which is retried until it passes or its time is up. */
 export const CHECKED = defineEvent(
   'checks',
   'checked',
-  z.strictObject({ name: ShortText, tries: z.int(), error: LongText.optional() }),
+  z.strictObject({
+    name: ShortText,
+    /** The number of attempts. */
+    tries: z.int(),
+    /** The error of the last attempt. It is absent if the check has passed. */
+    error: LongText.optional(),
+  }),
 );

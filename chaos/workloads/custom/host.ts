@@ -1,91 +1,132 @@
 /**
- * Runs a user's functions where they were defined: in the process of a test, or in the lab's own. The lab knows only
- * their `Outline`, and calls them with plain JSON, so that both work alike.
+ * Hosts a user's functions (workloads, checks and faults, see ./types.ts) in the process that has defined them, which
+ * is either a test's process or the lab's own. The lab never holds the functions themselves. It knows only their
+ * outline, and calls them by name with plain JSON, so that the same code works in both cases.
  */
 import { inspect, stripVTControlCharacters } from 'node:util';
 import { jsonOrText } from '../../core/util/json.ts';
 import type { Extensions, NodeHandle } from './types.ts';
 
-/** The extensions with the text `function` in place of each function. */
+/** A JSON copy of a user's extensions, in which each function is replaced by the text `function`. */
 export type Outline = Readonly<Record<keyof Extensions, Readonly<Record<string, unknown>>>>;
 
+/** A request to call one of the user's functions. */
 export interface Invocation {
-  /** of the function in the extensions, such as `['checks', 'stock']` */
+  /** The keys that lead to the function within the extensions, such as `['checks', 'stock']`. */
   readonly path: readonly string[];
-  /** the plain fields of its context; `victim` is a name */
+  /**
+   * The JSON fields of the function's argument. For a fault, `victim` is the name of the affected node, which the host
+   * replaces with a handle to that node.
+   */
   readonly context: Readonly<Record<string, unknown>>;
 }
 
 export interface InvocationResult {
+  /** `fail` means that the call certainly had no effect. `info` means that its effect is unknown, as after a throw. */
   readonly outcome: 'ok' | 'fail' | 'info';
+  /** The JSON form of the value that a successful call has returned. */
   readonly value?: unknown;
   readonly error?: string;
 }
 
-/** How the lab calls the user's functions. It never rejects. */
+/** Calls one of the user's functions. It never rejects, but reports an error in its result. */
 export type Invoke = (invocation: Invocation, signal: AbortSignal) => Promise<InvocationResult>;
 
 export const KINDS = ['workloads', 'checks', 'faults'] as const;
+/** The result of a call for which the lab has stopped waiting. */
 export const UNENDED: InvocationResult = { outcome: 'info', error: 'it did not end' };
-const ERROR_CHARS_MAX = 2_000;
+
+const MAX_ERROR_LENGTH = 2_000;
+/** An error quotes at most this many characters of a command's output or of a response's body. */
+const MAX_QUOTED_LENGTH = 200;
+/** An error's description includes at most this many nested causes. */
+const MAX_CAUSE_DEPTH = 3;
 
 export function outlineOf({ workloads = {}, checks = {}, faults = {} }: Extensions): Outline {
-  const outlined = (_key: string, value: unknown): unknown =>
+  const replaceFunction = (_key: string, value: unknown): unknown =>
     typeof value === 'function' ? 'function' : value;
-  return JSON.parse(JSON.stringify({ workloads, checks, faults }, outlined)) as Outline;
+  const json = JSON.stringify({ workloads, checks, faults }, replaceFunction);
+  return JSON.parse(json) as Outline;
 }
 
-export function hostOf(extensions: Extensions, node: (name: string) => NodeHandle): Invoke {
+/**
+ * Creates an invoker for functions that are defined in the current process.
+ *
+ * @param getNode Returns a handle to the node with this name. The user's functions receive it as `context.node`.
+ */
+export function hostOf(extensions: Extensions, getNode: (name: string) => NodeHandle): Invoke {
   return async ({ path, context }, signal) => {
     try {
-      const owner = path
-        .slice(0, -1)
-        .reduce<object>((one, key) => Reflect.get(one, key) as object, extensions);
-      const victim = typeof context['victim'] === 'string' && { victim: node(context['victim']) };
-      const called = Reflect.get(owner, path.at(-1) ?? '') as (context: object) => unknown;
-      return await returnedOf(await called.call(owner, { ...context, ...victim, node, signal }));
+      // The function is called as a method of the object that contains it, so that it can use `this`.
+      let owner: object = extensions;
+      for (const key of path.slice(0, -1)) owner = Reflect.get(owner, key) as object;
+
+      const victimName = context['victim'];
+      const victimField = typeof victimName === 'string' ? { victim: getNode(victimName) } : {};
+      const argument = { ...context, ...victimField, node: getNode, signal };
+
+      const userFunction = Reflect.get(owner, path.at(-1) ?? '') as (context: object) => unknown;
+      const returnValue = await userFunction.call(owner, argument);
+      return await toInvocationResult(returnValue);
     } catch (error) {
-      return { outcome: 'info', error: textOf(error).slice(0, ERROR_CHARS_MAX) };
+      return { outcome: 'info', error: describeError(error).slice(0, MAX_ERROR_LENGTH) };
     }
   };
 }
 
-async function returnedOf(value: unknown): Promise<InvocationResult> {
-  if (value === false) return { outcome: 'fail', error: 'it returned false' };
-  const { exitCode = 0, output } = Object(value) as {
+/** Interprets the value that a user's function has returned, by the rules that `Workload` in ./types.ts documents. */
+async function toInvocationResult(returnValue: unknown): Promise<InvocationResult> {
+  if (returnValue === false) return { outcome: 'fail', error: 'it returned false' };
+
+  // `Object()` makes it safe to read properties of any value, including null and undefined.
+  const { exitCode = 0, output } = Object(returnValue) as {
     readonly exitCode?: unknown;
     readonly output?: unknown;
   };
-  if (exitCode !== 0 && typeof output === 'string')
-    return { outcome: 'info', error: `exit code ${Number(exitCode)}: ${output.slice(-200)}`.trim() };
-  if (!isResponse(value)) return { outcome: 'ok', value: jsonOf(value) };
-  const { status } = value;
-  const text = value.bodyUsed ? '' : await value.text();
-  if (status < 400) return { outcome: 'ok', value: { status, body: jsonOrText(text) } };
-  return { outcome: status < 500 ? 'fail' : 'info', error: `${status} ${text.slice(0, 200)}`.trim() };
+  const isFailedCommand = exitCode !== 0 && typeof output === 'string';
+  if (isFailedCommand) {
+    const error = `exit code ${Number(exitCode)}: ${output.slice(-MAX_QUOTED_LENGTH)}`;
+    return { outcome: 'info', error: error.trim() };
+  }
+
+  if (!isFetchResponse(returnValue)) return { outcome: 'ok', value: toJsonValue(returnValue) };
+
+  const { status } = returnValue;
+  const body = returnValue.bodyUsed ? '' : await returnValue.text();
+  if (status < 400) return { outcome: 'ok', value: { status, body: jsonOrText(body) } };
+
+  // A client error means that the request was refused. After a server error, it may still have taken effect.
+  const outcome = status < 500 ? 'fail' : 'info';
+  return { outcome, error: `${status} ${body.slice(0, MAX_QUOTED_LENGTH)}`.trim() };
 }
 
-/** Not `instanceof`: a test runner has globals of its own. */
-function isResponse(value: unknown): value is Response {
+/** Checks the value's shape instead of using `instanceof`, because a test runner may have its own `Response` class. */
+function isFetchResponse(value: unknown): value is Response {
   const { status, text } = Object(value) as Partial<Response>;
   return typeof status === 'number' && typeof text === 'function';
 }
 
-/** The result of a driver may have cycles or big integers. The call has succeeded all the same. */
-function jsonOf(value: unknown): unknown {
+/**
+ * Returns a JSON copy of a value, or undefined if that is impossible. The result of a database driver may contain
+ * cycles or big integers, which must not turn a successful call into an error.
+ */
+function toJsonValue(value: unknown): unknown {
+  const replaceBigInt = (_key: string, field: unknown): unknown =>
+    typeof field === 'bigint' ? String(field) : field;
   try {
-    return jsonOrText(
-      JSON.stringify(value, (_key, one: unknown) => (typeof one === 'bigint' ? String(one) : one)),
-    );
+    return jsonOrText(JSON.stringify(value, replaceBigInt));
   } catch {
     return undefined;
   }
 }
 
-/** `fetch failed` says nothing without its cause. */
-function textOf(error: unknown, depth = 0): string {
+/** Describes an error together with its causes, because a message such as `fetch failed` explains nothing by itself. */
+function describeError(error: unknown, depth = 0): string {
   const { message, code, name, cause } = Object(error) as Partial<Record<string, unknown>>;
-  const own = [message, code, name].find((text) => typeof text === 'string' && text !== '') ?? error;
-  const text = stripVTControlCharacters(typeof own === 'string' ? own : inspect(own));
-  return cause === undefined || depth === 3 ? text : `${text}: ${textOf(cause, depth + 1)}`;
+  const firstNonEmptyField = [message, code, name].find((field) => typeof field === 'string' && field !== '');
+  const summary = firstNonEmptyField ?? error;
+  const description = stripVTControlCharacters(typeof summary === 'string' ? summary : inspect(summary));
+
+  if (cause === undefined || depth === MAX_CAUSE_DEPTH) return description;
+  return `${description}: ${describeError(cause, depth + 1)}`;
 }

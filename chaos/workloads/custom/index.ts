@@ -1,4 +1,10 @@
-/** Adds a user's workloads, checks and faults to a target. */
+/**
+ * Adds a user's own workloads, checks and faults to a target, which is the lab's description of the system under test.
+ *
+ * This folder lets users extend the lab with plain functions. Read ./types.ts first, which documents those functions.
+ * ./definitions.ts validates them, ./host.ts calls them, ./clients.ts runs the workloads and checks, and ./checkers.ts
+ * evaluates the results.
+ */
 import type { Cluster } from '../../core/cluster.ts';
 import type { RunClaims } from '../../core/history/properties.ts';
 import { createOutcomeLane } from '../../core/lane.ts';
@@ -11,101 +17,146 @@ import { callClaims } from '../calls.ts';
 import { checkerOf, ITEM_CLAIMS, itemCheckers } from './checkers.ts';
 import { CustomClients, SETTLE_MS } from './clients.ts';
 import { definitionsOf } from './definitions.ts';
+import type { Definitions } from './definitions.ts';
 import { customFault } from './fault.ts';
 import { UNENDED } from './host.ts';
 import type { Invoke, Outline } from './host.ts';
 import type { Hosted } from './module.ts';
 
-/** Guesses. A proxy such as nginx gives up after 60 s. */
-const CALL_LIMIT_MS = 60_000;
-const SUCCESS_LIMIT_MS = 30_000;
+/** The default limit of the claim `calls-end`. It is a guess, based on proxies such as nginx giving up after 60 s. */
+const DEFAULT_CALL_LIMIT_MS = 60_000;
+/** The default of `successLimitMs`. The value is a guess. */
+const DEFAULT_SUCCESS_LIMIT_MS = 30_000;
+
 /**
- * @param limitMs how long each call may take to succeed: before the first fault, and after a heal
- * @returns the fields of the target that change. @throws BadFileError
+ * Returns the workloads and fault kinds of the target, with the user's definitions added. The caller merges these two
+ * fields into the target.
+ *
+ * @param sources The places in which the user has defined functions, such as a test and a module.
+ * @param successLimitMs How long the lab waits for every kind of call to succeed, before the first fault and after each
+ *   recovery.
+ * @throws BadFileError if a definition is invalid.
  */
 export function extend(
   target: TargetSchema,
-  hosts: readonly Hosted[],
-  limitMs = SUCCESS_LIMIT_MS,
+  sources: readonly Hosted[],
+  successLimitMs = DEFAULT_SUCCESS_LIMIT_MS,
 ): Pick<TargetSchema, 'workloads' | 'faults'> {
-  const { workloads, checks, faults } = definitionsOf(hosts, { ...target, ...withCustom(target, []) });
-  /** by cluster: aborted when its run is interrupted */
-  const signals = new WeakMap<Cluster, AbortSignal>();
-  /** Its calls end with their signal, also if the user's function ignores it. */
-  const invokerOn =
-    (cluster: Cluster): Invoke =>
-    (invocation, signal) => {
-      const [kind, name = ''] = invocation.path as [keyof Outline, string?];
-      const host = hosts.find(({ outline }) => Object.hasOwn(outline[kind], name)) as Hosted;
-      return untilAborted(host.invokerOn(cluster)(invocation, signal), signal).catch(() => UNENDED);
-    };
-  const running: Partial<TargetWorkload> = {
+  // The user's names must also differ from the claims that the custom workload itself provides.
+  const targetWithAllClaims = { ...target, ...addCustomWorkload(target, []) };
+  const definitions = definitionsOf(sources, targetWithAllClaims);
+  const { workloads, checks: checkNames, faults: faultNames } = definitions;
+
+  // A fault is created from a cluster alone, so it looks up the signal of that cluster's current run here.
+  const runSignalByCluster = new WeakMap<Cluster, AbortSignal>();
+
+  const runtimeFields: Partial<TargetWorkload> = {
+    // The report's timeline gets one strip for each kind of call.
     lanes: workloads.flatMap(({ name, calls }) => calls.map((call) => createOutcomeLane(`${name}.${call}`))),
-    defaultClaims: {
-      ...(workloads.length > 0 && { 'calls-end': CALL_LIMIT_MS }),
-      ...(workloads.some(({ hasItems }) => hasItems) && {
-        'no-lost-items': true,
-        'no-duplicates': true,
-        'all-processed': SETTLE_MS,
-      }),
-      ...Object.fromEntries(checks.map((name) => [name, SETTLE_MS])),
-    },
-    open: (lab, { claims }) => {
-      signals.set(lab.cluster, lab.signal);
-      if (workloads.length + checks.length === 0) return null;
-      // The nodes that a larger scale adds all serve clients.
-      const { nodes, servers } = target.createLayout(null);
-      const serving = lab.cluster.nodes.filter(({ name }) => servers.includes(name) || !nodes.includes(name));
-      return new CustomClients(lab, serving, {
+    defaultClaims: createDefaultClaims(definitions),
+    open: (context, { claims }) => {
+      const { cluster } = context;
+      runSignalByCluster.set(cluster, context.signal);
+      if (workloads.length === 0 && checkNames.length === 0) return null;
+
+      return new CustomClients(context, listServers(target, cluster), {
         workloads,
-        checks,
+        checks: checkNames,
         claims,
-        limitMs,
-        invoke: invokerOn(lab.cluster),
+        limitMs: successLimitMs,
+        invoke: createCombinedInvoker(sources, cluster),
       });
     },
   };
+
+  const customFaultKinds = faultNames.map((name) =>
+    customFault(name, (cluster) => ({
+      invoke: createCombinedInvoker(sources, cluster),
+      runSignal: runSignalByCluster.get(cluster),
+    })),
+  );
   return {
-    ...withCustom(target, checks, running),
-    faults: [
-      ...target.faults,
-      ...faults.map((name) => customFault(name, (cluster) => [invokerOn(cluster), signals.get(cluster)])),
-    ],
+    ...addCustomWorkload(target, checkNames, runtimeFields),
+    faults: [...target.faults, ...customFaultKinds],
   };
 }
 
-/** The workloads that judge a history with these claims. Those that the lab does not know are a user's checks. */
+/**
+ * Returns the workloads whose checkers can evaluate a recorded run with these claims, without the user's functions. Any
+ * claim that the lab does not know must be the name of a user's check.
+ */
 export function judging(
   target: Pick<TargetSchema, 'workloads'>,
   claims: RunClaims,
 ): Pick<TargetSchema, 'workloads'> {
-  const known = claimsOf(withCustom(target, []));
-  return withCustom(
-    target,
-    Object.keys(claims).filter((name) => !Object.hasOwn(known, name)),
-  );
+  const knownClaims = claimsOf(addCustomWorkload(target, []));
+  const checkNames = Object.keys(claims).filter((name) => !Object.hasOwn(knownClaims, name));
+  return addCustomWorkload(target, checkNames);
 }
 
-function withCustom(
+/**
+ * Returns the target's workloads, followed by the workload `custom` and the workload that checks calls. If the target
+ * already has those two, they are replaced.
+ *
+ * @param runtimeFields The fields that the workload `custom` needs to run clients. Without them, it has only checkers.
+ */
+function addCustomWorkload(
   { workloads }: Pick<TargetSchema, 'workloads'>,
-  checks: readonly string[],
-  running: Partial<TargetWorkload> = {},
+  checkNames: readonly string[],
+  runtimeFields: Partial<TargetWorkload> = {},
 ): Pick<TargetSchema, 'workloads'> {
-  const custom: TargetWorkload = {
+  // Each check is also a claim, whose value is the time for which the check is retried.
+  const checkClaimSchemas = Object.fromEntries(checkNames.map((name) => [name, Budget]));
+  const customWorkload: TargetWorkload = {
     name: 'custom',
-    claims: { ...ITEM_CLAIMS, ...Object.fromEntries(checks.map((name) => [name, Budget])) },
-    createCheckers: (claims) => [
-      ...itemCheckers(claims),
-      ...checks.filter((name) => name in claims).map(checkerOf),
-    ],
+    claims: { ...ITEM_CLAIMS, ...checkClaimSchemas },
+    createCheckers: (claims) => {
+      const claimedCheckNames = checkNames.filter((name) => name in claims);
+      return [...itemCheckers(claims), ...claimedCheckNames.map(checkerOf)];
+    },
     open: () => null,
-    ...running,
+    ...runtimeFields,
   };
-  return {
-    workloads: [
-      ...workloads.filter(({ name }) => name !== custom.name && name !== callClaims.name),
-      custom,
-      callClaims,
-    ],
+
+  const otherWorkloads = workloads.filter(
+    ({ name }) => name !== customWorkload.name && name !== callClaims.name,
+  );
+  return { workloads: [...otherWorkloads, customWorkload, callClaims] };
+}
+
+/** Returns the claims that a run makes about the user's workloads and checks, unless its scenario withdraws them. */
+function createDefaultClaims({ workloads, checks }: Definitions): RunClaims {
+  const claims: Record<string, RunClaims[string]> = {};
+  if (workloads.length > 0) claims['calls-end'] = DEFAULT_CALL_LIMIT_MS;
+
+  if (workloads.some((workload) => workload.hasItems)) {
+    claims['no-lost-items'] = true;
+    claims['no-duplicates'] = true;
+    claims['all-processed'] = SETTLE_MS;
+  }
+
+  for (const checkName of checks) claims[checkName] = SETTLE_MS;
+  return claims;
+}
+
+/** Returns the nodes that serve clients. Nodes that were added by scaling the target always do. */
+function listServers(target: TargetSchema, cluster: Cluster): Cluster['nodes'] {
+  const defaultLayout = target.createLayout(null);
+  return cluster.nodes.filter(({ name }) => {
+    const wasAddedByScaling = !defaultLayout.nodes.includes(name);
+    return wasAddedByScaling || defaultLayout.servers.includes(name);
+  });
+}
+
+/**
+ * Creates an invoker that passes each call to the source that has defined the function. A call ends when its signal
+ * aborts, even if the user's function ignores the signal.
+ */
+function createCombinedInvoker(sources: readonly Hosted[], cluster: Cluster): Invoke {
+  return (invocation, signal) => {
+    const [kind, name = ''] = invocation.path as [keyof Outline, string?];
+    const source = sources.find(({ outline }) => Object.hasOwn(outline[kind], name)) as Hosted;
+    const invoke = source.invokerOn(cluster);
+    return untilAborted(invoke(invocation, signal), signal).catch(() => UNENDED);
   };
 }

@@ -1,4 +1,7 @@
-/** A user's functions in the lab's own process: those of the module that a target names. */
+/**
+ * Loads the module that a target file names in its field `module`. Such a module exports a user's workloads, checks and
+ * faults (see ./types.ts), or an adapter for the lab's built-in clients. Its functions run in the lab's own process.
+ */
 import type { Cluster } from '../../core/cluster.ts';
 import { BadFileError, importModule } from '../../core/util/files.ts';
 import type { Adapter } from '../adapter/adapter-types.ts';
@@ -6,67 +9,89 @@ import { hostOf, KINDS, outlineOf } from './host.ts';
 import type { Invoke, Outline } from './host.ts';
 import type { Extensions, NodeHandle } from './types.ts';
 
-/** A user's functions, wherever they run. */
+/** The workloads, checks and faults that a user has defined in one place, which is either a module or a test. */
 export interface Hosted {
-  /** where they were defined, for messages */
+  /** The name of the place where the functions were defined, for error messages. */
   readonly source: string;
+  /** The names and settings of the functions. */
   readonly outline: Outline;
+  /** Creates the invoker that calls these functions, and gives them access to the cluster's nodes. */
   invokerOn(cluster: Cluster): Invoke;
 }
 
-/** What Node and compilers add to the exports of a module. */
-const OF_MODULES = ['default', '__esModule', 'module.exports'];
-
-/** What the `module` of a target exports. */
+/** The validated exports of a user's module. */
 export interface UserModule {
-  /** null: it exports no workload, check or fault */
+  /** Null if the module exports no workload, check or fault. */
   readonly extensions: Hosted | null;
+  /** Null if the module exports no adapter. */
   readonly adapter: Adapter | null;
 }
 
-type Exports = Extensions & { readonly adapter?: Partial<Adapter> };
+type ModuleExports = Extensions & { readonly adapter?: Partial<Adapter> };
 
-/** Loads the module that a target names. Its functions run in the lab's process. @throws BadFileError */
+/** The exports that Node and compilers add to a module on their own. */
+const IMPLICIT_EXPORTS = ['default', '__esModule', 'module.exports'];
+
+/**
+ * Imports and validates a user's module. The module may use named exports, or a default export with the same fields.
+ *
+ * @throws BadFileError if the module cannot be imported, or if its exports are invalid.
+ */
 export async function importUserModule(file: string): Promise<UserModule> {
-  const module = (await importModule(file)) as Exports & { readonly default?: Exports };
-  const { adapter, ...extensions } = { ...module.default, ...module };
+  const module = (await importModule(file)) as ModuleExports & { readonly default?: ModuleExports };
+  const allExports = { ...module.default, ...module };
+  const { adapter, ...extensions } = allExports;
   const outline = outlineOf(extensions);
 
-  // A misspelt `checks` would pass without a word.
-  const strange = Object.keys(extensions).filter((name) => ![...KINDS, ...OF_MODULES].includes(name));
-  if (strange.length > 0)
+  // Unknown exports are refused, because a misspelt `checks` would otherwise let a run pass without those checks.
+  const allowedExports = [...KINDS, ...IMPLICIT_EXPORTS];
+  const unknownExports = Object.keys(extensions).filter((name) => !allowedExports.includes(name));
+  if (unknownExports.length > 0)
     throw new BadFileError(
-      `${file}: may export only ${KINDS.join(', ')}, adapter, not ${strange.join(', ')}`,
+      `${file}: may export only ${KINDS.join(', ')}, adapter, not ${unknownExports.join(', ')}`,
     );
+
   if (adapter !== undefined && !isAdapter(adapter))
     throw new BadFileError(`${file}: its adapter needs the functions read and write`);
-  const hasExtensions = Object.values(outline).some((named) => Object.keys(named).length > 0);
+
+  const hasExtensions = Object.values(outline).some((definitions) => Object.keys(definitions).length > 0);
   if (!hasExtensions && adapter === undefined)
     throw new BadFileError(`${file}: exports none of workloads, checks, faults and adapter`);
 
-  const invokerOn = (cluster: Cluster): Invoke => hostOf(extensions, (name) => handleOf(cluster, name));
-  return {
-    extensions: hasExtensions ? { source: file, outline, invokerOn } : null,
-    adapter: adapter ?? null,
+  const userFunctions: Hosted = {
+    source: file,
+    outline,
+    invokerOn: (cluster) => hostOf(extensions, (nodeName) => handleOf(cluster, nodeName)),
   };
+  return { extensions: hasExtensions ? userFunctions : null, adapter: adapter ?? null };
 }
 
 function isAdapter(adapter: Partial<Adapter> | null): adapter is Adapter {
   return typeof adapter?.read === 'function' && typeof adapter.write === 'function';
 }
 
-/** Its calls reject with a RangeError if there is no such node, or no such capability. */
+/**
+ * Creates the handle through which a user's functions access a node. The handle's methods reject with a RangeError if
+ * the node does not exist, or if it does not support the method.
+ */
 export function handleOf({ nodes }: Cluster, name: string): NodeHandle {
-  const node = (): Cluster['nodes'][number] => {
-    const found = nodes.find((one) => one.name === name);
-    if (found !== undefined) return found;
-    throw new RangeError(`there is no node ${name}, only ${nodes.map((one) => one.name).join(', ')}`);
+  const getNode = (): Cluster['nodes'][number] => {
+    const node = nodes.find((candidate) => candidate.name === name);
+    if (node !== undefined) return node;
+
+    const nodeNames = nodes.map((candidate) => candidate.name);
+    throw new RangeError(`there is no node ${name}, only ${nodeNames.join(', ')}`);
   };
+
   return {
     name,
-    endpoint: async (role) => node().stableEndpoint?.(role) ?? node().endpoint(role),
-    exec: async (command) =>
-      node().exec?.(command) ?? Promise.reject(new RangeError(`${name} is no container`)),
-    logs: async () => node().logs(),
+    // A stable endpoint is preferred, because its address survives a restart of the node.
+    endpoint: async (role) => getNode().stableEndpoint?.(role) ?? getNode().endpoint(role),
+    exec: async (command) => {
+      const node = getNode();
+      if (node.exec === undefined) throw new RangeError(`${name} is no container`);
+      return node.exec(command);
+    },
+    logs: async () => getNode().logs(),
   };
 }

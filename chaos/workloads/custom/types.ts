@@ -1,9 +1,13 @@
 /**
- * A user's own workloads, checks and faults, as plain functions. A test gives them to its builder; a target names a
+ * The types with which users write their own workloads, checks and faults as plain functions. A test passes these
+ * functions to its `Lab` builder. Alternatively, a target file (the description of the system under test) names a
  * module that exports them. The package aethel-chaos exports these types.
  */
 
-/** What a target's `module` exports, each by its name: lower-case letters, digits and hyphens. */
+/**
+ * The exports of the module that a target file names in its field `module`. Each workload, check and fault is listed
+ * under a name that consists of lower-case letters, digits and hyphens.
+ */
 export interface Extensions {
   readonly workloads?: Readonly<Record<string, Workload>>;
   readonly checks?: Readonly<Record<string, Check>>;
@@ -11,91 +15,145 @@ export interface Extensions {
 }
 
 /**
- * What clients do. Each client stays with one node, and makes one call at a time, chosen by the seed.
+ * Defines what the clients do during a run. Each client uses one node, and makes one call at a time. It picks each call
+ * at random, using the run's seed.
  *
- * A call is `ok` if its function returns. It is `fail`, certainly not done, if that returns false. It is `info`, done
- * or not, if that throws. A `Response` of `fetch` is `ok` below status 400, `fail` below 500, and else `info`.
- * The result of `exec` is `info` unless its exit code is 0.
+ * The lab records one of three outcomes for each call:
  *
- * Each call must succeed once before the first fault, or the run is inconclusive; and again after each recovery.
+ * - `ok` if the function returns normally.
+ * - `fail` if the function returns false, which must mean that the call certainly had no effect.
+ * - `info` if the function throws. The call may or may not have taken effect.
+ *
+ * If the function returns a `Response` of `fetch`, a status below 400 is `ok`, a status from 400 to 499 is `fail`, and
+ * any higher status is `info`. If it returns the result of `exec`, any exit code other than 0 is `info`.
+ *
+ * Every kind of call must succeed once before the first fault, or else the run is inconclusive. It must also succeed
+ * again after each recovery.
  */
 export interface Workload {
-  /** how many work at the same time, 1 to 1,000; default 4, and at least one for each node that serves clients */
+  /**
+   * The number of concurrent clients, from 1 to 1,000. The default is 4, or the number of nodes that serve clients if
+   * that is larger.
+   */
   readonly clients?: number;
-  /** a client's mean pause between two calls: ms, or a text like `250ms`; default 100ms */
+  /** The mean pause of a client between two calls, in ms or as a text like `250ms`. The default is 100 ms. */
   readonly every?: number | `${number}${'ms' | 's' | 'm'}`;
-  /** by name; what they return is recorded as JSON */
+  /** The functions that the clients call, by name. Their return values are recorded as JSON. */
   readonly calls?: Readonly<Record<string, (context: CallContext) => unknown>>;
-  /** Submits the item `id`. With `list`, it makes the claims `no-lost-items`, `no-duplicates` and `all-processed`. */
+  /**
+   * Submits a new item, such as an order or a job, under the id `context.id`. If a workload has `submit` and `list`,
+   * the lab checks the claims `no-lost-items`, `no-duplicates` and `all-processed`.
+   */
   readonly submit?: (context: CallContext) => unknown;
-  /** Lists all items, an item that exists twice also twice. Ids that the lab has not submitted are ignored. */
+  /**
+   * Lists all items in the system. An item that exists twice must be listed twice. The lab ignores ids that it has not
+   * submitted.
+   */
   readonly list?: (context: Context) => readonly Item[] | Promise<readonly Item[]>;
 }
 
-/** A bare id counts as processed. `processed`: whether, or how often, the item has had its effect. */
+/**
+ * An entry of a workload's list. `processed` states whether the item has had its effect, or how many times. An entry
+ * that is only an id counts as processed.
+ */
 export type Item = string | { readonly id: string; readonly processed: boolean | number };
 
 /**
- * Judges the final state, when the system has recovered and the clients have stopped. It is repeated until it holds,
- * for at most 20 s, or the time that a test or a scenario claims under its name. It is broken if it throws, or
- * returns false, null, 0, an empty text, a `Response` from status 400, or the result of a failed `exec`.
+ * Checks the final state, after the system has recovered and the clients have stopped. `context.calls` lists all calls
+ * of the workloads.
+ *
+ * The check fails if it throws, or if it returns false, null, 0, an empty string, a `Response` with a status of 400 or
+ * more, or the result of a failed `exec`. A failing check is retried for up to 20 s. A test or a scenario can change
+ * that time with a claim that has the check's name.
  */
 export type Check = (context: Context & { readonly calls: readonly CallRecord[] }) => unknown;
 
-/** Its name is a verb of `inject`, `run` and scenario files. The functions are called for each node of the step. */
+/**
+ * A fault that the user implements. Its name can be used in a step like the name of a built-in fault: in `lab.inject`,
+ * in `lab.run` and in scenario files. Each function is called once for every node that the step names.
+ */
 export interface CustomFault {
   inject(context: FaultContext): unknown;
   heal(context: FaultContext): unknown;
-  /** The proof: it must be true before the heal, and false afterwards. Otherwise the run is inconclusive. */
+  /**
+   * Returns whether the fault is in effect. The result must be true before `heal` is called, and false afterwards.
+   * Otherwise the run is inconclusive.
+   */
   isActive(context: FaultContext): boolean | Promise<boolean>;
 }
 
+/** The argument that the lab passes to a user's function. */
 export interface Context {
-  /** `http://host:port` of the clients' port; see `NodeHandle.endpoint` */
+  /** The address of a node's port for clients, in the form `http://host:port`. See `NodeHandle.endpoint`. */
   readonly url: string;
-  /** Its calls reject if there is no such node. */
+  /** Returns a handle to the node with this name. If there is no such node, the handle's methods reject. */
   readonly node: (name: string) => NodeHandle;
-  /** aborted when the lab no longer waits */
+  /** Aborted when the lab stops waiting for the function. */
   readonly signal: AbortSignal;
 }
 
 export interface CallContext extends Context {
-  /** differs for each call, also between runs */
+  /** An id that is unique to this call, even across runs. */
   readonly id: string;
-  /** the number of the client, from 0 */
+  /** The number of the client that makes the call, counted from 0. */
   readonly client: number;
-  /** 0 ≤ x < 1, from the seed */
+  /** A random number that is at least 0 and less than 1. It is derived from the run's seed. */
   readonly random: number;
 }
 
 export interface FaultContext extends Omit<Context, 'url'> {
-  /** the node that the step names */
+  /** The node that the fault affects. */
   readonly victim: NodeHandle;
 }
 
+/** Gives a user's function access to one node of the system under test. */
 export interface NodeHandle {
-  /** `db`; of a replica: `web-1` */
+  /** The name of the node's service, such as `db`. A replica also has a number, as in `web-1`. */
   readonly name: string;
   /**
-   * A TCP port as this machine can dial it. It stays the same across restarts, until the lab ends. Faults of the link
-   * from `test` hit it. So do a partition and a latency of the node, unless several nodes serve clients and it is one.
-   * With a plug-in, it is the node's own port, which a restart may change.
-   * @param role default: the clients' port, or else the node's first
+   * Returns the address at which this machine can reach one of the node's TCP ports. The address stays the same when
+   * the node restarts, until the lab ends.
+   *
+   * Connections to this address are affected by faults on the link from `test` to the node. They are also affected by a
+   * partition of the node or by added latency, unless the node is one of several nodes that serve clients.
+   *
+   * If the target comes from a plug-in, the address is the node's own port instead, which a restart may change.
+   *
+   * @param role The name of the port. The default is the port for clients, or else the node's first port.
+   * @example
+   * const { host, port } = await lab.node('db').endpoint();
    */
   endpoint(role?: string): Promise<{ readonly host: string; readonly port: number }>;
-  /** Runs a command in its container. */
+  /**
+   * Runs a command in the node's container.
+   *
+   * @example
+   * const { exitCode, output } = await lab.node('redis').exec(['redis-cli', 'dbsize']);
+   */
   exec(command: readonly string[]): Promise<{ readonly exitCode: number; readonly output: string }>;
+  /**
+   * Returns everything that the node has logged so far.
+   *
+   * @example
+   * expect(await lab.node('api').logs()).toContain('reconnected');
+   */
   logs(): Promise<string>;
 }
 
-/** One call of a workload. Times are ms since the run began. */
+/** The record of one call of a workload. Times are in ms since the start of the run. */
 export interface CallRecord {
+  /** The name of the workload. */
   readonly workload: string;
+  /** The name of the function, which is `submit` or a key of the workload's `calls`. */
   readonly call: string;
   readonly id: string;
   readonly client: number;
+  /** `Workload` explains the outcomes. */
   readonly outcome: 'ok' | 'fail' | 'info';
-  /** what it returned, as JSON; of a `Response`: `{ status, body }`, with a body of JSON parsed */
+  /**
+   * The JSON form of the function's return value. A `Response` is recorded as `{ status, body }`, where the body is
+   * parsed if it is JSON.
+   */
   readonly value?: unknown;
   readonly error?: string;
   readonly invokedAt: number;

@@ -1,60 +1,125 @@
-/** The capability `cut`: nftables drops or rejects the packets of the nodes against which a node holds a grudge. */
+/**
+ * Describes a network partition, which the backends call a `cut`, as nftables rules. The fault's specification lists
+ * for each node the peers whose packets it drops. The node then drops or rejects these packets when they arrive.
+ */
 import type { CutSpec } from '../../../core/cluster.ts';
 import { portsInWords } from '../../../core/fault-spec.ts';
 import { dropsPacketsFrom } from '../../../core/grudges.ts';
+import type { ProbeReach } from '../../matrix.ts';
 import type { RuledNode, NodeRuleState } from '../network-rules.ts';
 import { addressesOf } from '../network-rules.ts';
 import { OTHER_PORTS } from '../nft.ts';
+import type { Block } from '../nft.ts';
 import { isBusy, pairsWith, portsOf } from './rule-fault.ts';
 import type { Counted, RulePlan } from './rule-plan.ts';
 
 export function cutPlan(spec: CutSpec): RulePlan {
-  const { how, isolated = [] } = spec;
-  const isApart = (a: RuledNode, b: RuledNode): boolean => isolated.includes(a.name) && b.isUnlisted === true;
-  const drops = (at: RuledNode, from: RuledNode): boolean =>
-    dropsPacketsFrom(spec.grudges, at.name, from.name) || isApart(at, from) || isApart(from, at);
-  const cuts = (a: RuledNode, b: RuledNode): boolean => drops(a, b) || drops(b, a);
-  const rest = spec.ports === undefined ? [OTHER_PORTS] : [];
+  const actionDescription = spec.how === 'drop' ? 'drop' : 'reject with tcp reset';
+
   return {
     kind: 'partition',
-    means: `${how === 'drop' ? 'drop' : 'reject with tcp reset'} on arrival at ${portsInWords(spec)}`,
-    cuts,
-    findBlock: (node, running) => {
-      const pairs = pairsWith(node, running, (other) =>
-        drops(node, other) ? [...portsOf(spec, node, other), ...rest] : [],
-      );
-      return pairs.length === 0 ? null : { kind: 'pairs', how, pairs };
-    },
-    findExpectedReach: (from, to, port) => {
-      if (!portsOf(spec, from, to).includes(port)) return null;
-      // The target blocks the probe, or else the sender blocks the reply. In that case a reset goes only to the target.
-      if (drops(to, from)) return [how === 'drop' ? 'silent' : 'refused'];
-      return drops(from, to) ? ['silent'] : null;
-    },
+    means: `${actionDescription} on arrival at ${portsInWords(spec)}`,
+    cuts: (a, b) => isBlockedInEitherDirection(spec, a, b),
+    findBlock: (node, runningNodes) => findPartitionRules(spec, node, runningNodes),
+    findExpectedReach: (from, to, port) => findExpectedOutcomes(spec, from, to, port),
     traffic: {
-      isBetween: (a, b) => cuts(a, b) && isBusy(spec, a, b),
-      hitsAt: ({ stopped }) => stopped.packets,
+      isBetween: (a, b) => isBlockedInEitherDirection(spec, a, b) && isBusy(spec, a, b),
+      hitsAt: (nodeState) => nodeState.stopped.packets,
     },
-    // A probe needs a network that both share, and a port.
-    counted: ({ running }, standings) =>
-      running.flatMap((a, i) =>
-        running
-          .slice(i + 1)
-          .filter((b) => cuts(a, b) && addressesOf(a, b).length > 0 && portsOf(spec, a, b).length > 0)
-          .map((b) => countedPair(a.name, b.name, standings)),
-      ),
+    counted: (rules, nodeStates) => checkAllPartitionedPairs(spec, rules.running, nodeStates),
     dials: 1,
   };
 }
 
-/** A pair counts as cut if either end has blocked a packet. The other end may have received nothing to block. */
-function countedPair(a: string, b: string, standings: readonly NodeRuleState[]): Counted {
-  const stoppedAt = (at: string, from: string): number =>
-    standings.find(({ node }) => node.name === at)?.stopped.from.get(from) ?? 0;
-  const [there, back] = [stoppedAt(a, b), stoppedAt(b, a)];
+/** Returns whether `receiver` blocks the packets that it gets from `sender`. */
+function isSenderBlocked(spec: CutSpec, receiver: RuledNode, sender: RuledNode): boolean {
+  // `grudges` holds the drop rules: for each node, the nodes whose packets it drops.
+  if (dropsPacketsFrom(spec.grudges, receiver.name, sender.name)) return true;
+  return isIsolatedFromUnlisted(spec, receiver, sender) || isIsolatedFromUnlisted(spec, sender, receiver);
+}
+
+/**
+ * The drop rules name only the nodes of the system under test. An isolated node must also be cut off from the other
+ * containers of the Compose project, which are called unlisted.
+ */
+function isIsolatedFromUnlisted(spec: CutSpec, node: RuledNode, peer: RuledNode): boolean {
+  const isolatedNodeNames = spec.isolated ?? [];
+  return isolatedNodeNames.includes(node.name) && peer.isUnlisted === true;
+}
+
+function isBlockedInEitherDirection(spec: CutSpec, a: RuledNode, b: RuledNode): boolean {
+  return isSenderBlocked(spec, a, b) || isSenderBlocked(spec, b, a);
+}
+
+/** Returns the rules that a node needs for the partition, or null if the node blocks no running peer. */
+function findPartitionRules(
+  spec: CutSpec,
+  node: RuledNode,
+  runningNodes: readonly RuledNode[],
+): Block | null {
+  // A partition that is not limited to some ports also blocks the ports that the lab does not know.
+  const wildcardPorts = spec.ports === undefined ? [OTHER_PORTS] : [];
+
+  const pairs = pairsWith(node, runningNodes, (peer) => {
+    if (!isSenderBlocked(spec, node, peer)) return [];
+    return [...portsOf(spec, node, peer), ...wildcardPorts];
+  });
+  return pairs.length === 0 ? null : { kind: 'pairs', how: spec.how, pairs };
+}
+
+/** Returns the outcome that a connection attempt must have, or null if the partition does not affect the attempt. */
+function findExpectedOutcomes(
+  spec: CutSpec,
+  client: RuledNode,
+  server: RuledNode,
+  port: number,
+): readonly ProbeReach[] | null {
+  if (!portsOf(spec, client, server).includes(port)) return null;
+
+  if (isSenderBlocked(spec, server, client)) return spec.how === 'drop' ? ['silent'] : ['refused'];
+
+  // If only the client blocks the server's reply, any reset goes to the server. The client sees no response.
+  if (isSenderBlocked(spec, client, server)) return ['silent'];
+
+  return null;
+}
+
+/** Checks for each partitioned pair of running nodes that the rules have blocked at least one packet. */
+function checkAllPartitionedPairs(
+  spec: CutSpec,
+  runningNodes: readonly RuledNode[],
+  nodeStates: readonly NodeRuleState[],
+): readonly Counted[] {
+  const checks: Counted[] = [];
+
+  for (const [index, a] of runningNodes.entries()) {
+    for (const b of runningNodes.slice(index + 1)) {
+      if (!isBlockedInEitherDirection(spec, a, b)) continue;
+
+      // Without a shared network and a known port, not even the lab's probes could produce a packet to count.
+      const canBeProbed = addressesOf(a, b).length > 0 && portsOf(spec, a, b).length > 0;
+      if (canBeProbed) checks.push(checkPartitionedPair(a.name, b.name, nodeStates));
+    }
+  }
+
+  return checks;
+}
+
+/**
+ * Checks that either node has blocked a packet of the other. One is enough, because the second node may not have
+ * received any packet to block.
+ */
+function checkPartitionedPair(nameA: string, nameB: string, nodeStates: readonly NodeRuleState[]): Counted {
+  const countBlockedPackets = (receiverName: string, senderName: string): number => {
+    const receiverState = nodeStates.find((nodeState) => nodeState.node.name === receiverName);
+    return receiverState?.stopped.from.get(senderName) ?? 0;
+  };
+  const blockedAtA = countBlockedPackets(nameA, nameB);
+  const blockedAtB = countBlockedPackets(nameB, nameA);
+
   return {
-    of: [a, b],
-    claim: `${a} and ${b}: ${there} + ${back} packets stopped`,
-    holds: there + back > 0,
+    of: [nameA, nameB],
+    claim: `${nameA} and ${nameB}: ${blockedAtA} + ${blockedAtB} packets stopped`,
+    holds: blockedAtA + blockedAtB > 0,
   };
 }

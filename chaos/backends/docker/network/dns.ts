@@ -1,37 +1,46 @@
-/** The capability `dns`: nftables drops the answers of the resolver. */
+/**
+ * Describes a DNS outage as nftables rules: the affected nodes drop all responses of their resolver. The lab verifies
+ * the fault, and its end, by looking up a name from each affected node.
+ */
 import type { NodesSpec } from '../../../core/fault-spec.ts';
 import type { EvidenceCheck } from '../../../core/fault.ts';
-import type { NetworkRules } from '../network-rules.ts';
+import type { NetworkRules, RuledNode } from '../network-rules.ts';
 import { within } from '../network-rules.ts';
 import type { RulePlan } from './rule-plan.ts';
 
-export function dnsPlan({ nodes: names }: NodesSpec): RulePlan {
+export function dnsPlan(spec: NodesSpec): RulePlan {
+  const nodeNames = spec.nodes;
+
   return {
     kind: 'dns',
-    means: `drop every answer of the resolver at ${names.join(', ')}`,
-    findBlock: ({ name }) => (names.includes(name) ? { kind: 'dns' } : null),
+    means: `drop every answer of the resolver at ${nodeNames.join(', ')}`,
+    findBlock: (node) => (nodeNames.includes(node.name) ? { kind: 'dns' } : null),
+    // The lab's probes connect to IP addresses, so this fault does not affect them.
     findExpectedReach: () => null,
-    measured: (rules) => lookUps(rules, names, false),
-    healed: (rules) => lookUps(rules, names, true),
+    measured: (rules) => checkLookups(rules, nodeNames, { shouldResolve: false }),
+    healed: (rules) => checkLookups(rules, nodeNames, { shouldResolve: true }),
   };
 }
 
-/** Every node can resolve the name of its own service, but not always that of another. */
-async function lookUps(
-  { running }: NetworkRules,
-  names: readonly string[],
-  isWanted: boolean,
+/** Checks that a DNS lookup has the expected result on each of the named nodes. Stopped nodes are skipped. */
+async function checkLookups(
+  rules: NetworkRules,
+  nodeNames: readonly string[],
+  { shouldResolve }: { readonly shouldResolve: boolean },
 ): Promise<readonly EvidenceCheck[]> {
-  const checks = running
-    .filter(({ name }) => names.includes(name))
-    .map((node) =>
-      within(node, async (sidecar) => {
-        const found = await sidecar.resolves(node.serviceName);
-        return {
-          claim: found ? `${node.name} resolves names` : `${node.name} cannot resolve names`,
-          holds: found === isWanted,
-        };
-      }),
-    );
-  return (await Promise.all(checks)).filter((check) => check !== null);
+  const nodes = rules.running.filter((node) => nodeNames.includes(node.name));
+  const checks = await Promise.all(nodes.map((node) => checkLookup(node, shouldResolve)));
+  return checks.filter((check) => check !== null);
+}
+
+/** Returns null if the node stops during the lookup. */
+function checkLookup(node: RuledNode, shouldResolve: boolean): Promise<EvidenceCheck | null> {
+  return within(node, async (sidecar) => {
+    // Without a fault, every node can resolve the name of its own service, but not always the name of another service.
+    const isResolved = await sidecar.resolves(node.serviceName);
+    return {
+      claim: isResolved ? `${node.name} resolves names` : `${node.name} cannot resolve names`,
+      holds: isResolved === shouldResolve,
+    };
+  });
 }

@@ -1,47 +1,70 @@
-/** The capability `loss`: nftables drops packets at random, and counts all and the dropped ones. */
+/**
+ * Describes packet loss as nftables rules: the affected nodes drop a random share of the packets that they receive from
+ * other nodes. The rules count both the received and the dropped packets, so that the lab can verify the loss rate.
+ */
 import type { LossSpec } from '../../../core/cluster.ts';
 import { portsInWords } from '../../../core/fault-spec.ts';
 import type { RuledNode, NodeRuleState } from '../network-rules.ts';
 import { isBusy, pairsWith, portsOf } from './rule-fault.ts';
 import type { Counted, RulePlan } from './rule-plan.ts';
 
-/** With fewer packets, the share of lost ones proves nothing. */
-const PACKETS_MIN = 50;
-/** Rounds of probes. Each round dials every other node twice, with three to four packets per dial. */
-const DIALS = 6;
-/** Allowed deviation of the loss rate, in standard deviations. Chance exceeds it once in 16,000 checks. */
-const DEVIATIONS_MAX = 4;
+/** With fewer packets than this, the measured loss rate proves nothing. */
+const MIN_PACKETS = 50;
+
+/**
+ * How many rounds of probes the lab sends if the nodes' own traffic has not proven the loss rate. Each round connects
+ * twice to every other node, and each connection causes three to four packets.
+ */
+const PROBE_ROUNDS = 6;
+
+/**
+ * How many standard deviations the number of lost packets may differ from the expected number. A working fault exceeds
+ * this limit by chance once in 16,000 checks.
+ */
+const MAX_STANDARD_DEVIATIONS = 4;
 
 export function lossPlan(spec: LossSpec): RulePlan {
-  const { nodes: names, percent } = spec;
-  const isBetween = (a: RuledNode, b: RuledNode): boolean => names.includes(a.name) || names.includes(b.name);
+  const { nodes: nodeNames, percent } = spec;
+  const isLinkAffected = (a: RuledNode, b: RuledNode): boolean =>
+    nodeNames.includes(a.name) || nodeNames.includes(b.name);
+
   return {
     kind: 'loss',
-    means: `drop ${percent} % of the packets on ${portsInWords(spec)} at random at ${names.join(', ')}`,
-    findBlock: (node, running) => {
-      const pairs = names.includes(node.name)
-        ? pairsWith(node, running, (other) => portsOf(spec, node, other))
-        : [];
+    means: `drop ${percent} % of the packets on ${portsInWords(spec)} at random at ${nodeNames.join(', ')}`,
+    findBlock: (node, runningNodes) => {
+      if (!nodeNames.includes(node.name)) return null;
+      const pairs = pairsWith(node, runningNodes, (peer) => portsOf(spec, node, peer));
       return pairs.length === 0 ? null : { kind: 'loss', pairs, percent };
     },
-    findExpectedReach: (from, to, port) =>
-      isBetween(from, to) && portsOf(spec, from, to).includes(port) ? ['open', 'silent'] : null,
-    traffic: {
-      isBetween: (a, b) => isBetween(a, b) && isBusy(spec, a, b),
-      hitsAt: ({ stopped }) => stopped.packets,
+    findExpectedReach: (from, to, port) => {
+      const isProbeAffected = isLinkAffected(from, to) && portsOf(spec, from, to).includes(port);
+      // An affected connection attempt either succeeds, or loses a packet and gets no response in time.
+      return isProbeAffected ? ['open', 'silent'] : null;
     },
-    counted: (_, standings) => standings.map((standing) => countedLoss(percent, standing)),
-    dials: DIALS,
+    traffic: {
+      isBetween: (a, b) => isLinkAffected(a, b) && isBusy(spec, a, b),
+      hitsAt: (nodeState) => nodeState.stopped.packets,
+    },
+    counted: (_rules, nodeStates) => nodeStates.map((nodeState) => checkLossRate(percent, nodeState)),
+    dials: PROBE_ROUNDS,
   };
 }
 
-function countedLoss(percent: number, { node, stopped: { rules } }: NodeRuleState): Counted {
-  const [seen = 0, lost = 0] = rules;
-  const share = percent / 100;
-  const slack = DEVIATIONS_MAX * Math.sqrt(seen * share * (1 - share));
+/** Checks that a node has received enough packets, and has dropped about the intended share of them. */
+function checkLossRate(percent: number, nodeState: NodeRuleState): Counted {
+  const nodeName = nodeState.node.name;
+  // The table has two rules with counters. The first counts all packets, and the second counts the dropped packets.
+  const [received = 0, lost = 0] = nodeState.stopped.rules;
+
+  // The number of lost packets follows a binomial distribution.
+  const lossProbability = percent / 100;
+  const expectedLost = received * lossProbability;
+  const standardDeviation = Math.sqrt(expectedLost * (1 - lossProbability));
+  const isWithinTolerance = Math.abs(lost - expectedLost) <= MAX_STANDARD_DEVIATIONS * standardDeviation;
+
   return {
-    of: [node.name],
-    claim: `${node.name}: ${lost} of ${seen} packets lost (${percent} % wanted, ${PACKETS_MIN} needed to judge)`,
-    holds: seen >= PACKETS_MIN && lost > 0 && Math.abs(lost - seen * share) <= slack,
+    of: [nodeName],
+    claim: `${nodeName}: ${lost} of ${received} packets lost (${percent} % wanted, ${MIN_PACKETS} needed to judge)`,
+    holds: received >= MIN_PACKETS && lost > 0 && isWithinTolerance,
   };
 }

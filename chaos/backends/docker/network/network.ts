@@ -1,4 +1,11 @@
-/** The network faults of containers. Each is a plan of nftables rules in the nodes' namespaces. */
+/**
+ * Creates the network faults of a cluster of containers. Each kind of fault is described by a plan, which defines the
+ * nftables rules for the nodes' network namespaces, and the checks that prove the fault.
+ *
+ * This is the main file of the folder. ./rule-plan.ts defines what a plan contains, and ./rule-fault.ts injects and
+ * verifies a plan. The remaining files create the plans for partitions, packet loss, DNS outages and proxy-based
+ * faults.
+ */
 import { isIPv6 } from 'node:net';
 import type { CutSpec, DelaySpec, Network } from '../../../core/cluster.ts';
 import { coversPort } from '../../../core/fault-spec.ts';
@@ -16,40 +23,69 @@ import type { StableEndpoint } from './proxied.ts';
 import { RuleFault } from './rule-fault.ts';
 import type { RulePlan } from './rule-plan.ts';
 
+/** Lets a subclass of `ComposeCluster` adapt the network faults to its system under test. */
 export interface NetworkHooks {
-  /** @returns why the layout of the project rules this fault out; null: it does not */
+  /**
+   * Returns the reason why the layout of the Compose project makes this fault impossible, or null if it is possible.
+   */
   readonly findUnsupportedReason?: (spec: FaultSpec) => string | null;
-  /** Proves a delay with a request that the nodes answer. */
+  /** Verifies a delay by timing a request to the nodes. */
   readonly measureDelay?: (spec: DelaySpec) => Promise<readonly EvidenceCheck[]>;
+  /** The local proxies through which a user's test connects to the nodes. Faults apply to these connections too. */
   readonly endpoints?: readonly StableEndpoint[];
 }
 
 export function networkOf(rules: NetworkRules, hooks: NetworkHooks): Network {
   const { findUnsupportedReason, measureDelay, endpoints = [] } = hooks;
-  const ofSingles = endpoints.filter(({ isPerReplica }) => !isPerReplica);
-  const hasIPv6 = (): boolean =>
-    rules.running.some((node) => addressesOf(node, node).some((one) => isIPv6(one)));
+
+  // If several replicas serve clients, partitions and delays do not affect the test's connections to these replicas.
+  // The test must still reach each replica to observe how it behaves during the fault.
+  const affectedEndpoints = endpoints.filter((endpoint) => !endpoint.isPerReplica);
+
   return {
-    cut: (spec) => new RuleFault(withEndpoints(cutPlan(spec), spec, ofSingles), rules),
-    loss: (spec) => new RuleFault(lossPlan(spec), rules),
-    delay: (spec) =>
-      new RuleFault(delayPlan(spec, ofSingles, measureDelay ? () => measureDelay(spec) : null), rules),
-    link: (about, selectCondition) => new RuleFault(linkPlan(about, selectCondition, endpoints), rules),
-    dns: (spec) => new RuleFault(dnsPlan(spec), rules),
-    findUnsupportedReason: (spec) => {
-      const isProxied = spec.kind === 'latency' || (spec.kind === 'link' && String(spec['from']) !== TEST);
-      return (
-        findUnsupportedReason?.(spec) ??
-        (isProxied && hasIPv6() ? 'the proxy needs networks without IPv6' : null)
-      );
+    cut: (spec) => {
+      const plan = extendPartitionToEndpoints(cutPlan(spec), spec, affectedEndpoints);
+      return new RuleFault(plan, rules);
     },
+    loss: (spec) => new RuleFault(lossPlan(spec), rules),
+    delay: (spec) => {
+      const measureThisDelay = measureDelay === undefined ? null : () => measureDelay(spec);
+      return new RuleFault(delayPlan(spec, affectedEndpoints, measureThisDelay), rules);
+    },
+    link: (linkFault, selectCondition) =>
+      new RuleFault(linkPlan(linkFault, selectCondition, endpoints), rules),
+    dns: (spec) => new RuleFault(dnsPlan(spec), rules),
+    findUnsupportedReason: (spec) => findUnsupportedReason?.(spec) ?? findProxyLimitation(spec, rules),
   };
 }
 
-/** A node that is isolated is also cut off from the test. */
-function withEndpoints(plan: RulePlan, spec: CutSpec, endpoints: readonly StableEndpoint[]): RulePlan {
-  const cut = spec.how === 'reset' ? { reset: true } : { latencyMs: FOR_EVER_MS };
-  const selectCondition: LinkConditionSelector = ({ to, role }) =>
-    spec.isolated?.includes(to) === true && coversPort(spec, role) ? cut : null;
-  return { ...plan, proxied: { ...linkPlan(plan, selectCondition, endpoints).proxied, isAll: false } };
+/** Returns the reason why the proxy in front of a node cannot perform the fault, or null if there is no such reason. */
+function findProxyLimitation(spec: FaultSpec, rules: NetworkRules): string | null {
+  // A link that starts at the user's test has its proxy in the lab's own process, which has no such limitation.
+  const isLinkBetweenNodes = spec.kind === 'link' && String(spec['from']) !== TEST;
+  const needsProxyAtNode = spec.kind === 'latency' || isLinkBetweenNodes;
+  if (!needsProxyAtNode) return null;
+
+  const nodeAddresses = rules.running.flatMap((node) => addressesOf(node, node));
+  const usesIPv6 = nodeAddresses.some((address) => isIPv6(address));
+  return usesIPv6 ? 'the proxy needs networks without IPv6' : null;
+}
+
+/**
+ * Extends a partition so that an isolated node is also cut off from the user's test. The test's connections pass
+ * through local proxies, which either reset them or delay their data for ever.
+ */
+function extendPartitionToEndpoints(
+  plan: RulePlan,
+  spec: CutSpec,
+  endpoints: readonly StableEndpoint[],
+): RulePlan {
+  const blockingCondition = spec.how === 'reset' ? { reset: true } : { latencyMs: FOR_EVER_MS };
+  const selectCondition: LinkConditionSelector = ({ to, role }) => {
+    const isIsolated = spec.isolated?.includes(to) === true;
+    return isIsolated && coversPort(spec, role) ? blockingCondition : null;
+  };
+
+  const endpointPlan = linkPlan(plan, selectCondition, endpoints);
+  return { ...plan, proxied: { ...endpointPlan.proxied, isAll: false } };
 }

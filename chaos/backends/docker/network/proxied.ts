@@ -1,12 +1,16 @@
 /**
- * The capabilities `link` and `delay`. A proxy stands in the network namespace of the node that is dialled, so no
- * address changes, and a dead node is as unreachable as without it. Links from the test have theirs in the lab.
+ * Describes the network faults that a TCP proxy performs: delays, and other conditions on a link, such as a bandwidth
+ * limit or a reset. A link is the TCP traffic from one node, or from the user's test, to a port of another node.
+ *
+ * For a link between nodes, the proxy runs in the network namespace of the node that accepts the connections. No
+ * address changes as a result, and a dead node is just as unreachable as it would be without the proxy. For a link from
+ * the user's test, the proxy runs in the lab's own process.
  */
 import type { DelaySpec, LinkFault } from '../../../core/cluster.ts';
 import { coversPort, portsInWords } from '../../../core/fault-spec.ts';
 import type { EvidenceCheck } from '../../../core/fault.ts';
 import { TEST } from '../../../core/link.ts';
-import type { LinkCondition, LinkConditionSelector, LinkEnds } from '../../../core/link.ts';
+import type { LinkCondition, LinkConditionSelector } from '../../../core/link.ts';
 import { isTcp } from '../../../core/util/port.ts';
 import type { TcpProxy } from '../../proxy/proxy.ts';
 import type { Route } from '../../proxy/remote-proxy.ts';
@@ -16,105 +20,198 @@ import type { Block } from '../nft.ts';
 import { isBusy } from './rule-fault.ts';
 import type { Proxied, RulePlan } from './rule-plan.ts';
 
-/** A port of a node as a test dials it: a proxy on this machine, which outlives the node's restarts. */
+/**
+ * The address at which a user's test reaches a port of a node. The address belongs to a proxy in the lab's process, so
+ * it stays the same when the node restarts.
+ */
 export interface StableEndpoint {
+  /** The name of the node. */
   readonly node: string;
+  /** The role of the port, such as `http`. */
   readonly role: string;
   readonly proxy: TcpProxy;
-  /** Its node is one of several that serve clients. These must still reach it in a partition, to see what it says. */
+  /**
+   * Whether the node is one of several nodes that serve clients. Clients must still reach such a node during a
+   * partition, to observe how it responds.
+   */
   readonly isPerReplica: boolean;
 }
 
-/** Where the proxy listens in a container: below the ephemeral ports, and above those of most services. */
-const PROXY_PORT_MIN = 31_000;
+/** The part of a proxy route that depends on the client: its name, its addresses and the condition on its link. */
+type ClientRoute = Pick<Route, 'id' | 'sources' | 'condition'>;
 
-/** Keeps an idle proxy in front of these nodes, so that a later fault finds their connections in it. */
-export function standingProxies(isMeant: (node: RuledNode) => boolean): RuleRequirement {
-  const idle = (): readonly Path[] => [{ id: '', sources: [], condition: {} }];
-  return { findBlock: (node) => (isMeant(node) ? blockOf(node, idle) : null), findExpectedReach: () => null };
+/** The first port on which the proxy listens. It is below the ephemeral ports, and above the ports of most services. */
+const FIRST_PROXY_PORT = 31_000;
+
+/**
+ * Creates the rules that keep an idle proxy in front of the selected nodes. Their connections then already pass through
+ * the proxy when a fault begins, and need not be reset.
+ */
+export function standingProxies(needsProxy: (node: RuledNode) => boolean): RuleRequirement {
+  const listIdleRoutes = (): readonly ClientRoute[] => [{ id: '', sources: [], condition: {} }];
+
+  return {
+    findBlock: (node) => (needsProxy(node) ? createProxyBlock(node, listIdleRoutes) : null),
+    findExpectedReach: () => null,
+  };
 }
 
+/**
+ * Creates the plan of a fault that imposes conditions on links.
+ *
+ * @param selectCondition Returns the condition for a link, or null if the fault does not affect the link.
+ * @param endpoints The proxies of the links from the user's test.
+ */
 export function linkPlan(
-  { kind, means, hitsMin = 1 }: LinkFault,
+  linkFault: LinkFault,
   selectCondition: LinkConditionSelector,
   endpoints: readonly StableEndpoint[],
 ): RulePlan & { readonly proxied: Proxied } {
-  let hits = 0;
-  const counting = (link: LinkEnds): readonly LinkCondition[] => {
+  const minHitCount = linkFault.hitsMin ?? 1;
+
+  // A hit is an occasion on which a condition has affected the traffic. The hits are the evidence for the fault.
+  let hitCount = 0;
+  const selectCountingCondition: LinkConditionSelector = (link) => {
     const condition = selectCondition(link);
-    const hit = (): void => ((hits += 1), condition?.hit?.());
-    return condition === null ? [] : [{ ...condition, hit }];
+    if (condition === null) return null;
+
+    const countHit = (): void => {
+      hitCount += 1;
+      condition.hit?.();
+    };
+    return { ...condition, hit: countHit };
   };
-  const impose: Proxied['impose'] = () => {
-    const imposed = endpoints.flatMap(({ node: to, role, proxy }) =>
-      counting({ from: TEST, to, role }).map((condition) => ({ proxy, condition })),
-    );
-    for (const { proxy, condition } of imposed) proxy.impose(condition);
-    return imposed.length === 0
-      ? null
-      : () => imposed.forEach(({ proxy, condition }) => proxy.lift(condition));
-  };
+
   return {
-    kind,
-    means,
-    findBlock: (node, running) =>
-      blockOf(node, (role) =>
-        running
-          .filter((from) => from !== node && addressesOf(from, node).length > 0)
-          .flatMap((from) =>
-            counting({ from: from.name, to: node.name, role }).map((condition) => ({
-              id: from.name,
-              sources: addressesOf(from, node),
-              condition,
-            })),
-          ),
-      ),
+    kind: linkFault.kind,
+    means: linkFault.means,
+    findBlock: (node, runningNodes) =>
+      createProxyBlock(node, (role) => listClientRoutes(node, role, runningNodes, selectCountingCondition)),
     findExpectedReach: () => null,
-    proxied: { isAll: true, impose, hits: () => (hits < hitsMin ? 0 : hits) },
+    proxied: {
+      isAll: true,
+      impose: () => imposeConditionsOnEndpoints(endpoints, selectCountingCondition),
+      // Fewer hits than the minimum do not prove the fault, so they are reported as none.
+      hits: () => (hitCount < minHitCount ? 0 : hitCount),
+    },
+    // The firewall blocks nothing, so the nodes' counters never show a hit.
     traffic: { isBetween: () => true, hitsAt: () => 0 },
   };
 }
 
-/** @param measure proves the delay with a request; null: the lab knows none */
+/**
+ * Creates the plan of a fault that delays all links from and to some nodes.
+ *
+ * @param measureDelay Verifies the delay by timing a request. Null means that the lab knows no suitable request.
+ */
 export function delayPlan(
   spec: DelaySpec,
   endpoints: readonly StableEndpoint[],
-  measure: (() => Promise<readonly EvidenceCheck[]>) | null,
+  measureDelay: (() => Promise<readonly EvidenceCheck[]>) | null,
 ): RulePlan {
   const { kind, nodes, ms, jitterMs } = spec;
-  const slowEnds = (...ends: readonly string[]): number => ends.filter((name) => nodes.includes(name)).length;
-  const means = `proxies delay the links of ${nodes.join(', ')} (${portsInWords(spec)}) by ${ms} ± ${jitterMs} ms`;
+  const countDelayedEnds = (from: string, to: string): number =>
+    [from, to].filter((nodeName) => nodes.includes(nodeName)).length;
+
+  // A link between two delayed nodes gets the delay twice.
   const selectCondition: LinkConditionSelector = ({ from, to, role }) => {
-    const ends = coversPort(spec, role) ? slowEnds(from, to) : 0;
-    return ends === 0 ? null : { latencyMs: ms * ends, jitterMs: jitterMs * ends };
+    if (!coversPort(spec, role)) return null;
+    const delayedEndCount = countDelayedEnds(from, to);
+    if (delayedEndCount === 0) return null;
+    return { latencyMs: ms * delayedEndCount, jitterMs: jitterMs * delayedEndCount };
   };
+
+  const means = `proxies delay the links of ${nodes.join(', ')} (${portsInWords(spec)}) by ${ms} ± ${jitterMs} ms`;
   const plan = linkPlan({ kind, means }, selectCondition, endpoints);
-  if (measure === null) return plan;
+  if (measureDelay === null) return plan;
+
   return {
     ...plan,
-    traffic: { isBetween: (a, b) => slowEnds(a.name, b.name) > 0 && isBusy(spec, a, b), hitsAt: () => 0 },
-    counted: () => [
-      { of: nodes, claim: `${plan.proxied.hits()} chunks delayed`, holds: plan.proxied.hits() > 0 },
-    ],
-    measured: measure,
+    traffic: {
+      isBetween: (a, b) => countDelayedEnds(a.name, b.name) > 0 && isBusy(spec, a, b),
+      hitsAt: () => 0,
+    },
+    counted: () => {
+      const delayedChunkCount = plan.proxied.hits();
+      return [{ of: nodes, claim: `${delayedChunkCount} chunks delayed`, holds: delayedChunkCount > 0 }];
+    },
+    measured: measureDelay,
   };
 }
 
-type Path = Pick<Route, 'id' | 'sources' | 'condition'>;
+/**
+ * Imposes the selected conditions on the links from the user's test.
+ *
+ * @returns a function that lifts the conditions, or null if the fault affects none of these links
+ */
+function imposeConditionsOnEndpoints(
+  endpoints: readonly StableEndpoint[],
+  selectCondition: LinkConditionSelector,
+): (() => void) | null {
+  const affectedLinks: { readonly proxy: TcpProxy; readonly condition: LinkCondition }[] = [];
+  for (const { node, role, proxy } of endpoints) {
+    const condition = selectCondition({ from: TEST, to: node, role });
+    if (condition !== null) affectedLinks.push({ proxy, condition });
+  }
+  if (affectedLinks.length === 0) return null;
 
-function blockOf(node: RuledNode, pathsTo: (role: string) => readonly Path[]): Block | null {
-  const ports = portsAt(node);
-  const routes = ports.flatMap(([role, port], i) =>
-    // A port may have two roles.
-    isTcp(port) && ports.findIndex(([other, same]) => same === port && pathsTo(other).length > 0) === i
-      ? pathsTo(role).map((path) => ({
-          ...path,
-          id: `${path.id} ${port}`,
-          port,
-          listen: PROXY_PORT_MIN + ports.findIndex(([, same]) => same === port),
-        }))
-      : [],
-  );
+  for (const { proxy, condition } of affectedLinks) proxy.impose(condition);
+  return () => {
+    for (const { proxy, condition } of affectedLinks) proxy.lift(condition);
+  };
+}
+
+/** Lists a route for each running node whose link to the server's port has a condition. */
+function listClientRoutes(
+  server: RuledNode,
+  role: string,
+  runningNodes: readonly RuledNode[],
+  selectCondition: LinkConditionSelector,
+): readonly ClientRoute[] {
+  const routes: ClientRoute[] = [];
+
+  for (const client of runningNodes) {
+    const clientAddresses = addressesOf(client, server);
+    if (client === server || clientAddresses.length === 0) continue;
+
+    const condition = selectCondition({ from: client.name, to: server.name, role });
+    if (condition !== null) routes.push({ id: client.name, sources: clientAddresses, condition });
+  }
+
+  return routes;
+}
+
+/**
+ * Creates the rules that redirect a node's TCP ports to its proxy.
+ *
+ * @param listRoutesToRole Lists the routes for the port with the given role. A port without routes is not redirected.
+ * @returns null if no port needs the proxy, or if the node has no IPv4 network
+ */
+function createProxyBlock(
+  node: RuledNode,
+  listRoutesToRole: (role: string) => readonly ClientRoute[],
+): Block | null {
+  const rolesAndPorts = portsAt(node);
+  const routes: Route[] = [];
+
+  for (const [index, [role, port]] of rolesAndPorts.entries()) {
+    if (!isTcp(port)) continue;
+
+    // A port may have several roles. Only the first of them that has routes is used.
+    const firstIndexWithRoutes = rolesAndPorts.findIndex(
+      ([otherRole, otherPort]) => otherPort === port && listRoutesToRole(otherRole).length > 0,
+    );
+    if (index !== firstIndexWithRoutes) continue;
+
+    // The proxy's port must not depend on the role, so that all faults use the same proxy port for a node's port.
+    const firstIndexOfPort = rolesAndPorts.findIndex(([, otherPort]) => otherPort === port);
+    const proxyPort = FIRST_PROXY_PORT + firstIndexOfPort;
+    for (const clientRoute of listRoutesToRole(role)) {
+      routes.push({ ...clientRoute, id: `${clientRoute.id} ${port}`, port, listen: proxyPort });
+    }
+  }
+
   const { gateways = [] } = node;
-  return routes.length === 0 || gateways.length === 0 ? null : { kind: 'proxy', routes, gateways };
+  if (routes.length === 0 || gateways.length === 0) return null;
+  return { kind: 'proxy', routes, gateways };
 }

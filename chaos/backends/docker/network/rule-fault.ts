@@ -1,6 +1,10 @@
 /**
- * Faults of the container cluster that are made of nftables rules in the nodes' namespaces. The evidence is the table
- * as read back, the kernel's counters, and the matrix of probes before, during and after.
+ * Injects, verifies and heals a network fault that a `RulePlan` describes as nftables rules in the nodes' network
+ * namespaces. The file also has helpers for the code that creates the plans.
+ *
+ * The lab must prove that a fault took effect. This class collects three kinds of evidence: the rules as read back from
+ * the kernel, the counters of blocked packets, and probes (connection attempts between all nodes) before, during and
+ * after the fault. The evidence distinguishes the traffic of the target (the system under test) from the lab's probes.
  */
 import type { PortSelection } from '../../../core/fault-spec.ts';
 import { coversPort } from '../../../core/fault-spec.ts';
@@ -13,186 +17,285 @@ import { ruleCountOf } from '../nft.ts';
 import type { Block, Pair } from '../nft.ts';
 import type { Port } from '../../../core/util/port.ts';
 import { OWN_TRAFFIC } from '../../matrix.ts';
-import type { Counted, RulePlan } from './rule-plan.ts';
+import type { Counted, RulePlan, Traffic } from './rule-plan.ts';
+
+/** The hits of a proxy are counted in the lab's own memory, so they can be polled more often than kernel counters. */
+const PROXY_HIT_POLLING = { ...OWN_TRAFFIC, everyMs: 20 };
 
 export class RuleFault implements Fault {
   readonly name: string;
+  /** Describes for the report how the fault is produced. */
   readonly means: string;
   readonly #plan: RulePlan;
   readonly #rules: NetworkRules;
-  #before: readonly EvidenceCheck[] = [];
-  /** the nodes or pairs whose own traffic was counted, before any probe of the lab; null: not checked yet */
-  #own: ReadonlySet<string> | null = null;
-  #ownTraffic: readonly EvidenceCheck[] | null = null;
-  /** of the nodes that ran, and were not frozen, at the injection */
-  #lives = new Lives([]);
+  /** Whether proxies perform the whole fault, so that the firewall drops no packets. */
+  readonly #isProxyOnly: boolean;
+  #checksBeforeInjection: readonly EvidenceCheck[] = [];
+  /** The keys of the counter checks that passed before the lab sent probes. Null until evidence is first collected. */
+  #keysProvenByTargetTraffic: ReadonlySet<string> | null = null;
+  /** The cached result of `#checkTargetTraffic`. Null until evidence is first collected. */
+  #targetTrafficChecks: readonly EvidenceCheck[] | null = null;
+  /** The nodes that were running, and not frozen, when the fault was injected. */
+  #nodesAtInjection = new Lives([]);
+  /** Lifts the fault from the connections of the user's test. Null if the fault does not affect these connections. */
   #liftFromEndpoints: (() => void) | null = null;
-  /** the counts at the last check, kept because deleting a table deletes its counters */
-  #last = { count: 0, bytes: 0 };
+  /** The dropped packets and bytes at the last check. They are kept because deleting a table deletes its counters. */
+  #lastDroppedTotals = { count: 0, bytes: 0 };
 
   constructor(plan: RulePlan, rules: NetworkRules) {
-    this.name = plan.kind;
-    this.means = plan.proxied?.isAll
-      ? plan.means
-      : `nftables: ${plan.means}, on a lease that the kernel ends`;
     this.#plan = plan;
     this.#rules = rules;
+    this.#isProxyOnly = plan.proxied?.isAll === true;
+    this.name = plan.kind;
+    this.means = this.#isProxyOnly ? plan.means : `nftables: ${plan.means}, on a lease that the kernel ends`;
   }
 
   async inject(options: EvidenceOptions = {}): Promise<InjectionTimes> {
     await this.#rules.awaitRestarts();
-    this.#before = await this.#look('before', options);
-    this.#lives = new Lives(this.#rules.running.filter(({ state }) => state === 'running'));
+    this.#checksBeforeInjection = await this.#checkProbes('before', options);
+
+    const unfrozenNodes = this.#rules.running.filter((node) => node.state === 'running');
+    this.#nodesAtInjection = new Lives(unfrozenNodes);
+
     this.#liftFromEndpoints = this.#plan.proxied?.impose() ?? null;
-    return this.#rules.enforce(this.#plan, this.#liftFromEndpoints !== null);
+    // A fault that affects the connections of the user's test has an effect even if no node needs rules.
+    const mayAffectNoNode = this.#liftFromEndpoints !== null;
+    return this.#rules.enforce(this.#plan, mayAffectNoNode);
   }
 
+  /** Removes the fault without collecting evidence, and returns the time at which the last rule was removed. */
   async lift(): Promise<number> {
     this.#liftFromEndpoints?.();
     return this.#rules.withdraw(this.#plan);
   }
 
+  /** Collects the evidence that the fault is in effect now. */
   async evidence(options: EvidenceOptions = {}): Promise<Evidence> {
-    // Count before probing, or the lab's own packets would pass for the project's.
-    if (this.#plan.counted === undefined && this.#plan.proxied?.isAll === true) this.#ownTraffic = null;
-    this.#ownTraffic ??= await this.#checkOwnTraffic();
-    let standings = await this.#rules.read(this.#plan);
+    // The target's traffic is counted before any probe is sent, and the result is cached. Otherwise the lab's own
+    // packets would count as the target's traffic. A fault that only proxies perform and that has no counter checks
+    // never causes probes, so its traffic is counted again each time.
+    const canRecountTraffic = this.#isProxyOnly && this.#plan.counted === undefined;
+    if (canRecountTraffic) this.#targetTrafficChecks = null;
+    this.#targetTrafficChecks ??= await this.#checkTargetTraffic();
+
+    let nodeStates = await this.#rules.read(this.#plan);
     const checks: EvidenceCheck[] = [
-      ...this.#before,
-      ...this.#ownTraffic,
-      ...standings.map(inForce),
-      ...this.#rules.getPastChecks(this.#plan),
+      ...this.#checksBeforeInjection,
+      ...this.#targetTrafficChecks,
+      ...this.#checkLoadedRules(nodeStates),
     ];
-    if (standings.length === 0 && this.#liftFromEndpoints === null)
-      checks.push({ claim: 'the rules are loaded on at least one node', holds: false });
-    let counted = this.#counted(standings);
-    this.#own ??= new Set(counted.filter(({ holds }) => holds).map(keyOf));
-    const own = this.#own;
-    checks.push(...((await this.#plan.measured?.(this.#rules, standings)) ?? []));
-    if (counted.some(({ holds }) => !holds)) {
-      // Nodes may send nothing to an idle port for seconds, and nodes that were down send little.
-      await this.#dial(counted);
-      standings = await this.#rules.read(this.#plan);
-      counted = this.#counted(standings);
+
+    let counterChecks = this.#runCounterChecks(nodeStates);
+    this.#keysProvenByTargetTraffic ??= new Set(
+      counterChecks.filter((check) => check.holds).map(getCheckKey),
+    );
+    const keysProvenByTargetTraffic = this.#keysProvenByTargetTraffic;
+
+    const measurementChecks = await this.#plan.measured?.(this.#rules, nodeStates);
+    if (measurementChecks !== undefined) checks.push(...measurementChecks);
+
+    // Nodes may send nothing to an idle port for seconds, and nodes that were down send little. If the counters do not
+    // prove the fault yet, the lab generates traffic itself and reads the counters again.
+    const failedCounterChecks = counterChecks.filter((check) => !check.holds);
+    if (failedCounterChecks.length > 0) {
+      await this.#generateTrafficFor(failedCounterChecks);
+      nodeStates = await this.#rules.read(this.#plan);
+      counterChecks = this.#runCounterChecks(nodeStates);
     }
-    for (const check of counted) {
-      const { claim, holds } = check;
-      checks.push({ claim: own.has(keyOf(check)) ? claim : `${claim} (only the lab's probes)`, holds });
+
+    for (const check of counterChecks) {
+      const isProvenByTargetTraffic = keysProvenByTargetTraffic.has(getCheckKey(check));
+      const claim = isProvenByTargetTraffic ? check.claim : `${check.claim} (only the lab's probes)`;
+      checks.push({ claim, holds: check.holds });
     }
-    checks.push(...(await this.#look('during', options)));
-    this.#last = {
-      count: standings.reduce((all, { stopped }) => all + stopped.packets, 0),
-      bytes: standings.reduce((all, { stopped }) => all + stopped.bytes, 0),
+
+    const probeChecks = await this.#checkProbes('during', options);
+    checks.push(...probeChecks);
+
+    this.#lastDroppedTotals = {
+      count: nodeStates.reduce((total, nodeState) => total + nodeState.stopped.packets, 0),
+      bytes: nodeStates.reduce((total, nodeState) => total + nodeState.stopped.bytes, 0),
     };
-    return createEvidence(checks, this.#last);
+    return createEvidence(checks, this.#lastDroppedTotals);
   }
 
+  /** Removes the fault, and collects the evidence that it is gone. */
   async heal(options: EvidenceOptions = {}): Promise<Evidence> {
     await this.lift();
     await this.#rules.awaitRestarts();
-    const checks: EvidenceCheck[] = [
-      { claim: 'no namespace has the rules any more', holds: true },
-      ...((await this.#plan.healed?.(this.#rules)) ?? []),
-    ];
-    checks.push(...(await this.#look('after', options)));
-    return createEvidence(checks, this.#last);
+
+    const planChecks = (await this.#plan.healed?.(this.#rules)) ?? [];
+    const probeChecks = await this.#checkProbes('after', options);
+
+    // This check always holds here, because `lift` throws if a table is still present.
+    const removalCheck = { claim: 'no namespace has the rules any more', holds: true };
+    return createEvidence([removalCheck, ...planChecks, ...probeChecks], this.#lastDroppedTotals);
   }
 
-  /** The lab's probes may stand in only if the ports may be idle, or if other faults have silenced all links. */
-  async #checkOwnTraffic(): Promise<readonly EvidenceCheck[]> {
-    const [plan, rules] = [this.#plan, this.#rules];
-    const { traffic } = plan;
+  /** Checks that the rules are loaded now, and adds what was recorded about them since the injection. */
+  #checkLoadedRules(nodeStates: readonly NodeRuleState[]): readonly EvidenceCheck[] {
+    const checks = [...nodeStates.map(checkRulesOnNode), ...this.#rules.getPastChecks(this.#plan)];
+
+    const hasNoEffect = nodeStates.length === 0 && this.#liftFromEndpoints === null;
+    if (hasNoEffect) checks.push({ claim: 'the rules are loaded on at least one node', holds: false });
+    return checks;
+  }
+
+  /**
+   * Waits for the fault to affect the target's own traffic, and checks that it did. The check is left out if no such
+   * traffic can be expected, and the lab's probes then serve as the evidence instead.
+   */
+  async #checkTargetTraffic(): Promise<readonly EvidenceCheck[]> {
+    const { traffic } = this.#plan;
     if (traffic === undefined) return [];
-    const count = async (): Promise<number | 'excused' | null> => {
-      const proxied = plan.proxied?.hits() ?? 0;
-      if (proxied > 0) return proxied;
-      const standings = plan.proxied?.isAll === true ? [] : await rules.read(plan);
-      const hits = standings.reduce((sum, standing) => sum + traffic.hitsAt(standing), 0);
-      if (hits > 0) return hits;
-      const awake = rules.running.filter((node) => node.state === 'running' && this.#lives.continues(node));
-      const isDue = awake.some((a) =>
-        awake.some((b) => a !== b && traffic.isBetween(a, b) && !rules.wasCutByAnother(plan, a, b)),
-      );
-      return isDue || this.#counted(standings).length === 0 ? null : 'excused';
-    };
-    const hits = (await poll(count, { ...OWN_TRAFFIC, ...(plan.proxied?.isAll && { everyMs: 20 }) })) ?? 0;
-    return hits === 'excused'
-      ? []
-      : [{ claim: `the fault hit the target's own traffic ${hits} times`, holds: hits > 0 }];
+
+    const polling = this.#isProxyOnly ? PROXY_HIT_POLLING : OWN_TRAFFIC;
+    const result = await poll(() => this.#countTargetTrafficHits(traffic), polling);
+    if (result === 'excused') return [];
+
+    const hitCount = result ?? 0;
+    return [{ claim: `the fault hit the target's own traffic ${hitCount} times`, holds: hitCount > 0 }];
   }
 
-  #counted(standings: readonly NodeRuleState[]): readonly Counted[] {
-    return this.#plan.counted?.(this.#rules, standings) ?? [];
+  /**
+   * Counts how often the fault has affected the target's own traffic so far.
+   *
+   * @returns the count if it is positive. Otherwise the result is null if the caller should keep waiting, or `excused`
+   *   if no traffic can be expected and counter checks can prove the fault instead.
+   */
+  async #countTargetTrafficHits(traffic: Traffic): Promise<number | 'excused' | null> {
+    const proxyHitCount = this.#plan.proxied?.hits() ?? 0;
+    if (proxyHitCount > 0) return proxyHitCount;
+
+    const nodeStates = this.#isProxyOnly ? [] : await this.#rules.read(this.#plan);
+    const firewallHitCount = nodeStates.reduce((total, nodeState) => total + traffic.hitsAt(nodeState), 0);
+    if (firewallHitCount > 0) return firewallHitCount;
+
+    if (this.#isTargetTrafficExpected(traffic)) return null;
+    const hasCounterChecks = this.#runCounterChecks(nodeStates).length > 0;
+    return hasCounterChecks ? 'excused' : null;
   }
 
-  async #dial(counted: readonly Counted[]): Promise<void> {
-    const quiet = counted.filter(({ holds }) => !holds).flatMap(({ of }) => of);
-    for (let i = 0; i < (this.#plan.dials ?? 0); i += 1) await this.#rules.dial(quiet);
+  /**
+   * Returns whether any two nodes should be sending traffic that the fault affects. Both nodes must have been running
+   * since the injection, and no other fault may have partitioned them.
+   */
+  #isTargetTrafficExpected(traffic: Traffic): boolean {
+    const activeNodes = this.#rules.running.filter(
+      (node) => node.state === 'running' && this.#nodesAtInjection.continues(node),
+    );
+
+    for (const a of activeNodes) {
+      for (const b of activeNodes) {
+        if (a === b || !traffic.isBetween(a, b)) continue;
+        if (!this.#rules.wasCutByAnother(this.#plan, a, b)) return true;
+      }
+    }
+    return false;
   }
 
-  async #look(
-    when: 'before' | 'during' | 'after',
-    { probes }: EvidenceOptions,
+  #runCounterChecks(nodeStates: readonly NodeRuleState[]): readonly Counted[] {
+    return this.#plan.counted?.(this.#rules, nodeStates) ?? [];
+  }
+
+  /** Sends probes from and to the nodes whose counters have not proven the fault yet. */
+  async #generateTrafficFor(failedChecks: readonly Counted[]): Promise<void> {
+    const nodeNames = failedChecks.flatMap((check) => check.of);
+    const roundCount = this.#plan.dials ?? 0;
+    for (let round = 0; round < roundCount; round += 1) await this.#rules.dial(nodeNames);
+  }
+
+  /** Probes the connections between all nodes. The result is empty if probes are disabled or would show nothing. */
+  async #checkProbes(
+    phase: 'before' | 'during' | 'after',
+    options: EvidenceOptions,
   ): Promise<readonly EvidenceCheck[]> {
-    const found =
-      probes === false || this.#plan.proxied?.isAll === true ? null : await this.#rules.checkProbeMatrix();
-    return found === null ? [] : [{ ...found, claim: `${when}: ${found.claim}` }];
+    if (options.probes === false || this.#isProxyOnly) return [];
+
+    const check = await this.#rules.checkProbeMatrix();
+    if (check === null) return [];
+    return [{ ...check, claim: `${phase}: ${check.claim}` }];
   }
 }
 
-/** The ports that the fault covers, of those on which these nodes listen. */
+/** Lists the distinct ports of these nodes that the fault covers. */
 export function portsOf(spec: PortSelection, ...nodes: readonly RuledNode[]): readonly Port[] {
-  return [...new Set(nodes.flatMap(portsAt).flatMap(([role, port]) => (coversPort(spec, role) ? port : [])))];
+  const ports = new Set<Port>();
+  for (const [role, port] of nodes.flatMap(portsAt)) {
+    if (coversPort(spec, role)) ports.add(port);
+  }
+  return [...ports];
 }
 
-/** Whether the two share a network, and the fault covers more than idle ports. */
+/** Returns whether the two nodes share a network, and the fault covers a port that is never idle for long. */
 export function isBusy(spec: PortSelection, a: RuledNode, b: RuledNode): boolean {
-  const isIdle = spec.ports?.every((role) => a.idlePorts?.includes(role) === true) ?? false;
-  return !isIdle && addressesOf(a, b).length > 0;
+  const idleRoles = a.idlePorts ?? [];
+  const coversOnlyIdlePorts =
+    spec.ports !== undefined && spec.ports.every((role) => idleRoles.includes(role));
+  if (coversOnlyIdlePorts) return false;
+
+  return addressesOf(a, b).length > 0;
 }
 
-/** The address and port pairs that match traffic between this node and the others. */
+/**
+ * Lists the pairs of address and port that match the packets that a node receives from its running peers.
+ *
+ * @param listPorts Returns the ports to match for a peer. An empty list leaves the peer out.
+ */
 export function pairsWith(
   node: RuledNode,
-  running: readonly RuledNode[],
-  portsWith: (other: RuledNode) => readonly Port[],
+  runningNodes: readonly RuledNode[],
+  listPorts: (peer: RuledNode) => readonly Port[],
 ): readonly Pair[] {
-  return running
-    .filter((other) => other !== node)
-    .flatMap((other) =>
-      addressesOf(other, node).flatMap((peer) => portsWith(other).map((port) => ({ peer, port }))),
-    );
+  const peers = runningNodes.filter((peer) => peer !== node);
+
+  const pairs: Pair[] = [];
+  for (const peer of peers) {
+    for (const address of addressesOf(peer, node)) {
+      for (const port of listPorts(peer)) pairs.push({ peer: address, port });
+    }
+  }
+  return pairs;
 }
 
-function keyOf({ of }: Counted): string {
-  return of.join(' ');
+/** Returns a key that identifies a counter check across repeated readings. */
+function getCheckKey(check: Counted): string {
+  return check.of.join(' ');
 }
 
-/** Checks that the kernel has the rendered rules, and that they cover every peer that they must cover now. */
-function inForce({ node, block, rendered, listing }: NodeRuleState): EvidenceCheck {
-  const has = listing === null ? '' : namesOf(listing.pairs);
-  const present = new Set(has.split(' '));
+function checkRulesOnNode(nodeState: NodeRuleState): EvidenceCheck {
   return {
-    claim: `${node.name}: the rules are loaded as rendered`,
-    holds:
-      listing !== null &&
-      rendered !== null &&
-      listing.leaseSeconds > 0 &&
-      has === pairsOf(rendered) &&
-      pairsOf(block ?? rendered)
-        .split(' ')
-        .every((pair) => present.has(pair)) &&
-      listing.chains.get('input')?.length === ruleCountOf(rendered),
+    claim: `${nodeState.node.name}: the rules are loaded as rendered`,
+    holds: areRulesIntact(nodeState),
   };
 }
 
-function pairsOf(block: Block): string {
-  return 'pairs' in block ? namesOf(block.pairs) : '';
+/**
+ * Returns whether the kernel has exactly the rules that were loaded, and they cover every peer that they must cover
+ * now.
+ */
+function areRulesIntact(nodeState: NodeRuleState): boolean {
+  const { block, rendered, listing } = nodeState;
+  if (listing === null || rendered === null) return false;
+
+  const isLeaseValid = listing.leaseSeconds > 0;
+  const kernelPairsText = formatPairs(listing.pairs);
+  if (!isLeaseValid || kernelPairsText !== formatBlockPairs(rendered)) return false;
+
+  const kernelPairs = new Set(kernelPairsText.split(' '));
+  const requiredPairs = formatBlockPairs(block ?? rendered).split(' ');
+  if (!requiredPairs.every((pair) => kernelPairs.has(pair))) return false;
+
+  return listing.chains.get('input')?.length === ruleCountOf(rendered);
 }
 
-function namesOf(pairs: readonly Pair[]): string {
-  return pairs
-    .map(({ peer, port }) => `${peer}:${port}`)
-    .toSorted()
-    .join(' ');
+/** Formats the pairs of a block like `formatPairs`. The text is empty for a kind of block that has no pairs. */
+function formatBlockPairs(block: Block): string {
+  return 'pairs' in block ? formatPairs(block.pairs) : '';
+}
+
+/** Formats pairs as a sorted, space-separated list of `address:port`, so that two lists can be compared as text. */
+function formatPairs(pairs: readonly Pair[]): string {
+  const pairTexts = pairs.map(({ peer, port }) => `${peer}:${port}`);
+  return pairTexts.toSorted().join(' ');
 }

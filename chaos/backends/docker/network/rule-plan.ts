@@ -1,42 +1,60 @@
-/** Describes a fault as nftables rules. ./rule-fault.ts turns the description into a `Fault`. */
+/**
+ * Defines the plan of a network fault for containers. A plan describes which nftables rules the fault needs in each
+ * node's network namespace, and how the lab proves that the fault took effect. `RuleFault` (./rule-fault.ts) carries
+ * out a plan.
+ */
 import type { EvidenceCheck } from '../../../core/fault.ts';
 import type { RuleRequirement, NetworkRules, RuledNode, NodeRuleState } from '../network-rules.ts';
 
-/** What a fault demands of the namespaces, and how it is proven beyond the rules themselves. */
+/** The rules of a fault, which are inherited from `RuleRequirement`, together with the checks that prove the fault. */
 export interface RulePlan extends RuleRequirement {
+  /** The name of the kind of fault, such as `partition`. */
   readonly kind: string;
+  /** Describes for the report how the fault is produced. */
   readonly means: string;
-  /** Absent if the fault need not hit any traffic. */
+  /** The traffic that the fault must affect. Absent if the fault can be proven without any traffic. */
   readonly traffic?: Traffic;
-  /** the part of the fault that proxies perform */
+  /** The part of the fault that TCP proxies perform. Absent if the firewall performs the whole fault. */
   readonly proxied?: Proxied;
-  /** Checks of the kernel's and the proxies' counters. */
-  counted?(rules: NetworkRules, standings: readonly NodeRuleState[]): readonly Counted[];
-  measured?(rules: NetworkRules, standings: readonly NodeRuleState[]): Promise<readonly EvidenceCheck[]>;
-  /** How often the lab dials if nothing was counted. Default 0: the measurements cause enough traffic. */
+  /** Checks the counters of the kernel and of the proxies while the fault is active. */
+  counted?(rules: NetworkRules, nodeStates: readonly NodeRuleState[]): readonly Counted[];
+  /** Tests the effect of the active fault directly, for example with a DNS lookup or a timed request. */
+  measured?(rules: NetworkRules, nodeStates: readonly NodeRuleState[]): Promise<readonly EvidenceCheck[]>;
+  /**
+   * How many rounds of connection attempts the lab makes to generate traffic if a counter check fails. The default is
+   * 0, for faults whose measurements cause enough traffic.
+   */
   readonly dials?: number;
-  /** further checks after the fault is lifted */
+  /** Runs additional checks after the fault has been lifted. */
   healed?(rules: NetworkRules): Promise<readonly EvidenceCheck[]>;
 }
 
 export interface Proxied {
-  /** the fault drops no packet, so probes between the nodes would show nothing */
+  /** Whether proxies perform the whole fault. No packet is dropped then, so connection attempts would show nothing. */
   readonly isAll: boolean;
-  /** Imposes its conditions on the stable endpoints. @returns how to lift them; null: it spares them all */
+  /**
+   * Applies the fault to the local proxies through which a user's test connects to the nodes.
+   *
+   * @returns a function that lifts the fault from these proxies, or null if the fault affects none of them
+   */
   impose(): (() => void) | null;
-  /** how often a condition has had an effect */
+  /** Returns how often the proxies have affected the traffic, for example by delaying a chunk of data. */
   hits(): number;
 }
 
-/** A fault that hits none of the project's own packets proves nothing about the project. */
-interface Traffic {
-  /** whether the fault lies between the two, on a port that is never idle for long */
+/**
+ * Describes the traffic of the system under test that a fault should affect. A fault that affects only the lab's own
+ * packets proves nothing about the system.
+ */
+export interface Traffic {
+  /** Returns whether the fault affects the link between two nodes, on a port that is never idle for long. */
   isBetween(a: RuledNode, b: RuledNode): boolean;
-  hitsAt(standing: NodeRuleState): number;
+  /** Returns how many packets the fault's rules have affected on one node. */
+  hitsAt(nodeState: NodeRuleState): number;
 }
 
-/** A check that rests on counters. */
+/** A check that is based on traffic counters. */
 export interface Counted extends EvidenceCheck {
-  /** the nodes whose traffic it counts: one, or two that are kept apart */
+  /** The names of the nodes whose traffic the check counts, such as the two nodes of a partitioned pair. */
   readonly of: readonly string[];
 }
