@@ -1,4 +1,10 @@
-/** `npm run bench -- SUITE`: runs one suite, and prints its table and its verdict. README.md describes the suites. */
+/**
+ * The entry point of `npm run bench -- SUITE`. It runs one benchmark suite, and prints a table of the results and a
+ * last line that reports whether the results met their thresholds.
+ *
+ * This folder benchmarks real processes of the node, which is this project's server program. Each subfolder contains
+ * one suite, and README.md describes the suites. Read suite.ts next for the interface that every suite implements.
+ */
 import { writeFileSync } from 'node:fs';
 import { program } from 'commander';
 import { endProcess } from '../chaos/core/util/end-process.ts';
@@ -15,67 +21,92 @@ import { describeMachine, renderTable, verdictOf } from './report.ts';
 import { withSandbox } from './sandbox.ts';
 import { scale } from './scale/suite.ts';
 import { start } from './start/suite.ts';
-import { isMet, type Suite } from './suite.ts';
+import { isMet, type Row, type Suite } from './suite.ts';
 import { sync } from './sync/suite.ts';
 
 const EXIT_OK = 0;
-const EXIT_MISSED = 1;
+const EXIT_THRESHOLD_MISSED = 1;
 const EXIT_NOT_MEASURED = 3;
-const HELP = `
+const EXIT_CODE_HELP = `
 Exit: 0 measured, 1 a threshold is missed (with --gate), 3 wrong usage or the run failed, 130 interrupted.`;
 
+/** The command-line options that every suite has in addition to its own. */
 interface CommonOptions {
+  /** If set, a missed threshold makes the command fail. */
   readonly gate?: true;
+  /** The path of a file that receives the results as JSON. */
   readonly json?: string;
+  /** The path of a file that receives an SVG bar chart of the results. */
   readonly plot?: string;
 }
 
 program
   .name('npm run bench --')
-  .addHelpText('afterAll', HELP)
+  .addHelpText('afterAll', EXIT_CODE_HELP)
   .exitOverride(({ exitCode }) => endProcess(exitCode === 0 ? EXIT_OK : EXIT_NOT_MEASURED));
-register(failover);
-register(cluster);
-register(ledger);
-register(sync);
-register(start);
-register(scale);
-register(proxy);
-register(compare);
+
+registerSuite(failover);
+registerSuite(cluster);
+registerSuite(ledger);
+registerSuite(sync);
+registerSuite(start);
+registerSuite(scale);
+registerSuite(proxy);
+registerSuite(compare);
+
 await program.parseAsync();
 
-function register<Options>(suite: Suite<Options>): void {
+/** Adds the suite to the command line as a subcommand. */
+function registerSuite<Options>(suite: Suite<Options>): void {
   const command = program.command(suite.name).description(suite.description);
   for (const option of suite.options) command.addOption(option);
+
   command
     .option('--gate', 'exit with 1 if a threshold is missed')
     .option('--json <file>', 'also write the table to this file')
     .option('--plot <file>', 'also draw the ratios as an SVG file')
-    // Exit explicitly: connections to removed containers may still be open.
-    .action(async (options: Options & CommonOptions) => endProcess(await run(suite, options)));
+    .action(async (options: Options & CommonOptions) => {
+      const exitCode = await runSuite(suite, options);
+      // The process must exit explicitly, because connections to removed containers may still be open.
+      return endProcess(exitCode);
+    });
 }
 
-/** @returns the exit code */
-async function run<Options>(suite: Suite<Options>, options: Options & CommonOptions): Promise<number> {
-  const { signal, exitCode } = listenForInterrupts();
+/** Runs the suite, reports its results, and returns the exit code for the process. */
+async function runSuite<Options>(suite: Suite<Options>, options: Options & CommonOptions): Promise<number> {
+  const { signal, exitCode: getInterruptExitCode } = listenForInterrupts();
   const progress = (line: string): void => console.error(`… ${line}`);
   const machine = describeMachine();
   console.log(machine);
+
   try {
     const rows = await withSandbox(signal, (sandbox) => suite.run(options, { sandbox, signal, progress }));
     console.log(`\n${renderTable(rows)}\n\n${verdictOf(suite.name, rows)}`);
-    if (options.plot !== undefined) writeFileSync(options.plot, plotRatios(rows));
-    if (options.json !== undefined)
-      writeFileSync(
-        options.json,
-        `${JSON.stringify({ suite: suite.name, options, machine, rows }, null, 2)}\n`,
-      );
-    return options.gate === true && !rows.every(isMet) ? EXIT_MISSED : EXIT_OK;
+    writeResultFiles(suite.name, options, machine, rows);
+
+    const shouldFail = options.gate === true && !rows.every(isMet);
+    return shouldFail ? EXIT_THRESHOLD_MISSED : EXIT_OK;
   } catch (error) {
-    if (signal.aborted) return exitCode();
-    console.error(
-      error instanceof UsageError || error instanceof BackendUnavailableError ? error.message : error,
-    );
+    if (signal.aborted) return getInterruptExitCode();
+
+    // The message of an expected error is written for the user, who needs no stack trace.
+    const isExpectedError = error instanceof UsageError || error instanceof BackendUnavailableError;
+    console.error(isExpectedError ? error.message : error);
     return EXIT_NOT_MEASURED;
+  }
+}
+
+/** Writes the files that the options `--plot` and `--json` request. */
+function writeResultFiles(
+  suiteName: string,
+  options: CommonOptions,
+  machine: string,
+  rows: readonly Row[],
+): void {
+  if (options.plot !== undefined) writeFileSync(options.plot, plotRatios(rows));
+
+  if (options.json !== undefined) {
+    const json = JSON.stringify({ suite: suiteName, options, machine, rows }, null, 2);
+    writeFileSync(options.json, `${json}\n`);
   }
 }

@@ -1,4 +1,11 @@
-/** Built nodes as processes on loopback: connected directly, or through the lab's proxies, which can inject faults. */
+/**
+ * Starts nodes (this project's server program) as local processes that listen on 127.0.0.1, and writes test data to
+ * them. The benchmark suites share these helpers.
+ *
+ * The nodes that this file starts connect to each other directly. A suite that injects network faults uses the cluster
+ * of the chaos lab (the fault-injection package) instead, which puts proxies between the nodes. See
+ * `toProcessClusterOptions`.
+ */
 import { spawn, type ChildProcess } from 'node:child_process';
 import { randomBytes } from 'node:crypto';
 import { closeSync, openSync, readFileSync } from 'node:fs';
@@ -11,15 +18,16 @@ import { endOfLog } from '../chaos/core/cluster.ts';
 import { poll } from '../chaos/core/util/poll.ts';
 import type { Sandbox } from './sandbox.ts';
 
-/** A bundled node, and how to start it. */
+/** A bundled node program, together with the command and the environment that start it. */
 export interface Build {
-  /** the Node executable, and its flags */
+  /** The Node.js executable, followed by its flags. */
   readonly command: readonly [string, ...string[]];
+  /** The path of the bundled program. */
   readonly program: string;
   readonly env: Readonly<Record<string, string>>;
 }
 
-/** Where a node listens on 127.0.0.1. */
+/** The ports on which a node listens on 127.0.0.1. */
 export interface Ports {
   readonly http: number;
   readonly p2p: number;
@@ -27,80 +35,107 @@ export interface Ports {
 
 interface NodeOptions {
   readonly ports: Ports;
+  /** The ports of the other nodes that this node contacts to join the cluster. */
   readonly seeds: readonly Ports[];
-  /** an existing directory for its state and its log */
+  /** An existing directory for the node's state and log. */
   readonly directory: string;
-  /** further settings */
+  /** Additional environment variables, which override the defaults. */
   readonly env?: Readonly<Record<string, string>>;
-  /** the group id of its process */
+  /** The Unix group id of the node's process. */
   readonly gid?: number;
-  /** gives its process a session of its own */
+  /** Whether the node's process runs in its own Unix session. */
   readonly detached?: boolean;
 }
 
 export interface ClusterOptions extends Pick<NodeOptions, 'detached'> {
-  /** the lung that carries; for HTTP, P2P is switched off. Default: P2P */
+  /**
+   * The lung (one of the node's two transports) that carries the data between the nodes. The default is P2P, which
+   * uses libp2p. Choosing HTTP switches P2P off.
+   */
   readonly lung?: 'P2P' | 'HTTP';
 }
 
-/** The keys and values of `writeRecords`, in bytes. */
+/** The size of each key that `writeRecords` writes. */
 const KEY_BYTES = 20;
+/** The stored size of each value that `writeRecords` writes. */
 export const VALUE_BYTES = 100;
+/** The node stores a value as JSON, which puts two quotes around a string. */
+const JSON_QUOTE_BYTES = 2;
 
+/** The shared secret that admits a node to the cluster. */
 const CLUSTER_KEY = randomBytes(32).toString('hex');
 const LOG_FILE = 'node.log';
-const START_LIMIT_MS = 60_000;
-const POLL_EVERY_MS = 250;
-const REQUEST_LIMIT_MS = 30_000;
-/** The most that the API takes in one request. */
-const BATCH_RECORDS = 1_000;
+const START_TIMEOUT_MS = 60_000;
+const POLL_INTERVAL_MS = 250;
+const REQUEST_TIMEOUT_MS = 30_000;
+/** The largest number of records that the node's API accepts in one request. */
+const MAX_RECORDS_PER_BATCH = 1_000;
 
-/** Starts a cluster, and waits until every node has all its links. */
+/** Starts a cluster, and waits until every node is connected to its peers. */
 export async function startNodes(
   build: Build,
-  count: number,
+  nodeCount: number,
   sandbox: Sandbox,
   { lung = 'P2P', detached = false }: ClusterOptions = {},
 ): Promise<readonly { readonly ports: Ports; readonly child: ChildProcess }[]> {
-  const all = await reservePorts(count);
-  const nodes = all.map((ports) => {
+  const allPorts = await reservePorts(nodeCount);
+  const nodes = allPorts.map((ports) => {
     const options = {
       ports,
-      seeds: all.filter((other) => other !== ports),
+      seeds: allPorts.filter((otherPorts) => otherPorts !== ports),
       directory: sandbox.newDirectory('node'),
       env: { AETHEL_P2P_ENABLED: String(lung === 'P2P') },
       detached,
     };
-    return { ...options, child: spawnNode(build, options, sandbox), client: clientOf(urlOf(ports)) };
+    const child = spawnNode(build, options, sandbox);
+    const client = clientOf(urlOf(ports));
+    return { ...options, child, client };
   });
-  const isLinked = async ({ client, child, directory }: (typeof nodes)[number]): Promise<boolean> => {
+
+  const isConnected = async ({ client, child, directory }: (typeof nodes)[number]): Promise<boolean> => {
     assertRunning(child, directory);
     const status = await client.status().catch(() => null);
-    if (status === null || (count > 1 && status.sync_mode !== lung)) return false;
-    if (lung === 'P2P') return status.started && isLinkedWithAll(status, count);
-    return status.peers.filter(({ http }) => http.state === 'alive').length === count - 1;
+    if (status === null) return false;
+
+    // A single node has no peers, so it never uses a lung.
+    if (nodeCount > 1 && status.sync_mode !== lung) return false;
+    if (lung === 'P2P') return status.started && isLinkedWithAll(status, nodeCount);
+
+    const alivePeers = status.peers.filter((peer) => peer.http.state === 'alive');
+    return alivePeers.length === nodeCount - 1;
   };
+
+  // `poll` repeats this check for as long as it returns null.
+  const checkAllConnected = async (): Promise<true | null> => {
+    const isConnectedByNode = await Promise.all(nodes.map(isConnected));
+    return isConnectedByNode.every(Boolean) ? true : null;
+  };
+
   try {
-    const areLinked = async (): Promise<true | null> =>
-      (await Promise.all(nodes.map(isLinked))).every(Boolean) || null;
-    if (await poll(areLinked, { everyMs: POLL_EVERY_MS, budgetMs: START_LIMIT_MS, signal: sandbox.signal }))
-      return nodes;
-    throw new Error(`the nodes did not link within ${START_LIMIT_MS / 1_000} s`);
+    const pollOptions = { everyMs: POLL_INTERVAL_MS, budgetMs: START_TIMEOUT_MS, signal: sandbox.signal };
+    const pollResult = await poll(checkAllConnected, pollOptions);
+    if (pollResult === null) throw new Error(`the nodes did not link within ${START_TIMEOUT_MS / 1_000} s`);
+    return nodes;
   } finally {
     for (const { client } of nodes) client.close();
   }
 }
 
-export async function reservePorts(nodes: number): Promise<readonly Ports[]> {
-  const ports = await freePorts(2 * nodes);
-  return Array.from({ length: nodes }, (_, i) => ({ http: ports[2 * i] ?? 0, p2p: ports[2 * i + 1] ?? 0 }));
+/** Finds a free HTTP port and a free P2P port for each node. */
+export async function reservePorts(nodeCount: number): Promise<readonly Ports[]> {
+  const ports = await freePorts(2 * nodeCount);
+  return Array.from({ length: nodeCount }, (_, i) => ({
+    http: ports[2 * i] ?? 0,
+    p2p: ports[2 * i + 1] ?? 0,
+  }));
 }
 
-/** Does not wait for the node. */
+/** Starts the process of one node, and returns without waiting until the node is ready. */
 export function spawnNode(build: Build, options: NodeOptions, sandbox: Sandbox): ChildProcess {
   const { ports, seeds, directory, env, gid, detached } = options;
   const [executable, ...flags] = build.command;
-  const log = openSync(join(directory, LOG_FILE), 'a');
+
+  const logDescriptor = openSync(join(directory, LOG_FILE), 'a');
   const child = spawn(executable, [...flags, build.program], {
     gid,
     detached,
@@ -116,56 +151,60 @@ export function spawnNode(build: Build, options: NodeOptions, sandbox: Sandbox):
       AETHEL_P2P_BOOTSTRAP: seeds.map(({ p2p }) => `/ip4/127.0.0.1/tcp/${p2p}`).join(','),
       ...env,
     },
-    stdio: ['ignore', log, log],
+    stdio: ['ignore', logDescriptor, logDescriptor],
   });
-  closeSync(log);
+  closeSync(logDescriptor);
+
   return sandbox.adopt(child);
 }
 
-/** @throws with the end of the node's log if its process has exited */
+/** Throws an error that includes the end of the node's log if the node's process has exited. */
 export function assertRunning(child: ChildProcess, directory: string): void {
-  const status = child.exitCode ?? child.signalCode;
-  if (status !== null)
-    throw new Error(
-      `a node exited with ${status}:\n${endOfLog(readFileSync(join(directory, LOG_FILE), 'utf8'))}`,
-    );
+  const exitStatus = child.exitCode ?? child.signalCode;
+  if (exitStatus === null) return;
+
+  const log = readFileSync(join(directory, LOG_FILE), 'utf8');
+  throw new Error(`a node exited with ${exitStatus}:\n${endOfLog(log)}`);
 }
 
-/** The options with which the lab's process cluster runs this build. */
-export function labOptionsOf({
-  command,
-  program,
-  env,
-}: Build): Pick<ProcessClusterOptions, 'command' | 'main' | 'mainEnv'> {
-  return { command, main: program, mainEnv: env };
+/** Converts a build into the options that make the chaos lab's cluster of processes run that build. */
+export function labOptionsOf(build: Build): Pick<ProcessClusterOptions, 'command' | 'main' | 'mainEnv'> {
+  return { command: build.command, main: build.program, mainEnv: build.env };
 }
 
-/** A name for a run of the lab, which no other run has. */
-export function newRunId(suite: string): string {
-  return `${suite}-${randomBytes(4).toString('hex')}`;
+/** Creates a unique id for a run of the chaos lab. */
+export function newRunId(suiteName: string): string {
+  return `${suiteName}-${randomBytes(4).toString('hex')}`;
 }
 
-export function urlOf({ http }: Ports): string {
-  return `http://127.0.0.1:${http}`;
+export function urlOf(ports: Ports): string {
+  return `http://127.0.0.1:${ports.http}`;
 }
 
-/** The caller closes it. */
+/** Creates a client for the HTTP API of the node at this URL. The caller must close the client. */
 export function clientOf(url: string): LatticeClient {
-  return new LatticeClient(() => url, null, { timeoutMs: REQUEST_LIMIT_MS });
+  const apiToken = null;
+  return new LatticeClient(() => url, apiToken, { timeoutMs: REQUEST_TIMEOUT_MS });
 }
 
 /** Writes new records with random keys and values, in batches. */
-export async function writeRecords(client: LatticeClient, count: number): Promise<void> {
-  for (let left = count; left > 0; left -= BATCH_RECORDS) {
-    const entries = Array.from({ length: Math.min(left, BATCH_RECORDS) }, () => ({
-      key: randomBytes(KEY_BYTES / 2).toString('hex'),
-      // The node stores the value as JSON, which adds two quotes.
-      value: randomBytes(VALUE_BYTES / 2 - 1).toString('hex'),
+export async function writeRecords(client: LatticeClient, recordCount: number): Promise<void> {
+  for (let remainingCount = recordCount; remainingCount > 0; remainingCount -= MAX_RECORDS_PER_BATCH) {
+    const batchSize = Math.min(remainingCount, MAX_RECORDS_PER_BATCH);
+    const entries = Array.from({ length: batchSize }, () => ({
+      key: createRandomHex(KEY_BYTES),
+      value: createRandomHex(VALUE_BYTES - JSON_QUOTE_BYTES),
     }));
+
     const { status, data } = await client.send({
       path: '/api/lattice/state',
       body: JSON.stringify({ entries }),
     });
     if (status >= 300) throw new Error(`a batch was answered with ${status}: ${JSON.stringify(data)}`);
   }
+}
+
+/** Creates a string of random hexadecimal digits. The length must be even, because each byte gives two digits. */
+function createRandomHex(length: number): string {
+  return randomBytes(length / 2).toString('hex');
 }

@@ -1,35 +1,43 @@
-/** What Linux knows of a process. */
+/**
+ * Reads the CPU time and the memory use of a process from Linux's /proc file system, for benchmarks and memory tests.
+ * The readers return NaN if the process does not exist or the system has no /proc.
+ */
 import { readFileSync } from 'node:fs';
 import { parseProcStat } from '../chaos/backends/proc-stat.ts';
 
-/** Processor time of all its threads. NaN where there is no /proc. */
+const BYTES_PER_KIB = 1024;
+
+/** Reads the CPU time that all threads of the process have used since it started. */
 export function cpuMsOf(pid: number | undefined): number {
-  return parseProcStat(procFile(pid, 'stat')).usedMs;
+  return parseProcStat(readProcFile(pid, 'stat')).usedMs;
 }
 
-/** NaN where there is no /proc. */
+/** Reads the size of the process's resident anonymous memory, which is the memory that no file backs. */
 export function anonymousBytesOf(pid: number | undefined): number {
-  return bytesIn(procFile(pid, 'status'), 'RssAnon');
+  return bytesIn(readProcFile(pid, 'status'), 'RssAnon');
 }
 
-/** Anonymous memory and mapped files. NaN where there is no /proc. */
+/** Reads the size of the process's resident memory, which includes anonymous memory and mapped files. */
 export function residentBytesOf(pid: number | undefined): number {
-  return bytesIn(procFile(pid, 'status'), 'VmRSS');
+  return bytesIn(readProcFile(pid, 'status'), 'VmRSS');
 }
 
-/** The most that was ever resident. NaN where there is no /proc. */
+/** Reads the largest size that the process's resident memory has ever had. */
 export function peakResidentBytesOf(pid: number | undefined): number {
-  return bytesIn(procFile(pid, 'status'), 'VmHWM');
+  return bytesIn(readProcFile(pid, 'status'), 'VmHWM');
 }
 
-/** One size from the text of /proc/PID/status. NaN where the text lacks it. */
-export function bytesIn(status: string, field: 'RssAnon' | 'VmHWM' | 'VmRSS'): number {
-  return Number(new RegExp(`^${field}:\\s+(\\d+) kB`, 'm').exec(status)?.[1]) * 1024;
+/** Extracts one memory size from the text of /proc/PID/status. Returns NaN if the text lacks the field. */
+export function bytesIn(statusText: string, field: 'RssAnon' | 'VmHWM' | 'VmRSS'): number {
+  const fieldPattern = new RegExp(`^${field}:\\s+(\\d+) kB`, 'm');
+  const sizeKib = Number(fieldPattern.exec(statusText)?.[1]);
+  return sizeKib * BYTES_PER_KIB;
 }
 
-function procFile(pid: number | undefined, name: string): string {
+/** Returns the text of a file in /proc/PID, or an empty string if the file cannot be read. */
+function readProcFile(pid: number | undefined, fileName: string): string {
   try {
-    return readFileSync(`/proc/${pid}/${name}`, 'utf8');
+    return readFileSync(`/proc/${pid}/${fileName}`, 'utf8');
   } catch {
     return '';
   }

@@ -1,36 +1,48 @@
-/** A temporary directory, and the processes that run in it. Neither outlives the run. */
+/**
+ * Provides the sandbox in which a benchmark runs: a temporary directory and a list of child processes. When the
+ * benchmark ends, the sandbox kills the processes and removes the directory.
+ */
 import type { ChildProcess } from 'node:child_process';
 import { once } from 'node:events';
 import { mkdtempSync, rmSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 
-/** A process that is being killed may still create a file. */
-const REMOVAL_RETRIES = 3;
+/** Removing the directory can fail at first, because a process that is being killed may still create a file. */
+const MAX_REMOVAL_RETRIES = 3;
 
 export interface Sandbox {
+  /** Aborts when the user interrupts the benchmark. */
   readonly signal: AbortSignal;
-  /** Creates an empty directory. @returns its path */
+  /** Creates an empty directory inside the sandbox, and returns its path. */
   newDirectory(prefix: string): string;
-  /** Registers a process, to be killed at the end. @returns the same process */
+  /** Registers a process that the sandbox must kill at the end, and returns the same process. */
   adopt(child: ChildProcess): ChildProcess;
 }
 
-/** @param signal kills all processes, so that whatever waits for one fails */
+/**
+ * Creates a sandbox, calls `work` with it, and cleans up afterwards.
+ *
+ * @param signal Aborting this signal kills all registered processes, so that code that waits for them fails.
+ */
 export async function withSandbox<T>(
   signal: AbortSignal,
   work: (sandbox: Sandbox) => Promise<T>,
 ): Promise<T> {
   const directory = mkdtempSync(join(tmpdir(), 'aethel-bench-'));
   const children: ChildProcess[] = [];
-  const killAll = (): void => children.forEach((child) => child.kill('SIGKILL'));
-  // Also runs when an uncaught error ends the benchmark, so it cannot wait.
-  const remove = (): void => {
+
+  const killAll = (): void => {
+    for (const child of children) child.kill('SIGKILL');
+  };
+  // This function must be synchronous, because it also runs on exit, for example after an uncaught error.
+  const cleanUp = (): void => {
     killAll();
-    rmSync(directory, { recursive: true, force: true, maxRetries: REMOVAL_RETRIES });
+    rmSync(directory, { recursive: true, force: true, maxRetries: MAX_REMOVAL_RETRIES });
   };
   signal.addEventListener('abort', killAll);
-  process.once('exit', remove);
+  process.once('exit', cleanUp);
+
   try {
     return await work({
       signal,
@@ -43,15 +55,17 @@ export async function withSandbox<T>(
   } finally {
     await Promise.all(children.map((child) => stopProcess(child, 'SIGKILL')));
     signal.removeEventListener('abort', killAll);
-    process.off('exit', remove);
-    remove();
+    process.off('exit', cleanUp);
+    cleanUp();
   }
 }
 
-/** Resolves when the process has exited. */
+/** Sends the signal to the process, and waits until the process has exited. */
 export async function stopProcess(child: ChildProcess, signal: NodeJS.Signals): Promise<void> {
-  if (child.exitCode !== null || child.signalCode !== null) return;
-  const exited = once(child, 'exit');
+  const hasExited = child.exitCode !== null || child.signalCode !== null;
+  if (hasExited) return;
+
+  const exitEvent = once(child, 'exit');
   child.kill(signal);
-  await exited;
+  await exitEvent;
 }

@@ -1,53 +1,79 @@
-/** What a suite is: a command that measures, and returns the rows of a table. A row may carry a threshold. */
+/**
+ * Defines the interface of a benchmark suite, and a few helpers that all suites share. A suite is a subcommand of `npm
+ * run bench` that takes measurements and returns them as the rows of a table. main.ts runs the suite and prints the
+ * table.
+ */
 import { Option } from 'commander';
 import type { Sandbox } from './sandbox.ts';
 
 export interface Suite<Options> {
+  /** The name of the subcommand. */
   readonly name: string;
-  /** one line for --help */
+  /** A one-line description for `--help`. */
   readonly description: string;
   readonly options: readonly Option[];
-  /** @throws if it could not measure; it has then ended all that it started outside the sandbox */
+  /**
+   * Takes the measurements.
+   *
+   * @throws If a measurement could not be taken. The suite must first stop everything that it has started outside
+   *   the sandbox.
+   */
   run(options: Options, context: Context): Promise<readonly Row[]>;
 }
 
 export interface Context {
-  /** removed after the run */
+  /** Holds temporary files and child processes, which are removed after the run. */
   readonly sandbox: Sandbox;
-  /** aborted by Ctrl-C */
+  /** Aborts when the user presses Ctrl-C. */
   readonly signal: AbortSignal;
+  /** Shows the user a line about what the suite is doing. */
   readonly progress: (line: string) => void;
 }
 
+/** One measured value, which becomes one row of the printed table. */
 export interface Row {
   readonly name: string;
   readonly unit: string;
   readonly value: number;
-  /** The same measure of something else, such as etcd or another build. `ratio` is ours divided by theirs. */
+  /**
+   * The same measurement of another system, such as etcd or another build. `ratio` is our value divided by the other
+   * system's value.
+   */
   readonly reference?: { readonly name: string; readonly value: number; readonly ratio: number };
-  /** applies to the ratio if there is a reference, and else to the value */
+  /** A limit for the ratio if the row has a reference, and for the value otherwise. */
   readonly threshold?: Threshold;
 }
 
 type Threshold = { readonly atLeast: number } | { readonly atMost: number };
 
-/** A row without a threshold is met. A value that could not be measured (NaN) meets no threshold. */
+/**
+ * Returns whether a row meets its threshold, and true if the row has no threshold. A value that could not be measured
+ * (NaN) never meets a threshold.
+ */
 export function isMet({ value, reference, threshold }: Row): boolean {
   if (threshold === undefined) return true;
-  const measured = reference?.ratio ?? value;
-  return 'atLeast' in threshold ? measured >= threshold.atLeast : measured <= threshold.atMost;
+
+  const checkedValue = reference?.ratio ?? value;
+  return 'atLeast' in threshold ? checkedValue >= threshold.atLeast : checkedValue <= threshold.atMost;
 }
 
-/** `--only`, which selects some of a suite's measures. Its value is all of them by default. */
-export function onlyOption(measures: readonly string[]): Option {
-  return new Option('--only <measures...>', 'run only these').choices(measures).default(measures, 'all');
+/** Creates the option `--only`, which selects some of a suite's measurements. By default, all are selected. */
+export function onlyOption(measurementNames: readonly string[]): Option {
+  return new Option('--only <measures...>', 'run only these')
+    .choices(measurementNames)
+    .default(measurementNames, 'all');
 }
 
-/** The mean of the two middle values if their number is even. @throws RangeError for an empty list */
+/**
+ * Computes the median. For an even number of values, the median is the mean of the two middle values.
+ *
+ * @throws RangeError if the list is empty.
+ */
 export function median(values: readonly number[]): number {
-  const sorted = values.toSorted((a, b) => a - b);
-  const upper = sorted[Math.floor(sorted.length / 2)];
-  const lower = sorted[Math.floor((sorted.length - 1) / 2)];
-  if (upper === undefined || lower === undefined) throw new RangeError('no values for a median');
-  return (lower + upper) / 2;
+  const sortedValues = values.toSorted((a, b) => a - b);
+  const upperMiddle = sortedValues[Math.floor(sortedValues.length / 2)];
+  const lowerMiddle = sortedValues[Math.floor((sortedValues.length - 1) / 2)];
+  if (upperMiddle === undefined || lowerMiddle === undefined) throw new RangeError('no values for a median');
+
+  return (lowerMiddle + upperMiddle) / 2;
 }

@@ -1,4 +1,7 @@
-/** How the page is built: no CDN, no inline script (the server's policy forbids it), JSX for Preact. */
+/**
+ * Configures how Vite builds the demo's web page. JSX is compiled for Preact. The page loads nothing from a CDN and has
+ * no inline script, because the Content Security Policy of the demo's server forbids both.
+ */
 import { defineConfig } from 'vite';
 import { fileURLToPath } from 'node:url';
 

@@ -1,6 +1,8 @@
 /**
- * Translates events of nodes into events of the view. A node may be newer than its observer, so unknown kinds of events
- * are ignored.
+ * Parses the messages of a node's event stream (`GET /api/lattice/events`) for the demo's server. The stream begins
+ * with a snapshot of the node's status, and continues with one message for each event.
+ *
+ * A node may run a newer version than the demo, so events of an unknown type are ignored.
  */
 import { z } from 'zod';
 import {
@@ -14,20 +16,34 @@ import type { DatedEvent, LatticeEvent } from '../node/protocol/events.ts';
 import type { Digest, NodeId } from '../node/protocol/ids.ts';
 import type { StatusSnapshot } from './view.ts';
 
-/** @param text JSON of one server-sent event @returns null for an unknown or invalid event */
+/**
+ * Parses an event together with its sequence number and time.
+ *
+ * @param text The JSON data of one server-sent event.
+ * @returns The event, or null if it is invalid or has an unknown type.
+ */
 export function parseDatedEvent(text: string): DatedEvent | null {
-  const envelope = EventEnvelope.safeParse(parseJson(text));
+  const envelope = EventEnvelope.safeParse(parseJsonOrNull(text));
   if (!envelope.success) return null;
+
   const event = LatticeEventSchema.safeParse(envelope.data.event);
-  return event.success ? { id: envelope.data.id, at: envelope.data.at, event: event.data } : null;
+  if (!event.success) return null;
+
+  return { id: envelope.data.id, at: envelope.data.at, event: event.data };
 }
 
-/** @param text JSON of the `snapshot` that begins a stream @returns null if it is invalid */
+/**
+ * Parses the status with which a node begins its stream.
+ *
+ * @param text The JSON data of the `snapshot` message.
+ * @returns The status, or null if it is invalid.
+ */
 export function parseSnapshot(text: string): StatusSnapshot | null {
-  return SnapshotSchema.safeParse(parseJson(text)).data ?? null;
+  const snapshot = SnapshotSchema.safeParse(parseJsonOrNull(text));
+  return snapshot.data ?? null;
 }
 
-function parseJson(text: string): unknown {
+function parseJsonOrNull(text: string): unknown {
   try {
     return JSON.parse(text);
   } catch {
@@ -35,23 +51,29 @@ function parseJson(text: string): unknown {
   }
 }
 
-const nodeId = z.string().transform((text) => text as NodeId);
-const digest = z.string().transform((text) => text as Digest);
-const count = z.number().int().nonnegative();
+const NodeIdSchema = z.string().transform((text) => text as NodeId);
+const DigestSchema = z.string().transform((text) => text as Digest);
+const CountSchema = z.number().int().nonnegative();
+/** The strategies by which two nodes compare their states and repair the difference. */
 const StrategySchema = z.enum(['equal', 'delta', 'snapshot', 'descent']);
 
 const LinkSchema = z.object({ state: LinkStateSchema });
+
 const SnapshotSchema: z.ZodType<StatusSnapshot> = z.object({
   peer_id: z.string(),
   zone: z.string().optional(),
   sync_mode: SyncModeSchema,
   forced_mode: ForcedModeSchema,
   merkle_root: z.string(),
-  state_size: count,
+  state_size: CountSchema,
   peers: z.array(z.object({ peer_id: z.string(), p2p: LinkSchema, http: LinkSchema })),
   members: z.object({ active_view: z.array(z.string()).optional() }).optional(),
 });
 
+/**
+ * The events that a node can report. The schema mirrors `LatticeEvent` in node/protocol/events.ts, which documents each
+ * event and its fields. A `lung` is one of the node's two transports, P2P or HTTP.
+ */
 const LatticeEventSchema: z.ZodType<LatticeEvent> = z.discriminatedUnion('type', [
   z.object({
     type: z.literal('lung'),
@@ -63,7 +85,7 @@ const LatticeEventSchema: z.ZodType<LatticeEvent> = z.discriminatedUnion('type',
   z.object({ type: z.literal('forced'), mode: ForcedModeSchema }),
   z.object({
     type: z.literal('peer'),
-    peer: nodeId,
+    peer: NodeIdSchema,
     lung: LungNameSchema,
     from: LinkStateSchema,
     to: LinkStateSchema,
@@ -71,78 +93,83 @@ const LatticeEventSchema: z.ZodType<LatticeEvent> = z.discriminatedUnion('type',
   }),
   z.object({
     type: z.literal('root'),
-    root: digest,
-    size: count,
+    root: DigestSchema,
+    size: CountSchema,
     cause: z.enum(['write', 'gossip', 'push', 'sync']),
   }),
   z.object({
     type: z.literal('divergence'),
-    peer: nodeId,
+    peer: NodeIdSchema,
     lung: LungNameSchema,
-    local: digest,
-    remote: digest,
+    local: DigestSchema,
+    remote: DigestSchema,
   }),
   z.object({
     type: z.literal('reconciliation'),
-    peer: nodeId,
+    peer: NodeIdSchema,
     lung: LungNameSchema,
     strategy: StrategySchema,
-    pulled: count,
-    pushed: count,
-    roundTrips: count,
+    pulled: CountSchema,
+    pushed: CountSchema,
+    roundTrips: CountSchema,
     tookMs: z.number().nonnegative(),
     outcome: z.enum(['equal', 'unlike', 'failed']),
     reason: z.string(),
   }),
   z.object({
     type: z.literal('strategy'),
-    peer: nodeId,
+    peer: NodeIdSchema,
     lung: LungNameSchema,
     strategy: StrategySchema,
     reason: z.string(),
   }),
-  z.object({ type: z.literal('hedged'), records: count, members: count }),
+  z.object({ type: z.literal('hedged'), records: CountSchema, members: CountSchema }),
   z.object({
     type: z.literal('limited'),
-    peer: nodeId,
+    peer: NodeIdSchema,
     lung: LungNameSchema,
-    bytes: count,
+    bytes: CountSchema,
     isRecord: z.boolean(),
   }),
-  z.object({ type: z.literal('conflict'), key: z.string(), siblings: count }),
-  z.object({ type: z.literal('crowded'), key: z.string(), siblings: count }),
+  z.object({ type: z.literal('conflict'), key: z.string(), siblings: CountSchema }),
+  z.object({ type: z.literal('crowded'), key: z.string(), siblings: CountSchema }),
   z.object({
     type: z.literal('equivocation'),
-    author: nodeId,
-    sequence: count,
+    author: NodeIdSchema,
+    sequence: CountSchema,
     evidence: z.tuple([z.string(), z.string()]),
   }),
-  z.object({ type: z.literal('restored'), sequence: count, peer: nodeId }),
+  z.object({ type: z.literal('restored'), sequence: CountSchema, peer: NodeIdSchema }),
   z.object({
     type: z.literal('member'),
-    peer: nodeId,
+    peer: NodeIdSchema,
     counts: z.boolean(),
     reason: z.enum(['met', 'silent', 'resting', 'left', 'dismissed']),
-    members: count,
+    members: CountSchema,
   }),
-  z.object({ type: z.literal('stamps'), leadMs: z.number(), own: count }),
+  z.object({ type: z.literal('stamps'), leadMs: z.number(), own: CountSchema }),
   z.object({
     type: z.literal('twin'),
-    peer: nodeId,
+    peer: NodeIdSchema,
     instance: z.string(),
-    sinceMs: count,
+    sinceMs: CountSchema,
     isOurs: z.boolean(),
     stops: z.boolean(),
   }),
-  z.object({ type: z.literal('caught_up'), recoveredFrom: nodeId.nullable() }),
-  z.object({ type: z.literal('recovered'), members: count }),
-  z.object({ type: z.literal('collected'), tombstones: count }),
-  z.object({ type: z.literal('damaged'), values: count, unrepaired: count }),
-  z.object({ type: z.literal('disputed'), peer: nodeId, records: count, keys: z.array(z.string()) }),
+  z.object({ type: z.literal('caught_up'), recoveredFrom: NodeIdSchema.nullable() }),
+  z.object({ type: z.literal('recovered'), members: CountSchema }),
+  z.object({ type: z.literal('collected'), tombstones: CountSchema }),
+  z.object({ type: z.literal('damaged'), values: CountSchema, unrepaired: CountSchema }),
+  z.object({
+    type: z.literal('disputed'),
+    peer: NodeIdSchema,
+    records: CountSchema,
+    keys: z.array(z.string()),
+  }),
   z.object({ type: z.literal('clock'), isSane: z.boolean(), offsetMs: z.number() }),
   z.object({
     type: z.literal('refused'),
-    peer: nodeId.nullable(),
+    peer: NodeIdSchema.nullable(),
     lung: LungNameSchema,
     what: z.enum(['record', 'message', 'peer']),
     reason: z.string(),

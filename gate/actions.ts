@@ -1,4 +1,10 @@
-/** The workload `actions`: what an operator or an intruder does in a scenario. Other workloads judge the effects. */
+/**
+ * Defines the workload `actions`, which performs the scenario steps that stand for something that a person does, such
+ * as an operator or an intruder. This workload has no checkers, because other workloads check the effects of the
+ * actions.
+ *
+ * A lung is one of a node's two transports, P2P (libp2p) or HTTP.
+ */
 import { z } from 'zod';
 import { getNamedNodes } from 'aethel-chaos/plugin';
 import type { ScheduledAction, FaultHold, ScheduledStep, TargetWorkload } from 'aethel-chaos/plugin';
@@ -13,12 +19,19 @@ import { OBSERVED } from './observations.ts';
 import { revokeToken } from './requests/revoked-token.ts';
 import { rollBack } from './store/rollback.ts';
 
-interface Action {
+/** The implementation of one kind of action step. */
+interface ActionDefinition {
+  /** The schemas of the fields that a scenario gives with the step. */
   readonly fields: z.ZodRawShape;
-  /** why this cluster cannot play it; null: it can */
+
+  /** Returns the reason why this cluster cannot run the action, or null if it can. */
   findUnsupportedReason?(cluster: Context['cluster']): string | null;
 
-  /** Called for all nodes of the step at once. */
+  /**
+   * Performs the action on one node. If the step names several nodes, the calls for them run concurrently.
+   *
+   * @param hold Resolves when the step's duration has passed and the steps nested in it have ended.
+   */
   perform(
     context: Context,
     member: Member,
@@ -27,63 +40,78 @@ interface Action {
   ): Promise<void>;
 }
 
-const Mode = z.enum(['P2P', 'HTTP']);
+const ForcedMode = z.enum(['P2P', 'HTTP']);
+
+/** A duration that counts only the time in which the nodes got enough CPU time (see ./unstarved-clock.ts). */
 const UnstarvedMs = z
   .int()
   .min(0)
   .max(3_600_000)
   .describe('time in which a busy machine starves the nodes is left out');
 
-const ACTIONS: Readonly<Record<string, Action>> = {
-  /** an operator forces a lung on the node, then returns to automatic */
+const ACTIONS: Readonly<Record<string, ActionDefinition>> = {
+  /** An operator forces the node to use one lung, and afterwards lets the node choose its lung again. */
   force: {
-    fields: { mode: Mode },
+    fields: { mode: ForcedMode },
     perform: async (context, member, fields, hold) => {
-      const {
-        node: { name: node },
-        client,
-      } = member;
-      const mode = Mode.parse(fields['mode']);
-      context.progress(`forcing ${mode} on ${node}`);
+      const { client } = member;
+      const nodeName = member.node.name;
+      const mode = ForcedMode.parse(fields['mode']);
+
+      context.progress(`forcing ${mode} on ${nodeName}`);
       await client.force(mode);
-      context.history.add(OBSERVED.force.op(mode, node));
+      context.history.add(OBSERVED.force.op(mode, nodeName));
+
       try {
         await hold();
         await settle(context);
         await measureTraffic(context, member);
       } finally {
         await client.force(null);
-        context.history.add(OBSERVED.force.op(null, node));
+        context.history.add(OBSERVED.force.op(null, nodeName));
       }
     },
   },
-  /** The faults around this step stay in force until the nodes have had the processor for this long. */
+
+  /** Keeps the faults that enclose this step active for `unstarvedMs`, not counting time lost to CPU starvation. */
   wait: {
     fields: { unstarvedMs: UnstarvedMs },
     perform: async (context, _member, fields, hold) => {
-      await Promise.all([hold(), eventually(context, () => false, UnstarvedMs.parse(fields['unstarvedMs']))]);
+      const stepEnded = hold();
+      const durationMs = UnstarvedMs.parse(fields['unstarvedMs']);
+      // The condition is never true, so this wait always lasts until its time limit.
+      const durationPassed = eventually(context, () => false, durationMs);
+      await Promise.all([stepEnded, durationPassed]);
     },
   },
-  /** somebody without the cluster's key tries both lungs of the node */
+
+  /** An intruder without the cluster key tries to connect to both lungs of the node. */
   intrude: {
     fields: {},
-    findUnsupportedReason: whyNoPorts,
+    findUnsupportedReason: findMissingPortsReason,
     perform: (context, member) => {
       context.progress(`an intruder at ${member.node.name}`);
       return intrude(context, member);
     },
   },
-  /** an operator makes a backup through the node, and rolls the cluster back to it */
+
+  /** An operator downloads a backup from the node, and rolls the cluster back to that backup. */
   'roll-back': {
     fields: {},
     findUnsupportedReason: (cluster) => whyNotOwn({ kind: 'roll-back' }, cluster),
     perform: rollBack,
   },
-  /** an operator revokes a token that has streams open at the node */
+
+  /** An operator revokes an API token while a client with that token has open streams to the node. */
   'revoke-token': {
     fields: {},
-    findUnsupportedReason: (cluster) =>
-      whyNotOwn({ kind: 'revoke-token' }, cluster) ?? (cluster.bank ? null : 'it needs `setup: bank`'),
+    findUnsupportedReason: (cluster) => {
+      const reason = whyNotOwn({ kind: 'revoke-token' }, cluster);
+      if (reason !== null) return reason;
+
+      // Only the hardened set-up (./cluster/bank.ts) has tokens that can be revoked.
+      return cluster.bank ? null : 'it needs `setup: bank`';
+    },
     perform: revokeToken,
   },
 };
@@ -94,45 +122,68 @@ export const actionsWorkload: TargetWorkload = {
   createCheckers: () => [],
   open: (lab, schedule) => ({
     findAction({ action, nodes, fields }) {
-      const own = Object.hasOwn(ACTIONS, action) ? ACTIONS[action] : undefined;
-      if (own === undefined) return null;
+      const definition = Object.hasOwn(ACTIONS, action) ? ACTIONS[action] : undefined;
+      if (definition === undefined) return null;
+
       const context = contextOf(lab, schedule);
-      const names = context.cluster.nodes.map(({ name }) => name);
-      const missing = nodes.filter((node) => !names.includes(node)).join(', ');
-      const members = context.members.filter(({ node }) => nodes.includes(node.name));
+      const selectedMembers = context.members.filter(({ node }) => nodes.includes(node.name));
       return {
-        unsupportedReason:
-          missing === ''
-            ? (own.findUnsupportedReason?.(context.cluster) ?? null)
-            : `there is no ${missing}; the nodes are ${names.join(', ')}`,
-        perform: async (hold) =>
-          void (await Promise.all(members.map((one) => own.perform(context, one, fields, hold)))),
+        unsupportedReason: findUnsupportedStepReason(definition, nodes, context.cluster),
+        perform: async (hold) => {
+          await Promise.all(
+            selectedMembers.map((member) => definition.perform(context, member, fields, hold)),
+          );
+        },
       };
     },
   }),
 };
 
-function whyNoPorts({ clientOf }: Context['cluster']): string | null {
-  return clientOf === undefined ? null : 'these nodes have no ports to connect to';
+/**
+ * Checks that no `force` step of a schedule is ended early. Another `force` on the same node would end the step, and so
+ * would a fault that restarts the node.
+ *
+ * @returns A message for the scenario's author, or null if the schedule is valid.
+ */
+export function problemOfActions(steps: readonly ScheduledStep[]): string | null {
+  const forceSteps = steps.filter(isForceStep);
+  const hasConflict = forceSteps.some((forceStep) => steps.some((step) => canInterrupt(step, forceStep)));
+  return hasConflict ? '`force` may overlap only with a partition, or with steps on other nodes' : null;
 }
 
-/** Rejects a `force` that is cut short: another `force` or a restart of the node ends it. */
-export function problemOfActions(steps: readonly ScheduledStep[]): string | null {
-  const isForce = (step: ScheduledStep): step is ScheduledAction =>
-    step.do === 'action' && step.action === 'force';
-  const disturbed = (step: ScheduledStep): readonly string[] => {
-    if (step.do === 'action') return isForce(step) ? step.nodes : [];
-    return step.spec.kind === 'partition' ? [] : getNamedNodes(step.spec);
-  };
-  const isCutShort = (force: ScheduledAction): boolean =>
-    steps.some(
-      (other) =>
-        other !== force &&
-        other.at <= force.at + force.holdMs &&
-        force.at <= other.at + other.holdMs &&
-        disturbed(other).some((node) => force.nodes.includes(node)),
-    );
-  return steps.filter(isForce).some(isCutShort)
-    ? '`force` may overlap only with a partition, or with steps on other nodes'
-    : null;
+/** Returns the reason why the cluster cannot run the action on these nodes, or null if it can. */
+function findUnsupportedStepReason(
+  definition: ActionDefinition,
+  requestedNodes: readonly string[],
+  cluster: Context['cluster'],
+): string | null {
+  const existingNodes = cluster.nodes.map(({ name }) => name);
+  const missingNames = requestedNodes.filter((name) => !existingNodes.includes(name)).join(', ');
+  if (missingNames !== '') return `there is no ${missingNames}; the nodes are ${existingNodes.join(', ')}`;
+
+  return definition.findUnsupportedReason?.(cluster) ?? null;
+}
+
+function findMissingPortsReason(cluster: Context['cluster']): string | null {
+  // A cluster creates clients itself only if its nodes are simulated, and so have no network ports.
+  const hasPorts = cluster.clientOf === undefined;
+  return hasPorts ? null : 'these nodes have no ports to connect to';
+}
+
+function isForceStep(step: ScheduledStep): step is ScheduledAction {
+  return step.do === 'action' && step.action === 'force';
+}
+
+/** Returns whether `step` overlaps `forceStep` in time and may reset the forced lung of one of its nodes. */
+function canInterrupt(step: ScheduledStep, forceStep: ScheduledAction): boolean {
+  if (step === forceStep) return false;
+
+  const overlaps = step.at <= forceStep.at + forceStep.holdMs && forceStep.at <= step.at + step.holdMs;
+  return overlaps && listDisturbedNodes(step).some((node) => forceStep.nodes.includes(node));
+}
+
+/** Lists the nodes on which this step may reset a forced lung. */
+function listDisturbedNodes(step: ScheduledStep): readonly string[] {
+  if (step.do === 'action') return isForceStep(step) ? step.nodes : [];
+  return step.spec.kind === 'partition' ? [] : getNamedNodes(step.spec);
 }

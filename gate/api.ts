@@ -1,8 +1,18 @@
-/** `aethel-gate`: names the lattice's plug-in for a test. It loads nothing of the lab. */
+/**
+ * The entry point of the package `aethel-gate`. A test imports it to run the chaos lab against Aethel Lattice, this
+ * project's replicated key-value store. The file only gives the plug-in's location, so it loads no code of the lab into
+ * the test's process.
+ */
 import type { Plugin } from 'aethel-chaos';
 import type { LatticeStep } from './lattice-steps.ts';
 
 export type { LatticeStep };
 
-/** For `use`: the compose file is that of Aethel Lattice, and this plug-in supplies its clients and checkers. */
+/**
+ * The plug-in that supplies the clients and checkers for Aethel Lattice. Use it with the `docker-compose.yml` of Aethel
+ * Lattice.
+ *
+ * @example
+ * Lab.compose('docker-compose.yml').use(lattice);
+ */
 export const lattice: Plugin<LatticeStep> = { plugin: new URL('./subject.ts', import.meta.url).href };

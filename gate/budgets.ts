@@ -1,36 +1,47 @@
 /**
- * The budgets of DESIGN section 8 that runs and benches are checked against. Times are in ms, and each is a p99 on a
- * quiet machine unless its name says otherwise.
+ * Defines the time budgets from section 8 of docs/DESIGN.md, and the time limits that follow from them. Chaos runs and
+ * benchmarks compare their measurements with these values.
+ */
+
+/**
+ * The budgets, in milliseconds. Each is a 99th percentile on an otherwise idle machine, except for `gossipMedian`.
+ * A lung is one of a node's two transports, P2P (libp2p) or HTTP.
  */
 export const BUDGETS_MS = {
-  /** a write is acknowledged on one node → it is readable on all */
+  /** The time from the acknowledgement of a write on one node until the write is readable on all nodes. */
   gossip: 100,
+  /** The median of the same time. */
   gossipMedian: 20,
-  /** one lung of a node is cut → it says so and uses the other */
+  /** The time from a cut of one lung until the node reports the change and uses the other lung. */
   failover: 1_500,
-  /** until a new write is readable on the other nodes, whatever happens to one lung */
+  /** The time until a new write is readable on the other nodes, whatever happens to one of the two lungs. */
   unseen: 1_000,
-  /** a cut is lifted → P2P everywhere, and a new write of every node is readable on all */
+  /** The time from the end of a cut until all nodes use P2P, and a new write of each node is readable on all. */
   recovery: 2_000,
-  /** a node is killed → all others count it as gone */
+  /** The time from the killing of a node until all other nodes consider it gone. */
   noticed: 300,
-  /** a running node answers a client; only the lab has this budget */
+  /** The time in which a running node responds to a client. Only the chaos lab has this budget. */
   answer: 2_000,
 } as const;
 
-/** Real nodes may take this multiple of a budget, on the clock of ./unstarved-clock.ts. */
-const TOLERANCE = 3;
-/** The budgets are for this many nodes. More nodes on one machine get more time in proportion. */
-const NODES = 5;
+/** Real nodes may take this multiple of a budget, not counting CPU starvation (see ./unstarved-clock.ts). */
+const TOLERANCE_FACTOR = 3;
 
-/** The longest time that passes. The simulator is exact. */
+/** The budgets assume this many nodes. More nodes on one machine get proportionally more time. */
+const REFERENCE_NODE_COUNT = 5;
+
+/** Returns the longest time that a checker accepts for a budget. Simulated time is exact, so it gets no tolerance. */
 export function limitMs(budgetMs: number, backend: string, nodeCount: number): number {
-  return backend === 'simulated' ? budgetMs : budgetMs * TOLERANCE * Math.max(1, nodeCount / NODES);
+  if (backend === 'simulated') return budgetMs;
+
+  const clusterSizeFactor = Math.max(1, nodeCount / REFERENCE_NODE_COUNT);
+  return budgetMs * TOLERANCE_FACTOR * clusterSizeFactor;
 }
 
-/** The names of measured times. */
+/** The name under which reports show the measured recovery time. */
 export const RECOVERY = 'healed → all on P2P, new writes everywhere';
 
+/** Returns the name under which reports show the time from a cut until the node reported this mode. */
 export function modeAfterCut(node: string, mode: string): string {
   return `${node} cut off → sync_mode ${mode}`;
 }

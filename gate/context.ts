@@ -1,4 +1,7 @@
-/** What the lattice's workloads share in a run: a client for every node, an observer, and the unique facts. */
+/**
+ * Creates the state that all workloads of the gate share during one chaos run: a client for every node, and the objects
+ * that track the nodes' status, the active faults and the load on the machine.
+ */
 import PQueue from 'p-queue';
 import type { RunContext, Schedule } from 'aethel-chaos/plugin';
 import { smallLimitsOf } from '../node/protocol/small-limits.ts';
@@ -16,83 +19,118 @@ import { Settings } from './settings.ts';
 import { UniqueFacts } from './store/unique-facts.ts';
 import { Recorder } from './store/recorder.ts';
 
+/** The lab's own context of a run, extended by everything that is specific to our key-value nodes. */
 export interface Context extends RunContext {
   readonly cluster: OpenedCluster;
+  /** Each node, with a client that has full rights. */
   readonly members: readonly Member[];
-  /** one for each node and each other token; none on simulated nodes */
+  /** Clients with other credentials, one for each combination of node and token. Simulated clusters have none. */
   readonly otherCallers: readonly OtherCaller[];
+  /** Performs reads and writes, and records them in the run's history. */
   readonly recorder: Recorder;
+  /** Has the latest status of each node. */
   readonly observer: Observer;
+  /** Computes which nodes can reach each other under the active faults. */
   readonly reachability: Reachability;
-  /** for every wait with a time limit */
+  /** The clock for every wait with a time limit. It does not count time in which the nodes lacked CPU time. */
   readonly clock: UnstarvedClock;
+  /** Slows the clients down while the nodes are overloaded. */
   readonly pacer: Pacer;
-  /** other processes under test, whose processor time counts like a node's */
+  /** Further processes under test, whose CPU time is sampled like that of the nodes. Workloads add to this set. */
   readonly sampled: Set<LocalProcess>;
   readonly stopSampling: () => Promise<void>;
-  /** one at a time, because nodes relay each other's writes */
+  /** Runs one traffic capture at a time. Nodes relay each other's writes, so two captures would disturb each other. */
   readonly captures: PQueue;
-  /** every run writes them: they show when the cluster has recovered */
+  /** Writes keys that are never overwritten. Every run does so, because they show when the cluster has recovered. */
   readonly facts: UniqueFacts;
 }
 
-/** Above the limit of an answer, so that a slow node does not look like a silent one. */
+/** This is longer than the time limit for a response, so that a slow node is not mistaken for an unresponsive one. */
 const REQUEST_TIMEOUT_MS = 10_000;
 
-const CONTEXTS = new WeakMap<RunContext, Context>();
+const contextsByRun = new WeakMap<RunContext, Context>();
 
-/** The one context of this run. Its observer polls from the first call on, until `closeContext`. */
+/**
+ * Returns the shared context of this run. The first call creates the context and starts polling the nodes' status. The
+ * polling continues until `closeContext` is called.
+ */
 export function contextOf(lab: RunContext, schedule: Schedule): Context {
-  const context = CONTEXTS.get(lab) ?? open(lab, schedule);
-  CONTEXTS.set(lab, context);
+  const context = contextsByRun.get(lab) ?? createContext(lab, schedule);
+  contextsByRun.set(lab, context);
   return context;
 }
 
-function open(lab: RunContext, { settings, seed }: Schedule): Context {
-  const parsed = Settings.parse(settings);
-  const { clients, 'status-every': statusEveryMs, limits, 'time-limit-factor': timeLimitFactor } = parsed;
-  const { stoppedMs, absenceMs } = smallLimitsOf(seed);
-  if (limits === 'small') lab.history.add(OBSERVED.limits.op({ stoppedMs, absenceMs }));
-  if (timeLimitFactor !== 1) lab.history.add(OBSERVED.timeLimitFactor.op(timeLimitFactor));
-  const cluster = lab.cluster as OpenedCluster;
-  const clientOf = (node: Member['node'], token: string | null): Member['client'] =>
-    cluster.clientOf?.(node) ?? new LatticeClient(() => node.url, token, { timeoutMs: REQUEST_TIMEOUT_MS });
-  const members = cluster.nodes.map((node) => ({ node, client: clientOf(node, cluster.apiToken) }));
-  // The public client sends no headers of its own.
-  const otherCallers = callersOf(cluster)
-    .filter(({ token, headers }) => token !== cluster.apiToken && headers === undefined)
-    .flatMap((caller) =>
-      cluster.nodes.map((node) => ({ node, caller, client: clientOf(node, caller.token) })),
-    );
-  const observer = new Observer(members, lab.history, { everyMs: statusEveryMs, time: lab.time });
-  observer.start();
-  const reachability = new Reachability(
-    cluster.nodes.map(({ name }) => name),
-    cluster.backend,
-  );
-  lab.history.listen((op) => reachability.add(op));
-  const clock = new UnstarvedClock();
-  lab.history.listen((op) => clock.add(op));
-  const pacer = new Pacer(clients);
-  lab.history.listen((op) => pacer.add(op));
-  const sampled = new Set<LocalProcess>();
-  const modules = { ...lab, cluster, members, otherCallers, pacer, recorder: new Recorder(lab.history) };
-  return {
-    ...modules,
-    reachability,
-    clock,
-    sampled,
-    stopSampling: sampleCpu(lab, cluster, () => sampled),
-    observer,
-    captures: new PQueue({ concurrency: 1 }),
-    facts: new UniqueFacts(modules),
-  };
-}
-
+/** Stops the context's background work and closes its clients. */
 export async function closeContext(context: Context): Promise<void> {
   const { facts, observer, members, otherCallers, stopSampling } = context;
   await facts.stop();
   await observer.stop();
   await stopSampling();
   for (const { client } of [...members, ...otherCallers]) client.close();
+}
+
+function createContext(lab: RunContext, schedule: Schedule): Context {
+  const { history, time } = lab;
+  const settings = Settings.parse(schedule.settings);
+
+  // Checkers see only the history, so the settings that affect them are recorded there.
+  const { stoppedMs, absenceMs } = smallLimitsOf(schedule.seed);
+  if (settings.limits === 'small') history.add(OBSERVED.limits.op({ stoppedMs, absenceMs }));
+  const timeLimitFactor = settings['time-limit-factor'];
+  if (timeLimitFactor !== 1) history.add(OBSERVED.timeLimitFactor.op(timeLimitFactor));
+
+  const cluster = lab.cluster as OpenedCluster;
+  const members = cluster.nodes.map((node) => ({
+    node,
+    client: createNodeClient(cluster, node, cluster.apiToken),
+  }));
+  const otherCallers = createOtherCallers(cluster);
+
+  const observer = new Observer(members, history, { everyMs: settings['status-every'], time });
+  observer.start();
+
+  const nodeNames = cluster.nodes.map(({ name }) => name);
+  const reachability = new Reachability(nodeNames, cluster.backend);
+  history.listen((op) => reachability.add(op));
+
+  const clock = new UnstarvedClock();
+  history.listen((op) => clock.add(op));
+
+  const pacer = new Pacer(settings.clients);
+  history.listen((op) => pacer.add(op));
+
+  const sampled = new Set<LocalProcess>();
+  const recorder = new Recorder(history);
+  const clientDependencies = { ...lab, cluster, members, otherCallers, pacer, recorder };
+  return {
+    ...clientDependencies,
+    reachability,
+    clock,
+    sampled,
+    stopSampling: sampleCpu(lab, cluster, () => sampled),
+    observer,
+    captures: new PQueue({ concurrency: 1 }),
+    facts: new UniqueFacts(clientDependencies),
+  };
+}
+
+function createOtherCallers(cluster: OpenedCluster): readonly OtherCaller[] {
+  // Callers that need extra HTTP headers are left out, because the public client library cannot send such headers.
+  const callers = callersOf(cluster).filter(
+    ({ token, headers }) => token !== cluster.apiToken && headers === undefined,
+  );
+  return callers.flatMap((caller) =>
+    cluster.nodes.map((node) => ({ node, caller, client: createNodeClient(cluster, node, caller.token) })),
+  );
+}
+
+/** A simulated cluster supplies its own clients. Real nodes get an HTTP client. */
+function createNodeClient(
+  cluster: OpenedCluster,
+  node: Member['node'],
+  token: string | null,
+): Member['client'] {
+  return (
+    cluster.clientOf?.(node) ?? new LatticeClient(() => node.url, token, { timeoutMs: REQUEST_TIMEOUT_MS })
+  );
 }

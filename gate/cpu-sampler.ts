@@ -1,76 +1,127 @@
-/** Records how long each node and the lab ran, and waited for a processor. ./unstarved-clock.ts reads the samples. */
+/**
+ * Periodically records in the run's history how long each node, and the chaos lab itself, ran on a CPU and how long it
+ * waited for a CPU. ./unstarved-clock.ts uses these samples so that a busy machine does not make a node miss a time
+ * limit.
+ */
 import type { RunContext } from 'aethel-chaos/plugin';
 import type { LatticeCluster } from './cluster/cluster.ts';
 import { localCpuTimes } from './cluster/cpu-times.ts';
 import type { ClusterCpuTimes, CpuTimes } from './cluster/cpu-times.ts';
 import { OBSERVED } from './observations.ts';
+import type { CpuSample } from './observations.ts';
 
-/** Well below the shortest limit. A sample costs about a millisecond of processor time. */
-const EVERY_MS = 250;
+/** This is well below the shortest time limit. Taking a sample costs about a millisecond of CPU time. */
+const SAMPLE_INTERVAL_MS = 250;
 
+/** A process on the lab's own machine. */
 export interface LocalProcess {
   readonly name: string;
-  /** null: it does not run */
+  /** The process id, or null while the process is not running. */
   readonly pid: number | null;
 }
 
-/** Does nothing with simulated nodes. @param others are sampled like nodes. @returns how to stop it */
+/** The cumulative CPU times at one moment. A sample is the difference between two readings. */
+interface CpuReading {
+  /** The times of the processes under test, or null if they cannot be measured. */
+  readonly clusterTimes: ClusterCpuTimes | null;
+  /** The times of the lab's own process, or null if they cannot be measured. */
+  readonly labTimes: CpuTimes | null;
+  readonly takenAt: number;
+}
+
+/**
+ * Starts taking samples in the background. For simulated nodes, it does nothing.
+ *
+ * @param listExtraProcesses Returns further processes, which are sampled like nodes.
+ * @returns A function that stops the sampling.
+ */
 export function sampleCpu(
   lab: RunContext,
   cluster: LatticeCluster,
-  others: () => Iterable<LocalProcess>,
+  listExtraProcesses: () => Iterable<LocalProcess>,
 ): () => Promise<void> {
   const { history, time } = lab;
-  const stopping = new AbortController();
-  const read = async () => ({
-    machine:
-      (await cluster.cpuTimes?.().then(
-        (all) => including(all, others()),
-        () => null,
-      )) ?? null,
-    own: localCpuTimes(process.pid),
-    at: history.now(),
-  });
-  const loop = async (): Promise<void> => {
-    let before = await read();
-    if (before.machine === null)
+  const stopController = new AbortController();
+
+  const takeReading = async (): Promise<CpuReading> => {
+    const clusterTimes = await cluster.cpuTimes?.().then(
+      (nodeTimes) => addProcessTimes(nodeTimes, listExtraProcesses()),
+      () => null,
+    );
+    return {
+      clusterTimes: clusterTimes ?? null,
+      labTimes: localCpuTimes(process.pid),
+      takenAt: history.now(),
+    };
+  };
+
+  const sampleUntilStopped = async (): Promise<void> => {
+    let previous = await takeReading();
+    if (previous.clusterTimes === null)
       lab.progress('waiting for a processor cannot be measured: time limits double');
-    while (!stopping.signal.aborted) {
-      await time.wait(EVERY_MS, stopping.signal);
-      const lateMs = Math.max(0, Math.round(history.now() - before.at - EVERY_MS));
-      const now = await read();
-      const nodes = [...(now.machine?.nodes ?? [])].map(
-        ([name, times]) => [name, since(before.machine?.nodes.get(name), times)] as const,
-      );
-      const sample = {
-        ms: Math.round(now.at - before.at),
-        lateMs,
-        lab: now.own && since(before.own, now.own),
-        cluster: now.machine && { cores: now.machine.cores, nodes: Object.fromEntries(nodes) },
-      };
-      history.add(OBSERVED.cpu.op(sample), now.at);
-      before = now;
+
+    while (!stopController.signal.aborted) {
+      await time.wait(SAMPLE_INTERVAL_MS, stopController.signal);
+      const waitedMs = history.now() - previous.takenAt;
+      const timerDelayMs = Math.max(0, Math.round(waitedMs - SAMPLE_INTERVAL_MS));
+
+      const current = await takeReading();
+      const sample = createSample(previous, current, timerDelayMs);
+      history.add(OBSERVED.cpu.op(sample), current.takenAt);
+      previous = current;
     }
   };
-  const looping = cluster.cpuTimes === undefined ? Promise.resolve() : loop();
+
+  const samplingLoop = cluster.cpuTimes === undefined ? Promise.resolve() : sampleUntilStopped();
   return () => {
-    stopping.abort();
-    return looping;
+    stopController.abort();
+    return samplingLoop;
   };
 }
 
-function including({ cores, nodes }: ClusterCpuTimes, others: Iterable<LocalProcess>): ClusterCpuTimes {
-  const all = new Map(nodes);
-  for (const { name, pid } of others) {
+/** Returns the nodes' CPU times together with those of the given processes. */
+function addProcessTimes(nodeTimes: ClusterCpuTimes, processes: Iterable<LocalProcess>): ClusterCpuTimes {
+  const timesByName = new Map(nodeTimes.nodes);
+  for (const { name, pid } of processes) {
     const times = pid === null ? null : localCpuTimes(pid);
-    if (times !== null) all.set(name, times);
+    if (times !== null) timesByName.set(name, times);
   }
-  return { cores, nodes: all };
+  return { cores: nodeTimes.cores, nodes: timesByName };
 }
 
-/** A process counts from its first sample on. */
-function since(before: CpuTimes | null | undefined, now: CpuTimes): Omit<CpuTimes, 'pid'> {
-  const first = before?.pid === now.pid ? before : now;
-  const grown = (part: keyof CpuTimes): number => Math.max(0, Math.round(now[part] - first[part]));
-  return { ranMs: grown('ranMs'), waitedMs: grown('waitedMs'), usedMs: grown('usedMs') };
+function createSample(previous: CpuReading, current: CpuReading, timerDelayMs: number): CpuSample {
+  const { labTimes, clusterTimes } = current;
+  return {
+    ms: Math.round(current.takenAt - previous.takenAt),
+    lateMs: timerDelayMs,
+    lab: labTimes === null ? null : computeUsage(previous.labTimes, labTimes),
+    cluster: clusterTimes === null ? null : computeClusterUsage(previous.clusterTimes, clusterTimes),
+  };
+}
+
+function computeClusterUsage(
+  previous: ClusterCpuTimes | null,
+  current: ClusterCpuTimes,
+): CpuSample['cluster'] {
+  const usageEntries = [...current.nodes].map(([name, times]) => {
+    const usage = computeUsage(previous?.nodes.get(name), times);
+    return [name, usage] as const;
+  });
+  return { cores: current.cores, nodes: Object.fromEntries(usageEntries) };
+}
+
+/**
+ * Returns how much the CPU times of a process have grown between two readings. For a process that was not in the
+ * previous reading, such as a restarted node, the result is zero.
+ */
+function computeUsage(previous: CpuTimes | null | undefined, current: CpuTimes): Omit<CpuTimes, 'pid'> {
+  const baseline = previous?.pid === current.pid ? previous : current;
+  const computeIncrease = (field: keyof CpuTimes): number =>
+    Math.max(0, Math.round(current[field] - baseline[field]));
+
+  return {
+    ranMs: computeIncrease('ranMs'),
+    waitedMs: computeIncrease('waitedMs'),
+    usedMs: computeIncrease('usedMs'),
+  };
 }

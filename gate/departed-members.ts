@@ -1,32 +1,53 @@
-/** The operator's step after a member has gone for good. */
+/**
+ * Does what an operator must do after a member has left the cluster permanently: it makes the other nodes forget that
+ * member. The audit after a recovery uses this when a write to all members fails (./audit/writes.ts).
+ */
 import type { Context } from './context.ts';
 import { getExclusions, listKnownMembers } from './faults/exclusions.ts';
 import { ask } from './lungs/probes/probe.ts';
+import type { Member } from './member.ts';
 
 /**
- * A wiped node has a new identity, and a guest is gone for good. Until an operator has the others forget such members,
- * `w=all` and the purge of tombstones wait for them. A revoked member is left alone, because the revocation alone must
- * be enough.
+ * Makes every node forget the members that will never return. It does nothing unless all nodes respond.
+ *
+ * Such members are the old identities of nodes whose disk was wiped, and temporary members that a fault has added.
+ * Until they are forgotten, writes with `w=all` (stored on all members) and the purge of tombstones wait for them.
+ * Revoked members are deliberately not forgotten, because the revocation alone must be enough to end that wait.
  */
 export async function forgetDeparted(context: Context): Promise<void> {
   const { cluster, members } = context;
   if (cluster.backend === 'simulated') return;
+
   const responses = await Promise.all(members.map(({ client }) => client.status().catch(() => null)));
   const statuses = responses.filter((status) => status !== null);
   if (statuses.length < members.length) return;
 
+  const runningIds = statuses.map((status) => status.peer_id);
   const revokedIds = getExclusions(cluster).revokedMembers.map(({ identity }) => identity.id);
-  const keptIds = new Set([...statuses.map(({ peer_id: id }) => id), ...revokedIds]);
-  const departedByMember = statuses.map((status) =>
-    listKnownMembers(status).filter((id) => !keptIds.has(id)),
+  const idsToKeep = new Set([...runningIds, ...revokedIds]);
+  const departedIdsByMember = statuses.map((status) =>
+    listKnownMembers(status).filter((id) => !idsToKeep.has(id)),
   );
+
   await Promise.all(
-    members.map(async (member, i) => {
-      const departed = departedByMember[i] ?? [];
-      if (departed.length === 0) return;
-      const body = JSON.stringify({ word: 'forget', members: departed });
-      await (cluster.bank?.tell('forget', departed, [member.node]) ??
-        ask(context, member, '/api/lattice/members', { method: 'POST', body }));
-    }),
+    members.map((member, i) => sendForgetRequest(context, member, departedIdsByMember[i] ?? [])),
   );
+}
+
+async function sendForgetRequest(
+  context: Context,
+  member: Member,
+  departedIds: readonly string[],
+): Promise<void> {
+  if (departedIds.length === 0) return;
+
+  // In the hardened set-up (./cluster/bank.ts), a change of membership must be signed with the operator's key.
+  const { bank } = context.cluster;
+  if (bank) {
+    await bank.tell('forget', departedIds, [member.node]);
+    return;
+  }
+
+  const body = JSON.stringify({ word: 'forget', members: departedIds });
+  await ask(context, member, '/api/lattice/members', { method: 'POST', body });
 }

@@ -1,36 +1,65 @@
-/** What the clients and the checkers agree on: prefixes of keys, and the values that stand for labels. */
+/**
+ * Defines the conventions for keys and values that the gate's clients and its checkers share.
+ *
+ * Each write has a unique short string, its label. The node receives a value that is generated from the label, and that
+ * may be large. The run's history stores only the label, and so stays small.
+ */
 import { isDeepStrictEqual } from 'node:util';
 import type { Json } from '../client/index.ts';
 
-/** unique facts: each is written once and looked for on every other node */
+/** The prefix of the keys that are written only once, and then looked for on every other node. */
 export const FACT_PREFIX = 'fact/';
-/** the keys of generated operations, and all that the watch follows */
+/** The prefix of the keys that randomly generated operations use. The watch client subscribes only to this prefix. */
 export const HOT_PREFIX = 'hot/';
-/** The ledger writes these. Its own checkers judge them. */
+/** The prefix of the keys of the ledger, our sample payment application. The ledger's own checkers check them. */
 export const LEDGER_PREFIX = 'ledger/';
-/** Entries on a page of a client's listing: so few that short listings have several pages. */
-export const PAGE_SIZE = 3;
-/** A label with this ending stands for a large value. */
-export const LARGE = '+';
-/** A label with this ending stands for a value of exactly the greatest size. */
-export const LARGEST = '#';
-/** In a label, this sign is followed by the JSON text of a number that the value contains. */
-export const NUMBER = '=';
-const VALUE_BYTES_MAX = 65_536;
 
-/** Each write has a label of its own. The history has only the label; the node gets this value. */
+/** The number of entries per page of a listing. It is small so that even short listings have several pages. */
+export const PAGE_SIZE = 3;
+
+/** A label with this suffix stands for a large value. */
+export const LARGE = '+';
+/** A label with this suffix stands for a value of exactly the maximum size that a node accepts. */
+export const LARGEST = '#';
+/** In a label, this separator is followed by the JSON text of a number that the value contains. */
+export const NUMBER = '=';
+
+const MAX_VALUE_BYTES = 65_536;
+const MAX_LABEL_LENGTH = 80;
+/** How often the text in a large value is repeated. */
+const LARGE_TEXT_REPETITIONS = 400;
+
+/** Returns the value that a label stands for. A label without a special suffix or separator is its own value. */
 export function valueOf(label: string): Json {
-  const [, numberText] = label.split(NUMBER);
+  const numberText = label.split(NUMBER)[1];
   if (numberText !== undefined) return { label, number: Number(numberText) };
-  if (label.endsWith(LARGEST))
-    return { label, text: '.'.repeat(VALUE_BYTES_MAX - JSON.stringify({ label, text: '' }).length) };
-  if (!label.endsWith(LARGE)) return label;
-  return { label, text: `${label} é😀"\\`.repeat(400), others: [-1.5e-7, null, true, {}] };
+
+  if (label.endsWith(LARGEST)) {
+    const overheadBytes = JSON.stringify({ label, text: '' }).length;
+    return { label, text: '.'.repeat(MAX_VALUE_BYTES - overheadBytes) };
+  }
+
+  if (label.endsWith(LARGE)) {
+    // Multi-byte characters, escaped characters and various JSON types test that the node preserves any value.
+    const text = `${label} é😀"\\`.repeat(LARGE_TEXT_REPETITIONS);
+    return { label, text, others: [-1.5e-7, null, true, {}] };
+  }
+
+  return label;
 }
 
-/** For a value that no label stands for, a text that is no label. */
+/**
+ * Returns the label of a value that was read from a node. This is the inverse of `createValueFromLabel`.
+ *
+ * If no label stands for exactly this value, the result is a question mark followed by the start of the value's JSON.
+ * That text matches no write, so the checkers notice the corrupted value.
+ */
 export function labelOf(value: unknown): string {
   const label: unknown = typeof value === 'string' ? value : Reflect.get(Object(value), 'label');
-  const isWhole = typeof label === 'string' && label.length <= 80 && isDeepStrictEqual(value, valueOf(label));
-  return isWhole ? label : `?${String(JSON.stringify(value)).slice(0, 80)}`;
+  const hasLabel = typeof label === 'string' && label.length <= MAX_LABEL_LENGTH;
+  if (hasLabel && isDeepStrictEqual(value, valueOf(label))) return label;
+
+  // `JSON.stringify` returns undefined if the value is undefined.
+  const json = String(JSON.stringify(value));
+  return `?${json.slice(0, MAX_LABEL_LENGTH)}`;
 }

@@ -1,9 +1,10 @@
-/** The loops in which clients keep sending requests, and what those clients work with. */
+/** Runs the periodic loops in which the gate's test clients send requests, and defines what those clients depend on. */
 import type { History, Time } from 'aethel-chaos/plugin';
 import type { Member, OtherCaller } from './member.ts';
 import type { Pacer } from './pacer.ts';
 import type { Recorder } from './store/recorder.ts';
 
+/** The parts of a run's context (./context.ts) that the test clients use. */
 export interface ClientModules {
   readonly members: readonly Member[];
   readonly otherCallers: readonly OtherCaller[];
@@ -11,61 +12,76 @@ export interface ClientModules {
   readonly recorder: Recorder;
   readonly pacer: Pacer;
   readonly time: Time;
-  /** 0 ≤ x < 1, from the run's seed */
+  /** Returns a number from 0 (inclusive) to 1 (exclusive). The run's seed determines the sequence. */
   readonly random: () => number;
-  /** aborted when the run is interrupted */
+  /** This signal is aborted when the run is interrupted. */
   readonly signal: AbortSignal;
 }
 
-/** Each loop repeats one action, and its turns never overlap. */
+/** A group of loops that stop together. Each loop repeats one action, and its iterations never overlap. */
 export class Loops {
   readonly #time: Time;
+  /** `stop` increments this number. A loop ends when the number differs from its value at the loop's start. */
   #generation = 0;
-  readonly #turns = new Set<Promise<void>>();
+  readonly #runningIterations = new Set<Promise<void>>();
 
   constructor(time: Time) {
     this.#time = time;
   }
 
-  /** @param everyMs a function is asked at each turn. @param offsetMs before the first, to stagger similar loops */
-  every(everyMs: number | (() => number), offsetMs: number, turn: () => Promise<void>): void {
-    // A turn that fails is reported by `stop`.
-    this.#loop(this.#generation, everyMs, offsetMs, turn).catch(() => undefined);
+  /**
+   * Starts a loop that runs `action` periodically.
+   *
+   * @param intervalMs The time between the starts of two iterations, or a function that returns the current interval.
+   * @param initialDelayMs The delay before the first iteration, with which callers stagger similar loops.
+   */
+  every(intervalMs: number | (() => number), initialDelayMs: number, action: () => Promise<void>): void {
+    // The error is not lost. A failed iteration stays in `#runningIterations`, so `stop` rejects with its error.
+    this.#runLoop(this.#generation, intervalMs, initialDelayMs, action).catch(() => undefined);
   }
 
-  /** Starts one loop per member, staggered evenly over `everyMs`. A member that is not running skips its turn. */
+  /**
+   * Starts one loop for each member, and spreads their starts evenly over one interval. A loop skips its action while
+   * the member's node is not running.
+   */
   everyMember(
     members: readonly Member[],
-    everyMs: () => number,
-    turn: (member: Member) => Promise<unknown>,
+    getIntervalMs: () => number,
+    action: (member: Member) => Promise<unknown>,
   ): void {
-    members.forEach((member, i) =>
-      this.every(everyMs, (i / members.length) * everyMs(), async () => {
-        if (member.node.state === 'running') await turn(member);
-      }),
-    );
+    members.forEach((member, i) => {
+      const initialDelayMs = (i / members.length) * getIntervalMs();
+      this.every(getIntervalMs, initialDelayMs, async () => {
+        if (member.node.state === 'running') await action(member);
+      });
+    });
   }
 
-  /** Resolves when no turn is under way. */
+  /** Stops all loops, and waits for the iterations that are still running. New loops may be started afterwards. */
   async stop(): Promise<void> {
     this.#generation += 1;
-    await Promise.all(this.#turns);
+    await Promise.all(this.#runningIterations);
   }
 
-  async #loop(
+  async #runLoop(
     generation: number,
-    everyMs: number | (() => number),
-    offsetMs: number,
-    turn: () => Promise<void>,
+    intervalMs: number | (() => number),
+    initialDelayMs: number,
+    action: () => Promise<void>,
   ): Promise<void> {
-    await this.#time.wait(offsetMs);
+    await this.#time.wait(initialDelayMs);
+
     while (generation === this.#generation) {
-      const next = this.#time.wait(typeof everyMs === 'number' ? everyMs : everyMs());
-      const turning = turn();
-      this.#turns.add(turning);
-      await turning;
-      this.#turns.delete(turning);
-      await next;
+      // The timer starts before the action, so that the action's duration counts towards the interval.
+      const currentIntervalMs = typeof intervalMs === 'number' ? intervalMs : intervalMs();
+      const intervalElapsed = this.#time.wait(currentIntervalMs);
+
+      const iteration = action();
+      this.#runningIterations.add(iteration);
+      await iteration;
+      this.#runningIterations.delete(iteration);
+
+      await intervalElapsed;
     }
   }
 }

@@ -1,130 +1,192 @@
-/** What the lab observes of the lattice's nodes besides the calls of clients: the events of the process `lattice`. */
+/**
+ * Defines the events that the gate records in a run's history in addition to the clients' reads and writes, such as
+ * changes of a node's status and CPU samples. Workloads write these events, and checkers read them. Histories are
+ * stored in files, so the names of the events and of their fields must not change.
+ *
+ * A lung is one of a node's two transports, P2P (libp2p) or HTTP. A node's mode names the lung that carries its data.
+ * A root is the Merkle root of a node's records, so two nodes with equal roots have the same data.
+ */
 import { z } from 'zod';
 import { defineEvent, defineNodeEvent } from 'aethel-chaos/plugin';
 import { LongText, ShortText } from './history-fields.ts';
 import { Found, key, label, listOf } from './store/calls.ts';
 
-const count = z.int().min(0);
-const root = z.string().max(64);
-const version = z.string().max(200);
-const lung = z.enum(['P2P', 'HTTP']);
+const NonNegativeInt = z.int().min(0);
+const MerkleRoot = z.string().max(64);
+const RecordVersion = z.string().max(200);
+const LungName = z.enum(['P2P', 'HTTP']);
 
-/** A key in the end: its live records, the winner first, and how a listing shows it. */
+/** The state of one key on one node at the end of a run. */
 const FinalEntry = z.strictObject({
   key,
-  /** `expiry`: a value that expires, or the tombstone of one */
-  records: listOf(z.strictObject({ id: version, value: label, expiry: z.literal(true).optional() })),
-  listed: z.array(Found.extend({ version })).max(2).readonly(),
+  /**
+   * The key's current records. Concurrent writes leave several, and the winner of that conflict comes first. `expiry`
+   * marks a value with a time-to-live, or the tombstone of an expired value.
+   */
+  records: listOf(z.strictObject({ id: RecordVersion, value: label, expiry: z.literal(true).optional() })),
+  /** The entries for this key in the node's listing. A second entry means that the listing wrongly repeated the key. */
+  listed: z
+    .array(Found.extend({ version: RecordVersion }))
+    .max(2)
+    .readonly(),
 });
 export type FinalEntry = z.infer<typeof FinalEntry>;
 
-/** A question to a node, for the checker `check`. `found` null: no answer. A control tests the other probes. */
+/** One test request to a node, with the expected and the actual result. */
 const Probe = z.strictObject({
+  /** The name of the checker that evaluates this probe. */
   check: ShortText,
+  /** A description of the request, for reports. */
   what: LongText,
+  /** The results that count as correct. */
   wanted: z.array(key).max(10).readonly(),
+  /** The actual result, or null if the node did not respond. */
   found: LongText.nullable(),
+  /** Whether this is a control probe, which only shows that the checker's other probes were able to work. */
   isControl: z.boolean().optional(),
 });
 export type Probe = z.infer<typeof Probe>;
 
-/**
- * The bytes that a node sent on each lung while it spread one large value, and the secrets that were readable in them.
- * `captured` null: the capture is incomplete, the value did not arrive, or the mode changed.
- */
+/** A capture of the network traffic that a node sent while it replicated one large value. */
 const Traffic = z.strictObject({
-  mode: lung,
+  mode: LungName,
   valueBytes: z.int().min(1),
+  /** This is null if the capture is incomplete, the value did not arrive, or the mode changed during the capture. */
   captured: z
     .strictObject({
-      p2p: count,
-      http: count,
+      /** The number of bytes sent over P2P. */
+      p2p: NonNegativeInt,
+      /** The number of bytes sent over HTTP. */
+      http: NonNegativeInt,
+      /** The secrets that appeared unencrypted in the traffic. */
       readable: z.array(z.strictObject({ lung: z.enum(['p2p', 'http']), text: key })).max(100),
+      /** Whether the node encrypted two HTTP messages with the same keystream. */
       repeatsKeystream: z.boolean().optional(),
     })
     .nullable(),
 });
 export type Traffic = z.infer<typeof Traffic>;
 
-/** What a process has added to its `CpuTimes` (./cluster/cpu-times.ts). */
-const CpuUse = z.strictObject({ ranMs: count, waitedMs: count, usedMs: count });
+/** How much the CPU times of one process grew during a sample. ./cluster/cpu-times.ts explains the fields. */
+const CpuUsage = z.strictObject({ ranMs: NonNegativeInt, waitedMs: NonNegativeInt, usedMs: NonNegativeInt });
 
-/** The last `ms`. `lateMs`: how late the lab's timer was. null: this machine does not tell. */
+/** The CPU usage during the interval that ends at the event's time. */
 const CpuSample = z.strictObject({
-  ms: count,
-  lateMs: count,
-  lab: CpuUse.nullable(),
-  cluster: z.strictObject({ cores: z.int().min(1), nodes: z.record(ShortText, CpuUse) }).nullable(),
+  /** The length of the interval. */
+  ms: NonNegativeInt,
+  /** How long after its due time the chaos lab's sampling timer fired. */
+  lateMs: NonNegativeInt,
+  /** The usage of the lab's own process, or null if the operating system does not report it. */
+  lab: CpuUsage.nullable(),
+  /** The usage of each node by its name, or null if the operating system does not report it. */
+  cluster: z.strictObject({ cores: z.int().min(1), nodes: z.record(ShortText, CpuUsage) }).nullable(),
 });
 export type CpuSample = z.infer<typeof CpuSample>;
 
+/** All event types. Each has `op`, which creates an entry for the history, and `is`, which recognises such an entry. */
 export const OBSERVED = {
-  /** the nodes have small limits: a stopped member counts for `stoppedMs`, and a silent one for `absenceMs` */
-  limits: defineEvent('lattice', 'limits', z.strictObject({ stoppedMs: count, absenceMs: count })),
+  /**
+   * The nodes run with small internal limits. They stop counting a cleanly stopped peer as a member after `stoppedMs`,
+   * and an unresponsive peer after `absenceMs`.
+   */
+  limits: defineEvent(
+    'lattice',
+    'limits',
+    z.strictObject({ stoppedMs: NonNegativeInt, absenceMs: NonNegativeInt }),
+  ),
+
   cpu: defineEvent('lattice', 'cpu', CpuSample),
-  /** the scenario multiplies the checkers' time limits by this number */
+
+  /** The scenario multiplies the checkers' time limits by this number. */
   timeLimitFactor: defineEvent('lattice', 'time-limit-factor', z.int().min(1).max(5)),
-  /** this key was readable on the node for the first time */
-  seen: observation('seen', key),
-  /** a change in a node's status; `p2pUp` and `httpUp` count the peers that are alive or suspect */
-  status: observation(
+
+  /** This key was readable on the node for the first time. */
+  seen: definePerNodeEvent('seen', key),
+
+  /** The node's status has changed. */
+  status: definePerNodeEvent(
     'status',
     z.strictObject({
       mode: z.enum(['P2P', 'HTTP', 'NONE']),
-      forced: lung.nullable(),
-      p2pUp: count,
-      httpUp: count,
+      /** The lung that an operator has forced, or null if the node chooses its lung itself. */
+      forced: LungName.nullable(),
+      /** The number of peers that the node considers alive or suspect on P2P. */
+      p2pUp: NonNegativeInt,
+      /** The number of peers that the node considers alive or suspect on HTTP. */
+      httpUp: NonNegativeInt,
     }),
   ),
-  /** why it gives no status */
-  unreachable: observation('unreachable', LongText),
-  /** for how long the node has at least lacked an acknowledged write of another, in ms, whenever that class changes */
-  behind: observation('behind', count),
-  /** with all clients waiting, every node has reported this root */
-  rootsMet: defineEvent('lattice', 'roots-met', root),
-  /** the operator forces a lung, or returns to automatic (null) */
-  force: observation('force', lung.nullable()),
-  probe: observation('probe', Probe),
-  /** one part of the audit after a recovery: what was still wrong at its time limit; empty: nothing */
+
+  /** The node's status could not be read. The value is the reason. */
+  unreachable: definePerNodeEvent('unreachable', LongText),
+
+  /**
+   * The node's replication lag has crossed one of a few fixed thresholds. The value is the highest threshold that the
+   * lag now exceeds, in milliseconds, or 0. The lag is how long the node has lacked a write that another node has
+   * acknowledged.
+   */
+  behind: definePerNodeEvent('behind', NonNegativeInt),
+
+  /** All nodes reported this same root while the clients were paused. */
+  rootsMet: defineEvent('lattice', 'roots-met', MerkleRoot),
+
+  /** The operator has forced the node to use this lung. Null means that the node chooses its lung itself again. */
+  force: definePerNodeEvent('force', LungName.nullable()),
+
+  probe: definePerNodeEvent('probe', Probe),
+
+  /** One part of the audit that follows each recovery (./audit/workload.ts) has ended. */
   audit: defineEvent(
     'lattice',
     'audit',
     z.strictObject({
+      /** The name of the checker that evaluates this part. */
       check: ShortText,
+      /** The time at which the part began. */
       from: z.number(),
+      /** The problems that remained at the part's time limit. An empty list means that the part passed. */
       problems: z.array(z.strictObject({ node: ShortText, what: LongText })).readonly(),
     }),
   ),
-  /** how many seeds of the simulator were played, and those that failed; `promise` null: something has thrown */
+
+  /** A batch of random simulations (./swarm.ts) has ended. */
   swarm: defineEvent(
     'lattice',
     'swarm',
     z.strictObject({
-      seeds: count,
+      /** The number of seeds that were simulated. */
+      seeds: NonNegativeInt,
+      /** The seeds that failed. `promise` is the id of the violated guarantee, or null if the simulation threw. */
       failed: z
-        .array(z.strictObject({ seed: count, promise: ShortText.nullable(), text: LongText }))
+        .array(z.strictObject({ seed: NonNegativeInt, promise: ShortText.nullable(), text: LongText }))
         .max(100),
     }),
   ),
-  traffic: observation('traffic', Traffic),
-  /** one page of a node's final state; `final` follows the last page */
-  entries: observation('entries', listOf(FinalEntry)),
-  final: observation(
+
+  traffic: definePerNodeEvent('traffic', Traffic),
+
+  /** One page of the node's final state. The event `final` follows the last page. */
+  entries: definePerNodeEvent('entries', listOf(FinalEntry)),
+
+  /** The summary of the node's final state. */
+  final: definePerNodeEvent(
     'final',
     z.strictObject({
-      /** the root and the number of keys that the node has signed together with its records */
-      root,
-      size: count,
-      /** the root in its other answers */
-      told: z.array(root).max(10).readonly(),
-      /** how many keys its other listings have */
+      /** The root that the node signed in its backup. */
+      root: MerkleRoot,
+      /** The number of keys that the node signed in its backup. */
+      size: NonNegativeInt,
+      /** The roots that the node reported in its other responses. */
+      told: z.array(MerkleRoot).max(10).readonly(),
+      /** The number of keys according to each of the node's other listings. */
       counts: z.array(z.number()).max(10).readonly(),
-      /** false: its root changed while it was read */
+      /** This is false if the node's root changed while its state was being read. */
       isSteady: z.boolean(),
     }),
   ),
 };
 
-function observation<Value>(f: string, schema: z.ZodType<Value>) {
-  return defineNodeEvent('lattice', f, schema);
+/** Defines an event that concerns a single node, whose name the history stores with the event. */
+function definePerNodeEvent<Value>(eventName: string, schema: z.ZodType<Value>) {
+  return defineNodeEvent('lattice', eventName, schema);
 }

@@ -1,5 +1,6 @@
 /**
- * Polls the status of every running node and records every change. Failover times are read from these records.
+ * Polls the status of every running node during a chaos run, and records each change in the run's history. Workloads
+ * use the latest status to wait for the nodes, and failover times are computed from the recorded changes.
  */
 import type { History, Time } from 'aethel-chaos/plugin';
 import { getErrorMessage } from './util/errors.ts';
@@ -8,32 +9,39 @@ import type { NodeClient } from './cluster/client.ts';
 import type { Member } from './member.ts';
 import { OBSERVED } from './observations.ts';
 
+/** A node's status at one moment, with some figures that are derived from it. */
 export interface Observation {
+  /** The time at which the status arrived, on the history's clock. */
   readonly at: number;
   readonly status: StatusResponse;
-  /** peers that the node counts as alive or suspect */
+  /** The number of peers that the node considers alive or suspect on P2P. */
   readonly p2pUp: number;
+  /** The number of peers that the node considers alive or suspect on HTTP. */
   readonly httpUp: number;
-  /** peers counted as alive */
+  /** The number of peers that the node considers alive, and not merely suspect, on P2P. */
   readonly p2pAlive: number;
-  /** when the node first reported this mode */
+  /** The time since which the node has reported its current `sync_mode`, the transport that carries its data. */
   readonly modeSince: number;
 }
 
 interface ObserverOptions {
+  /** The initial interval between two polls of a node. */
   readonly everyMs: number;
   readonly time: Time;
 }
 
+/** The result of one poll: an observation, or a text that explains why the node's status could not be read. */
+type PollResult = Observation | string;
+
 export class Observer {
-  /** between two polls of a node */
+  /** The interval between two polls of a node. A workload may change it while the observer runs. */
   everyMs: number;
   readonly #members: readonly Member[];
   readonly #history: History;
   readonly #options: ObserverOptions;
-  readonly #latest = new Map<string, Observation>();
-  #running = false;
-  #loops: readonly Promise<void>[] = [];
+  readonly #latestByNode = new Map<string, Observation>();
+  #isRunning = false;
+  #pollingLoops: readonly Promise<void>[] = [];
 
   constructor(members: readonly Member[], history: History, options: ObserverOptions) {
     this.#members = members;
@@ -43,69 +51,80 @@ export class Observer {
   }
 
   start(): void {
-    this.#running = true;
-    this.#loops = this.#members.map((member) => this.#watch(member));
+    this.#isRunning = true;
+    this.#pollingLoops = this.#members.map((member) => this.#pollUntilStopped(member));
   }
 
   async stop(): Promise<void> {
-    this.#running = false;
-    await Promise.all(this.#loops);
+    this.#isRunning = false;
+    await Promise.all(this.#pollingLoops);
   }
 
-  /** The last answer of a node; null before the first, and while it does not answer. */
-  latest(name: string): Observation | null {
-    return this.#latest.get(name) ?? null;
+  /** Returns the node's latest status, or null if the node has not responded yet or its latest poll failed. */
+  latest(nodeName: string): Observation | null {
+    return this.#latestByNode.get(nodeName) ?? null;
   }
 
-  async #watch({ node, client }: Member): Promise<void> {
-    let noted = '';
-    while (this.#running) {
-      const next = this.#options.time.wait(this.everyMs);
-      const said = node.state === 'stopped' ? 'it is stopped' : await this.#ask(node.name, client);
-      if (typeof said === 'string') this.#latest.delete(node.name);
-      const text =
-        typeof said === 'string'
-          ? said
-          : `${said.status.sync_mode} ${said.status.forced_mode} ${said.p2pUp} ${said.httpUp}`;
-      if (text !== noted) {
-        noted = text;
-        if (typeof said === 'string') this.#history.add(OBSERVED.unreachable.op(said, node.name));
-        else {
-          const { status, p2pUp, httpUp } = said;
-          this.#history.add(
-            OBSERVED.status.op(
-              { mode: status.sync_mode, forced: status.forced_mode, p2pUp, httpUp },
-              node.name,
-            ),
-            said.at,
-          );
-        }
+  async #pollUntilStopped({ node, client }: Member): Promise<void> {
+    let recordedFingerprint = '';
+
+    while (this.#isRunning) {
+      const intervalElapsed = this.#options.time.wait(this.everyMs);
+
+      const result = node.state === 'stopped' ? 'it is stopped' : await this.#fetchStatus(node.name, client);
+      if (typeof result === 'string') this.#latestByNode.delete(node.name);
+
+      const fingerprint = formatFingerprint(result);
+      if (fingerprint !== recordedFingerprint) {
+        recordedFingerprint = fingerprint;
+        this.#recordChange(node.name, result);
       }
-      await next;
+
+      await intervalElapsed;
     }
   }
 
-  async #ask(name: string, client: NodeClient): Promise<Observation | string> {
+  /** Fetches the node's status and, on success, stores it as the node's latest observation. */
+  async #fetchStatus(nodeName: string, client: NodeClient): Promise<PollResult> {
     try {
       const status = await client.status();
-      const at = this.#history.now();
-      const before = this.#latest.get(name);
+      const receivedAt = this.#history.now();
+      const previous = this.#latestByNode.get(nodeName);
+      const isSameMode = previous?.status.sync_mode === status.sync_mode;
+
       const observation: Observation = {
-        at,
+        at: receivedAt,
         status,
-        modeSince: before?.status.sync_mode === status.sync_mode ? before.modeSince : at,
+        modeSince: isSameMode ? previous.modeSince : receivedAt,
         p2pUp: status.peers.filter((peer) => isUp(peer.p2p.state)).length,
         httpUp: status.peers.filter((peer) => isUp(peer.http.state)).length,
         p2pAlive: status.peers.filter((peer) => peer.p2p.state === 'alive').length,
       };
-      this.#latest.set(name, observation);
+      this.#latestByNode.set(nodeName, observation);
       return observation;
     } catch (error) {
       return getErrorMessage(error);
     }
   }
+
+  #recordChange(nodeName: string, result: PollResult): void {
+    if (typeof result === 'string') {
+      this.#history.add(OBSERVED.unreachable.op(result, nodeName));
+      return;
+    }
+
+    const { status, p2pUp, httpUp } = result;
+    const change = { mode: status.sync_mode, forced: status.forced_mode, p2pUp, httpUp };
+    this.#history.add(OBSERVED.status.op(change, nodeName), result.at);
+  }
 }
 
-function isUp(state: string): boolean {
-  return state === 'alive' || state === 'suspect';
+/** Joins the fields that the history stores into one string, so that a change is easy to detect. */
+function formatFingerprint(result: PollResult): string {
+  if (typeof result === 'string') return result;
+  return `${result.status.sync_mode} ${result.status.forced_mode} ${result.p2pUp} ${result.httpUp}`;
+}
+
+function isUp(peerState: string): boolean {
+  return peerState === 'alive' || peerState === 'suspect';
 }

@@ -1,38 +1,57 @@
 /**
- * How often the store's clients write. The time limits hold for a load that the machine can carry. At a fixed rate, a
- * small machine has no time left for a node to catch up, so the clients slow down while a node never sleeps.
+ * Adapts the request rate of the gate's test clients to the load on the machine.
+ *
+ * The checkers' time limits assume a load that the machine can carry. At a fixed rate, a small machine would have no
+ * CPU time left for a node to catch up after a fault. The clients therefore slow down while any node is constantly
+ * busy.
  */
 import type { Op } from 'aethel-chaos/plugin';
 import { OBSERVED } from './observations.ts';
 import type { Pace } from './settings.ts';
 
-/** A node that has work for this share of a sample is saturated. */
-const SATURATED = 0.9;
-/** The intervals double in this time while a node is saturated, and halve in it otherwise. A guess. */
-const DOUBLING_MS = 2_000;
-/** A node whose writes have become much dearer must still miss its limits. */
-const SLOWDOWN_MAX = 3;
+/** A node is saturated if it runs or waits for a CPU during at least this share of a sample. */
+const SATURATED_SHARE = 0.9;
+
+/**
+ * While a node is saturated, the clients' intervals double within this time. Otherwise they halve within this time. The
+ * value is an estimate, and was not measured.
+ */
+const DOUBLING_TIME_MS = 2_000;
+
+/** The slowdown is limited so that it cannot hide a regression that makes writes much more expensive. */
+const MAX_SLOWDOWN = 3;
 
 export class Pacer {
-  /** of the current chapter */
+  /** The intervals that the current scenario has configured. They change if several scenarios share one run. */
   pace: Pace;
+  /** The factor by which the configured intervals are currently multiplied. */
   #slowdown = 1;
 
   constructor(pace: Pace) {
     this.pace = pace;
   }
 
+  /** Takes the next entry of the run's history, and adjusts the slowdown if the entry is a CPU sample. */
   add(op: Op): void {
     if (!OBSERVED.cpu.is(op)) return;
-    const { ms, cluster } = op.value;
-    const nodes = Object.values(cluster?.nodes ?? {});
-    const isSaturated = nodes.some(({ ranMs, waitedMs }) => ranMs + waitedMs >= SATURATED * ms);
-    const factor = 2 ** ((isSaturated ? ms : -ms) / DOUBLING_MS);
-    this.#slowdown = Math.max(1, Math.min(SLOWDOWN_MAX, this.#slowdown * factor));
+
+    const { ms: sampleMs, cluster } = op.value;
+    const nodeUsages = Object.values(cluster?.nodes ?? {});
+    const isSaturated = nodeUsages.some(
+      ({ ranMs, waitedMs }) => ranMs + waitedMs >= SATURATED_SHARE * sampleMs,
+    );
+
+    const doublings = sampleMs / DOUBLING_TIME_MS;
+    const factor = 2 ** (isSaturated ? doublings : -doublings);
+    this.#slowdown = Math.max(1, Math.min(MAX_SLOWDOWN, this.#slowdown * factor));
   }
 
-  /** @returns a function that gives the current interval of a loop, in ms */
-  interval(of: (pace: Pace) => number): () => number {
-    return () => this.#slowdown * of(this.pace);
+  /**
+   * Creates a function that returns a client loop's current interval in milliseconds, including the slowdown.
+   *
+   * @param selectIntervalMs Picks the loop's configured interval from the settings.
+   */
+  interval(selectIntervalMs: (pace: Pace) => number): () => number {
+    return () => this.#slowdown * selectIntervalMs(this.pace);
   }
 }

@@ -1,8 +1,11 @@
-/** The Portuguese of the lattice's promises, claims and scenarios, for its reports. */
+/**
+ * The Portuguese translations of the gate's texts, for the chaos lab's bilingual reports. Each key is the exact English
+ * text. A name in braces is a placeholder.
+ */
 import type { Translations } from 'aethel-chaos/plugin';
 
 export const TRANSLATIONS: Translations = {
-  // promises, and what the gate does not cover
+  // The guarantees from ./promises.ts, and the parts of them that the gate does not test.
   'acknowledged writes survive': 'escritas confirmadas sobrevivem',
   'the nodes converge': 'os nós convergem',
   'the mode is honest': 'o modo é honesto',
@@ -20,12 +23,12 @@ export const TRANSLATIONS: Translations = {
   'client certificates, and the refusal of clients without TLS, are not checked':
     'certificados de cliente e a recusa de clientes sem TLS não são verificados',
 
-  // faults
+  // The labels of faults.
   'aethel backup': 'cópia com aethel backup',
   'old backup restored': 'backup antigo restaurado',
   'extra member admitted': 'membro extra admitido',
 
-  // claims
+  // The claims that the checkers verify.
   'every running node accepts reads and writes': 'todo nó ativo aceita leituras e escritas',
   'bad input gets a 4xx problem and changes nothing':
     'uma entrada inválida recebe um problema 4xx e não altera nada',
@@ -100,7 +103,7 @@ export const TRANSLATIONS: Translations = {
   'a site settles payments while one of its processes reaches a quorum, and none stays pending':
     'um site liquida pagamentos enquanto um de seus processos alcança um quórum, e nenhum fica pendente',
 
-  // scenarios
+  // The descriptions of the scenarios.
   'keeps the machine at a load of forty for a minute: all nodes converge afterwards':
     'mantém a máquina com carga de quarenta por um minuto: depois, todos os nós convergem',
   'moves the clock of one node two minutes ahead: the node gains no priority and loses no write':
@@ -168,7 +171,7 @@ export const TRANSLATIONS: Translations = {
   'with small limits, isolates a node, stops one, and wipes one: w= holds, and nothing is lost':
     'com limites pequenos, isola um nó, para outro e apaga outro: w= vale, e nada se perde',
 
-  // the timeline
+  // The labels and notes of a report's timeline.
   behind: 'atraso',
   'up to date': 'em dia',
   'over 0.25 s behind': 'mais de 0,25 s de atraso',
@@ -187,7 +190,7 @@ export const TRANSLATIONS: Translations = {
   'Without --strict-timing, real nodes fail beyond three times a budget. Waiting for a processor does not count.':
     'Sem --strict-timing, nós reais reprovam acima do triplo da meta. A espera por um processador não conta.',
 
-  // measured times
+  // The names of measured times.
   '{node} cut off → sync_mode {mode}': '{node} isolado → sync_mode {mode}',
   'P2P cut → first write over HTTP, outgoing': 'P2P cortado → primeira escrita por HTTP, de saída',
   'P2P cut → first write over HTTP, incoming': 'P2P cortado → primeira escrita por HTTP, de entrada',

@@ -1,23 +1,34 @@
-/** The promises of DESIGN section 1. Checkers name those that they test, and the gate's table has a column for each. */
+/**
+ * Lists the guarantees ("promises") that our key-value store gives its users. Section 1 of docs/DESIGN.md defines them
+ * in full. Each checker names the promises that it tests, and the gate's result table has a column for each promise.
+ */
 
-const NOT_OF_P9 =
+const UNTESTED_STORAGE_CASES =
   'no upgrade, full memory, restore into an empty node, start on a full disk, or copy older than a tombstone purge';
 
+/**
+ * The promises by their ids. `says` is the short title that reports show. `gap` describes what the gate does not test
+ * of that promise.
+ */
 export const PROMISES = {
   P1: { says: 'acknowledged writes survive' },
   P2: { says: 'the nodes converge' },
+  /** The `sync_mode` that a node reports names the transport that really carries its data. */
   P3: { says: 'the mode is honest' },
+  /** Writes replicate as long as either of the two transports ("lungs"), libp2p and HTTP, works. */
   P4: { says: 'one lung is enough' },
+  /** Concurrent writes to one key are both kept, and readers are informed of the conflict. */
   P5: { says: 'no conflict is swallowed' },
   P6: {
     says: 'only members take part',
     gap: 'only one member lies',
   },
   P7: { says: 'bad input changes nothing' },
+  /** Two nodes have equal Merkle roots exactly if they have equal data, and every key has a proof against the root. */
   P8: { says: 'a root means something' },
   P9: {
     says: 'stored data stays',
-    gap: NOT_OF_P9,
+    gap: UNTESTED_STORAGE_CASES,
   },
   P10: {
     says: 'traffic and reads are private',

@@ -1,6 +1,10 @@
 /**
- * What the faults in force leave possible: which mode each node should report, and between which nodes writes must
- * still travel. Checkers ask about the past; the workload `lungs` asks about now, to know what to wait for.
+ * Computes what the nodes can still be expected to do under the active faults: which mode each node should report, and
+ * between which nodes writes must still travel. Checkers query this for past times. The workload `lungs` queries it for
+ * the present, to know what to wait for.
+ *
+ * A lung is one of a node's two transports, P2P (libp2p) or HTTP. A node's mode names the lung that carries its data,
+ * or is NONE. All times are milliseconds on the clock of the run's history.
  */
 import { LAB_EVENTS, splitNodes } from 'aethel-chaos/plugin';
 import type { Op, InferOp } from 'aethel-chaos/plugin';
@@ -20,49 +24,81 @@ import { BUDGETS_MS, limitMs } from './budgets.ts';
 import type { Lung } from './cluster/lungs.ts';
 import { OBSERVED } from './observations.ts';
 
+/** The expected connectivity of the cluster at one moment. */
 export interface Situation {
-  /** P2P if it reaches a node over P2P, else HTTP if it reaches one over HTTP, else NONE; null: unknown */
+  /**
+   * Returns the mode that the node should report. That is P2P if the node reaches any other node over P2P, otherwise
+   * HTTP if it reaches any over HTTP, and otherwise NONE. Returns null if the faults make the mode unpredictable.
+   */
   modeOf(node: string): SyncMode | null;
-  /** The other nodes that its writes must reach, directly or through others. */
+  /** Lists the other nodes that this node's writes must reach, either directly or relayed by other nodes. */
   readersOf(node: string): readonly string[];
-  /** Whether at least one lung between the two is cut. */
+  /** Returns whether at least one lung between the two nodes is cut. */
   isCut(a: string, b: string): boolean;
-  /** Whether cuts separate it from all others on both lungs. */
+  /** Returns whether both lungs are cut between this node and every other node. */
   isIsolated(node: string): boolean;
-  isReachable(a: string, b: string, lung: Lung): boolean;
-  /** Whether a lung that both may use joins the two directly. */
+  /** Returns whether one node can certainly reach the other over this lung. */
+  isReachable(from: string, to: string, lung: Lung): boolean;
+  /** Returns whether the two nodes are directly connected by a lung that both are allowed to use. */
   isLinked(a: string, b: string): boolean;
 }
 
-/** A time in which no fault begins or ends, on the history's clock. */
+/** An interval in which no fault begins or ends, so that the expected connectivity stays the same. */
 export interface Period extends Situation {
   readonly from: number;
   readonly to: number;
 }
 
-const LUNGS = ['p2p', 'http'] as const;
-/** P2P must work for `firstMs` before the mode returns to it. Each flap doubles that (DESIGN, section 4). */
-const DAMPING = { firstMs: 300, longestMs: 5_000 };
-/** A node that loses P2P within 5 s of its return has flapped. The lab sees both moments late. */
-const FLAP_MS = 6_000;
+/** A change of the mode that a node reports. */
+interface ModeChange {
+  readonly changedAt: number;
+  readonly mode: SyncMode;
+  /** How many times in a row the node had flapped by then. To flap is to lose P2P soon after returning to it. */
+  readonly flapCount: number;
+}
 
+/** The lungs in the order in which a node prefers them. */
+const LUNGS = ['p2p', 'http'] as const;
+
+/**
+ * P2P must work for `initialMs` before a node returns to it. Each flap doubles that delay, up to `maxMs`. See section 4
+ * of docs/DESIGN.md.
+ */
+const FAILBACK_DELAY = { initialMs: 300, maxMs: 5_000 };
+
+/**
+ * A node has flapped if it loses P2P within 5 s of returning to it. This value is a second longer, because polling
+ * sees both moments with a delay.
+ */
+const FLAP_WINDOW_MS = 6_000;
+
+/** The mode NONE has no time budget of its own, and a simulated node needs up to this long to report it. */
+const MIN_FAILOVER_LIMIT_MS = 2_500;
+
+// The next two minimums matter only in the simulator, whose budgets have no tolerance although its faults may overlap.
+const MIN_ARRIVAL_LIMIT_MS = 3_000;
+const MIN_RECOVERY_LIMIT_MS = 5_000;
+
+/** Follows the history of a run. Its time limits do not count CPU starvation (see ./unstarved-clock.ts). */
 export class Reachability {
   readonly faults = new FaultWindows();
   readonly #nodes: readonly string[];
-  readonly #forces: InferOp<typeof OBSERVED.force>[] = [];
-  /** by node: each change of its mode, and how often in a row it had flapped by then */
-  readonly #modes = new Map<string, { at: number; mode: SyncMode; flaps: number }[]>();
+  /** The events in which an operator forced a node to use one lung, or ended that. */
+  readonly #forceEvents: InferOp<typeof OBSERVED.force>[] = [];
+  readonly #modeChangesByNode = new Map<string, ModeChange[]>();
   #backend = '';
 
+  /** @param backend Where the nodes run. If it is omitted, it is taken from the history's event `run`. */
   constructor(nodes: readonly string[], backend = '') {
     this.#nodes = nodes;
     this.#backend = backend;
   }
 
+  /** Takes the next entry of the history. */
   add(op: Op): void {
     this.faults.add(op);
-    if (OBSERVED.force.is(op)) this.#forces.push(op);
-    if (OBSERVED.status.is(op)) this.#noteMode(op);
+    if (OBSERVED.force.is(op)) this.#forceEvents.push(op);
+    if (OBSERVED.status.is(op)) this.#recordModeChange(op);
     if (LAB_EVENTS.run.is(op)) this.#backend = op.value.backend;
   }
 
@@ -70,142 +106,218 @@ export class Reachability {
     return this.#backend === 'simulated';
   }
 
-  /** The longest time that passes for this budget, on the unstarved clock. */
+  /** Returns the longest time that a checker accepts for this budget, given the cluster's backend and size. */
   limitMs(budgetMs: number): number {
     return limitMs(budgetMs, this.#backend, this.#nodes.length);
   }
 
-  /** How long a node may take to report this mode. NONE has no budget, and takes a simulated node up to 2.5 s. */
-  modeLimitMs(node: string, mode: SyncMode, at: number): number {
-    return mode === 'P2P'
-      ? this.recoveryLimitMs + this.dampingMs(node, at)
-      : Math.max(this.limitMs(BUDGETS_MS.failover), 2_500);
+  /** Returns how long the node may take to report a mode that is expected from `time` on. */
+  modeLimitMs(node: string, mode: SyncMode, time: number): number {
+    if (mode === 'P2P') return this.recoveryLimitMs + this.dampingMs(node, time);
+    return Math.max(this.limitMs(BUDGETS_MS.failover), MIN_FAILOVER_LIMIT_MS);
   }
 
-  /** How long a write may take over a direct link. The floor is for the simulator, whose faults may overlap. */
+  /** How long a write may take to arrive over a direct link. */
   get arrivalLimitMs(): number {
-    return Math.max(this.limitMs(BUDGETS_MS.unseen), 3_000);
+    return Math.max(this.limitMs(BUDGETS_MS.unseen), MIN_ARRIVAL_LIMIT_MS);
   }
 
-  /** How long it may take if it is relayed, or while the cluster recovers. */
+  /** How long a write may take to arrive if other nodes must relay it, or while the cluster recovers from a fault. */
   get recoveryLimitMs(): number {
-    return Math.max(this.limitMs(BUDGETS_MS.recovery), 5_000);
+    return Math.max(this.limitMs(BUDGETS_MS.recovery), MIN_RECOVERY_LIMIT_MS);
   }
 
-  /** Whether a fault excuses the node for refusing writes at this time. */
-  mayRefuse(node: string, at: number): boolean {
-    return excuses(this.#windows(), node, 'writes').some(
-      ({ begunAt, goneAt }) => begunAt <= at && at <= goneAt,
-    );
+  /** Returns whether a fault allows the node to refuse writes at this time. */
+  mayRefuse(node: string, time: number): boolean {
+    const excusingFaults = excuses(this.#listWindows(), node, 'writes');
+    return excusingFaults.some(({ begunAt, goneAt }) => begunAt <= time && time <= goneAt);
   }
 
-  /** The last moment until then at which a fault was being healed; -Infinity: none. */
+  /** Returns the last moment up to `until` at which a fault was still being healed, or -Infinity if there is none. */
   healedAt(until: number): number {
-    const healed = this.#windows().filter(({ liftingAt }) => liftingAt <= until);
-    return Math.min(until, Math.max(...healed.map(({ goneAt }) => goneAt)));
+    const healingFaults = this.#listWindows().filter(({ liftingAt }) => liftingAt <= until);
+    const lastGoneAt = Math.max(...healingFaults.map(({ goneAt }) => goneAt));
+    return Math.min(until, lastGoneAt);
   }
 
-  /** How much longer than usual this node waits before it returns to P2P, because it has flapped. */
-  dampingMs(node: string, at: number): number {
-    const flaps = this.#modes.get(node)?.findLast((change) => change.at <= at)?.flaps ?? 0;
-    return Math.min(DAMPING.longestMs, DAMPING.firstMs * 2 ** flaps) - DAMPING.firstMs;
+  /** Returns how much longer than usual the node waits before it returns to P2P, because of its flaps up to `time`. */
+  dampingMs(node: string, time: number): number {
+    const latestChange = this.#modeChangesByNode.get(node)?.findLast(({ changedAt }) => changedAt <= time);
+    const flapCount = latestChange?.flapCount ?? 0;
+    const delayMs = Math.min(FAILBACK_DELAY.maxMs, FAILBACK_DELAY.initialMs * 2 ** flapCount);
+    return delayMs - FAILBACK_DELAY.initialMs;
   }
 
-  /** When the node first reported this mode, from this time on; Infinity: never. */
+  /**
+   * Returns the time at which the node began to report this mode, considering only reports that were still current at
+   * `from` or came later. The result lies before `from` if the node was already in that mode, and is Infinity if there
+   * is no such report.
+   */
   reportedAt(node: string, mode: SyncMode, from: number): number {
-    const changes = this.#modes.get(node) ?? [];
-    return (
-      changes.find((one, i) => one.mode === mode && (changes[i + 1]?.at ?? Infinity) > from)?.at ?? Infinity
+    const changes = this.#modeChangesByNode.get(node) ?? [];
+    const matchingChange = changes.find((change, i) => {
+      const replacedAt = changes[i + 1]?.changedAt ?? Infinity;
+      return change.mode === mode && replacedAt > from;
+    });
+    return matchingChange?.changedAt ?? Infinity;
+  }
+
+  /** Splits an interval at every moment at which a fault or a forced lung changes the expected connectivity. */
+  periods(from: number, to: number): readonly Period[] {
+    const windows = this.#listWindows();
+    const faultTimes = windows.flatMap((window) => [
+      window.begunAt,
+      window.completeAt,
+      window.liftingAt,
+      window.liftedAt,
+      window.goneAt,
+    ]);
+    const forceTimes = this.#forceEvents.map(({ time }) => time);
+
+    const boundaries = new Set([from, ...faultTimes, ...forceTimes]);
+    const startTimes = [...boundaries].filter((time) => time >= from && time < to).sort((a, b) => a - b);
+    return startTimes.map((start, i) => {
+      const end = startTimes[i + 1] ?? to;
+      const midpoint = (start + end) / 2;
+      return { from: start, to: end, ...this.at(midpoint, windows) };
+    });
+  }
+
+  /**
+   * Computes the expected connectivity at one moment.
+   *
+   * @param allWindows All faults of the run so far. `listPeriods` passes them in, so that they are listed only once.
+   */
+  at(time: number, allWindows = this.#listWindows()): Situation {
+    const activeWindows = allWindows.filter(({ begunAt, goneAt }) => begunAt <= time && goneAt >= time);
+    const isUnpredictable = isAnythingUnproven(activeWindows, time);
+
+    const canReach = (from: string, to: string, lung: Lung): boolean =>
+      isReachable(activeWindows, from, to, lung, time) === true;
+    const isLinked = (a: string, b: string): boolean =>
+      this.#listAllowedLungs(a, time).some(
+        (lung) => this.#listAllowedLungs(b, time).includes(lung) && canReach(a, b, lung),
+      );
+
+    // Only nodes that no fault excuses are required to receive and relay writes.
+    const healthyNodes = this.#nodes.filter(
+      (node) => !isUnpredictable && excuses(activeWindows, node, 'writes').length === 0,
+    );
+    const readersByNode = new Map(
+      healthyNodes.map((node) => [node, listConnectedNodes(node, healthyNodes, isLinked)]),
+    );
+
+    const fullyActiveWindows = activeWindows.filter(
+      ({ completeAt, liftingAt }) => completeAt <= time && liftingAt > time,
+    );
+    const isLungCut = (a: string, b: string, lung: Lung): boolean =>
+      fullyActiveWindows.some((window) => cutsLink(window, a, b, lung));
+    const areBothLungsCut = (a: string, b: string): boolean => LUNGS.every((lung) => isLungCut(a, b, lung));
+
+    return {
+      modeOf: (node) => (isUnpredictable ? null : this.#predictMode(node, time, activeWindows, allWindows)),
+      isLinked,
+      readersOf: (node) => readersByNode.get(node) ?? [],
+      isCut: (a, b) => LUNGS.some((lung) => isLungCut(a, b, lung)),
+      isIsolated: (node) => this.#nodes.every((other) => other === node || areBothLungsCut(node, other)),
+      isReachable: canReach,
+    };
+  }
+
+  /** Returns the mode that the node should report at this time, or null if the mode cannot be predicted. */
+  #predictMode(
+    node: string,
+    time: number,
+    activeWindows: readonly FaultWindow[],
+    allWindows: readonly FaultWindow[],
+  ): SyncMode | null {
+    if (isBlurred(activeWindows, node, time, time)) return null;
+
+    // A node that has lost its store lacks the member list, and so cannot know that a member was revoked. Partitions
+    // do not apply to a revoked member, so the node may be in contact with that member on either lung.
+    const hasRevocation = allWindows.some(
+      ({ spec, begunAt }) => spec.kind === 'revocation' && begunAt <= time,
+    );
+    const mayReachRevokedMember = isFetching(allWindows, node, time) && hasRevocation;
+
+    const otherNodes = this.#nodes.filter((other) => other !== node);
+    for (const lung of this.#listAllowedLungs(node, time)) {
+      // For each other node, the result is true (reachable), false (unreachable) or null (unknown).
+      const results = otherNodes.map((other) => {
+        const hasRoute = isReachable(activeWindows, node, other, lung, time);
+        const mayBeRejected = hasRoute === true && mayBeStrangers(allWindows, node, other, time);
+        return mayBeRejected ? null : hasRoute;
+      });
+      if (results.includes(true)) return lung === 'p2p' ? 'P2P' : 'HTTP';
+      if (results.includes(null) || mayReachRevokedMember) return null;
+    }
+    return 'NONE';
+  }
+
+  /** Lists the lungs that the node may use at this time, which are both unless an operator has forced one. */
+  #listAllowedLungs(node: string, time: number): readonly Lung[] {
+    const latestForce = this.#forceEvents.findLast((event) => event.node === node && event.time <= time);
+    const forcedMode = latestForce?.value ?? null;
+    return LUNGS.filter((lung) => forcedMode === null || forcedMode.toLowerCase() === lung);
+  }
+
+  #recordModeChange(statusEvent: InferOp<typeof OBSERVED.status>): void {
+    const { node, time } = statusEvent;
+    const { mode } = statusEvent.value;
+    const changes = this.#modeChangesByNode.get(node) ?? [];
+    const previousChange = changes.at(-1);
+    if (previousChange?.mode === mode) return;
+
+    changes.push({ changedAt: time, mode, flapCount: countFlaps(previousChange, time) });
+    this.#modeChangesByNode.set(node, changes);
+  }
+
+  /** Lists all faults so far, with each fault `p2p-port-taken` replaced by its two effects. */
+  #listWindows(): readonly FaultWindow[] {
+    return this.faults.all.flatMap((window) =>
+      window.spec.kind === 'p2p-port-taken' ? this.#splitPortTakenFault(window) : [window],
     );
   }
 
-  periods(from: number, to: number): readonly Period[] {
-    const windows = this.#windows();
-    const changes = [
-      ...windows.flatMap((one) => [one.begunAt, one.completeAt, one.liftingAt, one.liftedAt, one.goneAt]),
-      ...this.#forces.map(({ time }) => time),
-    ];
-    const starts = [...new Set([from, ...changes])]
-      .filter((at) => at >= from && at < to)
-      .sort((a, b) => a - b);
-    return starts.map((start, i) => {
-      const end = starts[i + 1] ?? to;
-      return { from: start, to: end, ...this.at((start + end) / 2, windows) };
-    });
-  }
+  /** This fault restarts nodes while their P2P port is in use, so it counts as a restart and as a cut of P2P. */
+  #splitPortTakenFault(window: FaultWindow): readonly FaultWindow[] {
+    const { nodes: affectedNodes, completeAt } = window;
+    const restart = { ...window, liftingAt: completeAt, liftedAt: completeAt, goneAt: completeAt };
 
-  at(time: number, all = this.#windows()): Situation {
-    const windows = all.filter(({ begunAt, goneAt }) => begunAt <= time && goneAt >= time);
-    const isUnknown = isAnythingUnproven(windows, time);
-    const hasRevocation = all.some(({ spec, begunAt }) => spec.kind === 'revocation' && begunAt <= time);
-    const lungsOf = (node: string): readonly Lung[] => {
-      const forced =
-        this.#forces.findLast((force) => force.node === node && force.time <= time)?.value ?? null;
-      return LUNGS.filter((lung) => forced === null || forced.toLowerCase() === lung);
+    // `splitNodes` isolates every node that is in none of the given groups.
+    const unaffectedNodes = this.#nodes.filter((node) => !affectedNodes.includes(node));
+    const dropRules = splitNodes(this.#nodes, [unaffectedNodes]);
+    const p2pCut = {
+      ...window,
+      nodes: [],
+      spec: { kind: 'partition', grudges: dropRules, ports: ['p2p'], how: 'reset' },
     };
-    const modeOf = (node: string): SyncMode | null => {
-      if (isUnknown || isBlurred(windows, node, time, time)) return null;
-      // A node without the member list cannot know that a member is revoked, and no cut separates it from that member.
-      const mayHearRevoked = isFetching(all, node, time) && hasRevocation;
-      const others = this.#nodes.filter((other) => other !== node);
-      for (const lung of lungsOf(node)) {
-        const answers = others.map((other) => {
-          const hasRoute = isReachable(windows, node, other, lung, time);
-          return hasRoute === true && mayBeStrangers(all, node, other, time) ? null : hasRoute;
-        });
-        if (answers.includes(true)) return lung === 'p2p' ? 'P2P' : 'HTTP';
-        if (answers.includes(null) || mayHearRevoked) return null;
-      }
-      return 'NONE';
-    };
-    const healthy = this.#nodes.filter((node) => !isUnknown && excuses(windows, node, 'writes').length === 0);
-    const isLinked = (a: string, b: string): boolean =>
-      lungsOf(a).some((lung) => lungsOf(b).includes(lung) && isReachable(windows, a, b, lung, time) === true);
-    const readers = new Map(healthy.map((node) => [node, connectedTo(node, healthy, isLinked)]));
-    const whole = windows.filter(({ completeAt, liftingAt }) => completeAt <= time && liftingAt > time);
-    const isCut = (a: string, b: string, lung: Lung): boolean =>
-      whole.some((one) => cutsLink(one, a, b, lung));
-    return {
-      modeOf,
-      isLinked,
-      readersOf: (node) => readers.get(node) ?? [],
-      isCut: (a, b) => LUNGS.some((lung) => isCut(a, b, lung)),
-      isIsolated: (node) =>
-        this.#nodes.every((other) => other === node || LUNGS.every((lung) => isCut(node, other, lung))),
-      isReachable: (a, b, lung) => isReachable(windows, a, b, lung, time) === true,
-    };
-  }
 
-  #noteMode({ node, time: at, value: { mode } }: InferOp<typeof OBSERVED.status>): void {
-    const changes = this.#modes.get(node) ?? [];
-    const last = changes.at(-1) ?? { at, mode: null, flaps: 0 };
-    if (last.mode === mode) return;
-    const flaps = last.mode !== 'P2P' ? last.flaps : at - last.at < FLAP_MS ? last.flaps + 1 : 0;
-    changes.push({ at, mode, flaps });
-    this.#modes.set(node, changes);
-  }
-
-  /** A taken P2P port counts as a restart, and as a cut of P2P. */
-  #windows(): readonly FaultWindow[] {
-    return this.faults.all.flatMap((window): readonly FaultWindow[] => {
-      if (window.spec.kind !== 'p2p-port-taken') return [window];
-      const { nodes, completeAt } = window;
-      const grudges = splitNodes(this.#nodes, [this.#nodes.filter((node) => !nodes.includes(node))]);
-      return [
-        { ...window, liftingAt: completeAt, liftedAt: completeAt, goneAt: completeAt },
-        { ...window, nodes: [], spec: { kind: 'partition', grudges, ports: ['p2p'], how: 'reset' } },
-      ];
-    });
+    return [restart, p2pCut];
   }
 }
 
-function connectedTo(
+/** Returns the number of consecutive flaps of a node that leaves its previous mode at `time`. */
+function countFlaps(previousChange: ModeChange | undefined, time: number): number {
+  if (previousChange === undefined) return 0;
+  if (previousChange.mode !== 'P2P') return previousChange.flapCount;
+
+  const isFlap = time - previousChange.changedAt < FLAP_WINDOW_MS;
+  return isFlap ? previousChange.flapCount + 1 : 0;
+}
+
+/** Lists the other nodes that `start` reaches over any chain of links, using a breadth-first search. */
+function listConnectedNodes(
   start: string,
   nodes: readonly string[],
   isLinked: (a: string, b: string) => boolean,
 ): readonly string[] {
-  const found = new Set([start]);
-  for (const node of found)
-    for (const other of nodes) if (!found.has(other) && isLinked(node, other)) found.add(other);
-  return [...found].slice(1);
+  const reachedNodes = new Set([start]);
+  // Iterating over a Set also visits the elements that are added during the iteration.
+  for (const node of reachedNodes) {
+    for (const other of nodes) {
+      if (!reachedNodes.has(other) && isLinked(node, other)) reachedNodes.add(other);
+    }
+  }
+  return [...reachedNodes].filter((node) => node !== start);
 }

@@ -1,7 +1,12 @@
 /**
- * The line that the gate prints for a finished scenario. It states two assertions with their times: `sync_mode` leaves
- * P2P when a fault takes P2P away and then returns, and the Merkle roots converge. Every time is the distance between
- * two operations of the history. If a scenario has several samples of a time, the line shows the slowest.
+ * Builds the summary line that the gate prints for a finished scenario. The line reports two things, with their times:
+ *
+ * - Each node's `sync_mode` (the transport that carries its data) leaves P2P when a fault takes P2P away, and returns
+ *   to P2P afterwards. Leaving P2P is called a flip.
+ * - The nodes' Merkle roots become equal, which means that the nodes have the same data.
+ *
+ * Every time is the distance between two entries of the run's history. If a scenario has several samples of one time,
+ * the line shows the slowest.
  */
 import { LAB_EVENTS } from 'aethel-chaos/plugin';
 import type { Op, ScenarioSummarizer, ScenarioSummary } from 'aethel-chaos/plugin';
@@ -11,16 +16,21 @@ import { Reachability } from './reachability.ts';
 import type { Period } from './reachability.ts';
 import { isBlurred } from './windows.ts';
 
-/** A time in which faults leave a node without P2P. All times are on the history's clock. */
+/** An interval in which faults leave a node without P2P. All times are on the history's clock. */
 interface ExpectedFlip {
   readonly node: string;
+  /** The mode to which the node should change. */
   readonly mode: SyncMode;
-  /** When the fault began to take effect. */
+  /** The time at which the fault began to take effect. */
   readonly causedAt: number;
-  /** From when, and until when, the node certainly had to be in this mode or on its way there. */
+  /** The start of the interval in which the node certainly had to be in this mode, or be changing to it. */
   readonly from: number;
+  /** The end of that interval. */
   to: number;
 }
+
+/** Shorter times are shown in milliseconds, and longer times in seconds. */
+const SECONDS_THRESHOLD_MS = 100;
 
 export class LatticeSummarizer implements ScenarioSummarizer {
   readonly #nodes: readonly string[];
@@ -34,104 +44,143 @@ export class LatticeSummarizer implements ScenarioSummarizer {
     this.#reachability = new Reachability(nodes);
   }
 
+  /** Takes the next entry of the history. */
   add(op: Op): void {
     this.#reachability.add(op);
     this.#lastOperationAt = Math.max(this.#lastOperationAt, op.time);
+
     const mark = LAB_EVENTS.mark.is(op) ? op.value : null;
     if (mark === 'healed') this.#healTimes.push(op.time);
     if (mark === 'converged' || OBSERVED.rootsMet.is(op)) this.#equalRootsTimes.push(op.time);
   }
 
+  /** Summarizes the scenario that ran between these two times. */
   summarize(from: number, to: number): ScenarioSummary {
     const periods = this.#reachability.periods(from, Math.min(to, this.#lastOperationAt));
-    const modes = this.#summarizeModes(this.#nodes.flatMap((node) => findExpectedFlips(node, periods)));
-    const roots = this.#summarizeRoots(from);
-    return { text: `${modes.text}; ${roots.text}`, isAsExpected: modes.isAsExpected && roots.isAsExpected };
+    const expectedFlips = this.#nodes.flatMap((node) => findExpectedFlips(node, periods));
+
+    const modeSummary = this.#summarizeModes(expectedFlips);
+    const rootSummary = this.#summarizeRoots(from);
+    return {
+      text: `${modeSummary.text}; ${rootSummary.text}`,
+      isAsExpected: modeSummary.isAsExpected && rootSummary.isAsExpected,
+    };
   }
 
-  #summarizeModes(flips: readonly ExpectedFlip[]): ScenarioSummary {
-    if (flips.length === 0) return { text: 'sync_mode not expected to flip', isAsExpected: true };
+  #summarizeModes(expectedFlips: readonly ExpectedFlip[]): ScenarioSummary {
+    if (expectedFlips.length === 0) return { text: 'sync_mode not expected to flip', isAsExpected: true };
 
-    const missed = flips.find((flip) => this.#isMissed(flip));
-    if (missed !== undefined)
-      return { text: `sync_mode of ${missed.node} did not become ${missed.mode}`, isAsExpected: false };
+    const missedFlip = expectedFlips.find((flip) => this.#isMissed(flip));
+    if (missedFlip !== undefined)
+      return {
+        text: `sync_mode of ${missedFlip.node} did not become ${missedFlip.mode}`,
+        isAsExpected: false,
+      };
 
-    const observed = flips.filter(
-      (flip) => this.#getReportedAt(flip) >= flip.causedAt && this.#getReportedAt(flip) <= flip.to,
-    );
-    if (observed.length === 0) return { text: 'no flip of sync_mode measured', isAsExpected: true };
+    const observedFlips = expectedFlips.filter((flip) => this.#isObserved(flip));
+    if (observedFlips.length === 0) return { text: 'no flip of sync_mode measured', isAsExpected: true };
 
-    const departures = Array.from(
-      Map.groupBy(observed, ({ mode }) => mode),
-      ([mode, samples]) => {
-        const timesMs = samples.map((flip) => this.#getReportedAt(flip) - flip.causedAt);
-        const remark = samples.some((flip) => this.#includesRestart(flip)) ? ' (with a restart)' : '';
-        return `P2P → ${mode} in ${formatSlowest(timesMs)}${remark}`;
-      },
-    );
-    const { text, isAsExpected } = this.#summarizeReturns(observed);
-    return { text: `sync_mode ${departures.join(', ')}, ${text}`, isAsExpected };
+    const flipsByMode = Map.groupBy(observedFlips, ({ mode }) => mode);
+    const flipTexts = [...flipsByMode].map(([mode, flips]) => this.#describeFlips(mode, flips));
+    const { text, isAsExpected } = this.#summarizeReturnsToP2p(observedFlips);
+    return { text: `sync_mode ${flipTexts.join(', ')}, ${text}`, isAsExpected };
   }
 
-  /** A return counts from the last heal before it. A node that returns while other faults last gives no sample. */
-  #summarizeReturns(flips: readonly ExpectedFlip[]): ScenarioSummary {
-    const timesMs: number[] = [];
+  /** Describes how long the slowest of these flips to one mode took. */
+  #describeFlips(mode: SyncMode, flips: readonly ExpectedFlip[]): string {
+    const durationsMs = flips.map((flip) => this.#getReportedAt(flip) - flip.causedAt);
+    const remark = flips.some((flip) => this.#includesRestart(flip)) ? ' (with a restart)' : '';
+    return `P2P → ${mode} in ${formatSlowest(durationsMs)}${remark}`;
+  }
+
+  /**
+   * Describes how long the nodes took to return to P2P, counted from the last time that all faults were healed. A node
+   * that returns while other faults are still active contributes no measurement.
+   */
+  #summarizeReturnsToP2p(flips: readonly ExpectedFlip[]): ScenarioSummary {
+    const durationsMs: number[] = [];
     for (const flip of flips) {
-      const leftAt = this.#getReportedAt(flip);
-      const backAt = this.#reachability.reportedAt(flip.node, 'P2P', leftAt);
-      if (backAt === Infinity) return { text: `${flip.node} not back`, isAsExpected: false };
-      const healedAt = this.#healTimes.findLast((at) => at >= leftAt && at <= backAt);
-      if (healedAt !== undefined) timesMs.push(backAt - healedAt);
+      const leftP2pAt = this.#getReportedAt(flip);
+      const returnedAt = this.#reachability.reportedAt(flip.node, 'P2P', leftP2pAt);
+      if (returnedAt === Infinity) return { text: `${flip.node} not back`, isAsExpected: false };
+
+      const healedAt = this.#healTimes.findLast((time) => time >= leftP2pAt && time <= returnedAt);
+      if (healedAt !== undefined) durationsMs.push(returnedAt - healedAt);
     }
-    const text = timesMs.length === 0 ? 'back (time not measured)' : `back in ${formatSlowest(timesMs)}`;
+
+    const text =
+      durationsMs.length === 0 ? 'back (time not measured)' : `back in ${formatSlowest(durationsMs)}`;
     return { text, isAsExpected: true };
   }
 
-  /** The lab compares the roots only after its checks of the recovery, so the roots may have been equal earlier. */
+  /**
+   * Describes how long after the last heal the roots were equal. This is an upper bound, because the gate compares the
+   * roots only after its other checks of the recovery.
+   */
   #summarizeRoots(from: number): ScenarioSummary {
-    const healedAt = this.#healTimes.findLast((at) => at >= from) ?? Infinity;
-    const equalAt = this.#equalRootsTimes.find((at) => at >= healedAt);
+    const healedAt = this.#healTimes.findLast((time) => time >= from) ?? Infinity;
+    const equalAt = this.#equalRootsTimes.find((time) => time >= healedAt);
     if (equalAt === undefined) return { text: 'equal Merkle roots not seen', isAsExpected: false };
+
     return { text: `Merkle roots equal after ${formatSlowest([equalAt - healedAt])}`, isAsExpected: true };
   }
 
-  /** A node need not react to a fault that ends before the node's time limit. */
+  /** Returns whether the node failed to flip. A node need not react to a fault that is shorter than its time limit. */
   #isMissed(flip: ExpectedFlip): boolean {
     const limitMs = this.#reachability.modeLimitMs(flip.node, flip.mode, flip.from);
-    return this.#getReportedAt(flip) > flip.to && flip.to - flip.from > limitMs;
+    const hadEnoughTime = flip.to - flip.from > limitMs;
+    return hadEnoughTime && this.#getReportedAt(flip) > flip.to;
   }
 
-  /** The time of such a flip is mostly that of the restart, and must not be mistaken for a slow failover. */
+  /** Returns whether the node changed to the expected mode while the fault lasted. */
+  #isObserved(flip: ExpectedFlip): boolean {
+    const reportedAt = this.#getReportedAt(flip);
+    return reportedAt >= flip.causedAt && reportedAt <= flip.to;
+  }
+
+  /**
+   * Returns whether the node restarted during the flip. The restart then takes most of the measured time, which must
+   * not be mistaken for a slow failover.
+   */
   #includesRestart(flip: ExpectedFlip): boolean {
-    const faults = this.#reachability.faults.all.filter(({ effect }) => effect === 'restarted');
-    return isBlurred(faults, flip.node, flip.causedAt, this.#getReportedAt(flip));
+    const restarts = this.#reachability.faults.all.filter(({ effect }) => effect === 'restarted');
+    return isBlurred(restarts, flip.node, flip.causedAt, this.#getReportedAt(flip));
   }
 
+  /** Returns the time at which the node began to report the expected mode, or Infinity if it never did. */
   #getReportedAt({ node, mode, causedAt }: ExpectedFlip): number {
     return this.#reachability.reportedAt(node, mode, causedAt);
   }
 }
 
-/** Finds each change of the node's expected mode from P2P to another mode. During a change, no mode is expected. */
+/**
+ * Finds each change of the node's expected mode from P2P to another mode. While a fault is being injected or healed,
+ * the expected mode is unknown (null), and such periods are skipped.
+ */
 function findExpectedFlips(node: string, periods: readonly Period[]): readonly ExpectedFlip[] {
   const flips: ExpectedFlip[] = [];
+  // This is null from a flip until P2P is expected again.
   let p2pExpectedUntil: number | null = periods[0]?.from ?? null;
+
   for (const period of periods) {
     const mode = period.modeOf(node);
     const lastFlip = flips.at(-1);
+    const continuesLastFlip = lastFlip?.mode === mode && lastFlip.to === period.from;
+
     if (mode === 'P2P') {
       p2pExpectedUntil = period.to;
     } else if (mode !== null && p2pExpectedUntil !== null) {
       flips.push({ node, mode, causedAt: p2pExpectedUntil, from: period.from, to: period.to });
       p2pExpectedUntil = null;
-    } else if (lastFlip?.mode === mode && lastFlip.to === period.from) {
+    } else if (continuesLastFlip) {
       lastFlip.to = period.to;
     }
   }
   return flips;
 }
 
-function formatSlowest(timesMs: readonly number[]): string {
-  const slowestMs = Math.max(...timesMs);
-  return slowestMs < 100 ? `${Math.round(slowestMs)} ms` : `${(slowestMs / 1000).toFixed(1)} s`;
+function formatSlowest(durationsMs: readonly number[]): string {
+  const slowestMs = Math.max(...durationsMs);
+  if (slowestMs < SECONDS_THRESHOLD_MS) return `${Math.round(slowestMs)} ms`;
+  return `${(slowestMs / 1000).toFixed(1)} s`;
 }

@@ -1,4 +1,7 @@
-/** What the lattice adds to the scenario format: its nodes, its workloads, its faults and its settings. */
+/**
+ * Describes to the chaos lab what a scenario for our key-value cluster (the "lattice") may contain: the names of the
+ * nodes, the workloads, the faults and the settings. The lab validates scenario files against this description.
+ */
 import type { TargetSchema, TargetWorkload } from 'aethel-chaos/plugin';
 import { actionsWorkload, problemOfActions } from './actions.ts';
 import { auditWorkload } from './audit/workload.ts';
@@ -11,7 +14,9 @@ import { storeWorkload } from './store/workload.ts';
 import { swarmWorkload } from './swarm.ts';
 import { Settings } from './settings.ts';
 
-const NODES = 5;
+const DEFAULT_NODE_COUNT = 5;
+
+/** These events only monitor the nodes and the machine. They are not requests of a workload. */
 const MONITORING_EVENTS = [
   OBSERVED.status,
   OBSERVED.unreachable,
@@ -21,8 +26,8 @@ const MONITORING_EVENTS = [
 ];
 
 export const LATTICE_SCHEMA: TargetSchema = {
-  createLayout: (count) => {
-    const nodes = Array.from({ length: count ?? NODES }, (_, i) => `node${i + 1}`);
+  createLayout: (nodeCount) => {
+    const nodes = Array.from({ length: nodeCount ?? DEFAULT_NODE_COUNT }, (_, i) => `node${i + 1}`);
     return { nodes, servers: nodes, services: new Map(), ports: ['p2p', 'http'] };
   },
   faults: LATTICE_FAULTS,
@@ -32,15 +37,20 @@ export const LATTICE_SCHEMA: TargetSchema = {
   findProblem: problemOfActions,
 };
 
-/** @param ledger another program than this checkout's ledger */
-export function workloadsOf(ledger?: string): readonly TargetWorkload[] {
+/**
+ * Returns all workloads of the gate.
+ *
+ * @param ledgerProgram The path of a program to run instead of the ledger (our sample payment application) of this
+ *   checkout.
+ */
+export function workloadsOf(ledgerProgram?: string): readonly TargetWorkload[] {
   return [
     storeWorkload,
     requestsWorkload,
     lungsWorkload,
     auditWorkload,
     actionsWorkload,
-    ledgerWorkload(ledger),
+    ledgerWorkload(ledgerProgram),
     swarmWorkload,
   ];
 }

@@ -1,39 +1,62 @@
-/** The fields that a scenario of the lattice may have besides its steps. */
+/**
+ * Defines the settings that a scenario file for our key-value cluster may have besides its steps. The field names are
+ * keys of those YAML files.
+ */
 import { z } from 'zod';
 import { durationSchema } from 'aethel-chaos/plugin';
 
-const everyMs = z.number().min(10).max(86_400_000);
-const pace = z.strictObject({ writeEveryMs: everyMs, readEveryMs: everyMs }).readonly();
+const ONE_DAY_MS = 86_400_000;
+const IntervalMs = z.number().min(10).max(ONE_DAY_MS);
+const ReadWriteIntervals = z.strictObject({ writeEveryMs: IntervalMs, readEveryMs: IntervalMs }).readonly();
 
-/** The clients' pace. By default five nodes get about 20 writes a second: a third of what two slow cores carry. */
+/**
+ * How often the test clients send requests. With the defaults, five nodes get about 20 writes a second in total, which
+ * is a third of what two slow cores can handle.
+ */
 const Pace = z.strictObject({
-  /** on every node; the time between two reads of a key is the error of short visibility times */
-  facts: pace.default({ writeEveryMs: 600, readEveryMs: 40 }),
-  /** between the starts of two scripts, in the whole cluster */
-  scriptEveryMs: everyMs.default(800),
-  /** between two generated operations, in the whole cluster */
-  operationEveryMs: everyMs.default(80),
-  /** the ledger's payers wait this many times as long as usual */
+  /**
+   * How often each node gets a write of a new key (a "fact"), and how often the other nodes are polled for that key.
+   * The read interval is therefore the measurement error of short replication times.
+   */
+  facts: ReadWriteIntervals.default({ writeEveryMs: 600, readEveryMs: 40 }),
+  /** The time between the starts of two scripted request sequences (./store/scripts.ts), in the whole cluster. */
+  scriptEveryMs: IntervalMs.default(800),
+  /** The time between two randomly generated operations, in the whole cluster. */
+  operationEveryMs: IntervalMs.default(80),
+  /** The factor by which the clients of the ledger, our sample payment application, wait longer than usual. */
   payersSlowdown: z.number().min(1).max(5).default(1),
-  /** batches of new keys on every node, which make the state large; absent: none */
+  /** If this is set, every node periodically gets a batch of `size` new keys, which makes the state large. */
   bulk: z
-    .strictObject({ everyMs, size: z.int().min(1).max(1_000) })
+    .strictObject({ everyMs: IntervalMs, size: z.int().min(1).max(1_000) })
     .readonly()
     .optional(),
 });
 export type Pace = z.infer<typeof Pace>;
 
 export const Settings = z.strictObject({
-  /** `bank`: an operator, tokens with roles, TLS and closed reads (cluster/bank.ts) */
+  /**
+   * `bank` selects the hardened set-up (./cluster/bank.ts). An operator admits the members, the API uses TLS, and every
+   * read and write needs a token with the right role.
+   */
   setup: z.enum(['default', 'bank']).default('default'),
+  /** `prefault` parses its default like any input, so that the defaults of the inner fields apply. */
   clients: Pace.prefault({}),
-  /** Polling every 40 ms cost the lab and five nodes 0.7 of a slow core. Slower polls only lengthen measured times. */
+  /**
+   * The interval at which each node's status is polled. With five nodes, an interval of 40 ms cost 0.7 of a slow core.
+   * A longer interval only makes the measured times longer.
+   */
   'status-every': durationSchema.refine((ms) => ms >= 10, 'must be at least 10ms').default(200),
-  /** `small`: the nodes draw their page sizes, queue lengths and long timers from the seed of the run */
+  /** With `small`, the nodes derive small page sizes, queue lengths and timer durations from the run's seed. */
   limits: z.enum(['default', 'small']).default('default'),
-  /** Multiplies the checkers' time limits, for a scenario that leaves the machine no idle time. The report says so. */
+  /**
+   * Multiplies the checkers' time limits, for a scenario that leaves the machine no idle time. The report mentions the
+   * factor.
+   */
   'time-limit-factor': z.int().min(1).max(5).default(1),
 });
 
-/** The claim of a checker that needs something that only some scenarios do. */
+/**
+ * The schema of a scenario's claim that turns on an optional checker. A checker is optional if it needs something that
+ * only some scenarios do.
+ */
 export const Claim = z.literal(true, 'must be true; only `except` switches a checker off').optional();

@@ -1,6 +1,12 @@
 /**
- * Steps of every run. Each waits for one condition with a hard limit on the unstarved clock. Limits are generous, so
- * that a timeout means a broken node; budgets judge how fast it was.
+ * The phases that every chaos run goes through, such as waiting for a steady state and reading the final state. The
+ * gate's workloads call them.
+ *
+ * Each wait has a hard time limit, which does not count CPU starvation (see ./unstarved-clock.ts). The limits are
+ * generous, so a timeout means that a node is broken. Checkers evaluate separately whether the nodes were fast enough.
+ *
+ * A root is the Merkle root of a node's data, so nodes with equal roots have the same data. A fact is an acknowledged
+ * write of a key that is never overwritten.
  */
 import { LAB_EVENTS, LimitExceededError, NotSteadyError } from 'aethel-chaos/plugin';
 import { isLinkedWithAll } from './cluster/linked.ts';
@@ -11,143 +17,205 @@ import type { Fact } from './store/unique-facts.ts';
 import { OBSERVED } from './observations.ts';
 import type { Member } from './member.ts';
 import type { Context } from './context.ts';
+import type { Observation } from './observer.ts';
 
-const STEADY_LIMIT_MS = 60_000;
-const CARRY_LIMIT_MS = 30_000;
-const EQUAL_LIMIT_MS = 30_000;
-/** for writes that are still under way when a scenario ends early */
-const SETTLE_LIMIT_MS = 15_000;
-/** acknowledged writes per node that show that clients write steadily */
-const RHYTHM_WRITES = 2;
-const LOOK_EVERY_MS = 5;
+const STEADY_STATE_LIMIT_MS = 60_000;
+/** The limit for getting a write acknowledged, and for replicating it. */
+const WRITE_LIMIT_MS = 30_000;
+const CONVERGENCE_LIMIT_MS = 30_000;
+/** The limit for the writes that are still being replicated when a scenario ends early. */
+const EARLY_END_LIMIT_MS = 15_000;
+
+/** This many new acknowledged writes on each node show that the clients are writing steadily. */
+const STEADY_WRITE_COUNT = 2;
+
+const CONDITION_CHECK_INTERVAL_MS = 5;
+const WRITE_RETRY_INTERVAL_MS = 50;
+const FINAL_READ_RETRY_INTERVAL_MS = 250;
 
 /**
- * After a timeout, every node is read all the same: with all faults lifted, a write that is missing now is lost. Nodes
- * that do not answer are skipped.
+ * Reads the final state of every running node after a scenario has ended early. The nodes are read even if they do not
+ * converge in time, because all faults are healed by now, so a write that is still missing is lost. Nodes that do not
+ * respond are skipped.
  */
 export async function readLast(context: Context): Promise<void> {
   context.progress('last reads');
-  await untilConverged(context, SETTLE_LIMIT_MS).catch((error: unknown) => {
-    if (!(error instanceof LimitExceededError || error instanceof NotSteadyError)) throw error;
+  await waitForConvergence(context, EARLY_END_LIMIT_MS).catch((error: unknown) => {
+    const isTimeout = error instanceof LimitExceededError || error instanceof NotSteadyError;
+    if (!isTimeout) throw error;
   });
-  for (const member of context.members) if (member.node.state === 'running') await readFinal(context, member);
+
+  for (const member of context.members) {
+    if (member.node.state === 'running') await readFinal(context, member);
+  }
 }
 
-/** Waits until `claim` holds for the observer's latest data. @returns when, on the history's clock */
+/**
+ * Waits until a condition is true. The condition is checked very often, so it should only look at data in memory, such
+ * as the nodes' latest statuses.
+ *
+ * @param description Names what is awaited, for the error message.
+ * @returns The time at which the condition was true, on the clock of the run's history.
+ * @throws LimitExceededError on a timeout, or NotSteadyError if an overloaded machine caused the timeout.
+ */
 export async function until(
   context: Context,
-  what: string,
+  description: string,
   limitMs: number,
-  claim: () => boolean,
+  isConditionMet: () => boolean,
 ): Promise<number> {
-  await awaited(context, what, { everyMs: LOOK_EVERY_MS, budgetMs: limitMs }, async () => claim() || null);
+  const timing = { everyMs: CONDITION_CHECK_INTERVAL_MS, budgetMs: limitMs };
+  await pollOrThrow(context, description, timing, async () => (isConditionMet() ? true : null));
   return context.history.now();
 }
 
-/** As `poll`. @throws LimitExceededError, or NotSteadyError if the machine is to blame */
-async function awaited<T>(
-  context: Context,
-  what: string,
-  patience: { readonly everyMs: number; readonly budgetMs: number },
-  ask: () => Promise<T | null>,
-): Promise<T> {
-  const { clock, history, signal } = context;
-  const from = history.now();
-  const answer = await poll(ask, { ...patience, signal, time: clock.stopwatch(context) });
-  if (answer !== null) return answer;
-  if (clock.isTooStarved(from, history.now()))
-    throw new NotSteadyError(`${TOO_STARVED}: the lab gave up waiting for ${what}`);
-  throw new LimitExceededError(what, patience.budgetMs, seen(context));
-}
-
-/** Waits until all nodes report P2P, have P2P links to all others, and have equal roots. */
+/** Waits until all nodes use P2P, have P2P links to all other nodes, and have equal roots. */
 export async function reachSteadyState(context: Context): Promise<void> {
-  const { members, observer } = context;
   context.progress('steady state');
-  await until(context, 'P2P between all nodes', STEADY_LIMIT_MS, () => {
-    const latest = members.map(({ node }) => observer.latest(node.name));
-    const roots = new Set(latest.map((observation) => observation?.status.merkle_root));
-    return (
-      roots.size === 1 &&
-      latest.every((seen) => seen?.status.sync_mode === 'P2P' && isLinkedWithAll(seen.status, members.length))
-    );
+  await until(context, 'P2P between all nodes', STEADY_STATE_LIMIT_MS, () => {
+    const observations = listLatestObservations(context);
+    const nodeCount = context.members.length;
+    const isFullyLinked = (observation: Observation | null): boolean =>
+      observation?.status.sync_mode === 'P2P' && isLinkedWithAll(observation.status, nodeCount);
+
+    return haveEqualRoots(observations) && observations.every(isFullyLinked);
   });
 }
 
-/** Waits until each of these nodes has acknowledged a few more writes and every running node shows them. */
+/** Waits until each of these nodes has acknowledged a few more writes, and every running node has those writes. */
 export async function keepWriting(context: Context, writers: readonly Member[]): Promise<void> {
   const { facts } = context;
-  const goals = writers.map(({ node }) => ({ name: node.name, from: facts.factsOf(node.name).length }));
-  await until(context, 'new acknowledged writes', CARRY_LIMIT_MS, () =>
-    goals.every(({ name, from }) => facts.factsOf(name).length >= from + RHYTHM_WRITES),
+  const goals = writers.map(({ node }) => {
+    const initialCount = facts.factsOf(node.name).length;
+    return { nodeName: node.name, initialCount, targetCount: initialCount + STEADY_WRITE_COUNT };
+  });
+  await until(context, 'new acknowledged writes', WRITE_LIMIT_MS, () =>
+    goals.every(({ nodeName, targetCount }) => facts.factsOf(nodeName).length >= targetCount),
   );
-  const written = goals.flatMap(({ name, from }) => facts.factsOf(name).slice(from, from + RHYTHM_WRITES));
-  await until(context, 'every write on every node', CARRY_LIMIT_MS, () => facts.areSeen(written));
+
+  const newFacts = goals.flatMap(({ nodeName, initialCount, targetCount }) =>
+    facts.factsOf(nodeName).slice(initialCount, targetCount),
+  );
+  await until(context, 'every write on every node', WRITE_LIMIT_MS, () => facts.areSeen(newFacts));
 }
 
-/** Writes once to each of these nodes, all at the same time. */
+/** Writes one new fact to each of these nodes concurrently, and retries until each node has acknowledged one. */
 export function writeFresh(context: Context, writers: readonly Member[]): Promise<readonly Fact[]> {
-  const patience = { everyMs: 50, budgetMs: CARRY_LIMIT_MS };
-  return Promise.all(
-    writers.map((writer) =>
-      awaited(context, `an acknowledged write on ${writer.node.name}`, patience, () =>
-        context.facts.writeOne(writer),
-      ),
-    ),
+  const timing = { everyMs: WRITE_RETRY_INTERVAL_MS, budgetMs: WRITE_LIMIT_MS };
+  const writes = writers.map((writer) => {
+    const description = `an acknowledged write on ${writer.node.name}`;
+    return pollOrThrow(context, description, timing, () => context.facts.writeOne(writer));
+  });
+  return Promise.all(writes);
+}
+
+/**
+ * Waits until every running node has these facts, and all earlier facts from the same writers.
+ *
+ * @returns The time at which that was the case.
+ */
+export function untilSeen(context: Context, facts: readonly Fact[]): Promise<number> {
+  return until(context, 'the new writes on every node', CONVERGENCE_LIMIT_MS, () =>
+    context.facts.areSeen(facts),
   );
 }
 
-/** Waits until every running node shows these writes, and so all earlier facts of their nodes. @returns when */
-export function untilSeen(context: Context, fresh: readonly Fact[]): Promise<number> {
-  return until(context, 'the new writes on every node', EQUAL_LIMIT_MS, () => context.facts.areSeen(fresh));
-}
-
-/** Under steady writes the roots are never equal for long, so the clients wait meanwhile. */
+/**
+ * Waits until all roots are equal, and records that in the history. The clients are paused meanwhile, because under
+ * steady writes the roots are never equal for long.
+ */
 export async function compareRoots(context: Context): Promise<void> {
   const root = await context.recorder.pausedFor(untilEqual(context));
   context.history.add(OBSERVED.rootsMet.op(root));
 }
 
-/** After the clients have stopped: waits until all writes have arrived everywhere, and reads every node. */
+/** Waits until all writes have arrived everywhere, and reads every node's final state. The clients must be stopped. */
 export async function readFinals(context: Context): Promise<void> {
   const { facts, members } = context;
   context.progress('final reads');
-  await untilSeen(
-    context,
-    members.flatMap(({ node }) => facts.factsOf(node.name).slice(-1)),
-  );
+
+  const newestFacts = members.flatMap(({ node }) => facts.factsOf(node.name).slice(-1));
+  await untilSeen(context, newestFacts);
   await untilEqual(context);
+
+  // The expiry of a value changes the roots, so the nodes must converge once more afterwards.
   await untilExpired(context);
-  await untilConverged(context, EQUAL_LIMIT_MS);
-  const patience = { everyMs: 250, budgetMs: EQUAL_LIMIT_MS };
+  await waitForConvergence(context, CONVERGENCE_LIMIT_MS);
+
+  const timing = { everyMs: FINAL_READ_RETRY_INTERVAL_MS, budgetMs: CONVERGENCE_LIMIT_MS };
   for (const member of members) {
-    const what = `a backup and a listing of ${member.node.name}`;
-    await awaited(context, what, patience, async () => (await readFinal(context, member)) || null);
+    const description = `a backup and a listing of ${member.node.name}`;
+    await pollOrThrow(context, description, timing, async () => {
+      const hasResponded = await readFinal(context, member);
+      return hasResponded ? true : null;
+    });
   }
 }
 
-async function untilConverged(context: Context, limitMs: number): Promise<void> {
+/**
+ * Waits until all nodes report the same root, and returns that root. Only statuses that arrive after this call count,
+ * because older statuses may not include the latest writes.
+ */
+export async function untilEqual(context: Context, limitMs = CONVERGENCE_LIMIT_MS): Promise<string> {
+  const startedAt = context.history.now();
+  const isFresh = (observation: Observation | null): boolean =>
+    observation !== null && observation.at >= startedAt;
+
+  await until(context, 'equal roots', limitMs, () => {
+    const observations = listLatestObservations(context);
+    return haveEqualRoots(observations) && observations.every(isFresh);
+  });
+
+  const firstNodeName = context.members[0]?.node.name ?? '';
+  return context.observer.latest(firstNodeName)?.status.merkle_root ?? '';
+}
+
+/** Waits for equal roots, and marks that moment in the history. */
+async function waitForConvergence(context: Context, limitMs: number): Promise<void> {
   await untilEqual(context, limitMs);
   context.history.add(LAB_EVENTS.mark.op('converged'));
 }
 
-/** Only statuses read from now on count, so that equal roots contain the last writes. @returns the root */
-export async function untilEqual(context: Context, limitMs = EQUAL_LIMIT_MS): Promise<string> {
-  const from = context.history.now();
-  await until(context, 'equal roots', limitMs, () => {
-    const latest = context.members.map(({ node }) => context.observer.latest(node.name));
-    const roots = new Set(latest.map((observation) => observation?.status.merkle_root));
-    return roots.size === 1 && latest.every((observation) => observation !== null && observation.at >= from);
-  });
-  return context.observer.latest(context.members[0]?.node.name ?? '')?.status.merkle_root ?? '';
+/**
+ * Calls `attempt` every `everyMs` until it returns something other than null, and returns that result.
+ *
+ * @throws LimitExceededError after `budgetMs`, or NotSteadyError if an overloaded machine caused the timeout.
+ */
+async function pollOrThrow<T>(
+  context: Context,
+  description: string,
+  timing: { readonly everyMs: number; readonly budgetMs: number },
+  attempt: () => Promise<T | null>,
+): Promise<T> {
+  const { clock, history, signal } = context;
+  const startedAt = history.now();
+  const result = await poll(attempt, { ...timing, signal, time: clock.stopwatch(context) });
+  if (result !== null) return result;
+
+  if (clock.isTooStarved(startedAt, history.now()))
+    throw new NotSteadyError(`${TOO_STARVED}: the lab gave up waiting for ${description}`);
+  throw new LimitExceededError(description, timing.budgetMs, describeNodes(context));
 }
 
-function seen({ members, observer }: Context): string {
-  const nodes = members.map(({ node: { name: node } }) => {
-    const latest = observer.latest(node);
-    if (latest === null) return `${node} does not answer`;
-    const { sync_mode: mode, merkle_root: root } = latest.status;
-    return `${node} ${mode}, ${latest.p2pAlive} P2P peers, root ${root.slice(0, 8)}`;
+/** Lists the latest status of each node, with null for a node that does not respond. */
+function listLatestObservations({ members, observer }: Context): readonly (Observation | null)[] {
+  return members.map(({ node }) => observer.latest(node.name));
+}
+
+function haveEqualRoots(observations: readonly (Observation | null)[]): boolean {
+  const distinctRoots = new Set(observations.map((observation) => observation?.status.merkle_root));
+  return distinctRoots.size === 1;
+}
+
+/** Describes the latest status of each node, for the message of a timeout. */
+function describeNodes({ members, observer }: Context): string {
+  const descriptions = members.map(({ node }) => {
+    const observation = observer.latest(node.name);
+    if (observation === null) return `${node.name} does not answer`;
+
+    const { sync_mode: mode, merkle_root: root } = observation.status;
+    const shortRoot = root.slice(0, 8);
+    return `${node.name} ${mode}, ${observation.p2pAlive} P2P peers, root ${shortRoot}`;
   });
-  return `last seen: ${nodes.join('; ')}`;
+  return `last seen: ${descriptions.join('; ')}`;
 }

@@ -1,13 +1,23 @@
-/** The module that `use(lattice)` names. The lab's process loads it, and gives it the test's files and scale. */
+/**
+ * The plug-in module behind `use(lattice)` in a test (see ./api.ts). The chaos lab loads this module in its own
+ * process, and calls `createSubject` to turn the test's options into the system under test.
+ */
 import path from 'node:path';
 import type { PluginModule } from 'aethel-chaos/plugin';
 import { LATTICE_SERVICE } from './cluster/ports.ts';
 import { lattice } from './target.ts';
 
-export const createSubject: PluginModule['createSubject'] = ({ compose: [file = '', ...more], scale }) => {
-  if (path.basename(file) !== 'docker-compose.yml' || more.length > 0)
+/** Validates the test's compose files and replica counts, and returns the target with its number of nodes. */
+export const createSubject: PluginModule['createSubject'] = ({ compose: composeFiles, scale }) => {
+  const composeFile = composeFiles[0] ?? '';
+  if (path.basename(composeFile) !== 'docker-compose.yml' || composeFiles.length > 1)
     throw new TypeError('use(lattice) needs Lab.compose() with the docker-compose.yml of Aethel Lattice');
-  const { [LATTICE_SERVICE]: nodes = null, ...others } = scale;
-  if (Object.keys(others).length > 0) throw new RangeError(`the lattice scales only ${LATTICE_SERVICE}`);
-  return { target: lattice({ checkout: path.dirname(path.resolve(file)) }), nodes };
+
+  const scalesOtherService = Object.keys(scale).some((service) => service !== LATTICE_SERVICE);
+  if (scalesOtherService) throw new RangeError(`the lattice scales only ${LATTICE_SERVICE}`);
+
+  const checkout = path.dirname(path.resolve(composeFile));
+  // Null selects the target's default number of nodes.
+  const nodeCount = scale[LATTICE_SERVICE] ?? null;
+  return { target: lattice({ checkout }), nodes: nodeCount };
 };

@@ -1,42 +1,45 @@
 /**
- * The workload `swarm` plays seeds of the simulator (sim/draw.ts). Each draws a cluster of its own, and a minute of
- * overlapping faults that no scenario has planned. The run's seed chooses them, so each gate searches elsewhere.
+ * Defines the workload `swarm`, which runs many random simulations, and the checker of their results. From each seed,
+ * the simulator generates a cluster and a minute of overlapping faults that no scenario has planned. The simulations'
+ * seeds are derived from the run's seed, so each run of the gate explores different cases.
  */
 import { availableParallelism } from 'node:os';
 import { z } from 'zod';
 import { createFinding, requireCoverage } from 'aethel-chaos/plugin';
-import type { Checker, InferOp, TargetWorkload } from 'aethel-chaos/plugin';
+import type {
+  Checker,
+  Finding,
+  InferOp,
+  RunContext,
+  ScheduledAction,
+  TargetWorkload,
+} from 'aethel-chaos/plugin';
 import { NO_WISHES } from '../sim/draw.ts';
 import { swarm } from '../sim/swarm.ts';
 import { VirtualTime } from './cluster/simulated/time.ts';
 import { OBSERVED } from './observations.ts';
 import { Claim } from './settings.ts';
 
-const Seeds = z.int().min(1).max(1_000_000);
-/** A thread needs a second to start. */
-const JOBS_MAX = 4;
+type SwarmResult = InferOp<typeof OBSERVED.swarm>['value'];
 
-const swarmHolds: Checker = {
+const SeedCount = z.int().min(1).max(1_000_000);
+
+/** The number of worker threads is limited because each needs a second to start. */
+const MAX_WORKER_THREADS = 4;
+const SEEDS_PER_PROGRESS_MESSAGE = 20;
+const MAX_FAILURE_TEXT_LENGTH = 500;
+
+/** Fails if any simulation has violated one of the store's guarantees, the "promises" of ./promises.ts. */
+const swarmChecker: Checker = {
   name: 'swarm',
   claim: 'simulated clusters keep their promises under random faults',
   begin() {
-    const seen: InferOp<typeof OBSERVED.swarm>['value'][] = [];
+    const results: SwarmResult[] = [];
     return {
-      add: (op) => void (OBSERVED.swarm.is(op) && seen.push(op.value)),
-      evaluate() {
-        const failed = seen.flatMap((one) => one.failed);
-        const seeds = seen.reduce((sum, one) => sum + one.seeds, 0);
-        const violations = failed.map(({ seed, text }) => ({
-          what: `${text} (npm run sim -- run --seed ${seed})`,
-          at: null,
-          node: null,
-        }));
-        const promises = failed.flatMap(({ promise }) => promise ?? []);
-        return requireCoverage({ ...createFinding(violations, `${seeds} seeds`), promises }, [
-          seeds > 0,
-          'no seed was played',
-        ]);
+      add: (op) => {
+        if (OBSERVED.swarm.is(op)) results.push(op.value);
       },
+      evaluate: () => evaluateResults(results),
     };
   },
 };
@@ -44,32 +47,64 @@ const swarmHolds: Checker = {
 export const swarmWorkload: TargetWorkload = {
   name: 'swarm',
   claims: { swarm: Claim },
-  actions: { swarm: { fields: { seeds: Seeds } } },
-  createCheckers: (claims) => ('swarm' in claims ? [swarmHolds] : []),
-  open: ({ time, history, progress, signal }, { seed }) => ({
+  actions: { swarm: { fields: { seeds: SeedCount } } },
+  createCheckers: (claims) => ('swarm' in claims ? [swarmChecker] : []),
+  open: (lab, schedule) => ({
     findAction({ action, fields }) {
       if (action !== 'swarm') return null;
-      const perform = async (): Promise<void> => {
-        const seeds = Seeds.parse(fields['seeds']);
-        const jobs = Math.min(availableParallelism(), JOBS_MAX);
-        const playing = swarm(
-          { from: seed * seeds, seeds, jobs, wishes: NO_WISHES, failuresMax: 1, signal },
-          (_, done) => {
-            if (done % 20 === 0) progress(`${done} of ${seeds} seeds`);
-          },
-        );
-        const { results, failed } = await (time as VirtualTime).pausedFor(playing);
-        const told = failed.map((one) => ({
-          seed: one.seed,
-          promise: one.promise,
-          text: (one.text ?? '').slice(0, 500),
-        }));
-        history.add(OBSERVED.swarm.op({ seeds: results.length, failed: told }));
-      };
+
       return {
-        unsupportedReason: time instanceof VirtualTime ? null : 'it would starve real nodes',
-        perform,
+        unsupportedReason: lab.time instanceof VirtualTime ? null : 'it would starve real nodes',
+        perform: () => runSimulations(lab, schedule.seed, fields),
       };
     },
   }),
 };
+
+/** Runs the simulations of one `swarm` step until all are done or one fails, and records the result in the history. */
+async function runSimulations(
+  lab: RunContext,
+  runSeed: number,
+  fields: ScheduledAction['fields'],
+): Promise<void> {
+  const { time, history, progress, signal } = lab;
+  const seedCount = SeedCount.parse(fields['seeds']);
+  const options = {
+    // Different seeds of the run get ranges that do not overlap.
+    from: runSeed * seedCount,
+    seeds: seedCount,
+    jobs: Math.min(availableParallelism(), MAX_WORKER_THREADS),
+    wishes: NO_WISHES,
+    failuresMax: 1,
+    signal,
+  };
+  const simulations = swarm(options, (_result, finishedCount) => {
+    if (finishedCount % SEEDS_PER_PROGRESS_MESSAGE === 0) progress(`${finishedCount} of ${seedCount} seeds`);
+  });
+
+  // The worker threads need real time, so the run's own virtual clock must stand still meanwhile.
+  const report = await (time as VirtualTime).pausedFor(simulations);
+
+  const failures = report.failed.map(({ seed, promise, text }) => ({
+    seed,
+    promise,
+    text: (text ?? '').slice(0, MAX_FAILURE_TEXT_LENGTH),
+  }));
+  history.add(OBSERVED.swarm.op({ seeds: report.results.length, failed: failures }));
+}
+
+function evaluateResults(results: readonly SwarmResult[]): Finding {
+  const failures = results.flatMap((result) => result.failed);
+  const seedCount = results.reduce((sum, result) => sum + result.seeds, 0);
+
+  const violations = failures.map(({ seed, text }) => ({
+    what: `${text} (npm run sim -- run --seed ${seed})`,
+    at: null,
+    node: null,
+  }));
+  const violatedPromises = failures.map(({ promise }) => promise).filter((promise) => promise !== null);
+  const finding = { ...createFinding(violations, `${seedCount} seeds`), promises: violatedPromises };
+
+  // Without any simulation, the result is inconclusive instead of a pass.
+  return requireCoverage(finding, [seedCount > 0, 'no seed was played']);
+}

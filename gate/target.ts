@@ -1,7 +1,14 @@
-/** The lattice as a target of the lab. */
+/**
+ * Defines our replicated key-value cluster (the "lattice") as a target of the chaos lab, that is, as a system that the
+ * lab can start, inject faults into and check.
+ *
+ * This is the main file of the folder gate/. The folder is a plug-in of the lab, and contains the gate: the scenarios
+ * that every change must pass, with their clients and checkers. Read ./schema.ts next for the workloads, ./scenarios/
+ * for the scenarios, and ./cluster/open.ts for how the nodes are started.
+ */
 import { listCheckers } from 'aethel-chaos/plugin';
 import { describeEnvironment } from 'aethel-chaos/docker';
-import type { Target } from 'aethel-chaos/plugin';
+import type { LabBackend, Scenario, Target } from 'aethel-chaos/plugin';
 import { CHECKOUT, nodeImageOf } from './cluster/containers/image.ts';
 import { openCluster } from './cluster/open.ts';
 import type { OpenOptions } from './cluster/open.ts';
@@ -14,16 +21,23 @@ import { latticePreparationFor } from './faults/index.ts';
 import { TRANSLATIONS } from './portuguese.ts';
 import { GATE, readOwnScenario, SCENARIOS } from './scenarios/index.ts';
 
-/** Options of every cluster, such as another program than the node. `ledger`: another program than the ledger. */
-export type Build = Partial<OpenOptions> & { readonly ledger?: string };
+/** Options that apply to every cluster of the target. Tests use them to run a modified node program, for example. */
+export type Build = Partial<OpenOptions> & {
+  /** The path of a program to run instead of the ledger, our sample payment application. */
+  readonly ledger?: string;
+};
 
-export function lattice({ ledger, ...build }: Build = {}): Target {
+/** The options with which the lab opens the target for one run. */
+type RunOptions = Parameters<Target['open']>[0];
+
+export function lattice(options: Build = {}): Target {
+  const { ledger: ledgerProgram, ...clusterOptions } = options;
   return {
     ...LATTICE_SCHEMA,
-    workloads: workloadsOf(ledger),
+    workloads: workloadsOf(ledgerProgram),
     name: 'aethel-lattice',
     hasFixedGate: true,
-    // The gate's own checkers and timelines explain a failure.
+    // The lab need not search the logs for a cause, because the gate's own checkers and timelines explain a failure.
     omitsDiagnosis: true,
     describeEnvironment: (backend, images) => describeEnvironment(backend, images, CHECKOUT),
     title: 'Aethel Lattice',
@@ -36,40 +50,60 @@ export function lattice({ ledger, ...build }: Build = {}): Target {
     backends: ['containers', 'processes', 'simulated'],
     nodesMin: 3,
     peerPorts: LATTICE_SCHEMA.createLayout(null).ports,
-    // A round gives at least one sample of each time. The simulator is always exact.
-    countStrictRounds: (scenario, backend) =>
-      backend !== 'simulated' && listCheckers(LATTICE_SCHEMA, scenario).includes(budgets)
-        ? STRICT_SAMPLES
-        : 1,
+    countStrictRounds,
     createSummarizer: (nodes) => new LatticeSummarizer(nodes),
-    formatBuilder: (nodes, backend) => {
-      const scale = nodes === null ? '' : `.scale('node', ${nodes})`;
-      const on = backend === 'processes' ? ".on('processes')" : '';
-      return backend === 'simulated' ? null : `Lab.compose('docker-compose.yml').use(lattice)${scale}${on}`;
-    },
+    formatBuilder: formatLabBuilderCode,
     builderImports: { lattice: 'aethel-gate' },
     translations: TRANSLATIONS,
     parse: (source, { file, nodes }) => readOwnScenario(file, nodes, source),
-    open: async ({ backend, nodes, schedule, preparation, ...options }) => {
-      const prepare = latticePreparationFor(preparation.faults);
-      const count = LATTICE_SCHEMA.createLayout(nodes).nodes.length;
-      const { seed } = schedule;
-      const { setup, limits } = Settings.parse(schedule.settings);
-      const cluster = await openCluster(backend, {
-        setup,
-        limitsSeed: limits === 'small' ? seed : undefined,
-        ...build,
-        ...options,
-        nodes: count,
-        seed,
-        prepare,
-      });
-      return {
-        cluster,
-        images: [nodeImageOf(build.checkout), prepare.firstImage].filter((image) => image !== undefined),
-      };
-    },
+    open: (runOptions) => openTarget(runOptions, clusterOptions),
   };
 }
 
+/** The target with its default options. */
 export const LATTICE = lattice();
+
+/**
+ * Returns how often a scenario must be repeated to get enough time measurements for `--strict-timing`. Each round gives
+ * at least one sample of each time. Simulated time is exact, so one round is enough in the simulator.
+ */
+function countStrictRounds(scenario: Scenario, backend: LabBackend): number {
+  if (backend === 'simulated') return 1;
+
+  const checksBudgets = listCheckers(LATTICE_SCHEMA, scenario).includes(budgets);
+  return checksBudgets ? STRICT_SAMPLES : 1;
+}
+
+/** Returns the code that sets up this target in a generated test, or null for the simulator, which tests cannot use. */
+function formatLabBuilderCode(nodeCount: number | null, backend: LabBackend): string | null {
+  if (backend === 'simulated') return null;
+
+  const scaleCall = nodeCount === null ? '' : `.scale('node', ${nodeCount})`;
+  const backendCall = backend === 'processes' ? ".on('processes')" : '';
+  return `Lab.compose('docker-compose.yml').use(lattice)${scaleCall}${backendCall}`;
+}
+
+/** Starts the cluster for one run. */
+async function openTarget(
+  runOptions: RunOptions,
+  clusterOptions: Partial<OpenOptions>,
+): ReturnType<Target['open']> {
+  const { backend, nodes: requestedNodeCount, schedule, preparation, ...otherRunOptions } = runOptions;
+  const latticePreparation = latticePreparationFor(preparation.faults);
+  const nodeCount = LATTICE_SCHEMA.createLayout(requestedNodeCount).nodes.length;
+  const { seed } = schedule;
+  const { setup, limits } = Settings.parse(schedule.settings);
+
+  const cluster = await openCluster(backend, {
+    setup,
+    limitsSeed: limits === 'small' ? seed : undefined,
+    ...clusterOptions,
+    ...otherRunOptions,
+    nodes: nodeCount,
+    seed,
+    prepare: latticePreparation,
+  });
+
+  const images = [nodeImageOf(clusterOptions.checkout), latticePreparation.firstImage];
+  return { cluster, images: images.filter((image) => image !== undefined) };
+}

@@ -1,127 +1,202 @@
 /**
- * The clock of all time limits on real nodes. It stands still while a node or the lab is starved of processor time, and
- * runs while the nodes work or sleep. It follows from the samples in the history alone (./cpu-sampler.ts), so the waits
- * of a run and its checkers agree. Safety checkers do not use it.
+ * The clock against which the gate measures all time limits on real nodes. The clock does not count starved time, which
+ * is time in which a node or the chaos lab had work to do but got no CPU. It does count the time in which the nodes
+ * work or sleep. A busy test machine therefore does not make a correct node miss a limit.
+ *
+ * The clock is computed only from the CPU samples in the run's history (./cpu-sampler.ts), so the waits during a run
+ * and the checkers afterwards agree. Checkers of safety properties do not use it.
  */
 import type { Finding, History, Op, Time } from 'aethel-chaos/plugin';
 import { OBSERVED } from './observations.ts';
 import type { CpuSample } from './observations.ts';
 
-/** If the clock runs slower than this share of real time, a missed limit says nothing about the nodes. A guess. */
-const SPEED_MIN = 1 / 5;
+/**
+ * If this clock runs slower than this share of real time, a missed limit proves nothing about the nodes. The value is
+ * an estimate, and was not measured.
+ */
+const MIN_CLOCK_SPEED = 1 / 5;
 
 export const TOO_STARVED = 'the machine was too starved of processor time to tell';
 
 /**
- * What a limit is for. `work` is delayed by all starved time. A `timer` runs on while its process waits, and is delayed
- * only by stalls: a sample counts as far as its starved time exceeds the rest.
+ * The kind of activity that a limit applies to, which decides how much starved time is excused.
+ *
+ * - `work` needs a CPU, so all starved time delays it.
+ * - A `timer` keeps running while its process waits for a CPU, so only a long stall delays it. Of each sample, only the
+ *   amount by which the starved time exceeds the unstarved time is excused.
  */
-type Delayed = 'work' | 'timer';
+type ActivityKind = 'work' | 'timer';
 
+/** The total excused time for each kind of activity, from the start of the run until `sampledAt`. */
+interface StarvationTotals extends Readonly<Record<ActivityKind, number>> {
+  readonly sampledAt: number;
+}
+
+/** All times that the methods take are milliseconds on the clock of the run's history. */
 export class UnstarvedClock {
-  /** at the end of each sample: the starved time since the start of the run */
-  readonly #totals: Readonly<Record<'at' | Delayed, number>>[] = [];
-  #isGuessed = false;
-  #doubt: string | null = null;
-  #limitUsed = 0;
+  /** The totals at the start of the first sample and at the end of every sample, in the order of time. */
+  readonly #totals: StarvationTotals[] = [];
+  /** Whether any sample lacked the nodes' CPU times, so that its starved time had to be estimated. */
+  #hasEstimatedSamples = false;
+  /** Describes the first case in which the machine was too starved to check a limit. It is null if there was none. */
+  #inconclusiveReason: string | null = null;
+  /** The largest share of its limit that any checked duration has used. */
+  #maxLimitUsage = 0;
+  /** The scenario's setting `time-limit-factor`. */
   #limitFactor = 1;
 
+  /** Takes the next entry of the history. */
   add(op: Op): void {
     if (OBSERVED.timeLimitFactor.is(op)) this.#limitFactor = op.value;
-    if (!OBSERVED.cpu.is(op)) return;
-    const [{ ms }, starvedMs] = [op.value, starvedMsOf(op.value)];
-    const last = this.#totals.at(-1) ?? { at: op.time - ms, work: 0, timer: 0 };
-    if (this.#totals.length === 0) this.#totals.push(last);
-    const stalledMs = op.value.cluster === null ? starvedMs : Math.max(0, 2 * starvedMs - ms);
-    this.#totals.push({ at: op.time, work: last.work + starvedMs, timer: last.timer + stalledMs });
-    this.#isGuessed ||= op.value.cluster === null;
+    if (OBSERVED.cpu.is(op)) this.#addSample(op.value, op.time);
   }
 
-  /** Whether the scenario has a `time-limit-factor`, and so expects to leave the machine no idle time. */
+  /** Whether the scenario has a `time-limit-factor`, which means that it expects to leave the machine no idle time. */
   get hasLongerLimits(): boolean {
     return this.#limitFactor > 1;
   }
 
-  /** @param from and `to` on the history's clock */
-  starvedMs(from: number, to: number, what: Delayed = 'work'): number {
-    return this.#starvedUntil(to, what) - this.#starvedUntil(from, what);
+  /** Returns how much of the interval is excused because of CPU starvation. */
+  starvedMs(from: number, to: number, activity: ActivityKind = 'work'): number {
+    return this.#computeStarvedMsUntil(to, activity) - this.#computeStarvedMsUntil(from, activity);
   }
 
+  /** Returns the length of the interval without its starved time. */
   elapsedMs(from: number, to: number): number {
     return to - from - this.starvedMs(from, to);
   }
 
+  /** Returns whether so much of the interval was starved that a missed limit proves nothing. */
   isTooStarved(from: number, to: number): boolean {
-    return this.elapsedMs(from, to) < SPEED_MIN * (to - from);
+    return this.elapsedMs(from, to) < MIN_CLOCK_SPEED * (to - from);
   }
 
   /**
-   * Whether this took longer than its limit, times the scenario's `time-limit-factor`. If the machine was too starved
-   * to tell, `qualify` says so.
+   * Returns whether the interval, without its starved time, exceeds the limit. The limit is first multiplied by the
+   * scenario's `time-limit-factor`.
+   *
+   * If the machine was too starved for a decision, the result is false, and `annotateFinding` later makes the checker's
+   * finding inconclusive. Each call also updates the highest usage of a limit, which `annotateFinding` reports.
    */
-  isLate(from: number, to: number, usualLimitMs: number, what: Delayed = 'work'): boolean {
-    const limitMs = this.#limitFactor * usualLimitMs;
-    const ms = to - from - this.starvedMs(from, to, what);
-    this.#limitUsed = Math.max(this.#limitUsed, ms / limitMs);
-    if (to - from <= limitMs || !this.isTooStarved(from, to)) return ms > limitMs;
-    this.#doubt ??=
-      `${TOO_STARVED}: from ${Math.round(from)} ms on, something took ${Math.round(to - from)} ms, ` +
+  isLate(from: number, to: number, baseLimitMs: number, activity: ActivityKind = 'work'): boolean {
+    const limitMs = this.#limitFactor * baseLimitMs;
+    const realMs = to - from;
+    const countedMs = realMs - this.starvedMs(from, to, activity);
+    this.#maxLimitUsage = Math.max(this.#maxLimitUsage, countedMs / limitMs);
+
+    const isDecidable = realMs <= limitMs || !this.isTooStarved(from, to);
+    if (isDecidable) return countedMs > limitMs;
+
+    this.#inconclusiveReason ??=
+      `${TOO_STARVED}: from ${Math.round(from)} ms on, something took ${Math.round(realMs)} ms, ` +
       `and a node or the lab waited for a processor for ${Math.round(this.starvedMs(from, to))} ms of them`;
     return false;
   }
 
-  /** Adds what the calls of `isLate` have found out about the machine to a checker's finding. A failure stands. */
+  /**
+   * Adds to a checker's finding what the calls of `exceedsLimit` have learned about the machine. A pass becomes
+   * inconclusive if a limit could not be checked. A failure remains a failure.
+   */
   qualify(finding: Finding): Finding {
     if (this.#totals.length === 0) return finding;
-    const numbers = { ...finding.numbers, limit_used_percent_max: Math.round(100 * this.#limitUsed) };
-    if (finding.verdict !== 'fail' && this.#doubt !== null)
-      return { ...finding, numbers, verdict: 'unknown', detail: this.#doubt };
+
+    const numbers = { ...finding.numbers, limit_used_percent_max: Math.round(100 * this.#maxLimitUsage) };
+    if (finding.verdict !== 'fail' && this.#inconclusiveReason !== null)
+      return { ...finding, numbers, verdict: 'unknown', detail: this.#inconclusiveReason };
+
     const details = [finding.detail];
-    if (this.#isGuessed) details.push('waiting for a processor was not measured, so limits were doubled');
+    if (this.#hasEstimatedSamples)
+      details.push('waiting for a processor was not measured, so limits were doubled');
     if (this.#limitFactor !== 1) details.push(`the scenario multiplies time limits by ${this.#limitFactor}`);
     return { ...finding, numbers, detail: details.join('; ') };
   }
 
-  /** For one `poll` that begins now. It counts only sampled time, and never runs slower than `SPEED_MIN`. */
+  /**
+   * Creates a time source for one wait that begins now. Its `now` returns the unstarved time since this call, up to the
+   * latest sample. It never runs slower than `MIN_CLOCK_SPEED`, so that the wait ends even on a starved machine.
+   */
   stopwatch({ history, time }: { readonly history: History; readonly time: Time }): Time {
-    const from = history.now();
-    const sampledMs = (): number => this.elapsedMs(from, this.#totals.at(-1)?.at ?? history.now());
+    const startedAt = history.now();
     return {
-      now: () => Math.max(sampledMs(), SPEED_MIN * (history.now() - from)),
+      now: () => {
+        const sampledUntil = this.#totals.at(-1)?.sampledAt ?? history.now();
+        const unstarvedMs = this.elapsedMs(startedAt, sampledUntil);
+        const minElapsedMs = MIN_CLOCK_SPEED * (history.now() - startedAt);
+        return Math.max(unstarvedMs, minElapsedMs);
+      },
       epochMs: () => time.epochMs(),
       wait: (ms, signal) => time.wait(ms, signal),
     };
   }
 
-  /** Within a sample, starved time is spread evenly. */
-  #starvedUntil(at: number, what: Delayed): number {
-    let [low, high] = [0, this.#totals.length];
+  #addSample(sample: CpuSample, endedAt: number): void {
+    const previousTotals = this.#totals.at(-1) ?? { sampledAt: endedAt - sample.ms, work: 0, timer: 0 };
+    if (this.#totals.length === 0) this.#totals.push(previousTotals);
+
+    const isEstimated = sample.cluster === null;
+    if (isEstimated) this.#hasEstimatedSamples = true;
+
+    const starvedMs = computeSampleStarvedMs(sample);
+    // This equals the starved time minus the unstarved time of the sample.
+    const excessStarvedMs = 2 * starvedMs - sample.ms;
+    const stalledMs = isEstimated ? starvedMs : Math.max(0, excessStarvedMs);
+    this.#totals.push({
+      sampledAt: endedAt,
+      work: previousTotals.work + starvedMs,
+      timer: previousTotals.timer + stalledMs,
+    });
+  }
+
+  /** Returns the excused time from the start of the run until `time`. Within a sample, it interpolates linearly. */
+  #computeStarvedMsUntil(time: number, activity: ActivityKind): number {
+    const index = this.#countTotalsBefore(time);
+    const before = this.#totals[index - 1];
+    const after = this.#totals[index];
+    if (before === undefined) return 0;
+    if (after === undefined) return before[activity];
+
+    const fraction = (time - before.sampledAt) / (after.sampledAt - before.sampledAt);
+    return before[activity] + fraction * (after[activity] - before[activity]);
+  }
+
+  /** Returns the number of entries in `#totals` that are earlier than `time`, using a binary search. */
+  #countTotalsBefore(time: number): number {
+    let low = 0;
+    let high = this.#totals.length;
     while (low < high) {
-      const middle = (low + high) >> 1;
-      if ((this.#totals[middle]?.at ?? at) < at) low = middle + 1;
+      const middle = Math.floor((low + high) / 2);
+      const totals = this.#totals[middle];
+      if (totals !== undefined && totals.sampledAt < time) low = middle + 1;
       else high = middle;
     }
-    const [before, after] = [this.#totals[low - 1], this.#totals[low]];
-    if (before === undefined || after === undefined) return before?.[what] ?? 0;
-    const share = (at - before.at) / (after.at - before.at);
-    return before[what] + share * (after[what] - before[what]);
+    return low;
   }
 }
 
 /**
- * The part of a sample that counts against no limit.
+ * Returns the starved time of one sample, which is the smaller of two values:
  *
- *   behind  = waited − slept, of the process for which that is largest; or how late the lab's timer was
- *   starved = min(behind, length − processor time of all nodes / cores)
+ * 1. The largest backlog of any process. A process's backlog is the time that it waited for a CPU minus the time that
+ *    it slept, because a process that sleeps has caught up with its work. Short waits therefore do not add up, and
+ *    cannot excuse a timer that is too long. The delay of the lab's sampling timer also counts as a backlog.
+ * 2. The time that remains of the sample after subtracting the nodes' CPU time per core. Their work would take that
+ *    long on an idle machine too, so nodes that waste CPU time cannot excuse each other.
  *
- * A process that sleeps has caught up, so short waits do not add up and excuse a timer that is too long. The second
- * term keeps nodes that burn the processor from excusing each other: their work needs that long on an idle machine too.
- * Where the nodes cannot be measured, half of the time is excused.
+ * If the nodes' CPU times cannot be measured, at least half of the sample is excused.
  */
-function starvedMsOf({ ms, lateMs, lab, cluster }: CpuSample): number {
-  const threads = [...(lab === null ? [] : [lab]), ...Object.values(cluster?.nodes ?? {})];
-  const behind = threads.map(({ ranMs, waitedMs }) => waitedMs - Math.max(0, ms - ranMs - waitedMs));
-  if (cluster === null) return Math.min(ms, Math.max(ms / 2, lateMs, ...behind));
-  const usedMs = Object.values(cluster.nodes).reduce((sum, node) => sum + node.usedMs, 0);
-  return Math.max(0, Math.min(Math.max(lateMs, ...behind), ms - usedMs / cluster.cores));
+function computeSampleStarvedMs(sample: CpuSample): number {
+  const { ms: sampleMs, lateMs: timerDelayMs, lab: labUsage, cluster } = sample;
+  const nodeUsages = Object.values(cluster?.nodes ?? {});
+  const usages = labUsage === null ? nodeUsages : [labUsage, ...nodeUsages];
+
+  const backlogsMs = usages.map(({ ranMs, waitedMs }) => {
+    const sleptMs = Math.max(0, sampleMs - ranMs - waitedMs);
+    return waitedMs - sleptMs;
+  });
+  const maxBacklogMs = Math.max(timerDelayMs, ...backlogsMs);
+  if (cluster === null) return Math.min(sampleMs, Math.max(sampleMs / 2, maxBacklogMs));
+
+  const nodesCpuMs = nodeUsages.reduce((sum, usage) => sum + usage.usedMs, 0);
+  const remainingMs = sampleMs - nodesCpuMs / cluster.cores;
+  return Math.max(0, Math.min(maxBacklogMs, remainingMs));
 }

@@ -1,40 +1,61 @@
 /**
- * Five nodes of ours. By default, a write is acknowledged when it is on the disk of the node that took it, and the
- * others have it a moment later. With `w=majority` it is on three disks first, which is what etcd promises.
+ * Starts a cluster of five Aethel nodes (this project's server program) for the benchmarks.
+ *
+ * By default, a node acknowledges a write as soon as the write is on its own disk, and the other nodes receive the
+ * write a moment later. With the query parameter `w=majority`, the write must first be on three disks, which is the
+ * guarantee that etcd gives.
  */
 import { startNodes, type Build, type ClusterOptions } from '../nodes.ts';
 import type { Sandbox } from '../sandbox.ts';
 import { memberOf, SERVERS, VALUE, type Contender } from './contender.ts';
-import { bodyOf, HttpPool } from './http-pool.ts';
+import { assertSuccess, bodyOf, HttpPool } from './http-pool.ts';
 
-const STATE = '/api/lattice/state';
+const STATE_PATH = '/api/lattice/state';
 
-/** @returns the same cluster twice, with separate connections: as clients use it by default, and with `w=majority` */
+/**
+ * Starts the five nodes.
+ *
+ * @returns Two handles to the same cluster, each with its own connections. The first handle sends default writes,
+ *   and the second sends writes with `w=majority`.
+ */
 export async function startAethel(
   build: Build,
   sandbox: Sandbox,
   options?: ClusterOptions,
 ): Promise<readonly [Contender, Contender]> {
   const nodes = await startNodes(build, SERVERS, sandbox, options);
-  const contender = (query: string): Contender => {
+
+  const createHandle = (writeQuery: string): Contender => {
     const pools = nodes.map(({ ports }) => new HttpPool(ports.http));
     return {
-      name: `aethel${query}`,
+      name: `aethel${writeQuery}`,
       servers: nodes.map(({ child }) => child),
-      put: async (server, key) => {
-        bodyOf(await memberOf(pools, server).request('PUT', `${STATE}/${key}${query}`, `{"value":${VALUE}}`));
+      put: async (serverIndex, key) => {
+        const pool = memberOf(pools, serverIndex);
+        const response = await pool.request('PUT', `${STATE_PATH}/${key}${writeQuery}`, `{"value":${VALUE}}`);
+        assertSuccess(response);
       },
-      has: async (server, key) =>
-        (await memberOf(pools, server).request('GET', `${STATE}/${key}`)).status === 200,
-      isConverged: async () => new Set(await Promise.all(pools.map(rootOf))).size === 1,
+      has: async (serverIndex, key) => {
+        const pool = memberOf(pools, serverIndex);
+        const response = await pool.request('GET', `${STATE_PATH}/${key}`);
+        return response.status === 200;
+      },
+      isConverged: async () => {
+        const roots = await Promise.all(pools.map(fetchMerkleRoot));
+        return new Set(roots).size === 1;
+      },
+      // Aethel has no leader, so the first node stands in for one.
       leader: async () => 0,
       close: () => pools.forEach((pool) => pool.close()),
     };
   };
-  return [contender(''), contender('?w=majority')];
+
+  return [createHandle(''), createHandle('?w=majority')];
 }
 
-async function rootOf(pool: HttpPool): Promise<string> {
-  return (JSON.parse(bodyOf(await pool.request('GET', STATE))) as { readonly merkle_root: string })
-    .merkle_root;
+/** Fetches the hash of all data that a node holds. Nodes with equal data have equal hashes. */
+async function fetchMerkleRoot(pool: HttpPool): Promise<string> {
+  const response = await pool.request('GET', STATE_PATH);
+  const state = JSON.parse(bodyOf(response)) as { readonly merkle_root: string };
+  return state.merkle_root;
 }

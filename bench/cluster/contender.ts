@@ -1,28 +1,41 @@
-/** A cluster of five servers that the suite writes to, watches and breaks: ours (aethel.ts), or etcd (etcd.ts). */
+/**
+ * Defines the interface through which the benchmarks write to a cluster of five servers, read from it and inject
+ * faults. aethel.ts implements the interface for this project's nodes, and etcd.ts implements it for etcd.
+ */
 import type { ChildProcess } from 'node:child_process';
 
 export const SERVERS = 5;
 
-/** A value of a usual size, the same for everybody. */
+/** The value of every write, for both systems. It is a JSON object of a typical size. */
 export const VALUE = '{"n":12345,"text":"a value of a usual size"}';
 
 export interface Contender {
   readonly name: string;
+  /** The servers' processes. The methods identify a server by its index in this list. */
   readonly servers: readonly ChildProcess[];
-  /** Resolves when the write is acknowledged. @throws if it is refused or the connection breaks */
-  put(server: number, key: string): Promise<void>;
-  /** Whether that server has the key in its own state. */
-  has(server: number, key: string): Promise<boolean>;
-  /** Whether all servers hold the same. */
+  /**
+   * Writes `SAMPLE_VALUE_JSON` under the key, and resolves when the server has acknowledged the write.
+   *
+   * @throws If the server refuses the write or the connection breaks.
+   */
+  put(serverIndex: number, key: string): Promise<void>;
+  /** Returns whether the server has the key in its local state. */
+  has(serverIndex: number, key: string): Promise<boolean>;
+  /** Returns whether all servers hold the same data. */
   isConverged(): Promise<boolean>;
-  /** The server whose loss hurts most; any server if there is no leader. */
+  /** Returns the index of the leader. A system without a leader returns the index of any server. */
   leader(): Promise<number>;
-  /** Closes the connections. The sandbox stops the servers. */
+  /** Closes the connections. The servers keep running until the benchmark's sandbox kills their processes. */
   close(): void;
 }
 
-export function memberOf<T>(members: readonly T[], index: number): T {
-  const member = members[index];
-  if (member === undefined) throw new RangeError(`no server ${index}`);
-  return member;
+/**
+ * Returns the element at an index of a list that has one element for each server.
+ *
+ * @throws RangeError if the list has no such element.
+ */
+export function memberOf<T>(elements: readonly T[], index: number): T {
+  const element = elements[index];
+  if (element === undefined) throw new RangeError(`no server ${index}`);
+  return element;
 }

@@ -1,119 +1,160 @@
 /**
- * The HTTP/1.1 client of the load generator. It shares the processors with the servers, so it uses raw sockets, which
- * cost less than node:http. It reads only responses with a Content-Length, as ours and etcd's are.
+ * A minimal HTTP/1.1 client with which the benchmarks generate load.
+ *
+ * The client shares the machine's CPUs with the servers that it measures, so it uses raw sockets, which need less CPU
+ * time than node:http. It can read only responses that have a Content-Length header, as the responses of our nodes and
+ * of etcd do.
  */
 import { once } from 'node:events';
 import net from 'node:net';
 
-interface Response {
+/** The empty line between the head of an HTTP message (its first line and headers) and its body. */
+const HEAD_TERMINATOR = '\r\n\r\n';
+/** The position of the status code in a status line such as `HTTP/1.1 200 OK`. */
+const STATUS_CODE_START = 9;
+const STATUS_CODE_END = 12;
+const MAX_BODY_LENGTH_IN_ERROR = 200;
+
+interface HttpResponse {
   readonly status: number;
   readonly body: string;
 }
 
-/** Connections to one server. Each has one request in flight, so there are as many as requests run at a time. */
+/**
+ * A pool of connections to one server. Each connection carries one request at a time, so the pool opens as many
+ * connections as there are concurrent requests.
+ */
 export class HttpPool {
   readonly #port: number;
-  readonly #headers: string;
-  readonly #idle: Connection[] = [];
-  readonly #all = new Set<Connection>();
+  readonly #headerLines: string;
+  readonly #idleConnections: Connection[] = [];
+  readonly #allConnections = new Set<Connection>();
   #isClosed = false;
 
-  /** @param port on 127.0.0.1. @param headers of every request */
+  /**
+   * Creates a pool that has no connections yet.
+   *
+   * @param port The server's port on 127.0.0.1.
+   * @param headers The headers to send with every request.
+   */
   constructor(port: number, headers: Readonly<Record<string, string>> = {}) {
     this.#port = port;
-    this.#headers = Object.entries(headers)
+    this.#headerLines = Object.entries(headers)
       .map(([name, value]) => `${name}: ${value}\r\n`)
       .join('');
   }
 
   /**
-   * @param body JSON in ASCII
-   * @throws when the connection breaks before the response
+   * Sends a request, and returns the response whatever its status is.
+   *
+   * @param body JSON text. It must be ASCII, because its length in characters is sent as its length in bytes.
+   * @throws If the connection breaks before the response has arrived.
    */
-  async request(method: 'GET' | 'PUT' | 'POST', path: string, body?: string): Promise<Response> {
-    const head = `${method} ${path} HTTP/1.1\r\nhost: localhost\r\n${this.#headers}`;
-    const rest =
+  async request(method: 'GET' | 'PUT' | 'POST', path: string, body?: string): Promise<HttpResponse> {
+    const commonHead = `${method} ${path} HTTP/1.1\r\nhost: localhost\r\n${this.#headerLines}`;
+    const contentHeadersAndBody =
       body === undefined
         ? '\r\n'
         : `content-type: application/json\r\ncontent-length: ${body.length}\r\n\r\n${body}`;
-    const connection = this.#takeIdle() ?? (await this.#open());
-    const response = await connection.send(head + rest);
-    this.#idle.push(connection);
+
+    const connection = this.#takeIdleConnection() ?? (await this.#openConnection());
+    const response = await connection.send(commonHead + contentHeadersAndBody);
+    this.#idleConnections.push(connection);
     return response;
   }
 
   close(): void {
     this.#isClosed = true;
-    for (const connection of this.#all) connection.close();
+    for (const connection of this.#allConnections) connection.close();
   }
 
-  /** Servers close connections that were idle for long. */
-  #takeIdle(): Connection | undefined {
-    let connection = this.#idle.pop();
-    while (connection?.isClosed === true) connection = this.#idle.pop();
+  /**
+   * Removes an open, idle connection from the pool and returns it, or returns undefined if there is none. Closed
+   * connections are discarded. They occur because servers close connections that have been idle for a long time.
+   */
+  #takeIdleConnection(): Connection | undefined {
+    let connection = this.#idleConnections.pop();
+    while (connection?.isClosed === true) connection = this.#idleConnections.pop();
     return connection;
   }
 
-  async #open(): Promise<Connection> {
+  async #openConnection(): Promise<Connection> {
     const socket = net.connect({ port: this.#port, host: '127.0.0.1', noDelay: true });
     await once(socket, 'connect');
+
     const connection = new Connection(socket);
+    // The pool may have been closed while the socket was connecting.
     if (this.#isClosed) connection.close();
-    else this.#all.add(connection);
+    else this.#allConnections.add(connection);
     return connection;
   }
 }
 
-/** @throws unless the response is a success */
-export function bodyOf({ status, body }: Response): string {
-  if (status < 200 || status > 299) throw new Error(`${status}: ${body.slice(0, 200)}`);
-  return body;
+/** Returns the body of a response, and throws if the response does not have a success status. */
+export function bodyOf(response: HttpResponse): string {
+  assertSuccess(response);
+  return response.body;
 }
 
+/** Throws if the response does not have a success status (2xx). */
+export function assertSuccess({ status, body }: HttpResponse): void {
+  if (status < 200 || status > 299) throw new Error(`${status}: ${body.slice(0, MAX_BODY_LENGTH_IN_ERROR)}`);
+}
+
+/** One TCP connection, which carries one request at a time. */
 class Connection {
   readonly #socket: net.Socket;
-  #received: Buffer = Buffer.alloc(0);
-  #pending: PromiseWithResolvers<Response> | null = null;
+  /** The received bytes that do not yet form a complete response. */
+  #bufferedBytes: Buffer = Buffer.alloc(0);
+  /** The promise for the response to the latest request, or null before the first request. */
+  #pendingResponse: PromiseWithResolvers<HttpResponse> | null = null;
 
   constructor(socket: net.Socket) {
     this.#socket = socket;
-    socket.on('data', (bytes: Buffer) => this.#receive(bytes));
-    socket.on('error', (error) => this.#pending?.reject(error));
-    socket.on('close', () => this.#pending?.reject(new Error('the server closed the connection')));
+    socket.on('data', (bytes: Buffer) => this.#handleData(bytes));
+    socket.on('error', (error) => this.#pendingResponse?.reject(error));
+    socket.on('close', () => this.#pendingResponse?.reject(new Error('the server closed the connection')));
   }
 
   get isClosed(): boolean {
     return !this.#socket.writable;
   }
 
-  async send(request: string): Promise<Response> {
+  async send(request: string): Promise<HttpResponse> {
     if (this.isClosed) throw new Error('the server closed the connection');
-    this.#pending = Promise.withResolvers();
+
+    this.#pendingResponse = Promise.withResolvers();
     this.#socket.write(request);
-    return this.#pending.promise;
+    return this.#pendingResponse.promise;
   }
 
   close(): void {
     this.#socket.destroy();
   }
 
-  #receive(bytes: Buffer): void {
-    const received = this.#received.length === 0 ? bytes : Buffer.concat([this.#received, bytes]);
-    this.#received = received;
-    const headEnd = received.indexOf('\r\n\r\n');
+  /** Buffers received bytes, and resolves the pending promise once the response is complete. */
+  #handleData(bytes: Buffer): void {
+    const buffer = this.#bufferedBytes.length === 0 ? bytes : Buffer.concat([this.#bufferedBytes, bytes]);
+    this.#bufferedBytes = buffer;
+
+    const headEnd = buffer.indexOf(HEAD_TERMINATOR);
     if (headEnd < 0) return;
-    const head = received.toString('latin1', 0, headEnd);
-    const length = /\r\ncontent-length: (\d+)/i.exec(head)?.[1];
-    if (length === undefined) {
+
+    const head = buffer.toString('latin1', 0, headEnd);
+    const contentLength = /\r\ncontent-length: (\d+)/i.exec(head)?.[1];
+    if (contentLength === undefined) {
       this.#socket.destroy(new Error(`a response without a length: ${head}`));
       return;
     }
-    const end = headEnd + 4 + Number(length);
-    if (received.length < end) return;
-    this.#received = received.subarray(end);
-    this.#pending?.resolve({
-      status: Number(head.slice(9, 12)),
-      body: received.toString('utf8', headEnd + 4, end),
+
+    const bodyStart = headEnd + HEAD_TERMINATOR.length;
+    const bodyEnd = bodyStart + Number(contentLength);
+    if (buffer.length < bodyEnd) return;
+
+    this.#bufferedBytes = buffer.subarray(bodyEnd);
+    this.#pendingResponse?.resolve({
+      status: Number(head.slice(STATUS_CODE_START, STATUS_CODE_END)),
+      body: buffer.toString('utf8', bodyStart, bodyEnd),
     });
   }
 }

@@ -1,9 +1,13 @@
 /**
- * The light load: 50 writes a second, spread over all five servers, whether or not they answer. Few writes share a
- * batch at this rate, so it shows what one write costs on each lung. Each cluster is new, and runs alone.
+ * Measures clusters under a light load, for the cluster benchmark. The load is 50 writes per second, spread over all
+ * five servers and sent without waiting for responses.
  *
- * Linux shares the processor between sessions first. So each server and each busy loop has a session of its own, and
- * competes as a separate service would.
+ * At this rate, the servers can rarely combine writes into batches. The result therefore shows what a single write
+ * costs on each lung (one of our node's two transports, P2P or HTTP). Each measured cluster is newly started, and no
+ * other cluster runs at the same time.
+ *
+ * Linux divides CPU time between Unix sessions first, and then between the processes of each session. Each server and
+ * each competing busy loop therefore runs in its own session, so that it competes as a separate service would.
  */
 import { spawnBusy } from '../../gate/cluster/processes/busy.ts';
 import type { Build } from '../nodes.ts';
@@ -15,64 +19,106 @@ import { startEtcd } from './etcd.ts';
 import { cpuOf, newKey, openLoop, readableMs, untilConverged } from './load.ts';
 import { rowOf } from './metrics.ts';
 
-const WRITE_EVERY_MS = 20;
-/** Four times the rate, so that V8 compiles sooner. */
-const WARM_WRITE_EVERY_MS = 5;
-const WARM_MS = 8_000;
-const CPU_MS = 10_000;
-const READABLE_MS = 4_000;
-const BUSY_MS = 10_000;
-const BUSY_LOOPS = 6;
-/** The sandbox ends the loops long before this. */
-const BUSY_LIMIT_MS = 120_000;
-const OWN_SESSION = { detached: true };
+const WRITE_INTERVAL_MS = 20;
+/** The warm-up writes at four times the measured rate, so that V8 compiles the node's code sooner. */
+const WARM_UP_WRITE_INTERVAL_MS = 5;
 
-interface Cost {
+// The durations of the four phases of a measurement, in the order in which they run.
+const WARM_UP_MS = 8_000;
+const CPU_PHASE_MS = 10_000;
+const REPLICATION_PHASE_MS = 4_000;
+const BUSY_PHASE_MS = 10_000;
+
+/** The number of processes that do nothing but use CPU time during the last phase. */
+const BUSY_LOOP_COUNT = 6;
+/** A busy loop exits by itself after this time. The benchmark normally kills it much earlier. */
+const MAX_BUSY_LOOP_MS = 120_000;
+const SEPARATE_SESSION_OPTIONS = { detached: true };
+
+interface LightLoadCost {
+  /** The CPU time of all five servers per unit of time. The value 1 equals one fully used core. */
   readonly cores: number;
+  /** The median time from sending a write until it is readable on all servers. */
   readonly readableMs: number;
+  /** The same time as `readableMs`, while the busy loops compete for the CPUs. */
   readonly busyReadableMs: number;
 }
 
+/** Measures our nodes on each lung, and then etcd if it is installed. */
 export async function light(build: Build, hasEtcd: boolean, context: Context): Promise<readonly Row[]> {
-  const costOf = (name: string, start: (sandbox: Sandbox) => Promise<Contender>): Promise<Cost> => {
+  const startAndMeasure = (
+    name: string,
+    startCluster: (sandbox: Sandbox) => Promise<Contender>,
+  ): Promise<LightLoadCost> => {
     context.progress(`light load, ${name}`);
-    return withSandbox(context.signal, async (sandbox) => measure(await start(sandbox), sandbox));
+    return withSandbox(context.signal, async (sandbox) => {
+      const cluster = await startCluster(sandbox);
+      return measureCost(cluster, sandbox);
+    });
   };
-  const ours = (lung: 'P2P' | 'HTTP'): Promise<Cost> =>
-    costOf(lung, async (sandbox) => (await startAethel(build, sandbox, { ...OWN_SESSION, lung }))[0]);
-  const lungs = { P2P: await ours('P2P'), HTTP: await ours('HTTP') };
-  const etcd = hasEtcd ? await costOf('etcd', (sandbox) => startEtcd(sandbox, OWN_SESSION)) : null;
-  const rows = Object.entries(lungs).flatMap(([lung, cost]) => {
-    const row = (key: keyof Cost, name: string, unit: string): Row =>
-      rowOf({ name, unit }, cost[key], etcd && { name: 'etcd', value: etcd[key] });
-    return [
-      row('cores', `50 writes/s over ${lung}: processor time of all five`, 'cores'),
-      row('readableMs', '… sent → readable on all five, p50', 'ms'),
-      row('busyReadableMs', '… the same beside six busy loops', 'ms'),
-    ];
-  });
-  const value = lungs.HTTP.cores / lungs.P2P.cores;
-  return [...rows, { name: '50 writes/s: processor time over HTTP / over P2P', unit: '×', value }];
+
+  const measureLung = (lung: 'P2P' | 'HTTP'): Promise<LightLoadCost> =>
+    startAndMeasure(lung, async (sandbox) => {
+      const [cluster] = await startAethel(build, sandbox, { ...SEPARATE_SESSION_OPTIONS, lung });
+      return cluster;
+    });
+
+  const measureEtcd = (): Promise<LightLoadCost> =>
+    startAndMeasure('etcd', (sandbox) => startEtcd(sandbox, SEPARATE_SESSION_OPTIONS));
+
+  const costByLung = { P2P: await measureLung('P2P'), HTTP: await measureLung('HTTP') };
+  const etcdCost = hasEtcd ? await measureEtcd() : null;
+
+  const lungRows = Object.entries(costByLung).flatMap(([lung, cost]) => createLungRows(lung, cost, etcdCost));
+  const cpuRatio = costByLung.HTTP.cores / costByLung.P2P.cores;
+  const cpuRatioRow = {
+    name: '50 writes/s: processor time over HTTP / over P2P',
+    unit: '×',
+    value: cpuRatio,
+  };
+  return [...lungRows, cpuRatioRow];
 }
 
-/** Processor time is measured without readers, because their polls would count. */
-async function measure(contender: Contender, sandbox: Sandbox): Promise<Cost> {
-  const serverOf = (count: number): number => count % SERVERS;
-  const write = async (everyMs: number, ms: number): Promise<void> => {
-    await openLoop((count) => contender.put(serverOf(count), newKey()), everyMs, ms);
-    await untilConverged(contender);
+/** Creates the result rows for one lung. `etcdCost` is null if etcd is not installed. */
+function createLungRows(lung: string, cost: LightLoadCost, etcdCost: LightLoadCost | null): readonly Row[] {
+  const createRow = (field: keyof LightLoadCost, name: string, unit: string): Row => {
+    const reference = etcdCost === null ? null : { name: 'etcd', value: etcdCost[field] };
+    return rowOf({ name, unit }, cost[field], reference);
   };
+
+  return [
+    createRow('cores', `50 writes/s over ${lung}: processor time of all five`, 'cores'),
+    createRow('readableMs', '… sent → readable on all five, p50', 'ms'),
+    createRow('busyReadableMs', '… the same beside six busy loops', 'ms'),
+  ];
+}
+
+/** Runs the four phases on a cluster, and then closes the connections to it. */
+async function measureCost(cluster: Contender, sandbox: Sandbox): Promise<LightLoadCost> {
+  const chooseServer = (writeIndex: number): number => writeIndex % SERVERS;
+  const writeNewKey = (writeIndex: number): Promise<void> => cluster.put(chooseServer(writeIndex), newKey());
+  const writeAndConverge = async (intervalMs: number, durationMs: number): Promise<void> => {
+    await openLoop(writeNewKey, intervalMs, durationMs);
+    await untilConverged(cluster);
+  };
+
   try {
-    await write(WARM_WRITE_EVERY_MS, WARM_MS);
-    const cpuBefore = cpuOf(contender);
-    await write(WRITE_EVERY_MS, CPU_MS);
-    // Work that a cluster puts off until after the last write counts too.
-    const cores = (cpuOf(contender) - cpuBefore) / CPU_MS;
-    const quietMs = await readableMs(contender, serverOf, WRITE_EVERY_MS, READABLE_MS);
-    for (let i = 0; i < BUSY_LOOPS; i += 1) sandbox.adopt(spawnBusy(BUSY_LIMIT_MS, OWN_SESSION));
-    const busyReadableMs = await readableMs(contender, serverOf, WRITE_EVERY_MS, BUSY_MS);
-    return { cores, readableMs: quietMs, busyReadableMs };
+    await writeAndConverge(WARM_UP_WRITE_INTERVAL_MS, WARM_UP_MS);
+
+    // This phase has no readers, because serving them would add CPU time. It ends when the servers have converged,
+    // so work that a cluster postpones until after the last write counts too.
+    const cpuMsBefore = cpuOf(cluster);
+    await writeAndConverge(WRITE_INTERVAL_MS, CPU_PHASE_MS);
+    const cores = (cpuOf(cluster) - cpuMsBefore) / CPU_PHASE_MS;
+
+    const quietReadableMs = await readableMs(cluster, chooseServer, WRITE_INTERVAL_MS, REPLICATION_PHASE_MS);
+
+    for (let i = 0; i < BUSY_LOOP_COUNT; i += 1)
+      sandbox.adopt(spawnBusy(MAX_BUSY_LOOP_MS, SEPARATE_SESSION_OPTIONS));
+    const busyReadableMs = await readableMs(cluster, chooseServer, WRITE_INTERVAL_MS, BUSY_PHASE_MS);
+
+    return { cores, readableMs: quietReadableMs, busyReadableMs };
   } finally {
-    contender.close();
+    cluster.close();
   }
 }

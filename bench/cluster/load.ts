@@ -1,129 +1,172 @@
-/** Two kinds of load: clients that wait for each answer, and writes at a fixed rate that do not wait for answers. */
-import { setTimeout as pause } from 'node:timers/promises';
+/**
+ * Generates two kinds of write load for the cluster benchmarks. In a closed loop, each client waits for a response
+ * before it sends its next write. In an open loop, writes are sent at a fixed rate without waiting for responses.
+ */
+import { setTimeout as sleep } from 'node:timers/promises';
 import { quantile } from '../../chaos/core/util/quantile.ts';
 import { poll } from '../../chaos/core/util/poll.ts';
 import { cpuMsOf } from '../proc.ts';
 import type { Contender } from './contender.ts';
 
-const CONVERGE_LIMIT_MS = 30_000;
-const POLL_EVERY_MS = 20;
-/** Polling for a write loads the servers, so only every sixth is tracked. Six is coprime to the number of servers. */
-const TRACK_EVERY = 6;
-/** A reader pauses for this share of the write's age, so that it does not flood a slow server. */
-const READ_PAUSE_SHARE = 0.1;
+const CONVERGENCE_TIMEOUT_MS = 30_000;
+const POLL_INTERVAL_MS = 20;
+/**
+ * Polling for a write adds load to the servers, so only every sixth write is timed. Six is coprime to the number of
+ * servers, so the timed writes are spread over all servers.
+ */
+const WRITES_PER_TIMED_WRITE = 6;
+/** Between two polls, a reader waits for this fraction of the write's age, so that it does not flood a slow server. */
+const READ_DELAY_FRACTION = 0.1;
 
-let keys = 0;
+let createdKeyCount = 0;
 
-/** No two writes have the same key: none replaces another. */
+/** Creates a key that has not been used before, so that a write does not replace an earlier write. */
 export function newKey(): string {
-  keys += 1;
-  return `bench-${keys}`;
+  createdKeyCount += 1;
+  return `bench-${createdKeyCount}`;
 }
 
 interface LoadResult {
+  /** The number of acknowledged writes. */
   readonly writes: number;
+  /** The time from the first write until the last acknowledgement. */
   readonly seconds: number;
-  /** from the first write until all servers held the same */
+  /** The time from the first write until all servers held the same data. */
   readonly convergedSeconds: number;
-  /** of each acknowledged write */
+  /** The latency of each acknowledged write. */
   readonly latenciesMs: readonly number[];
-  /** processor time of all servers until all held the same */
+  /** The CPU time that all servers used from the first write until they held the same data. */
   readonly cpuMs: number;
 }
 
-/** @param servers one for each client: where it writes. @param nextKey called for each write */
+/**
+ * Runs concurrent clients that each send one write after another, and then waits until all servers hold the same data.
+ *
+ * @param serverIndexByClient Has one element for each client, which is the index of the server that it writes to.
+ * @param chooseKey Returns the key for the next write.
+ */
 export async function drive(
-  contender: Contender,
-  servers: readonly number[],
-  ms: number,
-  nextKey: () => string = newKey,
+  cluster: Contender,
+  serverIndexByClient: readonly number[],
+  durationMs: number,
+  chooseKey: () => string = newKey,
 ): Promise<LoadResult> {
-  const cpuBefore = cpuOf(contender);
+  const cpuMsBefore = cpuOf(cluster);
   const startedAt = performance.now();
+  const endsAt = startedAt + durationMs;
   const latenciesMs: number[] = [];
-  const client = async (server: number): Promise<void> => {
-    for (let at = performance.now(); at < startedAt + ms;) {
-      await contender.put(server, nextKey());
-      const now = performance.now();
-      latenciesMs.push(now - at);
-      at = now;
+
+  const runClient = async (serverIndex: number): Promise<void> => {
+    let sentAt = performance.now();
+    while (sentAt < endsAt) {
+      await cluster.put(serverIndex, chooseKey());
+      const acknowledgedAt = performance.now();
+      latenciesMs.push(acknowledgedAt - sentAt);
+      sentAt = acknowledgedAt;
     }
   };
-  await Promise.all(servers.map(client));
+  await Promise.all(serverIndexByClient.map(runClient));
   const seconds = (performance.now() - startedAt) / 1_000;
-  await untilConverged(contender);
+
+  await untilConverged(cluster);
   return {
     writes: latenciesMs.length,
     seconds,
     convergedSeconds: (performance.now() - startedAt) / 1_000,
     latenciesMs,
-    cpuMs: cpuOf(contender) - cpuBefore,
+    cpuMs: cpuOf(cluster) - cpuMsBefore,
   };
 }
 
-/** Calls `write` every `everyMs` without waiting for what it does. */
-export async function pace(write: () => void, everyMs: number, ms: number): Promise<void> {
+/** Calls `action` at a fixed interval for the given duration, without waiting for any work that it starts. */
+export async function pace(action: () => void, intervalMs: number, durationMs: number): Promise<void> {
   const startedAt = performance.now();
-  for (let next = startedAt; next < startedAt + ms; next += everyMs) {
-    await pause(Math.max(0, next - performance.now()));
-    write();
+  for (let dueAt = startedAt; dueAt < startedAt + durationMs; dueAt += intervalMs) {
+    await sleep(Math.max(0, dueAt - performance.now()));
+    action();
   }
 }
 
-/** Like `pace`, but then waits for all writes. @param write gets its number, from 0. @throws if one of them failed */
+/**
+ * Starts writes at a fixed interval for the given duration, and then waits until all writes have finished.
+ *
+ * @param write Performs one write. The first write has the index 0.
+ * @throws If a write has failed.
+ */
 export async function openLoop(
-  write: (count: number) => Promise<void>,
-  everyMs: number,
-  ms: number,
+  write: (writeIndex: number) => Promise<void>,
+  intervalMs: number,
+  durationMs: number,
 ): Promise<void> {
-  const writes: Promise<void>[] = [];
-  const start = (): void => {
-    const written = write(writes.length);
-    // Its failure is thrown below, and must not end the process before.
-    written.catch(() => undefined);
-    writes.push(written);
+  const writePromises: Promise<void>[] = [];
+  const startWrite = (): void => {
+    const writePromise = write(writePromises.length);
+    // `Promise.all` below reports a failure. Until then, this handler prevents an unhandled rejection.
+    writePromise.catch(() => undefined);
+    writePromises.push(writePromise);
   };
-  await pace(start, everyMs, ms);
-  await Promise.all(writes);
+
+  await pace(startWrite, intervalMs, durationMs);
+  await Promise.all(writePromises);
 }
 
 /**
- * The median time from sending a write to one server until it is readable on all, in an open loop.
+ * Runs an open loop, and returns the median time from sending a write to one server until the write is readable on
+ * all servers.
  *
- * @param serverOf where the write with that number goes
+ * @param chooseServer Returns the index of the server that receives a write.
  */
 export async function readableMs(
-  contender: Contender,
-  serverOf: (count: number) => number,
-  everyMs: number,
-  ms: number,
+  cluster: Contender,
+  chooseServer: (writeIndex: number) => number,
+  intervalMs: number,
+  durationMs: number,
 ): Promise<number> {
-  const timesMs: number[] = [];
-  const write = async (count: number): Promise<void> => {
-    const [key, sentAt] = [newKey(), performance.now()];
-    const untilOn = async (server: number): Promise<void> => {
-      while (!(await contender.has(server, key))) {
-        const ageMs = performance.now() - sentAt;
-        if (ageMs > CONVERGE_LIMIT_MS)
-          throw new Error(`${contender.name}: a write did not reach all servers`);
-        await pause(READ_PAUSE_SHARE * ageMs);
-      }
-    };
-    await contender.put(serverOf(count), key);
-    if (count % TRACK_EVERY !== 0) return;
-    await Promise.all(contender.servers.map((_, server) => untilOn(server)));
-    timesMs.push(performance.now() - sentAt);
+  const replicationTimesMs: number[] = [];
+  const write = async (writeIndex: number): Promise<void> => {
+    const key = newKey();
+    const sentAt = performance.now();
+    await cluster.put(chooseServer(writeIndex), key);
+
+    const isTimedWrite = writeIndex % WRITES_PER_TIMED_WRITE === 0;
+    if (!isTimedWrite) return;
+
+    await Promise.all(cluster.servers.map((_, serverIndex) => waitForKey(cluster, serverIndex, key, sentAt)));
+    replicationTimesMs.push(performance.now() - sentAt);
   };
-  await openLoop(write, everyMs, ms);
-  return quantile(timesMs, 0.5);
+
+  await openLoop(write, intervalMs, durationMs);
+  return quantile(replicationTimesMs, 0.5);
 }
 
-export async function untilConverged(contender: Contender): Promise<void> {
-  const check = async (): Promise<true | null> => ((await contender.isConverged()) ? true : null);
-  const converged = await poll(check, { everyMs: POLL_EVERY_MS, budgetMs: CONVERGE_LIMIT_MS });
-  if (converged === null) throw new Error(`${contender.name}: the servers did not converge`);
+/** Waits until all servers hold the same data, and throws if that takes too long. */
+export async function untilConverged(cluster: Contender): Promise<void> {
+  // `poll` repeats this check for as long as it returns null.
+  const checkConvergence = async (): Promise<true | null> => {
+    const isConverged = await cluster.isConverged();
+    return isConverged ? true : null;
+  };
+
+  const pollOptions = { everyMs: POLL_INTERVAL_MS, budgetMs: CONVERGENCE_TIMEOUT_MS };
+  const pollResult = await poll(checkConvergence, pollOptions);
+  if (pollResult === null) throw new Error(`${cluster.name}: the servers did not converge`);
 }
 
+/** Reads the total CPU time that the cluster's servers have used since they started. */
 export function cpuOf({ servers }: Contender): number {
-  return servers.reduce((sum, { pid }) => sum + cpuMsOf(pid), 0);
+  return servers.reduce((totalMs, { pid }) => totalMs + cpuMsOf(pid), 0);
+}
+
+/** Polls a server until it has the key, whose write was sent at the time `sentAt`. */
+async function waitForKey(
+  cluster: Contender,
+  serverIndex: number,
+  key: string,
+  sentAt: number,
+): Promise<void> {
+  while (!(await cluster.has(serverIndex, key))) {
+    const ageMs = performance.now() - sentAt;
+    if (ageMs > CONVERGENCE_TIMEOUT_MS) throw new Error(`${cluster.name}: a write did not reach all servers`);
+    await sleep(READ_DELAY_FRACTION * ageMs);
+  }
 }

@@ -1,59 +1,73 @@
-/** What is measured of each cluster, one function for each value of `--only`. */
+/**
+ * Contains the measurements that the cluster benchmark takes of our nodes and of etcd. Each exported function
+ * implements one value of the option `--only`. It returns a sample, which is an object with some of the metrics that
+ * metrics.ts describes.
+ */
 import { randomInt } from 'node:crypto';
-import { setTimeout as pause } from 'node:timers/promises';
+import { setTimeout as sleep } from 'node:timers/promises';
 import { quantile } from '../../chaos/core/util/quantile.ts';
 import { residentBytesOf } from '../proc.ts';
 import { memberOf, SERVERS, type Contender } from './contender.ts';
 import type { Sample } from './metrics.ts';
 import { cpuOf, drive, newKey, pace, readableMs, untilConverged } from './load.ts';
 
-const CLIENTS = 64;
+const CLIENT_COUNT = 64;
 const LOAD_MS = 2_000;
-const OVERWRITE_WARM_MS = 8_000;
-const ONE_CLIENT_MS = 1_000;
-/** In all, 100 writes a second. */
-const WRITE_EVERY_MS = 10;
-/** To each of the four others: 200 writes a second in all. */
-const OUTAGE_WRITE_EVERY_MS = 20;
-const FEW_KEYS = 1_000;
-const OVERWRITTEN_KEYS = 5_000;
-/** In the first half of this time, our nodes slow their heartbeats and V8 shrinks their heaps. */
-const IDLE_MS = 20_000;
-/** etcd elects a leader after 1 to 2 s without one. */
-const FAULT_MS = 4_000;
-const STEADY_MS = 1_000;
+const SINGLE_CLIENT_LOAD_MS = 1_000;
+/** The index of the server for each client, such that the clients are spread evenly over all servers. */
+const SPREAD_SERVER_INDEXES = Array.from({ length: CLIENT_COUNT }, (_, i) => i % SERVERS);
 
-/** All clusters are idle at the same time. Processor time is that of the second half; memory is read at the end. */
-export async function idle(contenders: readonly Contender[], ms = IDLE_MS): Promise<readonly Sample[]> {
-  for (const contender of contenders) {
-    for (let i = 0; i < FEW_KEYS; i += CLIENTS)
-      await Promise.all(
-        Array.from({ length: Math.min(CLIENTS, FEW_KEYS - i) }, () => contender.put(0, newKey())),
-      );
-    await untilConverged(contender);
-  }
-  await pause(ms / 2);
-  const before = contenders.map(cpuOf);
+const IDLE_KEY_COUNT = 1_000;
+/** In the first half of this time, our nodes slow down their heartbeats and V8 shrinks their heaps. */
+const IDLE_MS = 20_000;
+
+const OVERWRITTEN_KEY_COUNT = 5_000;
+const OVERWRITE_WARM_UP_MS = 8_000;
+
+/** This interval gives 100 writes per second. */
+const REPLICATION_WRITE_INTERVAL_MS = 10;
+
+/** Each of the four healthy servers receives a write at this interval, which gives 200 writes per second in total. */
+const OUTAGE_WRITE_INTERVAL_MS = 20;
+const LOAD_BEFORE_FAULT_MS = 1_000;
+/** A fault lasts long enough for etcd to elect a new leader, which etcd does after 1 to 2 s without a leader. */
+const FAULT_MS = 4_000;
+
+/**
+ * Writes 1,000 keys to each cluster, and then measures all clusters while they are idle at the same time. CPU time is
+ * measured during the second half of the idle time, and memory is read at the end.
+ *
+ * @returns One sample for each cluster.
+ */
+export async function idle(clusters: readonly Contender[], durationMs = IDLE_MS): Promise<readonly Sample[]> {
+  for (const cluster of clusters) await writeIdleKeys(cluster);
+  await sleep(durationMs / 2);
+
+  const cpuMsBeforeByCluster = clusters.map(cpuOf);
   const startedAt = performance.now();
-  await pause(ms / 2);
-  const tookMs = performance.now() - startedAt;
-  return contenders.map((contender, i) => ({
-    idlePercent: (100 * (cpuOf(contender) - memberOf(before, i))) / tookMs / SERVERS,
-    memoryMb: Math.max(...contender.servers.map(({ pid }) => residentBytesOf(pid))) / 1e6,
-  }));
+  await sleep(durationMs / 2);
+  const elapsedMs = performance.now() - startedAt;
+
+  return clusters.map((cluster, clusterIndex) => {
+    const usedCpuMs = cpuOf(cluster) - memberOf(cpuMsBeforeByCluster, clusterIndex);
+    const clusterCpuPercent = (100 * usedCpuMs) / elapsedMs;
+    const memoryBytesByServer = cluster.servers.map(({ pid }) => residentBytesOf(pid));
+    return {
+      idlePercent: clusterCpuPercent / SERVERS,
+      memoryMb: Math.max(...memoryBytesByServer) / 1e6,
+    };
+  });
 }
 
-/** 64 clients of one server: the leader, where there is one. */
+/** Measures the write rate of 64 clients that all write to one server, which is the leader if there is a leader. */
 export async function oneNode(
-  contender: Contender,
-  ms = LOAD_MS,
+  cluster: Contender,
+  durationMs = LOAD_MS,
 ): Promise<Sample & { readonly oneNode: number }> {
-  const leader = await contender.leader();
-  const { writes, seconds, convergedSeconds, cpuMs } = await drive(
-    contender,
-    Array.from({ length: CLIENTS }, () => leader),
-    ms,
-  );
+  const leaderIndex = await cluster.leader();
+  const serverIndexByClient = Array.from({ length: CLIENT_COUNT }, () => leaderIndex);
+
+  const { writes, seconds, convergedSeconds, cpuMs } = await drive(cluster, serverIndexByClient, durationMs);
   return {
     oneNode: writes / seconds,
     oneNodeConverged: writes / convergedSeconds,
@@ -61,25 +75,40 @@ export async function oneNode(
   };
 }
 
-/** Like `oneNode`, for keys that exist, in random order: balances or sessions. The warm-up writes each key first. */
-export async function overwrite(contender: Contender): Promise<Sample> {
-  const leader = await contender.leader();
-  const servers = Array.from({ length: CLIENTS }, () => leader);
-  let count = 0;
-  const nextKey = (): string => `account-${count < OVERWRITTEN_KEYS ? count++ : randomInt(OVERWRITTEN_KEYS)}`;
-  await drive(contender, servers, OVERWRITE_WARM_MS, nextKey);
-  const { writes, seconds, cpuMs } = await drive(contender, servers, 2 * LOAD_MS, nextKey);
+/**
+ * Measures the write rate of 64 clients that overwrite existing keys through one server. The keys are chosen at
+ * random, as in an application that stores balances or sessions.
+ */
+export async function overwrite(cluster: Contender): Promise<Sample> {
+  const leaderIndex = await cluster.leader();
+  const serverIndexByClient = Array.from({ length: CLIENT_COUNT }, () => leaderIndex);
+
+  // The first writes, which belong to the warm-up, create the keys in order. All later writes choose a random key.
+  let createdKeyCount = 0;
+  const chooseKeyIndex = (): number => {
+    if (createdKeyCount >= OVERWRITTEN_KEY_COUNT) return randomInt(OVERWRITTEN_KEY_COUNT);
+
+    const newKeyIndex = createdKeyCount;
+    createdKeyCount += 1;
+    return newKeyIndex;
+  };
+  const chooseKey = (): string => `account-${chooseKeyIndex()}`;
+
+  await drive(cluster, serverIndexByClient, OVERWRITE_WARM_UP_MS, chooseKey);
+  const { writes, seconds, cpuMs } = await drive(cluster, serverIndexByClient, 2 * LOAD_MS, chooseKey);
   return { overwrite: writes / seconds, overwriteCpuUs: (1_000 * cpuMs) / writes };
 }
 
-const SPREAD = Array.from({ length: CLIENTS }, (_, i) => i % SERVERS);
-
-/** 64 clients, spread over all servers. */
+/** Measures the write rate of 64 clients that are spread over all servers. */
 export async function spread(
-  contender: Contender,
-  ms = LOAD_MS,
+  cluster: Contender,
+  durationMs = LOAD_MS,
 ): Promise<Sample & { readonly spread: number }> {
-  const { writes, seconds, convergedSeconds, cpuMs } = await drive(contender, SPREAD, ms);
+  const { writes, seconds, convergedSeconds, cpuMs } = await drive(
+    cluster,
+    SPREAD_SERVER_INDEXES,
+    durationMs,
+  );
   return {
     spread: writes / seconds,
     spreadConverged: writes / convergedSeconds,
@@ -87,69 +116,98 @@ export async function spread(
   };
 }
 
-export async function oneClient(contender: Contender): Promise<Sample> {
-  const { latenciesMs } = await drive(contender, [await contender.leader()], ONE_CLIENT_MS);
+/** Measures the write latency of a single client. */
+export async function oneClient(cluster: Contender): Promise<Sample> {
+  const leaderIndex = await cluster.leader();
+  const { latenciesMs } = await drive(cluster, [leaderIndex], SINGLE_CLIENT_LOAD_MS);
   return { oneClientP50: quantile(latenciesMs, 0.5), oneClientP99: quantile(latenciesMs, 0.99) };
 }
 
-/** Measures the time from sending a write to one server until it is readable on all. */
-export async function readable(contender: Contender): Promise<Sample> {
-  const leader = await contender.leader();
-  return { readable: await readableMs(contender, () => leader, WRITE_EVERY_MS, LOAD_MS) };
+/** Measures the time from sending a write to one server until the write is readable on all servers. */
+export async function readable(cluster: Contender): Promise<Sample> {
+  const leaderIndex = await cluster.leader();
+  const medianMs = await readableMs(cluster, () => leaderIndex, REPLICATION_WRITE_INTERVAL_MS, LOAD_MS);
+  return { readable: medianMs };
 }
 
 /**
- * Freezes the leader, also under full load, and then kills the leader, while clients write to the others. The gap is
- * the longest time in which the clients of one server got no write acknowledged.
+ * Measures how long writes stall in four situations: without a fault, with a frozen leader, with a frozen leader
+ * under full load, and with a killed leader. The killed server is not restarted.
  */
-export async function outage(contender: Contender): Promise<Sample> {
+export async function outage(cluster: Contender): Promise<Sample> {
   return {
-    healthyGap: await gapAfter(contender, null),
-    frozenGap: await gapAfter(contender, 'SIGSTOP'),
-    frozenBusyGap: await gapAfter(contender, 'SIGSTOP', CLIENTS),
-    killedGap: await gapAfter(contender, 'SIGKILL'),
+    healthyGap: await measureLongestGapMs(cluster, null),
+    frozenGap: await measureLongestGapMs(cluster, 'SIGSTOP'),
+    frozenBusyGap: await measureLongestGapMs(cluster, 'SIGSTOP', CLIENT_COUNT),
+    killedGap: await measureLongestGapMs(cluster, 'SIGKILL'),
   };
 }
 
+/** Writes the keys that a cluster holds while it is idle, and waits until all servers have them. */
+async function writeIdleKeys(cluster: Contender): Promise<void> {
+  const firstServerIndex = 0;
+  for (let writtenCount = 0; writtenCount < IDLE_KEY_COUNT; writtenCount += CLIENT_COUNT) {
+    const batchSize = Math.min(CLIENT_COUNT, IDLE_KEY_COUNT - writtenCount);
+    const writePromises = Array.from({ length: batchSize }, () => cluster.put(firstServerIndex, newKey()));
+    await Promise.all(writePromises);
+  }
+  await untilConverged(cluster);
+}
+
 /**
- * @param signal null: no fault is injected. A frozen server runs again afterwards
- * @param clients they write as fast as they get answers, beside the writes at a fixed rate
- * @returns ms
+ * Sends a signal to the leader while the other servers receive writes at a fixed rate.
+ *
+ * @param faultSignal The signal for the leader's process, or null to inject no fault. A leader that was frozen with
+ *   SIGSTOP is resumed at the end.
+ * @param extraClientCount The number of additional clients, which write as fast as they receive responses.
+ * @returns The longest time during the fault in which one of the other servers acknowledged no write.
  */
-async function gapAfter(
-  contender: Contender,
-  signal: 'SIGSTOP' | 'SIGKILL' | null,
-  clients = 0,
+async function measureLongestGapMs(
+  cluster: Contender,
+  faultSignal: 'SIGSTOP' | 'SIGKILL' | null,
+  extraClientCount = 0,
 ): Promise<number> {
-  await untilConverged(contender);
-  const victim = await contender.leader();
-  const others = contender.servers.map((_, server) => server).filter((server) => server !== victim);
-  let isFaulty = false;
-  const lastMs = new Map(others.map((server) => [server, performance.now()]));
-  let longestMs = 0;
-  const recordAck = (server: number): void => {
+  await untilConverged(cluster);
+  const leaderIndex = await cluster.leader();
+  const otherIndexes = [...cluster.servers.keys()].filter((serverIndex) => serverIndex !== leaderIndex);
+
+  const lastAckTimeByServer = new Map(otherIndexes.map((serverIndex) => [serverIndex, performance.now()]));
+  let hasFaultBegun = false;
+  let longestGapMs = 0;
+  const endGap = (serverIndex: number): void => {
     const now = performance.now();
-    if (isFaulty) longestMs = Math.max(longestMs, now - (lastMs.get(server) ?? now));
-    lastMs.set(server, now);
+    const lastAckTime = lastAckTimeByServer.get(serverIndex) ?? now;
+    if (hasFaultBegun) longestGapMs = Math.max(longestGapMs, now - lastAckTime);
+    lastAckTimeByServer.set(serverIndex, now);
   };
-  // A failed write counts as not acknowledged.
-  const put = (server: number): Promise<void> =>
-    contender.put(server, newKey()).then(
-      () => recordAck(server),
-      () => pause(OUTAGE_WRITE_EVERY_MS),
+
+  // A failed write does not end the gap. The delay after a failure keeps a client from retrying in a tight loop.
+  const write = (serverIndex: number): Promise<void> =>
+    cluster.put(serverIndex, newKey()).then(
+      () => endGap(serverIndex),
+      () => sleep(OUTAGE_WRITE_INTERVAL_MS),
     );
-  const write = (): void => others.forEach((server) => void put(server));
-  const endsAt = performance.now() + STEADY_MS + FAULT_MS;
-  const client = async (server: number): Promise<void> => {
-    while (performance.now() < endsAt) await put(server);
+  const startWritesToOthers = (): void => {
+    for (const serverIndex of otherIndexes) void write(serverIndex);
   };
-  // Nobody waits for the clients: a write that went to a frozen leader may never be answered.
-  for (let i = 0; i < clients; i += 1) void client(memberOf(others, i % others.length));
-  await pace(write, OUTAGE_WRITE_EVERY_MS, STEADY_MS);
-  if (signal !== null) memberOf(contender.servers, victim).kill(signal);
-  isFaulty = true;
-  await pace(write, OUTAGE_WRITE_EVERY_MS, FAULT_MS);
-  others.forEach(recordAck);
-  if (signal === 'SIGSTOP') memberOf(contender.servers, victim).kill('SIGCONT');
-  return longestMs;
+
+  const endsAt = performance.now() + LOAD_BEFORE_FAULT_MS + FAULT_MS;
+  const runExtraClient = async (serverIndex: number): Promise<void> => {
+    while (performance.now() < endsAt) await write(serverIndex);
+  };
+  // The clients are not awaited, because a write that was forwarded to a frozen leader may never get a response.
+  for (let clientIndex = 0; clientIndex < extraClientCount; clientIndex += 1) {
+    const serverIndex = memberOf(otherIndexes, clientIndex % otherIndexes.length);
+    void runExtraClient(serverIndex);
+  }
+  await pace(startWritesToOthers, OUTAGE_WRITE_INTERVAL_MS, LOAD_BEFORE_FAULT_MS);
+
+  if (faultSignal !== null) memberOf(cluster.servers, leaderIndex).kill(faultSignal);
+  hasFaultBegun = true;
+  await pace(startWritesToOthers, OUTAGE_WRITE_INTERVAL_MS, FAULT_MS);
+
+  // A gap that is still open at the end of the fault counts too.
+  for (const serverIndex of otherIndexes) endGap(serverIndex);
+  if (faultSignal === 'SIGSTOP') memberOf(cluster.servers, leaderIndex).kill('SIGCONT');
+  return longestGapMs;
 }

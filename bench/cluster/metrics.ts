@@ -1,7 +1,14 @@
-/** What is measured of a cluster, and the rows that it gives. */
+/**
+ * Defines the metrics of the cluster benchmark, collects their measured values, and converts the values into the rows
+ * of the result table.
+ */
 import { median, type Row } from '../suite.ts';
 import type { Contender } from './contender.ts';
 
+/**
+ * The name and the unit of each metric's row, in the order of the table. A name that starts with "…" continues the row
+ * above it. "Cold" metrics are measured before the cluster has warmed up.
+ */
 export const METRICS = {
   idlePercent: { name: 'processor time of an idle node', unit: '% of a core' },
   memoryMb: { name: 'memory of an idle node with 1,000 keys', unit: 'MB' },
@@ -24,45 +31,67 @@ export const METRICS = {
   killedGap: { name: 'no write acknowledged, one node killed', unit: 'ms' },
 } as const satisfies Readonly<Record<string, Pick<Row, 'name' | 'unit'>>>;
 
-/** The result of one measurement, in the units of `METRICS`. */
-export type Sample = Readonly<Partial<Record<keyof typeof METRICS, number>>>;
+type MetricKey = keyof typeof METRICS;
 
-/** The samples of all contenders and rounds. */
+/** The result of one measurement: values for some of the metrics, in the units that `METRICS` gives. */
+export type Sample = Readonly<Partial<Record<MetricKey, number>>>;
+
+/** Collects the samples of all clusters from all rounds of the benchmark. */
 export class Samples {
-  readonly #samples = new Map<Contender, readonly Sample[]>();
+  readonly #samplesByCluster = new Map<Contender, readonly Sample[]>();
 
-  add(contender: Contender, sample: Sample): void {
-    this.#samples.set(contender, [...(this.#samples.get(contender) ?? []), sample]);
+  add(cluster: Contender, sample: Sample): void {
+    const earlierSamples = this.#samplesByCluster.get(cluster) ?? [];
+    this.#samplesByCluster.set(cluster, [...earlierSamples, sample]);
   }
 
-  /** The medians of all that was measured of `ours`, beside those of `other`. */
-  rows(ours: Contender, other: Contender | null): readonly Row[] {
-    return (Object.keys(METRICS) as (keyof typeof METRICS)[]).flatMap((key): readonly Row[] => {
-      const value = this.#medianOf(ours, key);
-      if (value === null) return [];
-      const theirs = other && this.#medianOf(other, key);
-      return [
-        rowOf(
-          METRICS[key],
-          value,
-          other === null || theirs === null ? null : { name: other.name, value: theirs },
-        ),
-      ];
-    });
+  /**
+   * Creates a row with the median of each metric that was measured for the cluster.
+   *
+   * @param referenceCluster The cluster whose medians are shown for comparison, or null for no comparison.
+   */
+  rows(cluster: Contender, referenceCluster: Contender | null): readonly Row[] {
+    const resultRows: Row[] = [];
+    for (const metricKey of Object.keys(METRICS) as MetricKey[]) {
+      const value = this.#findMedian(cluster, metricKey);
+      if (value === null) continue;
+
+      const reference = this.#findReference(referenceCluster, metricKey);
+      resultRows.push(rowOf(METRICS[metricKey], value, reference));
+    }
+    return resultRows;
   }
 
-  /** @returns null if it was not measured */
-  #medianOf(contender: Contender, key: keyof typeof METRICS): number | null {
-    const values = (this.#samples.get(contender) ?? []).flatMap((sample) => sample[key] ?? []);
+  /** Returns null if there is no reference cluster, or if the metric was not measured for it. */
+  #findReference(referenceCluster: Contender | null, metricKey: MetricKey): ReferenceValue | null {
+    if (referenceCluster === null) return null;
+
+    const value = this.#findMedian(referenceCluster, metricKey);
+    return value === null ? null : { name: referenceCluster.name, value };
+  }
+
+  /** Returns null if the metric was not measured for the cluster. */
+  #findMedian(cluster: Contender, metricKey: MetricKey): number | null {
+    const samples = this.#samplesByCluster.get(cluster) ?? [];
+    const values = samples.map((sample) => sample[metricKey]).filter((value) => value !== undefined);
     return values.length === 0 ? null : median(values);
   }
 }
 
-/** @param other the same measure of another system, if there is one */
+/** The name of another system, and the value of a metric for that system. */
+interface ReferenceValue {
+  readonly name: string;
+  readonly value: number;
+}
+
+/** Creates the row for a metric. Unless `reference` is null, the row includes the ratio of the two values. */
 export function rowOf(
   metric: Pick<Row, 'name' | 'unit'>,
   value: number,
-  other: { readonly name: string; readonly value: number } | null,
+  reference: ReferenceValue | null,
 ): Row {
-  return { ...metric, value, ...(other && { reference: { ...other, ratio: value / other.value } }) };
+  if (reference === null) return { ...metric, value };
+
+  const ratio = value / reference.value;
+  return { ...metric, value, reference: { ...reference, ratio } };
 }

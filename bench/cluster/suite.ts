@@ -1,26 +1,42 @@
 /**
- * What a replicated write costs: five nodes of ours beside five members of etcd, on this machine and by turns.
- * README.md says how it measures, and what an acknowledged write means for each.
+ * The benchmark suite `cluster`, which measures what a replicated write costs. It runs five Aethel nodes (this
+ * project's server program) and five etcd members on this machine, and loads the two clusters alternately. ../README.md
+ * describes the method, and aethel.ts explains what an acknowledged write guarantees in each system.
+ *
+ * In this folder, measurements.ts contains the individual measurements, load.ts generates their load, and metrics.ts
+ * converts their results into table rows.
  */
 import { whole } from '../../chaos/core/util/whole-number.ts';
 import { buildNode } from '../build.ts';
 import type { Build } from '../nodes.ts';
 import { onlyOption, type Context, type Row, type Suite } from '../suite.ts';
 import { startAethel } from './aethel.ts';
+import type { Contender } from './contender.ts';
 import { etcdVersion, startEtcd } from './etcd.ts';
 import { light } from './light.ts';
 import { idle, oneClient, oneNode, outage, overwrite, readable, spread } from './measures.ts';
 import { Samples } from './metrics.ts';
 import { warmUp } from './warm-up.ts';
 
-/** Measured by turns, round after round. */
-const IN_ROUNDS = { 'one-node': oneNode, spread, 'one-client': oneClient, readable } as const;
-const MEASURES = ['light', 'idle', ...Object.keys(IN_ROUNDS), 'overwrite', 'outage'];
-/** These also run with `w=majority`, to match etcd's guarantee. The others do not depend on `w`. */
-const WITH_MAJORITY: readonly string[] = ['one-node', 'spread', 'one-client'];
+/** The measurements that are repeated in every round, by their names in `--only`. */
+const REPEATED_MEASUREMENTS = {
+  'one-node': oneNode,
+  spread: spread,
+  'one-client': oneClient,
+  readable: readable,
+} as const;
+/** The measurements that run once after the rounds. The outage comes last, because it kills a server. */
+const FINAL_MEASUREMENTS = { overwrite: overwrite, outage: outage } as const;
+const MEASUREMENT_NAMES = ['light', 'idle', ...Object.keys(REPEATED_MEASUREMENTS), 'overwrite', 'outage'];
+/**
+ * The measurements that also run with `w=majority`, which makes our nodes acknowledge a write only when a majority
+ * has stored it, as etcd does. The other measurements do not depend on this parameter.
+ */
+const MAJORITY_MEASUREMENT_NAMES: readonly string[] = ['one-node', 'spread', 'one-client'];
 
 interface Options {
   readonly rounds: number;
+  /** The names of the selected measurements. */
   readonly only: readonly string[];
 }
 
@@ -29,64 +45,96 @@ export const cluster: Suite<Options> = {
   description: 'what a replicated write costs: five nodes beside five members of etcd',
   options: [
     whole('--rounds <n>', 'turns of each cluster; the median counts', 1, 100).default(2),
-    onlyOption(MEASURES),
+    onlyOption(MEASUREMENT_NAMES),
   ],
   run,
 };
 
 async function run(options: Options, context: Context): Promise<readonly Row[]> {
-  const version = etcdVersion();
-  console.log(version ?? 'etcd is not installed and is left out');
+  const installedEtcdVersion = etcdVersion();
+  const hasEtcd = installedEtcdVersion !== null;
+  console.log(installedEtcdVersion ?? 'etcd is not installed and is left out');
+
   context.progress('building the node');
   const build = await buildNode(context.sandbox);
-  const hasEtcd = version !== null;
-  // The light load comes first, while no other cluster runs.
-  const lightRows = options.only.includes('light') ? await light(build, hasEtcd, context) : [];
-  if (options.only.every((name) => name === 'light')) return lightRows;
-  return [...(await sideBySide(build, hasEtcd, options, context)), ...lightRows];
+
+  // The light load is measured first, while no other cluster is running.
+  const lightLoadRows = options.only.includes('light') ? await light(build, hasEtcd, context) : [];
+  const isOnlyLightLoadSelected = options.only.every((name) => name === 'light');
+  if (isOnlyLightLoadSelected) return lightLoadRows;
+
+  const sideBySideRows = await measureSideBySide(build, hasEtcd, options, context);
+  return [...sideBySideRows, ...lightLoadRows];
 }
 
-async function sideBySide(
+/** Starts both clusters, and takes all selected measurements except the light load. */
+async function measureSideBySide(
   build: Build,
   hasEtcd: boolean,
-  { rounds, only }: Options,
+  options: Options,
   { sandbox, progress }: Context,
 ): Promise<readonly Row[]> {
   progress('starting the clusters');
-  const [ours, majority] = await startAethel(build, sandbox);
+  const [aethel, aethelWithMajority] = await startAethel(build, sandbox);
   const etcd = hasEtcd ? await startEtcd(sandbox) : null;
-  const contenders = etcd === null ? [ours] : [ours, etcd];
-  const samples = new Samples();
+  const clusters = etcd === null ? [aethel] : [aethel, etcd];
+
   try {
-    if (only.includes('idle')) {
-      progress('idle');
-      const measured = await idle(contenders);
-      contenders.forEach((contender, i) => samples.add(contender, measured[i] ?? {}));
-    }
-    const inRounds = Object.entries(IN_ROUNDS).filter(([name]) => only.includes(name));
-    if (inRounds.length > 0 || only.includes('overwrite')) {
-      // Ours come last, so that they do not cool down while etcd runs.
-      for (const contender of contenders.toReversed())
-        samples.add(contender, await warmUp(contender, progress));
-    }
-    for (let round = 1; round <= rounds; round += 1) {
-      for (const [name, measure] of inRounds) {
-        progress(`${name}, round ${round} of ${rounds}`);
-        for (const contender of WITH_MAJORITY.includes(name) ? [...contenders, majority] : contenders)
-          samples.add(contender, await measure(contender));
-      }
-    }
-    // The outage comes last, because it kills a server.
-    for (const [name, measure] of Object.entries({ overwrite, outage })) {
-      if (!only.includes(name)) continue;
-      progress(name);
-      for (const contender of contenders) samples.add(contender, await measure(contender));
-    }
-    const majorityRows = samples
-      .rows(majority, etcd)
-      .map((row) => ({ ...row, name: `${row.name}, w=majority` }));
-    return [...samples.rows(ours, etcd), ...majorityRows];
+    const samples = await collectSamples(clusters, aethelWithMajority, options, progress);
+
+    const defaultRows = samples.rows(aethel, etcd);
+    const majorityRows = samples.rows(aethelWithMajority, etcd);
+    const labelledMajorityRows = majorityRows.map((row) => ({ ...row, name: `${row.name}, w=majority` }));
+    return [...defaultRows, ...labelledMajorityRows];
   } finally {
-    for (const contender of [...contenders, majority]) contender.close();
+    for (const cluster of [...clusters, aethelWithMajority]) cluster.close();
   }
+}
+
+/**
+ * Takes the selected measurements of running clusters.
+ *
+ * @param clusters Our cluster, followed by etcd if it is installed.
+ * @param aethelWithMajority A second handle to our cluster, which writes with `w=majority`.
+ */
+async function collectSamples(
+  clusters: readonly Contender[],
+  aethelWithMajority: Contender,
+  { rounds, only: selectedNames }: Options,
+  reportProgress: (line: string) => void,
+): Promise<Samples> {
+  const samples = new Samples();
+
+  if (selectedNames.includes('idle')) {
+    reportProgress('idle');
+    const idleSamples = await idle(clusters);
+    clusters.forEach((cluster, index) => samples.add(cluster, idleSamples[index] ?? {}));
+  }
+
+  const repeatedMeasurements = Object.entries(REPEATED_MEASUREMENTS).filter(([name]) =>
+    selectedNames.includes(name),
+  );
+  const needsWarmUp = repeatedMeasurements.length > 0 || selectedNames.includes('overwrite');
+  if (needsWarmUp) {
+    // Our nodes warm up last, so that they do not cool down again while etcd warms up.
+    for (const cluster of clusters.toReversed()) samples.add(cluster, await warmUp(cluster, reportProgress));
+  }
+
+  for (let round = 1; round <= rounds; round += 1) {
+    for (const [name, measure] of repeatedMeasurements) {
+      reportProgress(`${name}, round ${round} of ${rounds}`);
+      const includesMajority = MAJORITY_MEASUREMENT_NAMES.includes(name);
+      const measuredClusters = includesMajority ? [...clusters, aethelWithMajority] : clusters;
+      for (const cluster of measuredClusters) samples.add(cluster, await measure(cluster));
+    }
+  }
+
+  for (const [name, measure] of Object.entries(FINAL_MEASUREMENTS)) {
+    if (!selectedNames.includes(name)) continue;
+
+    reportProgress(name);
+    for (const cluster of clusters) samples.add(cluster, await measure(cluster));
+  }
+
+  return samples;
 }

@@ -1,44 +1,56 @@
 /**
- * Loads a cluster until its write rate stops rising. V8 compiles the code of our nodes while it runs, and for a minute
- * or more a write costs them up to twice as much as later.
+ * Warms up a cluster before the cluster benchmark measures it. The warm-up applies load in rounds until the write rate
+ * stops rising.
+ *
+ * Our nodes need a warm-up because V8 compiles their code while it runs. For the first minute or more, a write costs
+ * them up to twice as much as it does later.
  */
 import { median } from '../suite.ts';
 import type { Contender } from './contender.ts';
 import { oneNode, spread } from './measures.ts';
 import type { Sample } from './metrics.ts';
 
-/** A turn has 4 s of load, so the warm-up has between 48 s and 3 min. */
-const TURNS_MIN = 12;
-const TURNS_MAX = 45;
-/** A smaller rise is lost in the noise of a shared machine. */
-const RISE_MIN = 1.05;
+// Each round applies 4 s of load, so the warm-up takes between 48 s and 3 min.
+const MIN_ROUNDS = 12;
+const MAX_ROUNDS = 45;
+/** The rate counts as rising if it grows by this factor. A smaller rise is lost in the noise of a shared machine. */
+const MIN_RISE_FACTOR = 1.05;
 
-type Warmth = 'rising' | 'steady' | 'out of time';
+type WarmUpState = 'rising' | 'steady' | 'out of time';
 
-/** @returns the rates of the first turn */
-export async function warmUp(contender: Contender, progress: (line: string) => void): Promise<Sample> {
-  const rates: number[] = [];
-  let cold: Sample | undefined;
-  while (warmthOf(rates) === 'rising') {
-    const turn = { ...(await oneNode(contender)), ...(await spread(contender)) };
-    cold ??= { oneNodeCold: turn.oneNode, spreadCold: turn.spread };
-    const rate = (turn.oneNode + turn.spread) / 2;
-    rates.push(rate);
-    progress(`warming up ${contender.name}, turn ${rates.length}: ${Math.round(rate)} writes/s`);
+/** Warms up the cluster, and returns the write rates of the first round, in which the cluster was still cold. */
+export async function warmUp(cluster: Contender, reportProgress: (line: string) => void): Promise<Sample> {
+  const writeRates: number[] = [];
+  let coldSample: Sample | undefined;
+
+  while (warmthOf(writeRates) === 'rising') {
+    const { oneNode: oneNodeRate } = await oneNode(cluster);
+    const { spread: spreadRate } = await spread(cluster);
+    coldSample ??= { oneNodeCold: oneNodeRate, spreadCold: spreadRate };
+
+    const meanRate = (oneNodeRate + spreadRate) / 2;
+    writeRates.push(meanRate);
+    reportProgress(`warming up ${cluster.name}, turn ${writeRates.length}: ${Math.round(meanRate)} writes/s`);
   }
-  console.log(`${contender.name}: warm-up ${warmthOf(rates)} after ${rates.length} turns`);
-  return cold ?? {};
+
+  console.log(`${cluster.name}: warm-up ${warmthOf(writeRates)} after ${writeRates.length} turns`);
+  return coldSample ?? {};
 }
 
 /**
- * Compares the last third of the turns with the third before it. Medians ignore single outliers, and the thirds grow
- * with the run, so a slow rise still shows.
+ * Decides whether the write rate is still rising, by comparing the last third of the rounds with the third before it.
+ * Medians are compared so that single outliers have no effect. The thirds become longer as the warm-up continues, so
+ * even a slow rise is detected.
  *
- * @param rates of all turns so far, oldest first
+ * @param writeRates The write rate of each round so far, oldest first.
  */
-export function warmthOf(rates: readonly number[]): Warmth {
-  if (rates.length < TURNS_MIN) return 'rising';
-  const third = Math.floor(rates.length / 3);
-  if (median(rates.slice(-third)) < RISE_MIN * median(rates.slice(-2 * third, -third))) return 'steady';
-  return rates.length < TURNS_MAX ? 'rising' : 'out of time';
+export function warmthOf(writeRates: readonly number[]): WarmUpState {
+  if (writeRates.length < MIN_ROUNDS) return 'rising';
+
+  const roundsPerThird = Math.floor(writeRates.length / 3);
+  const lastThird = writeRates.slice(-roundsPerThird);
+  const previousThird = writeRates.slice(-2 * roundsPerThird, -roundsPerThird);
+  if (median(lastThird) < MIN_RISE_FACTOR * median(previousThird)) return 'steady';
+
+  return writeRates.length < MAX_ROUNDS ? 'rising' : 'out of time';
 }

@@ -1,4 +1,4 @@
-/** The other checkout of a comparison, ready to be built. */
+/** Prepares the checkout that the benchmark suite `compare` measures in addition to the current checkout. */
 import { execFile } from 'node:child_process';
 import { existsSync } from 'node:fs';
 import { join, resolve } from 'node:path';
@@ -7,38 +7,41 @@ import { UsageError } from '../../chaos/core/util/usage-error.ts';
 import { THIS_CHECKOUT } from '../build.ts';
 import type { Context } from '../suite.ts';
 
+const execFileAsync = promisify(execFile);
+
 /**
- * A directory is used as it is. A revision is exported into the sandbox, and gets the packages of its own lock file.
+ * Returns the directory of a checkout that is ready to be built. An existing directory is used as it is. A git
+ * revision is exported into a temporary directory, and the packages of its own lock file are installed there.
  *
- * @param against a directory with a package.json, or a git revision of this repository
- * @returns the checkout's directory
- * @throws UsageError if it is neither, or if the directory has no packages
+ * @param directoryOrRevision A directory that contains a package.json, or a git revision of this repository.
+ * @throws UsageError if the argument is neither, or if the directory's packages are not installed.
  */
-export async function prepareCheckout(
-  against: string,
-  { sandbox, signal, progress }: Context,
-): Promise<string> {
-  if (existsSync(join(against, 'package.json'))) {
-    if (!existsSync(join(against, 'node_modules'))) throw new UsageError(`Run npm ci in ${against} first.`);
-    return resolve(against);
-  }
-  const run = async (cwd: string, program: string, ...args: readonly string[]): Promise<string> =>
-    (await promisify(execFile)(program, args, { cwd, signal })).stdout.trim();
-  const commit = await run(
-    THIS_CHECKOUT,
-    'git',
-    'rev-parse',
-    '--verify',
-    '--end-of-options',
-    `${against}^{commit}`,
-  ).catch((cause: unknown) => {
-    throw new UsageError(`${against} is neither a checkout nor a git revision.`, { cause });
+export async function prepareCheckout(directoryOrRevision: string, context: Context): Promise<string> {
+  const isDirectory = existsSync(join(directoryOrRevision, 'package.json'));
+  if (!isDirectory) return exportRevision(directoryOrRevision, context);
+
+  const hasPackages = existsSync(join(directoryOrRevision, 'node_modules'));
+  if (!hasPackages) throw new UsageError(`Run npm ci in ${directoryOrRevision} first.`);
+  return resolve(directoryOrRevision);
+}
+
+/** Exports a git revision into a new temporary directory, installs its packages, and returns the directory. */
+async function exportRevision(revision: string, { sandbox, signal, progress }: Context): Promise<string> {
+  const runProgram = async (cwd: string, program: string, args: readonly string[]): Promise<string> => {
+    const { stdout } = await execFileAsync(program, args, { cwd, signal });
+    return stdout.trim();
+  };
+
+  const revParseArgs = ['rev-parse', '--verify', '--end-of-options', `${revision}^{commit}`];
+  const commit = await runProgram(THIS_CHECKOUT, 'git', revParseArgs).catch((cause: unknown) => {
+    throw new UsageError(`${revision} is neither a checkout nor a git revision.`, { cause });
   });
+
   progress(`installing the packages of ${commit}`);
   const directory = sandbox.newDirectory('checkout');
   const archive = join(directory, 'source.tar');
-  await run(THIS_CHECKOUT, 'git', 'archive', '--output', archive, commit);
-  await run(directory, 'tar', '-xf', archive);
-  await run(directory, 'npm', 'ci');
+  await runProgram(THIS_CHECKOUT, 'git', ['archive', '--output', archive, commit]);
+  await runProgram(directory, 'tar', ['-xf', archive]);
+  await runProgram(directory, 'npm', ['ci']);
   return directory;
 }

@@ -1,43 +1,68 @@
 /**
- * Paired measurements. The speed of a shared machine drifts within minutes. So each ratio comes from two turns that
- * follow each other, and the median of these ratios counts.
+ * Takes and evaluates paired measurements of a new and an old build, for the benchmark suite `compare`.
+ *
+ * The speed of a shared machine drifts within minutes. The two builds are therefore measured one directly after the
+ * other, which gives a pair of values and their ratio. The result is the median of the ratios of all pairs.
  */
 import { formatNumber } from '../report.ts';
 import { median, type Row } from '../suite.ts';
 
-type Side = 'new' | 'old';
-export type Pair<T> = Readonly<Record<Side, T>>;
+type BuildVersion = 'new' | 'old';
+/** One value for the new build and one for the old build. */
+export type Pair<T> = Readonly<Record<BuildVersion, T>>;
 
-/** The rows of a comparison, by the keys that their values have in a sample. */
-export type Compared = Readonly<Record<string, Pick<Row, 'name' | 'unit' | 'threshold'>>>;
+/** The result of measuring one build once: the value of each metric, by the metric's key. */
 type Sample = Readonly<Record<string, number>>;
+/** The name, unit and threshold of each compared metric, by the metric's key. */
+export type Compared = Readonly<Record<string, Pick<Row, 'name' | 'unit' | 'threshold'>>>;
 
-/** Gives each side one turn. The sides alternate in going first, so that a steady drift favours neither. */
-export async function byTurns<T>(pair: number, turn: (side: Side) => Promise<T>): Promise<Pair<T>> {
-  return pair % 2 === 0
-    ? { old: await turn('old'), new: await turn('new') }
-    : { new: await turn('new'), old: await turn('old') };
+/**
+ * Calls `action` for one build and then for the other. The build that goes first alternates with `pairIndex`, so that
+ * a steady drift of the machine's speed favours neither build.
+ */
+export async function byTurns<T>(
+  pairIndex: number,
+  action: (version: BuildVersion) => Promise<T>,
+): Promise<Pair<T>> {
+  const isOldFirst = pairIndex % 2 === 0;
+  if (isOldFirst) return { old: await action('old'), new: await action('new') };
+  return { new: await action('new'), old: await action('old') };
 }
 
-/** One row for each key that was measured: the median of each side, and the median of the pairs' ratios. */
-export function rowsOf(compared: Compared, pairs: readonly Pair<Sample>[]): readonly Row[] {
-  return Object.entries(compared).flatMap(([key, row]) => {
-    if (!pairs.some((pair) => key in pair.new)) return [];
-    const values = pairs.map((pair) => ({ new: pair.new[key] ?? NaN, old: pair.old[key] ?? NaN }));
-    const ratios = values.map((value) => value.new / value.old);
-    const reference = {
-      name: 'old',
-      value: median(values.map((value) => value.old)),
-      ratio: ratios.some(Number.isNaN) ? NaN : median(ratios),
-    };
-    return [{ ...row, value: median(values.map((value) => value.new)), reference }];
-  });
+/** Creates a row for each measured metric, with the median of each build and the median of the pairs' ratios. */
+export function rowsOf(metrics: Compared, pairs: readonly Pair<Sample>[]): readonly Row[] {
+  const rows: Row[] = [];
+  for (const [metricKey, metric] of Object.entries(metrics)) {
+    const wasMeasured = pairs.some((pair) => metricKey in pair.new);
+    if (!wasMeasured) continue;
+
+    const valuePairs = pairs.map((pair) => getMetricValues(pair, metricKey));
+    const newValues = valuePairs.map((values) => values.new);
+    const oldValues = valuePairs.map((values) => values.old);
+    const ratios = valuePairs.map((values) => values.new / values.old);
+
+    // If any measurement has failed, the ratio is NaN, which misses every threshold.
+    const ratio = ratios.some(Number.isNaN) ? NaN : median(ratios);
+    const reference = { name: 'old', value: median(oldValues), ratio };
+    rows.push({ ...metric, value: median(newValues), reference });
+  }
+  return rows;
 }
 
-/** One line with the values that have a threshold. */
-export function describePair(compared: Compared, pair: Pair<Sample>): string {
-  return Object.entries(compared)
-    .filter(([key, { threshold }]) => threshold !== undefined && key in pair.new)
-    .map(([key]) => `${key} ${formatNumber(pair.new[key] ?? NaN)} / ${formatNumber(pair.old[key] ?? NaN)}`)
-    .join('; ');
+/** Formats the new and the old value of each measured metric that has a threshold, on one line. */
+export function describePair(metrics: Compared, pair: Pair<Sample>): string {
+  const descriptions: string[] = [];
+  for (const [metricKey, { threshold }] of Object.entries(metrics)) {
+    const wasMeasured = metricKey in pair.new;
+    if (threshold === undefined || !wasMeasured) continue;
+
+    const values = getMetricValues(pair, metricKey);
+    descriptions.push(`${metricKey} ${formatNumber(values.new)} / ${formatNumber(values.old)}`);
+  }
+  return descriptions.join('; ');
+}
+
+/** Returns both builds' values of one metric. A missing value becomes NaN. */
+function getMetricValues(pair: Pair<Sample>, metricKey: string): Pair<number> {
+  return { new: pair.new[metricKey] ?? NaN, old: pair.old[metricKey] ?? NaN };
 }

@@ -1,6 +1,12 @@
 /**
- * Compares this checkout with another one: the write rate of five nodes, their idle memory, failover and failback. Both
- * builds get the same load from this checkout's code, by turns, so the ratios hold on any machine.
+ * The benchmark suite `compare`, which shows whether a change has made the node (this project's server program) slower
+ * or larger. It builds this checkout ("new") and another checkout ("old"), and compares clusters of five nodes.
+ *
+ * The suite measures the write rate, the memory of an idle node, and the times of failover (switching from the P2P
+ * transport to HTTP) and failback (switching back). The builds alternately receive the same load from this checkout's
+ * code, so the ratios are meaningful on any machine.
+ *
+ * In this folder, checkout.ts prepares the other checkout, and pairs.ts computes the ratios.
  */
 import { Option } from 'commander';
 import { whole } from '../../chaos/core/util/whole-number.ts';
@@ -11,36 +17,50 @@ import { idle, oneNode, spread } from '../cluster/measures.ts';
 import { METRICS } from '../cluster/metrics.ts';
 import { BLACK_HOLE, groupMeasurements, reportUnlessPassed, runSteps } from '../failover/lab-run.ts';
 import { labOptionsOf, type Build } from '../nodes.ts';
-import { withSandbox } from '../sandbox.ts';
+import { withSandbox, type Sandbox } from '../sandbox.ts';
 import { median, onlyOption, type Context, type Row, type Suite } from '../suite.ts';
 import { prepareCheckout } from './checkout.ts';
 import { byTurns, describePair, rowsOf, type Compared, type Pair } from './pairs.ts';
 
-/** A change may cost a fifth of the write rate, and 15 % of time or memory. */
-const RATE = { atLeast: 0.8 };
-const COST = { atMost: 1.15 };
+/** A change may lower the write rate by 20 %. */
+const RATE_THRESHOLD = { atLeast: 0.8 };
+/** A change may increase a time or the memory use by 15 %. */
+const COST_THRESHOLD = { atMost: 1.15 };
 
-const COMPARED = {
-  oneNode: { ...METRICS.oneNode, threshold: RATE },
+const COMPARED_METRICS = {
+  oneNode: { ...METRICS.oneNode, threshold: RATE_THRESHOLD },
   oneNodeCpuUs: METRICS.oneNodeCpuUs,
-  spread: { ...METRICS.spread, threshold: RATE },
+  spread: { ...METRICS.spread, threshold: RATE_THRESHOLD },
   spreadCpuUs: METRICS.spreadCpuUs,
-  memoryMb: { ...METRICS.memoryMb, threshold: COST },
-  failover: { name: 'failover: P2P dropped → sync_mode HTTP', unit: 'ms', threshold: COST },
-  failback: { name: 'failback: lifted → P2P and new writes everywhere', unit: 'ms', threshold: COST },
+  memoryMb: { ...METRICS.memoryMb, threshold: COST_THRESHOLD },
+  failover: { name: 'failover: P2P dropped → sync_mode HTTP', unit: 'ms', threshold: COST_THRESHOLD },
+  failback: {
+    name: 'failback: lifted → P2P and new writes everywhere',
+    unit: 'ms',
+    threshold: COST_THRESHOLD,
+  },
 } satisfies Compared;
 
-const MEASURES = ['writes', 'memory', 'failover'] as const;
-/** How long the warm-up and the idle time are, in multiples of `--seconds`. */
+const MEASUREMENT_NAMES = ['writes', 'memory', 'failover'] as const;
+/** The length of the warm-up, as a multiple of `--seconds`. */
 const WARM_UP_FACTOR = 3;
+/** The idle time before memory is measured, as a multiple of `--seconds`. */
 const IDLE_FACTOR = 5;
 
+/** The measured values of one build, by their keys in `COMPARED_METRICS`. */
+type MetricValues = Readonly<Record<string, number>>;
+
 interface Options {
+  /** The directory or the git revision of the old build. */
   readonly against: string;
+  /** How many times each build is measured. */
   readonly pairs: number;
+  /** The duration of each write load. */
   readonly seconds: number;
+  /** The number of failovers in each failover measurement. */
   readonly rounds: number;
-  readonly only: readonly (typeof MEASURES)[number][];
+  /** The names of the selected measurements. */
+  readonly only: readonly (typeof MEASUREMENT_NAMES)[number][];
 }
 
 export const compare: Suite<Options> = {
@@ -54,91 +74,130 @@ export const compare: Suite<Options> = {
     whole('--pairs <n>', 'turns of each build; the median ratio counts', 1, 100).default(5),
     whole('--seconds <n>', 'length of a load; warm-up and idle time grow with it', 1, 10).default(2),
     whole('--rounds <n>', 'failovers in one turn', 1, 100).default(10),
-    onlyOption(MEASURES),
+    onlyOption(MEASUREMENT_NAMES),
   ],
   run,
 };
 
 async function run(options: Options, context: Context): Promise<readonly Row[]> {
-  const { against, pairs, only } = options;
   const { sandbox, progress } = context;
-  const checkout = await prepareCheckout(against, context);
+  const oldCheckout = await prepareCheckout(options.against, context);
   progress('building both');
-  const builds = { new: await buildNode(sandbox), old: await buildNode(sandbox, checkout) };
-  for (const [side, { command, env }] of Object.entries(builds))
-    console.log(`${side}: ${command.join(' ')}, NODE_OPTIONS=${env['NODE_OPTIONS'] ?? ''}`);
-  console.log(`old is ${against}; medians of ${pairs} pairs`);
+  const builds = { new: await buildNode(sandbox), old: await buildNode(sandbox, oldCheckout) };
 
-  const rows: Row[] = [];
-  if (only.includes('writes') || only.includes('memory'))
-    rows.push(...(await compareLoad(builds, options, context)));
-  if (only.includes('failover')) rows.push(...(await compareFailover(builds, options, context)));
-  return rows;
+  for (const [version, { command, env }] of Object.entries(builds))
+    console.log(`${version}: ${command.join(' ')}, NODE_OPTIONS=${env['NODE_OPTIONS'] ?? ''}`);
+  console.log(`old is ${options.against}; medians of ${options.pairs} pairs`);
+
+  const includesWritesOrMemory = options.only.includes('writes') || options.only.includes('memory');
+  const clusterRows = includesWritesOrMemory ? await compareWritesAndMemory(builds, options, context) : [];
+
+  const includesFailover = options.only.includes('failover');
+  const failoverRows = includesFailover ? await compareFailover(builds, options, context) : [];
+  return [...clusterRows, ...failoverRows];
 }
 
-/** Each pair has fresh clusters, because processes of the same build differ in how V8 compiles them. */
-async function compareLoad(
+/**
+ * Compares the write rates and the idle memory. Each pair of measurements uses new clusters, because V8 compiles the
+ * same build differently in each process.
+ */
+async function compareWritesAndMemory(
   builds: Pair<Build>,
-  { pairs, seconds, only }: Options,
+  options: Options,
   { signal, progress }: Context,
 ): Promise<readonly Row[]> {
-  const ms = 1_000 * seconds;
-  return comparePairs(pairs, progress, (pair) =>
-    withSandbox(signal, async (sandbox) => {
-      const clusters = await byTurns(pair, async (side) => (await startAethel(builds[side], sandbox))[0]);
-      try {
-        const [idleNew, idleOld] = only.includes('memory')
-          ? await idle([clusters.new, clusters.old], IDLE_FACTOR * ms)
-          : [];
-        const loaded = await byTurns(pair, async (side) => {
-          if (!only.includes('writes')) return {};
-          await spread(clusters[side], WARM_UP_FACTOR * ms);
-          return { ...(await oneNode(clusters[side], ms)), ...(await spread(clusters[side], ms)) };
-        });
-        return { new: { ...idleNew, ...loaded.new }, old: { ...idleOld, ...loaded.old } };
-      } finally {
-        clusters.new.close();
-        clusters.old.close();
-      }
-    }),
+  return comparePairs(options.pairs, progress, (pairIndex) =>
+    withSandbox(signal, (sandbox) => measureNewClusters(builds, pairIndex, options, sandbox)),
   );
 }
 
-/** Each turn is one run of the lab, on a cluster of its own. */
+/** Starts a cluster of each build, and takes one pair of measurements of the idle memory and the write rates. */
+async function measureNewClusters(
+  builds: Pair<Build>,
+  pairIndex: number,
+  options: Options,
+  sandbox: Sandbox,
+): Promise<Pair<MetricValues>> {
+  const loadMs = 1_000 * options.seconds;
+  const clusters = await byTurns(pairIndex, async (version) => {
+    const [cluster] = await startAethel(builds[version], sandbox);
+    return cluster;
+  });
+
+  try {
+    const [newIdleValues, oldIdleValues] = options.only.includes('memory')
+      ? await idle([clusters.new, clusters.old], IDLE_FACTOR * loadMs)
+      : [];
+
+    const writeValues = await byTurns(pairIndex, async (version) => {
+      if (!options.only.includes('writes')) return {};
+
+      const cluster = clusters[version];
+      // This first load is the warm-up, so its result is discarded.
+      await spread(cluster, WARM_UP_FACTOR * loadMs);
+      const oneNodeValues = await oneNode(cluster, loadMs);
+      const spreadValues = await spread(cluster, loadMs);
+      return { ...oneNodeValues, ...spreadValues };
+    });
+
+    return {
+      new: { ...newIdleValues, ...writeValues.new },
+      old: { ...oldIdleValues, ...writeValues.old },
+    };
+  } finally {
+    clusters.new.close();
+    clusters.old.close();
+  }
+}
+
+/**
+ * Compares the times of failover and failback. Each measurement is one run of the chaos lab (the fault-injection
+ * package) on a new cluster.
+ */
 async function compareFailover(
   builds: Pair<Build>,
-  { pairs, rounds }: Options,
+  { pairs: pairCount, rounds }: Options,
   context: Context,
 ): Promise<readonly Row[]> {
-  let doubtfulRuns = 0;
-  const measure = async (side: keyof typeof builds): Promise<Readonly<Record<string, number>>> => {
-    const build = labOptionsOf(builds[side]);
+  let notPassedRunCount = 0;
+  const measureBuild = async (version: keyof typeof builds): Promise<MetricValues> => {
+    const build = labOptionsOf(builds[version]);
     const results = await runSteps({ backend: 'processes', build, steps: [BLACK_HOLE], rounds }, context);
-    if (!reportUnlessPassed(`${side} build`, results)) doubtfulRuns += 1;
+    const hasPassed = reportUnlessPassed(`${version} build`, results);
+    if (!hasPassed) notPassedRunCount += 1;
 
-    const series = groupMeasurements(results);
-    const getMedian = (name: string): number => median(series.get(name)?.times ?? [NaN]);
-    return { failover: getMedian(modeAfterCut('a node', 'HTTP')), failback: getMedian(RECOVERY) };
+    const seriesByName = groupMeasurements(results);
+    const computeMedianMs = (seriesName: string): number => {
+      const timesMs = seriesByName.get(seriesName)?.times ?? [NaN];
+      return median(timesMs);
+    };
+    return { failover: computeMedianMs(modeAfterCut('a node', 'HTTP')), failback: computeMedianMs(RECOVERY) };
   };
 
-  const rows = await comparePairs(pairs, context.progress, (pair) => byTurns(pair, measure));
-  // A median would hide these.
+  const rows = await comparePairs(pairCount, context.progress, (pairIndex) =>
+    byTurns(pairIndex, measureBuild),
+  );
+
+  // The runs that did not pass have their own row, because the medians would hide them.
   return [
     ...rows,
-    { name: 'runs that did not pass', unit: 'runs', value: doubtfulRuns, threshold: { atMost: 0 } },
+    { name: 'runs that did not pass', unit: 'runs', value: notPassedRunCount, threshold: { atMost: 0 } },
   ];
 }
 
+/** Takes the given number of paired measurements, and creates the result rows from them. */
 async function comparePairs(
-  count: number,
-  progress: Context['progress'],
-  measure: (pair: number) => Promise<Pair<Readonly<Record<string, number>>>>,
+  pairCount: number,
+  reportProgress: Context['progress'],
+  measurePair: (pairIndex: number) => Promise<Pair<MetricValues>>,
 ): Promise<readonly Row[]> {
   const pairs = [];
-  for (let pair = 0; pair < count; pair += 1) {
-    const measured = await measure(pair);
-    progress(`pair ${pair + 1} of ${count}, new / old: ${describePair(COMPARED, measured)}`);
-    pairs.push(measured);
+  for (let pairIndex = 0; pairIndex < pairCount; pairIndex += 1) {
+    const pair = await measurePair(pairIndex);
+    reportProgress(
+      `pair ${pairIndex + 1} of ${pairCount}, new / old: ${describePair(COMPARED_METRICS, pair)}`,
+    );
+    pairs.push(pair);
   }
-  return rowsOf(COMPARED, pairs);
+  return rowsOf(COMPARED_METRICS, pairs);
 }

@@ -1,4 +1,10 @@
-/** Runs steps on five nodes of the lattice. The gate's own clients and observer take all times. */
+/**
+ * Runs fault-injection steps on a cluster of five nodes, for the benchmark suites `failover` and `compare`.
+ *
+ * The chaos lab (the fault-injection package in chaos/) performs the run. All times are measured by the clients and the
+ * status observer of the gate, which is the lab's plug-in for our cluster. The gate's code calls that cluster the
+ * "lattice".
+ */
 import { getSeriesName } from '../../chaos/core/history/measures.ts';
 import type { Results } from '../../chaos/core/run/results.ts';
 import { run } from '../../chaos/core/run/run.ts';
@@ -9,39 +15,53 @@ import type { Context } from '../suite.ts';
 
 export interface LabRunOptions extends Pick<RunOptions, 'backend' | 'listener' | 'act'> {
   readonly build: Build;
-  /** As in a scenario file. */
+  /** The faults to inject, in the format of the steps in a scenario file. */
   readonly steps: readonly object[];
-  /** How often the steps are repeated. Each round draws its victim anew, so a node may be hit twice in a row. */
+  /** How often the steps are repeated. Each round picks a random node, so a node may be picked twice in a row. */
   readonly rounds: number;
 }
 
+/** All measured times of one kind, such as all failover times of a run. */
 export interface MeasuredSeries {
-  /** In ms. Infinity stands for an event that never happened. */
+  /** The times in milliseconds. Infinity stands for an event that never happened. */
   readonly times: readonly number[];
+  /** The longest time that the design allows, or null if the design sets no limit. */
   readonly budgetMs: number | null;
 }
 
 export const NODE_COUNT = 5;
-/** Silently drops the libp2p port of one node, in both directions. */
+/** A step that silently drops the packets to and from the libp2p port of one random node. */
 export const BLACK_HOLE = { isolate: 'one', ports: ['p2p'], after: '1s', for: '3s' };
 
-/** A time can be too long by one polling interval, so polls are faster than in the gate, and other calls rarer. */
-const SETTINGS = {
+const MAX_PRINTED_REASONS = 3;
+
+/**
+ * The intervals of the lab's requests to the nodes. A measured time can be too long by one polling interval, so the
+ * nodes' status and the newly written keys (`facts`) are polled more often than with the gate's defaults. The clients'
+ * scripts and generated operations run less often.
+ */
+const REQUEST_INTERVALS = {
   'status-every': '50ms',
   clients: { facts: { writeEveryMs: 250, readEveryMs: 10 }, scriptEveryMs: 5_000, operationEveryMs: 500 },
 };
 
-/** @throws the reason of the signal; BackendUnavailableError */
+/**
+ * Starts a cluster, runs the steps on it, and returns the lab's results.
+ *
+ * @throws The signal's reason if the signal is aborted.
+ * @throws BackendUnavailableError if this machine cannot run the nodes on the chosen backend, such as Docker.
+ */
 export async function runSteps(
-  { build, steps, ...options }: LabRunOptions,
+  { build, steps, ...runOptions }: LabRunOptions,
   { sandbox, signal }: Pick<Context, 'sandbox' | 'signal'>,
 ): Promise<Results> {
   const target = lattice(build);
-  const fields = { name: 'bench', steps, claims: { recovery: 'budget' }, ...SETTINGS };
+  const scenarioFields = { name: 'bench', steps, claims: { recovery: 'budget' }, ...REQUEST_INTERVALS };
+
   const { results } = await run({
-    ...options,
+    ...runOptions,
     target,
-    scenario: target.parse(fields, { file: 'bench', nodes: NODE_COUNT }),
+    scenario: target.parse(scenarioFields, { file: 'bench', nodes: NODE_COUNT }),
     nodes: NODE_COUNT,
     durationMs: null,
     seed: 1,
@@ -53,21 +73,28 @@ export async function runSteps(
   return results;
 }
 
-/** Returns the times of a run by what they measure, whichever node they concern. */
-export function groupMeasurements({
-  measurements,
-}: Pick<Results, 'measurements'>): ReadonlyMap<string, MeasuredSeries> {
-  const groups = Map.groupBy(measurements, ({ what }) => getSeriesName(what));
-  return new Map(
-    Array.from(groups, ([name, samples]) => [
-      name,
-      { times: samples.map(({ ms }) => ms ?? Infinity), budgetMs: samples[0]?.budgetMs ?? null },
-    ]),
+/** Groups the measured times of a run by what they measure, regardless of which node they concern. */
+export function groupMeasurements(
+  results: Pick<Results, 'measurements'>,
+): ReadonlyMap<string, MeasuredSeries> {
+  const measurementsByName = Map.groupBy(results.measurements, (measurement) =>
+    getSeriesName(measurement.what),
   );
+
+  const seriesByName = new Map<string, MeasuredSeries>();
+  for (const [name, measurements] of measurementsByName) {
+    const timesMs = measurements.map((measurement) => measurement.ms ?? Infinity);
+    const budgetMs = measurements[0]?.budgetMs ?? null;
+    seriesByName.set(name, { times: timesMs, budgetMs });
+  }
+  return seriesByName;
 }
 
-/** Prints why a run is no pass, because its times then deserve no trust. @returns whether it has passed */
+/** Returns whether a run has passed. If it has not, the reasons are printed, because its times cannot be trusted. */
 export function reportUnlessPassed(label: string, { verdict, reasons }: Results): boolean {
-  if (verdict !== 'pass') console.log(`note: ${label}: ${verdict}: ${reasons.slice(0, 3).join('; ')}`);
-  return verdict === 'pass';
+  if (verdict === 'pass') return true;
+
+  const firstReasons = reasons.slice(0, MAX_PRINTED_REASONS);
+  console.log(`note: ${label}: ${verdict}: ${firstReasons.join('; ')}`);
+  return false;
 }

@@ -1,6 +1,10 @@
 /**
- * Measures failover and failback of five real nodes: many rounds of every fault with quantiles, the time that gossip
- * takes, and false mode switches on a saturated machine. README.md says how it measures.
+ * The benchmark suite `failover`, which measures how five real nodes react to faults. A node normally exchanges data
+ * over its P2P transport. Switching to its HTTP transport is a failover, and switching back is a failback.
+ *
+ * The suite measures three things: quantiles of the failover and failback times over many rounds of each fault, the
+ * time in which a write reaches all nodes by gossip, and the number of unnecessary failovers on a machine with
+ * saturated CPUs. ../README.md describes the method, and lab-run.ts runs the cluster.
  */
 import { Option } from 'commander';
 import type { Backend } from '../../chaos/core/cluster.ts';
@@ -19,23 +23,28 @@ import { BLACK_HOLE, groupMeasurements, NODE_COUNT, reportUnlessPassed, runSteps
 import type { LabRunOptions } from './lab-run.ts';
 
 interface Options {
+  /** Whether the nodes run in containers or as local processes. */
   readonly cluster: Backend;
+  /** How often each fault is injected. */
   readonly rounds: number;
+  /** How long the CPUs are saturated. */
   readonly saturatedSeconds: number;
 }
 
-type Nodes = Pick<LabRunOptions, 'backend' | 'build'>;
+/** Where the nodes run, and which build they run. */
+type ClusterSetup = Pick<LabRunOptions, 'backend' | 'build'>;
 
-const FAULTS = {
+/** The scenario step of each measured fault, by the fault's name in the result table. */
+const FAULT_STEPS = {
   'black-hole': BLACK_HOLE,
   'one-way': { ...BLACK_HOLE, direction: 'in' },
   'both-cut': { isolate: 'one', after: '1s', for: '3s' },
   kill: { kill: 'one', after: '1s', for: '1s' },
   freeze: { freeze: 'one', after: '1s', for: '3s' },
 };
-/** A fresh node is several times slower than one whose code is compiled, so the first writes do not count. */
+/** A new node is several times slower until V8 has compiled its code, so this initial time is not measured. */
 const WARM_UP_MS = 10_000;
-const GOSSIP_MS = 10_000;
+const GOSSIP_MEASUREMENT_MS = 10_000;
 
 export const failover: Suite<Options> = {
   name: 'failover',
@@ -50,79 +59,112 @@ export const failover: Suite<Options> = {
   run,
 };
 
-async function run(
-  { cluster, rounds, saturatedSeconds }: Options,
-  context: Context,
-): Promise<readonly Row[]> {
-  const build = cluster === 'processes' ? labOptionsOf(await buildNode(context.sandbox)) : {};
-  const nodes = { backend: cluster, build };
-  return [
-    ...(await measureFaults(nodes, rounds, context)),
-    ...(await measureGossip(nodes, context)),
-    await countFalseSwitches(nodes, saturatedSeconds, context),
-  ];
+async function run(options: Options, context: Context): Promise<readonly Row[]> {
+  const backend = options.cluster;
+  // Only local processes need a build from the benchmark. Containers run the node's image.
+  const build = backend === 'processes' ? labOptionsOf(await buildNode(context.sandbox)) : {};
+  const setup = { backend, build };
+
+  const faultRows = await measureFaults(setup, options.rounds, context);
+  const gossipRows = await measureGossip(setup, context);
+  const falseSwitchRow = await countFalseSwitches(setup, options.saturatedSeconds, context);
+  return [...faultRows, ...gossipRows, falseSwitchRow];
 }
 
-async function measureFaults(nodes: Nodes, rounds: number, context: Context): Promise<readonly Row[]> {
+/** Injects each fault repeatedly into a new cluster, and reports the 99th percentile of each measured time. */
+async function measureFaults(setup: ClusterSetup, rounds: number, context: Context): Promise<readonly Row[]> {
   const rows: Row[] = [];
-  let doubtfulRuns = 0;
-  for (const [fault, step] of Object.entries(FAULTS)) {
-    context.progress(`${rounds} rounds of ${fault}`);
-    const results = await runSteps({ ...nodes, steps: [step], rounds }, context);
-    if (!reportUnlessPassed(fault, results)) doubtfulRuns += 1;
+  let notPassedRunCount = 0;
 
-    for (const [name, { times, budgetMs }] of groupMeasurements(results))
-      rows.push(createTimeRow(`${fault}: ${name}, p99`, times, 0.99, budgetMs));
+  for (const [faultName, step] of Object.entries(FAULT_STEPS)) {
+    context.progress(`${rounds} rounds of ${faultName}`);
+    const results = await runSteps({ ...setup, steps: [step], rounds }, context);
+    const hasPassed = reportUnlessPassed(faultName, results);
+    if (!hasPassed) notPassedRunCount += 1;
+
+    for (const [seriesName, series] of groupMeasurements(results))
+      rows.push(createQuantileRow(`${faultName}: ${seriesName}, p99`, series.times, 0.99, series.budgetMs));
   }
+
   return [
     ...rows,
-    { name: 'runs that did not pass', unit: 'runs', value: doubtfulRuns, threshold: { atMost: 0 } },
+    { name: 'runs that did not pass', unit: 'runs', value: notPassedRunCount, threshold: { atMost: 0 } },
   ];
 }
 
-async function measureGossip(nodes: Nodes, context: Context): Promise<readonly Row[]> {
+/** Measures the time from the acknowledgement of a write until it is readable on all nodes, without any fault. */
+async function measureGossip(setup: ClusterSetup, context: Context): Promise<readonly Row[]> {
   context.progress('writes without a fault');
+  // The timeline receives every operation of the run, and computes when each write became readable.
   const timeline = new TimelineBuilder(LATTICE.createLayout(NODE_COUNT).nodes, LATTICE.workloads);
-  let from = Infinity;
-  const act: LabRunOptions['act'] = async ({ lab: { history, time, signal } }) => {
-    from = history.now() + WARM_UP_MS;
-    await time.wait(WARM_UP_MS + GOSSIP_MS, signal);
-  };
-  await runSteps({ ...nodes, steps: [], rounds: 1, act, listener: (op) => timeline.add(op) }, context);
+  const addToTimeline = (operation: Op): void => timeline.add(operation);
 
-  const writes = timeline
-    .build()
-    .writes.filter(({ ackedAt }) => ackedAt >= from && ackedAt < from + GOSSIP_MS);
-  const times = writes.map(({ tookMs }) => tookMs ?? Infinity);
+  // The lab calls this function instead of injecting faults, and its clients keep writing in the meantime.
+  let measurementStart = Infinity;
+  const waitForWrites: LabRunOptions['act'] = async (nemesis) => {
+    const { history, time, signal } = nemesis.lab;
+    measurementStart = history.now() + WARM_UP_MS;
+    await time.wait(WARM_UP_MS + GOSSIP_MEASUREMENT_MS, signal);
+  };
+  await runSteps({ ...setup, steps: [], rounds: 1, act: waitForWrites, listener: addToTimeline }, context);
+
+  const measurementEnd = measurementStart + GOSSIP_MEASUREMENT_MS;
+  const { writes } = timeline.build();
+  const measuredWrites = writes.filter(
+    ({ ackedAt }) => ackedAt >= measurementStart && ackedAt < measurementEnd,
+  );
+  // `tookMs` is null for a write that never became readable on some node.
+  const timesMs = measuredWrites.map(({ tookMs }) => tookMs ?? Infinity);
   return [
-    createTimeRow('write → readable on all, p50', times, 0.5, BUDGETS_MS.gossipMedian),
-    createTimeRow('write → readable on all, p99', times, 0.99, BUDGETS_MS.gossip),
+    createQuantileRow('write → readable on all, p50', timesMs, 0.5, BUDGETS_MS.gossipMedian),
+    createQuantileRow('write → readable on all, p99', timesMs, 0.99, BUDGETS_MS.gossip),
   ];
 }
 
-/** No link is cut, so every mode but P2P is a false switch. */
-async function countFalseSwitches(nodes: Nodes, seconds: number, context: Context): Promise<Row> {
+/**
+ * Saturates the CPUs, and counts how often a node switches its mode (the transport that carries its data) away from
+ * P2P. The network has no fault, so every such switch is a false alarm.
+ */
+async function countFalseSwitches(setup: ClusterSetup, seconds: number, context: Context): Promise<Row> {
   context.progress(`a busy process beside each node for ${seconds} s`);
-  const modes = new Map<string, string>();
-  let hasBegun = false;
-  let switches = 0;
-  const listener = (op: Op): void => {
-    hasBegun ||= FAULT_EVENT.is(op) && op.value.phase === 'begun';
-    if (!OBSERVED.status.is(op)) return;
 
-    if (hasBegun && op.value.mode !== 'P2P' && modes.get(op.node) === 'P2P') switches += 1;
-    modes.set(op.node, op.value.mode);
+  const lastModeByNode = new Map<string, string>();
+  let hasSaturationBegun = false;
+  let switchCount = 0;
+  const handleOperation = (operation: Op): void => {
+    if (FAULT_EVENT.is(operation) && operation.value.phase === 'begun') hasSaturationBegun = true;
+    if (!OBSERVED.status.is(operation)) return;
+
+    const { mode } = operation.value;
+    const hasLeftP2p = mode !== 'P2P' && lastModeByNode.get(operation.node) === 'P2P';
+    if (hasSaturationBegun && hasLeftP2p) switchCount += 1;
+    lastModeByNode.set(operation.node, mode);
   };
+
   const steps = [{ 'cpu-hog': 'all', hogs: 1, after: WARM_UP_MS, for: `${seconds}s` }];
-  const results = await runSteps({ ...nodes, steps, rounds: 1, listener }, context);
+  const results = await runSteps({ ...setup, steps, rounds: 1, listener: handleOperation }, context);
+  // This call only prints a note if the run has not passed.
   reportUnlessPassed('cores saturated', results);
 
-  const isMeasured = hasBegun && results.unproven === null;
-  const value = isMeasured ? switches : NaN;
+  // The count is meaningful only if the lab has verified that the fault took effect.
+  const isFaultVerified = hasSaturationBegun && results.unproven === null;
+  const value = isFaultVerified ? switchCount : NaN;
   return { name: 'false switches, cores saturated', unit: 'switches', value, threshold: { atMost: 0 } };
 }
 
-function createTimeRow(name: string, times: readonly number[], share: number, budgetMs: number | null): Row {
-  const value = times.length === 0 ? NaN : quantile(times, share);
-  return { name, unit: 'ms', value, ...(budgetMs !== null && { threshold: { atMost: budgetMs } }) };
+/**
+ * Creates a row with one quantile of the times.
+ *
+ * @param fraction Selects the quantile. For example, 0.99 selects the 99th percentile.
+ * @param budgetMs The row's threshold, or null for no threshold.
+ */
+function createQuantileRow(
+  name: string,
+  timesMs: readonly number[],
+  fraction: number,
+  budgetMs: number | null,
+): Row {
+  const value = timesMs.length === 0 ? NaN : quantile(timesMs, fraction);
+  const row = { name, unit: 'ms', value };
+  return budgetMs === null ? row : { ...row, threshold: { atMost: budgetMs } };
 }

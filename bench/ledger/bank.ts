@@ -1,21 +1,33 @@
-/** A system that settles transfers, ours (sites.ts) or etcd (etcd.ts), and the clients that load it and check it. */
+/**
+ * Defines the interface `Bank` for a system that settles money transfers, and the clients with which the ledger
+ * benchmark loads such a system and verifies its balances. sites.ts implements the interface for our ledger (the
+ * payment system in ledger/), and etcd.ts implements it for etcd.
+ *
+ * The benchmark divides its five servers into two sides, north and south, which a network partition can separate.
+ */
 import { randomInt } from 'node:crypto';
 import { quantile } from '../../chaos/core/util/quantile.ts';
 import { poll } from '../../chaos/core/util/poll.ts';
 
-/** With 64 single clients, two or three of 100 transfers meet another one on an account. */
+/**
+ * The names of all accounts. With this many accounts and 64 clients that send single transfers, 2 to 3 % of the
+ * transfers use the same account as a concurrent transfer.
+ */
 export const ACCOUNTS = Array.from({ length: 10_000 }, (_, i) => `a${i}`);
-/** Of each account, in centavos. No run exhausts it. */
+/** The initial balance of each account, in centavos (Brazilian cents). No run spends that much. */
 export const OPENING_BALANCE = 1_000_000_000;
 export const SIDES = ['north', 'south'] as const;
 export type Side = (typeof SIDES)[number];
 
-const AMOUNT_MAX = 10_000;
-/** With single transfers, and with batches. */
+const NORTH_SERVER_COUNT = 2;
+const MAX_AMOUNT = 10_000;
+const TRANSFER_DEADLINE_SECONDS = 30;
+/** The number of clients on each side, depending on whether they send single transfers or batches. */
 const CLIENTS_PER_SIDE = { single: 32, batches: 8 };
-const WAITING = { everyMs: 200, budgetMs: 30_000 };
+const POLL_OPTIONS = { everyMs: 200, budgetMs: 30_000 };
 
 export interface Transfer {
+  /** A unique id in the ledger's format `SITE.DEADLINE.NAME`, where the deadline is in Unix seconds. */
   readonly id: string;
   readonly from: string;
   readonly to: string;
@@ -24,98 +36,150 @@ export interface Transfer {
 
 export interface Bank {
   readonly name: string;
-  /** of all its processes */
+  /** The ids of all processes of the bank. */
   readonly pids: readonly (number | undefined)[];
-  /** @returns for each whether the answer says settled. @throws if an outcome is unknown */
+  /**
+   * Sends a batch of transfers to one side, and returns for each transfer whether it has settled.
+   *
+   * @throws If the outcome of a transfer is unknown.
+   */
   pay(side: Side, batch: readonly Transfer[]): Promise<readonly boolean[]>;
-  /** By account, as this side has them now. */
+  /** Fetches the balance of each account, as one side currently sees it. */
   balances(side: Side): Promise<ReadonlyMap<string, number>>;
 }
 
-/** The times are NaN if nothing was settled. */
+/** The rate and the latencies of the settled transfers. The latencies are NaN if no transfer has settled. */
 export interface Figures {
   readonly perSecond: number;
   readonly p50Ms: number;
   readonly p99Ms: number;
 }
 
-/** The first two of the five servers are the north. */
-export function sideOf(server: number): Side {
-  return server < 2 ? 'north' : 'south';
+/** Returns the side of a server. The first two servers are in the north, and the other three in the south. */
+export function sideOf(serverIndex: number): Side {
+  return serverIndex < NORTH_SERVER_COUNT ? 'north' : 'south';
 }
 
-/** Clients that pay between random accounts, wait for each answer, and remember what was settled. */
+/**
+ * A group of clients that send transfers between random accounts. Each client waits for a response before it sends its
+ * next request. The settled transfers are recorded, so that the bank's balances can be verified afterwards.
+ */
 export class Payers {
   readonly bank: Bank;
-  readonly #settled: Record<Side, Transfer[]> = { north: [], south: [] };
-  readonly #batch: number;
-  #sent = 0;
+  readonly #settledTransfers: Record<Side, Transfer[]> = { north: [], south: [] };
+  /** The number of transfers in each request. */
+  readonly #batchSize: number;
+  readonly #clientsPerSide: number;
+  #createdTransferCount = 0;
 
-  /** @param batch transfers in one request */
-  constructor(bank: Bank, batch = 1) {
-    [this.bank, this.#batch] = [bank, batch];
+  constructor(bank: Bank, batchSize = 1) {
+    this.bank = bank;
+    this.#batchSize = batchSize;
+    this.#clientsPerSide = CLIENTS_PER_SIDE[batchSize > 1 ? 'batches' : 'single'];
   }
 
-  /** Runs the clients of these sides. @param goesOn is asked before each request */
-  async drive(sides: readonly Side[], goesOn: () => boolean): Promise<Figures> {
+  /**
+   * Runs the clients of the given sides.
+   *
+   * @param shouldContinue Each client calls this function before each request, and stops if it returns false.
+   */
+  async drive(sides: readonly Side[], shouldContinue: () => boolean): Promise<Figures> {
     const startedAt = performance.now();
     const latenciesMs: number[] = [];
-    const length = CLIENTS_PER_SIDE[this.#batch > 1 ? 'batches' : 'single'];
-    const client = async (side: Side, number: number): Promise<void> => {
-      // Batches on shared accounts would nearly always conflict on etcd. So each of their clients has its own.
-      const place = SIDES.indexOf(side) * length + number;
-      const accounts = ACCOUNTS.filter((_, i) => this.#batch === 1 || i % (SIDES.length * length) === place);
-      while (goesOn()) {
-        const batch = Array.from({ length: this.#batch }, () => this.#newTransfer(side, accounts));
+
+    const runClient = async (side: Side, clientIndex: number): Promise<void> => {
+      const accounts = this.#listClientAccounts(side, clientIndex);
+      while (shouldContinue()) {
+        const batch = Array.from({ length: this.#batchSize }, () => this.#createTransfer(side, accounts));
         const sentAt = performance.now();
-        const settled = await this.bank.pay(side, batch);
-        for (const transfer of batch.filter((_, i) => settled[i])) {
+        const isSettledByIndex = await this.bank.pay(side, batch);
+
+        const settledTransfers = batch.filter((_, index) => isSettledByIndex[index]);
+        for (const transfer of settledTransfers) {
           latenciesMs.push(performance.now() - sentAt);
-          this.#settled[side].push(transfer);
+          this.#settledTransfers[side].push(transfer);
         }
       }
     };
-    await Promise.all(sides.flatMap((side) => Array.from({ length }, (_, i) => client(side, i))));
-    const perSecond = (1_000 * latenciesMs.length) / (performance.now() - startedAt);
-    const msAt = (share: number): number => (perSecond === 0 ? NaN : quantile(latenciesMs, share));
-    return { perSecond, p50Ms: msAt(0.5), p99Ms: msAt(0.99) };
+    const startClients = (side: Side): Promise<void>[] =>
+      Array.from({ length: this.#clientsPerSide }, (_, clientIndex) => runClient(side, clientIndex));
+    await Promise.all(sides.flatMap(startClients));
+
+    const elapsedMs = performance.now() - startedAt;
+    const perSecond = (1_000 * latenciesMs.length) / elapsedMs;
+    if (perSecond === 0) return { perSecond, p50Ms: NaN, p99Ms: NaN };
+    return { perSecond, p50Ms: quantile(latenciesMs, 0.5), p99Ms: quantile(latenciesMs, 0.99) };
   }
 
-  /** Whether the balances at `side` follow from the transfers that `sides` have settled, and from no others. */
-  async matches(side: Side, sides: readonly Side[]): Promise<boolean> {
-    const expected = new Map(ACCOUNTS.map((account) => [account, OPENING_BALANCE]));
-    for (const { from, to, amount } of sides.flatMap((one) => this.#settled[one]))
-      expected.set(from, (expected.get(from) ?? 0) - amount).set(to, (expected.get(to) ?? 0) + amount);
-    const balances = await this.bank.balances(side);
-    return ACCOUNTS.every((account) => balances.get(account) === expected.get(account));
+  /** Returns whether the balances on `side` reflect exactly the transfers that have settled on `connectedSides`. */
+  async matches(side: Side, connectedSides: readonly Side[]): Promise<boolean> {
+    const transfers = connectedSides.flatMap((connectedSide) => this.#settledTransfers[connectedSide]);
+    const expectedBalances = new Map(ACCOUNTS.map((account) => [account, OPENING_BALANCE]));
+    for (const { from, to, amount } of transfers) {
+      expectedBalances.set(from, (expectedBalances.get(from) ?? 0) - amount);
+      expectedBalances.set(to, (expectedBalances.get(to) ?? 0) + amount);
+    }
+
+    const actualBalances = await this.bank.balances(side);
+    return ACCOUNTS.every((account) => actualBalances.get(account) === expectedBalances.get(account));
   }
 
-  /** @param sides those that reach each other. @throws unless the balances of each come to match */
-  async verify(sides: readonly Side[], signal: AbortSignal): Promise<void> {
-    for (const side of sides) {
-      const claim = `the balances of ${this.bank.name} in the ${side} match the settled transfers`;
-      await until(claim, () => this.matches(side, sides), signal);
+  /**
+   * Waits until the balances on each of the sides match the settled transfers.
+   *
+   * @param connectedSides Sides that can reach each other, and must therefore see each other's transfers.
+   * @throws If the balances do not match in time.
+   */
+  async verify(connectedSides: readonly Side[], signal: AbortSignal): Promise<void> {
+    for (const side of connectedSides) {
+      const description = `the balances of ${this.bank.name} in the ${side} match the settled transfers`;
+      await until(description, () => this.matches(side, connectedSides), signal);
     }
   }
 
-  #newTransfer(side: Side, accounts: readonly string[]): Transfer {
-    const at = randomInt(accounts.length);
-    const [from = '', to = ''] = [
-      accounts[at],
-      accounts[(at + randomInt(1, accounts.length)) % accounts.length],
-    ];
-    this.#sent += 1;
-    const id = `${side}.${Math.ceil(Date.now() / 1_000) + 30}.t${this.#sent}`;
-    return { id, from, to, amount: randomInt(1, AMOUNT_MAX) };
+  /**
+   * Lists the accounts that a client uses. Clients that send single transfers share all accounts. Batches on shared
+   * accounts would nearly always conflict on etcd, so each client that sends batches has its own accounts.
+   */
+  #listClientAccounts(side: Side, clientIndex: number): readonly string[] {
+    if (this.#batchSize === 1) return ACCOUNTS;
+
+    const totalClientCount = SIDES.length * this.#clientsPerSide;
+    const globalClientIndex = SIDES.indexOf(side) * this.#clientsPerSide + clientIndex;
+    return ACCOUNTS.filter((_, accountIndex) => accountIndex % totalClientCount === globalClientIndex);
+  }
+
+  /** Creates a transfer of a random amount between two different, random accounts. */
+  #createTransfer(side: Side, accounts: readonly string[]): Transfer {
+    const fromIndex = randomInt(accounts.length);
+    const toIndex = (fromIndex + randomInt(1, accounts.length)) % accounts.length;
+    const from = accounts[fromIndex] ?? '';
+    const to = accounts[toIndex] ?? '';
+
+    this.#createdTransferCount += 1;
+    const deadline = Math.ceil(Date.now() / 1_000) + TRANSFER_DEADLINE_SECONDS;
+    const id = `${side}.${deadline}.t${this.#createdTransferCount}`;
+    return { id, from, to, amount: randomInt(1, MAX_AMOUNT) };
   }
 }
 
-/** @throws with the claim if it does not become true */
+/**
+ * Waits until a condition is true, and throws if that takes too long.
+ *
+ * @param description Describes the condition in the error message.
+ */
 export async function until(
-  claim: string,
-  holds: () => Promise<boolean>,
+  description: string,
+  isSatisfied: () => Promise<boolean>,
   signal: AbortSignal,
 ): Promise<void> {
-  if ((await poll(async () => (await holds()) || null, { ...WAITING, signal })) === null)
-    throw new Error(`not true within ${WAITING.budgetMs / 1_000} s: ${claim}`);
+  // `poll` repeats this check for as long as it returns null.
+  const checkCondition = async (): Promise<true | null> => {
+    const isTrue = await isSatisfied();
+    return isTrue ? true : null;
+  };
+
+  const pollResult = await poll(checkCondition, { ...POLL_OPTIONS, signal });
+  if (pollResult === null)
+    throw new Error(`not true within ${POLL_OPTIONS.budgetMs / 1_000} s: ${description}`);
 }

@@ -1,95 +1,180 @@
 /**
- * Batches of transfers as transactions on etcd. One request reads all their balances. A second one writes them and the
- * ids, if none has changed and the ids are unused. A conflict repeats both.
+ * Implements money transfers on etcd, as the baseline for the ledger benchmark.
+ *
+ * A batch of transfers takes two requests. The first request reads the balances of all accounts in the batch. The
+ * second is a transaction that writes the new balances and the transfers' ids, provided that no balance has changed and
+ * no id has been used before. If the transaction fails because of a conflict, both requests are repeated.
  */
 import { memberOf } from '../cluster/contender.ts';
 import { base64, type Etcd } from '../cluster/etcd.ts';
-import { ACCOUNTS, OPENING_BALANCE, sideOf, until, type Bank, type Side } from './bank.ts';
+import { ACCOUNTS, OPENING_BALANCE, sideOf, until, type Bank, type Side, type Transfer } from './bank.ts';
 
 const PUTS_PER_TRANSACTION = 1_000;
 
-/** Keys and values are in base64, and 64-bit numbers are strings. */
-interface Range {
-  readonly kvs: readonly { readonly key: string; readonly value: string; readonly mod_revision: string }[];
+/** An entry as etcd returns it. The key and the value are in base64, and the 64-bit revision is a string. */
+interface KeyValue {
+  readonly key: string;
+  readonly value: string;
+  readonly mod_revision: string;
 }
 
+interface RangeResponse {
+  readonly kvs: readonly KeyValue[];
+}
+
+interface ReadTransactionResponse {
+  readonly responses: readonly { readonly response_range: RangeResponse }[];
+}
+
+interface WriteTransactionResponse {
+  /** This field is absent if a condition of the transaction was false. */
+  readonly succeeded?: true;
+}
+
+/** Sends a transaction to etcd, and returns the parsed response. */
+type TransactionSender = (transaction: object) => Promise<unknown>;
+
 export interface EtcdBank extends Bank {
-  /** Whether the north has no leader and the south agrees on one of its own. If so, each side keeps to its members. */
+  /**
+   * Returns whether the network partition between the two sides has taken effect, which means that the members in the
+   * north have no leader and the members in the south agree on a leader among themselves. If so, the clients of each
+   * side send all further requests to a member of their own side.
+   */
   isCut(): Promise<boolean>;
 }
 
-/** Opens the accounts. All clients ask the leader, which is etcd's fastest way. */
+/** Creates all accounts with their opening balance in a running etcd cluster. */
 export async function openEtcdBank(etcd: Etcd, signal: AbortSignal): Promise<EtcdBank> {
-  const leader = await etcd.leader();
-  let members: Record<Side, number> = { north: leader, south: leader };
-  // Long answers come in chunks, which the pool does not read.
-  const postLong = async (side: Side, call: string, body: object): Promise<unknown> => {
-    const url = `${memberOf(etcd.urls, members[side])}/v3/kv/${call}`;
+  // Until a partition, all clients send their requests to the leader, which gives etcd its best performance.
+  const leaderIndex = await etcd.leader();
+  let memberIndexBySide: Record<Side, number> = { north: leaderIndex, south: leaderIndex };
+
+  const sendSmallTransaction = async (side: Side, transaction: object): Promise<unknown> => {
+    const responseBody = await etcd.post(memberIndexBySide[side], '/v3/kv/txn', JSON.stringify(transaction));
+    return JSON.parse(responseBody);
+  };
+
+  // etcd sends large responses with chunked encoding, which `etcd.post` cannot read. This function uses `fetch`.
+  const sendLargeRequest = async (side: Side, endpoint: string, body: object): Promise<unknown> => {
+    const url = `${memberOf(etcd.urls, memberIndexBySide[side])}/v3/kv/${endpoint}`;
     const response = await fetch(url, { method: 'POST', body: JSON.stringify(body), signal });
     if (!response.ok) throw new Error(`etcd answered ${response.status}: ${await response.text()}`);
     return response.json();
   };
-  const transact = async (side: Side, body: object): Promise<unknown> =>
-    JSON.parse(await etcd.post(members[side], '/v3/kv/txn', JSON.stringify(body)));
-  for (let i = 0; i < ACCOUNTS.length; i += PUTS_PER_TRANSACTION) {
-    const success = ACCOUNTS.slice(i, i + PUTS_PER_TRANSACTION).map((key) => put(key, OPENING_BALANCE));
-    await postLong('south', 'txn', { success });
+
+  for (let firstIndex = 0; firstIndex < ACCOUNTS.length; firstIndex += PUTS_PER_TRANSACTION) {
+    const accounts = ACCOUNTS.slice(firstIndex, firstIndex + PUTS_PER_TRANSACTION);
+    const putOperations = accounts.map((account) => createPutOperation(account, OPENING_BALANCE));
+    await sendLargeRequest('south', 'txn', { success: putOperations });
   }
   await until('all members of etcd have the accounts', () => etcd.isConverged(), signal);
 
   return {
     name: 'etcd',
     pids: etcd.servers.map(({ pid }) => pid),
-    pay: async (side, batch) => {
-      const accounts = [...new Set(batch.flatMap(({ from, to }) => [from, to]))];
-      const reads = { success: accounts.map((key) => ({ request_range: { key: base64(key) } })) };
-      const send =
+    pay: (side, batch) => {
+      const sendTransaction: TransactionSender = (transaction) =>
         batch.length > 1
-          ? (body: object) => postLong(side, 'txn', body)
-          : (body: object) => transact(side, body);
-      for (;;) {
-        const read = (await send(reads).catch(() => null)) as {
-          readonly responses: readonly { readonly response_range: Range }[];
-        } | null;
-        // Without a quorum the read times out. Nothing was written.
-        if (read === null) return batch.map(() => false);
-        const held = read.responses.flatMap(({ response_range: range }) => range.kvs);
-        const balances = new Map(held.map(({ key, value }) => [atob(key), Number(atob(value))]));
-        const settled = batch.map(({ from, to, amount }) => {
-          const left = (balances.get(from) ?? 0) - amount;
-          return left >= 0 && balances.set(from, left).set(to, (balances.get(to) ?? 0) + amount).size > 0;
-        });
-        const written = (await send({
-          compare: [
-            ...held.map(({ key, mod_revision }) => ({ key, target: 'MOD', mod_revision })),
-            ...batch.map(({ id }) => ({ key: base64(id), target: 'CREATE', create_revision: 0 })),
-          ],
-          success: [
-            ...Array.from(balances, ([key, value]) => put(key, value)),
-            ...batch.map(({ id, ...rest }) => put(id, rest)),
-          ],
-        })) as { readonly succeeded?: true };
-        if (written.succeeded === true) return settled;
-      }
+          ? sendLargeRequest(side, 'txn', transaction)
+          : sendSmallTransaction(side, transaction);
+      return settleBatch(batch, sendTransaction);
     },
     balances: async (side) => {
-      const accounts = { key: base64('a'), range_end: base64('b'), serializable: true };
-      const { kvs } = (await postLong(side, 'range', accounts)) as Range;
-      return new Map(kvs.map(({ key, value }) => [atob(key), Number(atob(value))]));
+      // The name of every account starts with "a", so this range contains all accounts.
+      const rangeRequest = { key: base64('a'), range_end: base64('b'), serializable: true };
+      const response = (await sendLargeRequest(side, 'range', rangeRequest)) as RangeResponse;
+      return decodeBalances(response.kvs);
     },
     isCut: async () => {
-      const statuses = await etcd.statuses();
-      const south = statuses.findIndex(
-        (one, i) => sideOf(i) === 'south' && one.leader === one.header.member_id,
-      );
-      const leaders = { north: undefined, south: statuses[south]?.leader };
-      if (south < 0 || statuses.some((one, i) => one.leader !== leaders[sideOf(i)])) return false;
-      members = { north: 0, south };
+      const southLeaderIndex = await findPartitionLeader(etcd);
+      if (southLeaderIndex === null) return false;
+
+      memberIndexBySide = { north: 0, south: southLeaderIndex };
       return true;
     },
   };
 }
 
-function put(key: string, value: unknown): object {
+/** Performs a batch of transfers, repeating it after each conflict. Returns for each transfer whether it settled. */
+async function settleBatch(
+  batch: readonly Transfer[],
+  sendTransaction: TransactionSender,
+): Promise<readonly boolean[]> {
+  const accounts = [...new Set(batch.flatMap(({ from, to }) => [from, to]))];
+  // The field `success` holds the operations that etcd performs if all conditions are true, or if there are none.
+  const readTransaction = {
+    success: accounts.map((account) => ({ request_range: { key: base64(account) } })),
+  };
+
+  for (;;) {
+    const readResponse = (await sendTransaction(readTransaction).catch(
+      () => null,
+    )) as ReadTransactionResponse | null;
+    // The read times out if the member has no quorum. Nothing has been written, so no transfer has settled.
+    if (readResponse === null) return batch.map(() => false);
+
+    const entries = readResponse.responses.flatMap((response) => response.response_range.kvs);
+    const balances = decodeBalances(entries);
+    const isSettledByIndex = batch.map((transfer) => applyTransfer(balances, transfer));
+
+    const writeTransaction = createWriteTransaction(entries, balances, batch);
+    const writeResponse = (await sendTransaction(writeTransaction)) as WriteTransactionResponse;
+    if (writeResponse.succeeded === true) return isSettledByIndex;
+  }
+}
+
+/** Updates the balances and returns true, or changes nothing and returns false if the payer has too little money. */
+function applyTransfer(balances: Map<string, number>, { from, to, amount }: Transfer): boolean {
+  const remainingBalance = (balances.get(from) ?? 0) - amount;
+  const hasEnoughMoney = remainingBalance >= 0;
+  if (hasEnoughMoney) {
+    balances.set(from, remainingBalance);
+    balances.set(to, (balances.get(to) ?? 0) + amount);
+  }
+  return hasEnoughMoney;
+}
+
+/** Creates the transaction that stores a batch, provided that the entries are unchanged and the ids are unused. */
+function createWriteTransaction(
+  entries: readonly KeyValue[],
+  newBalances: ReadonlyMap<string, number>,
+  batch: readonly Transfer[],
+): object {
+  const unchangedConditions = entries.map(({ key, mod_revision }) => ({ key, target: 'MOD', mod_revision }));
+  const unusedIdConditions = batch.map(({ id }) => ({
+    key: base64(id),
+    target: 'CREATE',
+    create_revision: 0,
+  }));
+
+  const balanceWrites = Array.from(newBalances, ([account, balance]) => createPutOperation(account, balance));
+  const transferWrites = batch.map(({ id, ...details }) => createPutOperation(id, details));
+
+  return {
+    compare: [...unchangedConditions, ...unusedIdConditions],
+    success: [...balanceWrites, ...transferWrites],
+  };
+}
+
+/** Returns the index of the leader in the south once the partition has taken effect, and null until then. */
+async function findPartitionLeader(etcd: Etcd): Promise<number | null> {
+  const memberStatuses = await etcd.statuses();
+  const southLeaderIndex = memberStatuses.findIndex(
+    (status, memberIndex) => sideOf(memberIndex) === 'south' && status.leader === status.header.member_id,
+  );
+  if (southLeaderIndex < 0) return null;
+
+  const expectedLeaderIdBySide = { north: undefined, south: memberStatuses[southLeaderIndex]?.leader };
+  const areAllLeadersAsExpected = memberStatuses.every(
+    (status, memberIndex) => status.leader === expectedLeaderIdBySide[sideOf(memberIndex)],
+  );
+  return areAllLeadersAsExpected ? southLeaderIndex : null;
+}
+
+function decodeBalances(entries: readonly KeyValue[]): Map<string, number> {
+  return new Map(entries.map(({ key, value }) => [atob(key), Number(atob(value))]));
+}
+
+function createPutOperation(key: string, value: unknown): object {
   return { request_put: { key: base64(key), value: base64(JSON.stringify(value)) } };
 }

@@ -1,44 +1,69 @@
-/** Compares payments that the site's own share covers with payments that first need money from the other site. */
+/**
+ * Implements the measurement `shares` of the ledger benchmark.
+ *
+ * Our ledger runs at two sites, north and south. Each site holds a share of every account's balance, and pays only from
+ * that share. This measurement compares payments that the site's own share covers with payments for which the site must
+ * first get money from the other site.
+ */
 import type { Row } from '../suite.ts';
 import { ACCOUNTS, OPENING_BALANCE, type Bank } from './bank.ts';
 
-/** Each account of the first half pays one of the second half, so no payer gains a share by being paid. */
-const PAYERS = ACCOUNTS.length / 2;
-const CLIENTS = 8;
-/** Each site starts with half of every balance. */
-const AMOUNTS = { 'warm-up': 1, covered: 1, uncovered: OPENING_BALANCE * 0.75 };
+/**
+ * Each account in the first half of the accounts pays one account in the second half. No payer receives money, so no
+ * payer's share grows.
+ */
+const PAYER_COUNT = ACCOUNTS.length / 2;
+const CLIENT_COUNT = 8;
+/** The amount of each payment, by phase. Each site starts with half of a balance, which cannot cover three quarters. */
+const AMOUNT_BY_PHASE = { 'warm-up': 1, covered: 1, uncovered: OPENING_BALANCE * 0.75 };
 const DEADLINE_SECONDS = 50;
 
-/** @param batchSize Transfers in one request. @throws unless every payment settles */
+/**
+ * Measures the rates of covered and of uncovered payments.
+ *
+ * @param batchSize The number of transfers in each request.
+ * @throws If a payment does not settle.
+ */
 export async function measureShares(bank: Bank, batchSize: number): Promise<readonly Row[]> {
   await measureRate(bank, 'warm-up', batchSize);
-  const covered = await measureRate(bank, 'covered', batchSize);
-  const uncovered = await measureRate(bank, 'uncovered', batchSize);
+  const coveredRate = await measureRate(bank, 'covered', batchSize);
+  const uncoveredRate = await measureRate(bank, 'uncovered', batchSize);
+
   return [
-    { name: "payments from the site's own share", unit: '1/s', value: covered },
-    { name: "payments that need the other site's share", unit: '1/s', value: uncovered },
+    { name: "payments from the site's own share", unit: '1/s', value: coveredRate },
+    { name: "payments that need the other site's share", unit: '1/s', value: uncoveredRate },
   ];
 }
 
-/** Lets every payer pay once at the north. @returns the settled payments per second */
-async function measureRate(bank: Bank, kind: keyof typeof AMOUNTS, batchSize: number): Promise<number> {
-  const payments = ACCOUNTS.slice(0, PAYERS).map((from, i) => ({
-    from,
-    to: ACCOUNTS[PAYERS + i] ?? '',
-    amount: AMOUNTS[kind],
+/** Sends one payment from every payer to the north site, and returns the number of settled payments per second. */
+async function measureRate(
+  bank: Bank,
+  phase: keyof typeof AMOUNT_BY_PHASE,
+  batchSize: number,
+): Promise<number> {
+  const unsentPayments = ACCOUNTS.slice(0, PAYER_COUNT).map((payer, payerIndex) => ({
+    from: payer,
+    to: ACCOUNTS[PAYER_COUNT + payerIndex] ?? '',
+    amount: AMOUNT_BY_PHASE[phase],
   }));
+
   const runClient = async (): Promise<void> => {
-    while (payments.length > 0) {
+    while (unsentPayments.length > 0) {
+      // The ledger requires ids of the form SITE.DEADLINE.NAME, with the deadline in Unix seconds.
       const deadline = Math.ceil(Date.now() / 1_000) + DEADLINE_SECONDS;
-      const batch = payments
-        .splice(0, batchSize)
-        .map((payment) => ({ ...payment, id: `north.${deadline}.${kind}-${payment.from}` }));
-      const settled = await bank.pay('north', batch);
-      if (settled.includes(false)) throw new Error(`a payment of the run "${kind}" did not settle`);
+      const payments = unsentPayments.splice(0, batchSize);
+      const batch = payments.map((payment) => ({
+        ...payment,
+        id: `north.${deadline}.${phase}-${payment.from}`,
+      }));
+
+      const isSettledByIndex = await bank.pay('north', batch);
+      if (isSettledByIndex.includes(false)) throw new Error(`a payment of the run "${phase}" did not settle`);
     }
   };
 
   const startedAt = performance.now();
-  await Promise.all(Array.from({ length: CLIENTS }, runClient));
-  return (1_000 * PAYERS) / (performance.now() - startedAt);
+  await Promise.all(Array.from({ length: CLIENT_COUNT }, runClient));
+  const elapsedMs = performance.now() - startedAt;
+  return (1_000 * PAYER_COUNT) / elapsedMs;
 }

@@ -1,4 +1,10 @@
-/** The ledger on five running nodes: two processes for each side, which talk to their witnesses without a proxy. */
+/**
+ * Starts our ledger (the payment system in ledger/) on five running nodes, for the ledger benchmark.
+ *
+ * The ledger has two sites, north and south. Each site has two processes: a primary that receives the benchmark's
+ * requests, and a standby. Each site also has three witnesses, which are the nodes that decide its payments by
+ * majority. The processes connect to their witnesses directly, without a proxy.
+ */
 import { execFile, spawn, type ChildProcess } from 'node:child_process';
 import { readFileSync } from 'node:fs';
 import { join } from 'node:path';
@@ -9,85 +15,134 @@ import type { Report } from '../../gate/ledger/process.ts';
 import { THIS_CHECKOUT } from '../build.ts';
 import { bodyOf, HttpPool } from '../cluster/http-pool.ts';
 import { stopProcess, type Sandbox } from '../sandbox.ts';
-import { ACCOUNTS, OPENING_BALANCE, sideOf, SIDES, type Bank, type Side } from './bank.ts';
+import { ACCOUNTS, OPENING_BALANCE, sideOf, SIDES, type Bank, type Side, type Transfer } from './bank.ts';
 
-const PROGRAM = join(THIS_CHECKOUT, 'ledger/main.ts');
-const START = { everyMs: 20, budgetMs: 120_000 };
+const execFileAsync = promisify(execFile);
+
+const LEDGER_PROGRAM = join(THIS_CHECKOUT, 'ledger/main.ts');
+const START_POLL_OPTIONS = { everyMs: 20, budgetMs: 120_000 };
+/** The last of the five nodes is in the south, but it is a witness of both sites. */
+const SHARED_WITNESS_INDEX = 4;
+/** This port number lets the operating system choose a free port. */
+const ANY_PORT = 0;
 
 export interface Sites extends Bank {
-  /** Kills the process of a site, and starts another. `ms`: from its start until /health answers 200 */
+  /**
+   * Kills the primary process of a site, and starts a new one.
+   *
+   * @returns The time from the start of the new process until `/health` responds with 200, and the process's id.
+   */
   restart(side: Side): Promise<{ readonly ms: number; readonly pid: number | undefined }>;
 }
 
-/** @param nodes their URLs. @param isCut the north does not reach the shared node */
-export async function startSites(nodes: readonly string[], sandbox: Sandbox, isCut = false): Promise<Sites> {
-  const { signal } = sandbox;
+/**
+ * Creates a ledger with all accounts, starts its processes, and waits until both primaries serve requests.
+ *
+ * @param nodeUrls The URLs of the five nodes.
+ * @param isPartitioned If true, the north does not connect to the shared witness, which is in the south.
+ */
+export async function startSites(
+  nodeUrls: readonly string[],
+  sandbox: Sandbox,
+  isPartitioned = false,
+): Promise<Sites> {
   const directory = sandbox.newDirectory('ledger');
-  const accounts = ACCOUNTS.map((account) => `${account}=${OPENING_BALANCE}`);
-  const witnessesOf = (side: Side): readonly string[] =>
-    nodes.filter((_, i) => sideOf(i) === side || i === 4);
-  const sites = SIDES.map((side) => `${side}=${witnessesOf(side).join()}`);
-  const init = [PROGRAM, 'init', '--dir', directory, '--sites', ...sites, '--accounts', ...accounts];
-  await promisify(execFile)(process.execPath, init, { signal });
-  const headers = {
-    authorization: `Bearer ${readFileSync(join(directory, 'north', 'token'), 'utf8').trim()}`,
-  };
-  const [north = 0, south = 0] = await freePorts(2);
-  const ports = { north, south };
-  const pools = { north: new HttpPool(north, headers), south: new HttpPool(south, headers) };
+  await initializeLedger(directory, nodeUrls, sandbox.signal);
 
-  const spawnAt = (side: Side, port: number): ChildProcess => {
-    const urls = witnessesOf(side).slice(0, isCut && side === 'north' ? 2 : 3);
-    const args = [
-      'serve',
-      '--dir',
-      join(directory, side),
-      '--site',
-      side,
-      '--port',
-      `${port}`,
-      '--nodes',
-      ...urls,
-    ];
-    return sandbox.adopt(
-      spawn(process.execPath, [PROGRAM, ...args], { stdio: ['ignore', 'ignore', 'inherit'] }),
-    );
+  const apiToken = readFileSync(join(directory, 'north', 'token'), 'utf8').trim();
+  const headers = { authorization: `Bearer ${apiToken}` };
+  const [northPort = 0, southPort = 0] = await freePorts(2);
+  const primaryPorts = { north: northPort, south: southPort };
+  const pools = { north: new HttpPool(northPort, headers), south: new HttpPool(southPort, headers) };
+
+  const spawnSiteProcess = (side: Side, port: number): ChildProcess => {
+    // The shared witness is the last of the three witnesses.
+    const reachableWitnessCount = isPartitioned && side === 'north' ? 2 : 3;
+    const witnessUrls = listWitnessUrls(side, nodeUrls).slice(0, reachableWitnessCount);
+
+    const siteArgs = ['--dir', join(directory, side), '--site', side];
+    const networkArgs = ['--port', `${port}`, '--nodes', ...witnessUrls];
+    const child = spawn(process.execPath, [LEDGER_PROGRAM, 'serve', ...siteArgs, ...networkArgs], {
+      stdio: ['ignore', 'ignore', 'inherit'],
+    });
+    return sandbox.adopt(child);
   };
-  const standbys = SIDES.map((side) => spawnAt(side, 0));
-  const serve = async (side: Side): Promise<ChildProcess> => {
-    const child = spawnAt(side, ports[side]);
-    const isHealthy = async (): Promise<true | null> => {
-      if (child.exitCode !== null) throw new Error(`the ledger in the ${side} exited with ${child.exitCode}`);
-      return (await pools[side].request('GET', '/health').catch(() => null))?.status === 200 || null;
-    };
-    if (await poll(isHealthy, { ...START, signal })) return child;
-    throw new Error(`the ledger in the ${side} does not serve`);
+
+  const startPrimary = async (side: Side): Promise<ChildProcess> => {
+    const child = spawnSiteProcess(side, primaryPorts[side]);
+    await waitUntilHealthy(side, child, pools[side], sandbox.signal);
+    return child;
   };
-  const report = async (side: Side): Promise<Report> =>
-    JSON.parse(bodyOf(await pools[side].request('GET', '/accounts'))) as Report;
-  const children = { north: await serve('north'), south: await serve('south') };
+
+  const standbys = SIDES.map((side) => spawnSiteProcess(side, ANY_PORT));
+  const primaries = { north: await startPrimary('north'), south: await startPrimary('south') };
 
   return {
     name: 'the ledger',
     get pids() {
-      return [...Object.values(children), ...standbys].map(({ pid }) => pid);
+      return [...Object.values(primaries), ...standbys].map(({ pid }) => pid);
     },
-    pay: async (side, batch) => {
-      const send = () => pools[side].request('POST', '/transfers?wait_ms=30000', JSON.stringify(batch));
-      // The server may close an idle connection just as it is used. Repeating an id is safe.
-      const { transfers } = JSON.parse(bodyOf(await send().catch(send))) as {
-        transfers: { outcome: string }[];
-      };
-      if (transfers.some(({ outcome }) => outcome === 'pending'))
-        throw new Error('a transfer is still pending');
-      return transfers.map(({ outcome }) => outcome === 'settled');
-    },
-    balances: async (side) => new Map((await report(side)).accounts.map((one) => [one.name, one.balance])),
+    pay: (side, batch) => sendTransfers(pools[side], batch),
+    balances: (side) => fetchAccountBalances(pools[side]),
     restart: async (side) => {
-      await stopProcess(children[side], 'SIGKILL');
+      await stopProcess(primaries[side], 'SIGKILL');
+
       const startedAt = performance.now();
-      children[side] = await serve(side);
-      return { ms: performance.now() - startedAt, pid: children[side].pid };
+      primaries[side] = await startPrimary(side);
+      return { ms: performance.now() - startedAt, pid: primaries[side].pid };
     },
   };
+}
+
+/** Runs the ledger's command `init`, which writes a subdirectory with the configuration of each site. */
+async function initializeLedger(
+  directory: string,
+  nodeUrls: readonly string[],
+  signal: AbortSignal,
+): Promise<void> {
+  const accounts = ACCOUNTS.map((account) => `${account}=${OPENING_BALANCE}`);
+  const sites = SIDES.map((side) => `${side}=${listWitnessUrls(side, nodeUrls).join()}`);
+  const args = ['init', '--dir', directory, '--sites', ...sites, '--accounts', ...accounts];
+  await execFileAsync(process.execPath, [LEDGER_PROGRAM, ...args], { signal });
+}
+
+function listWitnessUrls(side: Side, nodeUrls: readonly string[]): readonly string[] {
+  return nodeUrls.filter((_, nodeIndex) => sideOf(nodeIndex) === side || nodeIndex === SHARED_WITNESS_INDEX);
+}
+
+/** Waits until a site's process serves requests, and throws if the process exits or takes too long. */
+async function waitUntilHealthy(
+  side: Side,
+  child: ChildProcess,
+  pool: HttpPool,
+  signal: AbortSignal,
+): Promise<void> {
+  // `poll` repeats this check for as long as it returns null.
+  const checkHealth = async (): Promise<true | null> => {
+    if (child.exitCode !== null) throw new Error(`the ledger in the ${side} exited with ${child.exitCode}`);
+
+    const response = await pool.request('GET', '/health').catch(() => null);
+    return response?.status === 200 ? true : null;
+  };
+
+  const pollResult = await poll(checkHealth, { ...START_POLL_OPTIONS, signal });
+  if (pollResult === null) throw new Error(`the ledger in the ${side} does not serve`);
+}
+
+/** Sends a batch of transfers to a site, and returns for each transfer whether it has settled. */
+async function sendTransfers(pool: HttpPool, batch: readonly Transfer[]): Promise<readonly boolean[]> {
+  const sendRequest = () => pool.request('POST', '/transfers?wait_ms=30000', JSON.stringify(batch));
+  // The server may close an idle connection at the moment when it is reused, so a failed request is retried once.
+  // Retrying is safe, because the ledger performs each transfer id only once.
+  const response = await sendRequest().catch(() => sendRequest());
+
+  const { transfers } = JSON.parse(bodyOf(response)) as { transfers: { outcome: string }[] };
+  if (transfers.some(({ outcome }) => outcome === 'pending')) throw new Error('a transfer is still pending');
+  return transfers.map(({ outcome }) => outcome === 'settled');
+}
+
+async function fetchAccountBalances(pool: HttpPool): Promise<ReadonlyMap<string, number>> {
+  const response = await pool.request('GET', '/accounts');
+  const { accounts } = JSON.parse(bodyOf(response)) as Report;
+  return new Map(accounts.map((account) => [account.name, account.balance]));
 }

@@ -1,9 +1,14 @@
 /**
- * Settled transfers of the ledger beside transfers as transactions on etcd, connected and in a partition, and the
- * restart of a ledger process. Each measure has fresh servers. README.md says how it measures.
+ * The benchmark suite `ledger`, which compares our ledger (the payment system in ledger/) with transfers that are
+ * implemented as transactions on etcd. It measures both systems with an intact network and during a partition into two
+ * sides, north and south. It also measures the restart of a ledger process. Each measurement starts new servers, and
+ * ../README.md describes the method.
+ *
+ * In this folder, bank.ts contains the clients, sites.ts starts our ledger at its two sites, and etcd-bank.ts
+ * implements the transfers on etcd.
  */
 import { isLinkedWithAll } from '../../gate/cluster/linked.ts';
-import { startProcessCluster } from '../../gate/cluster/processes/cluster.ts';
+import { startProcessCluster, type ProcessCluster } from '../../gate/cluster/processes/cluster.ts';
 import { UsageError } from '../../chaos/core/util/usage-error.ts';
 import { whole } from '../../chaos/core/util/whole-number.ts';
 import { buildNode } from '../build.ts';
@@ -17,19 +22,42 @@ import { Payers, sideOf, SIDES, until, type Bank, type Figures, type Side } from
 import { EtcdLinks } from './etcd-links.ts';
 import { openEtcdBank } from './etcd.ts';
 import { measureShares } from './shares.ts';
-import { startSites } from './sites.ts';
+import { startSites, type Sites } from './sites.ts';
 
-const MEASURES = { connected, batches, partition, restart, shares } as const;
-const MEASURES_WITHOUT_ETCD = ['restart', 'shares'];
-/** The warm-up lasts as long as this many turns. */
-const WARM_TURNS = 1.5;
+/** All measurements, by their names in `--only`. */
+const MEASUREMENTS = {
+  connected: measureConnected,
+  batches: measureBatches,
+  partition: measurePartition,
+  restart: measureRestart,
+  shares: measureSharePayments,
+} as const;
+const MEASUREMENTS_WITHOUT_ETCD = ['restart', 'shares'];
+/** The length of the warm-up, as a multiple of the length of a measured round. */
+const WARM_UP_FACTOR = 1.5;
+const BYTES_PER_MB = 1e6;
 
 interface Options {
+  /** How many times each system is measured. */
   readonly rounds: number;
+  /** How long each system is loaded in each round. */
   readonly seconds: number;
+  /** The number of transfers in each request, for the measurements that send batches. */
   readonly batch: number;
+  /** The number of transfers that the ledger settles before its restart is measured. */
   readonly transfers: number;
+  /** The names of the selected measurements. */
   readonly only: readonly string[];
+}
+
+/** Groups of sides, by the group's name in the result table. The sides within a group can reach each other. */
+type SideGroups = Readonly<Record<string, readonly Side[]>>;
+
+/** The result of loading one group of sides of one system for one round. */
+interface RoundResult {
+  readonly bank: Bank;
+  readonly groupName: string;
+  readonly statistics: Figures;
 }
 
 export const ledger: Suite<Options> = {
@@ -40,168 +68,254 @@ export const ledger: Suite<Options> = {
     whole('--seconds <n>', 'of one turn', 1, 600).default(4),
     whole('--batch <n>', 'transfers in a request of the measures batches and shares', 2, 1_000).default(100),
     whole('--transfers <n>', 'settled before the restart', 1, 1e7).default(100_000),
-    onlyOption(Object.keys(MEASURES)),
+    onlyOption(Object.keys(MEASUREMENTS)),
   ],
   run,
 };
 
 async function run(options: Options, { sandbox, signal, progress }: Context): Promise<readonly Row[]> {
-  const version = etcdVersion();
-  if (version !== null) console.log(version);
-  else if (options.only.some((name) => !MEASURES_WITHOUT_ETCD.includes(name)))
+  const installedEtcdVersion = etcdVersion();
+  const needsEtcd = options.only.some((name) => !MEASUREMENTS_WITHOUT_ETCD.includes(name));
+  if (needsEtcd && installedEtcdVersion === null)
     throw new UsageError(
       'etcd is not on the PATH: apt-get install etcd-server, or use --only restart shares',
     );
+  if (installedEtcdVersion !== null) console.log(installedEtcdVersion);
+
   const build = await buildNode(sandbox);
   const rows: Row[] = [];
-  for (const [name, measure] of Object.entries(MEASURES)) {
+  for (const [name, measure] of Object.entries(MEASUREMENTS)) {
     if (!options.only.includes(name)) continue;
+
     progress(name);
-    rows.push(...(await withSandbox(signal, (own) => measure(build, own, options))));
+    // Each measurement has its own sandbox, so its servers are stopped before the next measurement starts.
+    const newRows = await withSandbox(signal, (measurementSandbox) =>
+      measure(build, measurementSandbox, options),
+    );
+    rows.push(...newRows);
   }
   return rows;
 }
 
-function batches(build: Build, sandbox: Sandbox, options: Options): Promise<readonly Row[]> {
-  return connected(build, sandbox, options, options.batch);
+/** Compares both systems with an intact network, and with a batch of transfers in each request. */
+function measureBatches(build: Build, sandbox: Sandbox, options: Options): Promise<readonly Row[]> {
+  return measureConnected(build, sandbox, options, options.batch);
 }
 
-async function connected(
+/** Compares both systems with an intact network. */
+async function measureConnected(
   build: Build,
   sandbox: Sandbox,
   options: Options,
-  batch = 1,
+  batchSize = 1,
 ): Promise<readonly Row[]> {
   const nodes = await startNodes(build, SERVERS, sandbox);
-  const urls = nodes.map(({ ports }) => urlOf(ports));
-  const sites = await startSites(urls, sandbox);
-  const etcd = await openEtcdBank(await startEtcd(sandbox), sandbox.signal);
-  const name = batch === 1 ? 'connected' : `batches of ${batch}`;
-  const rows = await compare([sites, etcd], { [name]: SIDES }, { ...options, batch }, sandbox.signal);
-  const pids = [...sites.pids, ...nodes.map(({ child }) => child.pid)];
-  return [...rows, ...memoryRows(name, pids, sites, etcd)];
+  const nodeUrls = nodes.map(({ ports }) => urlOf(ports));
+  const sites = await startSites(nodeUrls, sandbox);
+  const etcd = await startEtcd(sandbox);
+  const etcdBank = await openEtcdBank(etcd, sandbox.signal);
+
+  const label = batchSize === 1 ? 'connected' : `batches of ${batchSize}`;
+  const groups = { [label]: SIDES };
+  const transferRows = await compareBanks(
+    sites,
+    etcdBank,
+    groups,
+    { ...options, batch: batchSize },
+    sandbox.signal,
+  );
+
+  const nodePids = nodes.map(({ child }) => child.pid);
+  const memoryRows = measureMemory(label, nodePids, sites, etcdBank);
+  return [...transferRows, ...memoryRows];
 }
 
-async function partition(build: Build, sandbox: Sandbox, options: Options): Promise<readonly Row[]> {
+/** Compares both systems while the network between the north and the south is cut. */
+async function measurePartition(build: Build, sandbox: Sandbox, options: Options): Promise<readonly Row[]> {
   const { signal } = sandbox;
   const runId = newRunId('ledger');
+  // The nodes of this cluster are connected through proxies, which can drop their traffic.
   const cluster = await startProcessCluster({ ...labOptionsOf(build), nodes: SERVERS, runId, signal });
-  const urls = cluster.nodes.map(({ url }) => url);
-  const clients = urls.map(clientOf);
-  const etcdLinks = new EtcdLinks();
-  try {
-    const sites = await startSites(urls, sandbox, true);
-    const etcd = await openEtcdBank(
-      await startEtcd(sandbox, { proxy: (port) => etcdLinks.add(port) }),
-      signal,
-    );
-    const areLinked = async (): Promise<boolean> =>
-      (await Promise.all(clients.map((one) => one.status()))).every((one) => isLinkedWithAll(one, SERVERS));
-    await until('the nodes are linked', areLinked, signal);
+  const nodeUrls = cluster.nodes.map(({ url }) => url);
+  const nodeClients = nodeUrls.map(clientOf);
+  const etcdProxies = new EtcdLinks();
 
-    const sides = new Map(cluster.nodes.map(({ name }, i) => [name, sideOf(i)]));
-    cluster.links.impose(({ from, to }) => (sides.get(from) === sides.get(to) ? null : { silence: 'both' }));
-    etcdLinks.cut();
-    // Ours is cut if each side's balances lack the other's transfers, which `compare` checks.
-    const untilCut = (): Promise<void> => until('etcd is cut', () => etcd.isCut(), signal);
-    await untilCut();
+  try {
+    const isPartitioned = true;
+    const sites = await startSites(nodeUrls, sandbox, isPartitioned);
+    const etcd = await startEtcd(sandbox, { proxy: (port) => etcdProxies.add(port) });
+    const etcdBank = await openEtcdBank(etcd, signal);
+
+    const areNodesLinked = async (): Promise<boolean> => {
+      const nodeStatuses = await Promise.all(nodeClients.map((client) => client.status()));
+      return nodeStatuses.every((status) => isLinkedWithAll(status, SERVERS));
+    };
+    await until('the nodes are linked', areNodesLinked, signal);
+
+    // Only the partition of etcd needs its own check. For our ledger, `compareBanks` verifies that the balances of
+    // each side lack the transfers of the other side.
+    const waitForEtcdPartition = (): Promise<void> => until('etcd is cut', () => etcdBank.isCut(), signal);
+    partitionNodes(cluster);
+    etcdProxies.cut();
+    await waitForEtcdPartition();
+
     const groups = { 'cut, side of two': ['north'], 'cut, side of three': ['south'] } as const;
-    const rows = await compare([sites, etcd], groups, { ...options, batch: 1 }, signal);
-    const memory = memoryRows(
-      'cut',
-      [...sites.pids, ...cluster.nodes.flatMap(({ pid }) => pid ?? [])],
-      sites,
-      etcd,
-    );
-    await untilCut();
-    return [...rows, ...memory];
+    const transferRows = await compareBanks(sites, etcdBank, groups, { ...options, batch: 1 }, signal);
+    const nodePids = cluster.nodes.flatMap(({ pid }) => pid ?? []);
+    const memoryRows = measureMemory('cut', nodePids, sites, etcdBank);
+
+    // The results are valid only if etcd is still partitioned after the measurement.
+    await waitForEtcdPartition();
+    return [...transferRows, ...memoryRows];
   } finally {
-    for (const client of clients) client.close();
-    etcdLinks.close();
+    for (const client of nodeClients) client.close();
+    etcdProxies.close();
     await cluster.close();
   }
 }
 
-async function restart(
-  build: Build,
-  sandbox: Sandbox,
-  { transfers, batch }: Options,
-): Promise<readonly Row[]> {
-  const urls = (await startNodes(build, SERVERS, sandbox)).map(({ ports }) => urlOf(ports));
-  const sites = await startSites(urls, sandbox);
-  const payers = new Payers(sites, batch);
-  let left = transfers;
-  await payers.drive(SIDES, () => (left -= batch) >= 0);
-  await payers.verify(SIDES, sandbox.signal);
-  const { ms, pid } = await sites.restart('north');
-  const rows = [
-    { name: `restart on ${transfers.toLocaleString('en')} transfers`, unit: 'ms', value: ms },
-    { name: '… resident memory', unit: 'MB', value: residentBytesOf(pid) / 1e6 },
-    { name: '… at its peak', unit: 'MB', value: peakResidentBytesOf(pid) / 1e6 },
-  ];
-  if (!(await payers.matches('north', SIDES))) throw new Error('the restarted site serves wrong balances');
-  return rows;
-}
-
-async function shares(build: Build, sandbox: Sandbox, { batch }: Options): Promise<readonly Row[]> {
-  const urls = (await startNodes(build, SERVERS, sandbox)).map(({ ports }) => urlOf(ports));
-  return measureShares(await startSites(urls, sandbox), batch);
-}
-
-/**
- * Loads the banks by turns, and checks their balances.
- *
- * @param groups by name: sides that reach each other. All groups take their load at the same time
- */
-async function compare(
-  banks: readonly [ours: Bank, etcd: Bank],
-  groups: Readonly<Record<string, readonly Side[]>>,
-  { rounds, seconds, batch }: Options,
-  signal: AbortSignal,
-): Promise<readonly Row[]> {
-  const all = banks.map((bank) => new Payers(bank, batch));
-  const turns: { readonly bank: Bank; readonly group: string; readonly figures: Figures }[] = [];
-  for (let round = 0; round <= rounds; round += 1) {
-    for (const payers of all) {
-      const endsAt = performance.now() + 1_000 * seconds * (round === 0 ? WARM_TURNS : 1);
-      const drives = Object.entries(groups).map(async ([group, sides]) => {
-        const figures = await payers.drive(sides, () => performance.now() < endsAt && !signal.aborted);
-        if (round > 0) turns.push({ bank: payers.bank, group, figures });
-      });
-      await Promise.all(drives);
-    }
-  }
-  for (const payers of all) for (const sides of Object.values(groups)) await payers.verify(sides, signal);
-  return Object.keys(groups).flatMap((group) => {
-    const medians = (key: keyof Figures): readonly number[] =>
-      banks.map((bank) =>
-        median(
-          turns.filter((one) => one.bank === bank && one.group === group).map((one) => one.figures[key]),
-        ),
-      );
-    return [
-      besideEtcd(`${group}: settled transfers`, '1/s', medians('perSecond')),
-      besideEtcd('… p50', 'ms', medians('p50Ms')),
-      besideEtcd('… p99', 'ms', medians('p99Ms')),
-    ];
+/** Silently drops all traffic between the nodes in the north and the nodes in the south. */
+function partitionNodes(cluster: ProcessCluster): void {
+  const sideByNodeName = new Map(cluster.nodes.map(({ name }, nodeIndex) => [name, sideOf(nodeIndex)]));
+  cluster.links.impose(({ from, to }) => {
+    const isWithinOneSide = sideByNodeName.get(from) === sideByNodeName.get(to);
+    return isWithinOneSide ? null : { silence: 'both' };
   });
 }
 
-/** @param pids of our nodes and sites */
-function memoryRows(name: string, pids: Bank['pids'], sites: Bank, etcd: Bank): readonly Row[] {
-  const mbOf = (all: Bank['pids']): number =>
-    all.reduce((mb: number, pid) => mb + residentBytesOf(pid) / 1e6, 0);
+/** Lets our ledger settle many transfers, and then measures the time and the memory that a restart takes. */
+async function measureRestart(
+  build: Build,
+  sandbox: Sandbox,
+  { transfers: transferCount, batch: batchSize }: Options,
+): Promise<readonly Row[]> {
+  const sites = await startNodesAndSites(build, sandbox);
+  const clients = new Payers(sites, batchSize);
+
+  let remainingTransferCount = transferCount;
+  const tryReserveBatch = (): boolean => {
+    remainingTransferCount -= batchSize;
+    return remainingTransferCount >= 0;
+  };
+  await clients.drive(SIDES, tryReserveBatch);
+  await clients.verify(SIDES, sandbox.signal);
+
+  const { ms: restartMs, pid } = await sites.restart('north');
+  const rows = [
+    { name: `restart on ${transferCount.toLocaleString('en')} transfers`, unit: 'ms', value: restartMs },
+    { name: '… resident memory', unit: 'MB', value: residentBytesOf(pid) / BYTES_PER_MB },
+    { name: '… at its peak', unit: 'MB', value: peakResidentBytesOf(pid) / BYTES_PER_MB },
+  ];
+
+  const areBalancesCorrect = await clients.matches('north', SIDES);
+  if (!areBalancesCorrect) throw new Error('the restarted site serves wrong balances');
+  return rows;
+}
+
+/** Starts our ledger, and takes the measurement that shares.ts describes. */
+async function measureSharePayments(
+  build: Build,
+  sandbox: Sandbox,
+  options: Options,
+): Promise<readonly Row[]> {
+  const sites = await startNodesAndSites(build, sandbox);
+  return measureShares(sites, options.batch);
+}
+
+async function startNodesAndSites(build: Build, sandbox: Sandbox): Promise<Sites> {
+  const nodes = await startNodes(build, SERVERS, sandbox);
+  const nodeUrls = nodes.map(({ ports }) => urlOf(ports));
+  return startSites(nodeUrls, sandbox);
+}
+
+/**
+ * Loads our ledger and etcd alternately, verifies their balances, and returns the rows for each group of sides. All
+ * groups of one system are loaded at the same time.
+ */
+async function compareBanks(
+  ourBank: Bank,
+  etcdBank: Bank,
+  groups: SideGroups,
+  { rounds, seconds, batch: batchSize }: Options,
+  signal: AbortSignal,
+): Promise<readonly Row[]> {
+  const clientsByBank = [new Payers(ourBank, batchSize), new Payers(etcdBank, batchSize)];
+  const roundMs = 1_000 * seconds;
+
+  // This first load is the warm-up, so its results are discarded.
+  for (const clients of clientsByBank) await loadGroups(clients, groups, roundMs * WARM_UP_FACTOR, signal);
+
+  const results: RoundResult[] = [];
+  for (let round = 0; round < rounds; round += 1) {
+    for (const clients of clientsByBank) {
+      const roundResults = await loadGroups(clients, groups, roundMs, signal);
+      results.push(...roundResults);
+    }
+  }
+
+  for (const clients of clientsByBank) {
+    for (const sides of Object.values(groups)) await clients.verify(sides, signal);
+  }
+
+  return Object.keys(groups).flatMap((groupName) => createGroupRows(groupName, results, ourBank, etcdBank));
+}
+
+/** Loads all groups of sides of one system at the same time, and returns one result for each group. */
+function loadGroups(
+  clients: Payers,
+  groups: SideGroups,
+  durationMs: number,
+  signal: AbortSignal,
+): Promise<readonly RoundResult[]> {
+  const endsAt = performance.now() + durationMs;
+  const shouldContinue = (): boolean => performance.now() < endsAt && !signal.aborted;
+
+  const resultPromises = Object.entries(groups).map(async ([groupName, sides]) => {
+    const statistics = await clients.drive(sides, shouldContinue);
+    return { bank: clients.bank, groupName, statistics };
+  });
+  return Promise.all(resultPromises);
+}
+
+/** Creates the rows for one group of sides. Each value is the median of all rounds. */
+function createGroupRows(
+  groupName: string,
+  results: readonly RoundResult[],
+  ourBank: Bank,
+  etcdBank: Bank,
+): readonly Row[] {
+  const computeBankMedian = (bank: Bank, field: keyof Figures): number => {
+    const matchingResults = results.filter(
+      (result) => result.bank === bank && result.groupName === groupName,
+    );
+    return median(matchingResults.map((result) => result.statistics[field]));
+  };
+  const createRow = (name: string, unit: string, field: keyof Figures): Row =>
+    createComparisonRow(name, unit, computeBankMedian(ourBank, field), computeBankMedian(etcdBank, field));
+
   return [
-    besideEtcd(`${name}: memory of all processes`, 'MB', [mbOf(pids), mbOf(etcd.pids)]),
-    {
-      name: '… of the larger ledger process',
-      unit: 'MB',
-      value: Math.max(...sites.pids.map(residentBytesOf)) / 1e6,
-    },
+    createRow(`${groupName}: settled transfers`, '1/s', 'perSecond'),
+    createRow('… p50', 'ms', 'p50Ms'),
+    createRow('… p99', 'ms', 'p99Ms'),
   ];
 }
 
-/** There is no ratio to 0. */
-function besideEtcd(name: string, unit: string, [value = NaN, theirs = NaN]: readonly number[]): Row {
-  return { name, unit, value, reference: { name: 'etcd', value: theirs, ratio: value / (theirs || NaN) } };
+/** Measures the resident memory of both systems. Our total includes the ledger's processes and the five nodes. */
+function measureMemory(label: string, nodePids: Bank['pids'], sites: Bank, etcdBank: Bank): readonly Row[] {
+  const readTotalMb = (pids: Bank['pids']): number =>
+    pids.reduce((totalMb: number, pid) => totalMb + residentBytesOf(pid) / BYTES_PER_MB, 0);
+
+  const ourTotalMb = readTotalMb([...sites.pids, ...nodePids]);
+  const etcdTotalMb = readTotalMb(etcdBank.pids);
+  const largestLedgerProcessMb = Math.max(...sites.pids.map(residentBytesOf)) / BYTES_PER_MB;
+  return [
+    createComparisonRow(`${label}: memory of all processes`, 'MB', ourTotalMb, etcdTotalMb),
+    { name: '… of the larger ledger process', unit: 'MB', value: largestLedgerProcessMb },
+  ];
+}
+
+/** Creates a row that compares our value with etcd's. The ratio is NaN if etcd's value is 0. */
+function createComparisonRow(name: string, unit: string, ourValue: number, etcdValue: number): Row {
+  const ratio = etcdValue === 0 ? NaN : ourValue / etcdValue;
+  return { name, unit, value: ourValue, reference: { name: 'etcd', value: etcdValue, ratio } };
 }

@@ -1,4 +1,10 @@
-/** What the lab's proxy adds to a round trip, beside a direct connection and HAProxy. All three take turns. */
+/**
+ * The benchmark suite `proxy`, which measures the TCP proxy that the chaos lab (the fault-injection package) puts
+ * between services. It shows how much time the proxy adds to a round trip, and how much memory the proxy needs.
+ *
+ * The suite connects to an echo server in three ways: directly, through the lab's proxy and through HAProxy. It uses
+ * the three connections in rotation.
+ */
 import { spawn } from 'node:child_process';
 import type { ChildProcess } from 'node:child_process';
 import { once } from 'node:events';
@@ -13,11 +19,25 @@ import { freePorts } from '../../gate/cluster/processes/free-ports.ts';
 import { median } from '../suite.ts';
 import type { Context, Row, Suite } from '../suite.ts';
 
-const PROGRAM = fileURLToPath(new URL('../../chaos/backends/proxy/proxy-program.ts', import.meta.url));
-const ECHO =
+const LAB_PROXY_PROGRAM = fileURLToPath(
+  new URL('../../chaos/backends/proxy/proxy-program.ts', import.meta.url),
+);
+/** A script for `node -e` that sends all received bytes back. Its argument is the port to listen on. */
+const ECHO_SERVER_SCRIPT =
   "net.createServer({ noDelay: true }, (one) => one.on('error', () => {}).pipe(one)).listen(+process.argv[1])";
-const TRIPS = 10_000;
+
+const ROUND_TRIP_COUNT = 10_000;
+const ROUND_TRIP_BYTES = 100;
+/** The amount of data that passes through each connection before the memory is measured. */
 const BULK_MB = 100;
+const BYTES_PER_MB = 1e6;
+const BYTES_PER_KIB = 1_024;
+
+interface ProxyCost {
+  /** The median time of a round trip through the proxy. */
+  readonly roundTripMs: number;
+  readonly peakMemoryMb: number;
+}
 
 export const proxy: Suite<object> = {
   name: 'proxy',
@@ -26,70 +46,132 @@ export const proxy: Suite<object> = {
   run,
 };
 
-async function run(_options: object, { sandbox, signal, progress }: Context): Promise<readonly Row[]> {
-  const [direct = 0, ours = 0, theirs = 0] = await freePorts(3);
-  const config = path.join(sandbox.newDirectory('haproxy'), 'haproxy.cfg');
-  writeFileSync(config, `listen echo\n bind 127.0.0.1:${theirs}\n server echo 127.0.0.1:${direct}\n`);
-  const program = spawn(process.execPath, [...NODE_FLAGS, PROGRAM]);
-  const others = [spawn(process.execPath, ['-e', ECHO, String(direct)]), spawn('haproxy', ['-f', config])];
-  const children: readonly ChildProcess[] = [program, ...others].map((one) =>
-    one.on('error', () => undefined),
-  );
+async function run(_options: object, context: Context): Promise<readonly Row[]> {
+  const [echoPort = 0, labProxyPort = 0, haproxyPort = 0] = await freePorts(3);
+  const haproxyConfig = `listen echo\n bind 127.0.0.1:${haproxyPort}\n server echo 127.0.0.1:${echoPort}\n`;
+  const haproxyConfigFile = path.join(context.sandbox.newDirectory('haproxy'), 'haproxy.cfg');
+  writeFileSync(haproxyConfigFile, haproxyConfig);
+
+  const labProxy = spawn(process.execPath, [...NODE_FLAGS, LAB_PROXY_PROGRAM]);
+  const echoServer = spawn(process.execPath, ['-e', ECHO_SERVER_SCRIPT, String(echoPort)]);
+  const haproxy = spawn('haproxy', ['-f', haproxyConfigFile]);
+  const children: readonly ChildProcess[] = [labProxy, echoServer, haproxy];
+  // A failed start is ignored here. It is reported later, when the connection to that process fails.
+  for (const child of children) child.on('error', () => undefined);
+
   try {
-    const route = { id: '', port: direct, listen: ours, sources: [], condition: {} };
-    await new RemoteProxy(program.stdin, program.stdout).set('', [route]);
-    const ways: { readonly socket: net.Socket; readonly times: number[] }[] = [];
-    for (const port of [direct, ours, theirs]) ways.push({ socket: await dial(port, signal), times: [] });
-    progress(`${TRIPS} round trips each`);
-    for (let trip = 0; trip < TRIPS; trip += 1)
-      for (const { socket, times } of ways) times.push(await echo(socket, 100, signal));
-    for (let sent = 0; sent < BULK_MB; sent += 1)
-      for (const { socket } of ways) await echo(socket, 1e6, signal);
-    const [base = 0, ourMs = 0, theirMs = 0] = ways.map(({ times }) => median(times));
-    const beside = (value: number, other: number) => ({
-      value,
-      reference: { name: 'HAProxy', value: other, ratio: value / other },
-    });
-    const [ourMb = 0, , theirMb = 0] = children.map(peakMbOf);
-    return [
-      { name: 'round trip, direct, p50', unit: 'ms', value: base },
-      { name: '… through the proxy', unit: 'ms', ...beside(ourMs, theirMs) },
-      { name: '… added', unit: 'ms', value: ourMs - base, threshold: { atMost: 0.5 } },
-      {
-        name: `peak memory after ${BULK_MB} MB each way`,
-        unit: 'MB',
-        value: ourMb,
-        threshold: { atMost: 100 },
-      },
-      { name: '… beside HAProxy', unit: 'MB', ...beside(ourMb, theirMb) },
-    ];
+    // The lab's proxy is configured through its standard input. This route forwards all data without any fault.
+    const route = { id: '', port: echoPort, listen: labProxyPort, sources: [], condition: {} };
+    const routeOwner = '';
+    await new RemoteProxy(labProxy.stdin, labProxy.stdout).set(routeOwner, [route]);
+
+    const ports = [echoPort, labProxyPort, haproxyPort];
+    const [directMs = 0, labProxyMs = 0, haproxyMs = 0] = await measureConnections(ports, context);
+
+    const labProxyCost = { roundTripMs: labProxyMs, peakMemoryMb: readPeakMemoryMb(labProxy) };
+    const haproxyCost = { roundTripMs: haproxyMs, peakMemoryMb: readPeakMemoryMb(haproxy) };
+    return createRows(directMs, labProxyCost, haproxyCost);
   } finally {
     for (const child of children) child.kill('SIGKILL');
   }
 }
 
-async function dial(port: number, signal: AbortSignal): Promise<net.Socket> {
-  const attempt = (): Promise<net.Socket | null> => {
-    const socket = net.connect({ host: '127.0.0.1', port, noDelay: true }).on('error', () => undefined);
-    return once(socket, 'connect').then(
-      () => socket,
-      () => null,
-    );
-  };
-  const socket = await poll(attempt, { everyMs: 50, budgetMs: 10_000, signal });
-  if (socket === null) throw new UsageError('a proxy did not start; is haproxy installed?');
-  return socket;
+/**
+ * Connects to each port, times many small round trips, and then sends the bulk data.
+ *
+ * @returns The median time of a small round trip for each port, in milliseconds.
+ */
+async function measureConnections(
+  ports: readonly number[],
+  { signal, progress }: Context,
+): Promise<readonly number[]> {
+  const connections: { readonly socket: net.Socket; readonly timesMs: number[] }[] = [];
+  for (const port of ports) {
+    const socket = await connectWithRetries(port, signal);
+    connections.push({ socket, timesMs: [] });
+  }
+
+  progress(`${ROUND_TRIP_COUNT} round trips each`);
+  for (let roundTrip = 0; roundTrip < ROUND_TRIP_COUNT; roundTrip += 1) {
+    for (const { socket, timesMs } of connections)
+      timesMs.push(await measureRoundTripMs(socket, ROUND_TRIP_BYTES, signal));
+  }
+
+  for (let sentMb = 0; sentMb < BULK_MB; sentMb += 1) {
+    for (const { socket } of connections) await measureRoundTripMs(socket, BYTES_PER_MB, signal);
+  }
+
+  return connections.map(({ timesMs }) => median(timesMs));
 }
 
-/** @returns how long it took until all bytes were back, in ms */
-async function echo(socket: net.Socket, bytes: number, signal: AbortSignal): Promise<number> {
+function createRows(directMs: number, labProxy: ProxyCost, haproxy: ProxyCost): readonly Row[] {
+  const compareWithHaproxy = (value: number, haproxyValue: number) => ({
+    value,
+    reference: { name: 'HAProxy', value: haproxyValue, ratio: value / haproxyValue },
+  });
+
+  return [
+    { name: 'round trip, direct, p50', unit: 'ms', value: directMs },
+    {
+      name: '… through the proxy',
+      unit: 'ms',
+      ...compareWithHaproxy(labProxy.roundTripMs, haproxy.roundTripMs),
+    },
+    { name: '… added', unit: 'ms', value: labProxy.roundTripMs - directMs, threshold: { atMost: 0.5 } },
+    {
+      name: `peak memory after ${BULK_MB} MB each way`,
+      unit: 'MB',
+      value: labProxy.peakMemoryMb,
+      threshold: { atMost: 100 },
+    },
+    {
+      name: '… beside HAProxy',
+      unit: 'MB',
+      ...compareWithHaproxy(labProxy.peakMemoryMb, haproxy.peakMemoryMb),
+    },
+  ];
+}
+
+/** Connects to a local port, and keeps trying while the process behind the port is starting. */
+async function connectWithRetries(port: number, signal: AbortSignal): Promise<net.Socket> {
+  // `poll` repeats this attempt for as long as it returns null.
+  const tryToConnect = async (): Promise<net.Socket | null> => {
+    const socket = net.connect({ host: '127.0.0.1', port, noDelay: true });
+    socket.on('error', () => undefined);
+    try {
+      await once(socket, 'connect');
+      return socket;
+    } catch {
+      return null;
+    }
+  };
+
+  const connectedSocket = await poll(tryToConnect, { everyMs: 50, budgetMs: 10_000, signal });
+  if (connectedSocket === null) throw new UsageError('a proxy did not start; is haproxy installed?');
+  return connectedSocket;
+}
+
+/** Sends bytes to the echo server, and returns the time until all of them have come back. */
+async function measureRoundTripMs(
+  socket: net.Socket,
+  byteCount: number,
+  signal: AbortSignal,
+): Promise<number> {
   const startedAt = performance.now();
-  socket.write(Buffer.alloc(bytes));
-  for (let left = bytes; left > 0; left -= (socket.read() as Buffer | null)?.length ?? 0)
+  socket.write(Buffer.alloc(byteCount));
+
+  let missingByteCount = byteCount;
+  while (missingByteCount > 0) {
     await once(socket, 'readable', { signal });
+    const chunk = socket.read() as Buffer | null;
+    missingByteCount -= chunk?.length ?? 0;
+  }
   return performance.now() - startedAt;
 }
 
-function peakMbOf({ pid }: ChildProcess): number {
-  return (Number(/VmHWM:\s*(\d+)/.exec(readFileSync(`/proc/${pid}/status`, 'utf8'))?.[1]) * 1_024) / 1e6;
+/** Reads the largest size that the process's resident memory has ever had, which Linux calls VmHWM. */
+function readPeakMemoryMb({ pid }: ChildProcess): number {
+  const statusText = readFileSync(`/proc/${pid}/status`, 'utf8');
+  const peakKib = Number(/VmHWM:\s*(\d+)/.exec(statusText)?.[1]);
+  return (peakKib * BYTES_PER_KIB) / BYTES_PER_MB;
 }

@@ -1,38 +1,44 @@
-/** Many real nodes on this machine, as the scale suite needs them: processes or containers. */
+/**
+ * Defines a fleet, which is the interface through which the scale benchmark controls many real nodes on this machine.
+ * processes.ts implements it with local processes, and containers.ts implements it with containers.
+ */
 import type { LatticeClient } from '../../gate/cluster/client.ts';
 import type { Sandbox } from '../sandbox.ts';
 
 export interface FleetNode {
+  /** A client for the node's HTTP API. */
   readonly client: LatticeClient;
-  /** SIGKILL; resolves when the process is gone */
+  /** Sends SIGKILL to the node, and resolves when its process has exited. */
   kill(): Promise<unknown>;
-  /** starts a killed node on the state that it had */
+  /** Starts the node. A node that was killed starts with the state that it had stored. */
   start(): Promise<unknown>;
-  /** processor time since its start, ms */
+  /** Reads the CPU time that the node has used since it started. */
   cpuMs(): Promise<number>;
-  /** the text of its /proc/PID/status */
+  /** Reads the text of /proc/PID/status for the node's process. */
   procStatus(): Promise<string>;
 }
 
+/** Ends a network partition, and returns the number of packets that the partition has dropped. */
+export type PartitionHealer = () => Promise<number>;
+
 export interface Fleet {
-  /** the first `minority` of them can be cut off */
+  /** All nodes, including those that have not been started yet. The nodes of the minority come first. */
   readonly nodes: readonly FleetNode[];
-  /**
-   * Drops the packets between the minority and the others. @returns a function that lifts the cut and returns the
-   * number of dropped packets
-   */
-  cut(): Promise<() => Promise<number>>;
-  /** Removes all that was made outside the sandbox. */
+  /** Starts to drop all packets between the minority and the other nodes. The returned function ends the partition. */
+  cut(): Promise<PartitionHealer>;
+  /** Removes everything that the fleet has created outside the benchmark's sandbox (its temporary directory). */
   close(): Promise<void>;
 }
 
 export interface FleetOptions {
+  /** The total number of nodes. */
   readonly nodes: number;
+  /** The number of nodes that a partition separates from the others. */
   readonly minority: number;
-  /** further settings of every node */
+  /** Additional environment variables for every node. */
   readonly env: Readonly<Record<string, string>>;
   readonly sandbox: Sandbox;
 }
 
-/** Fifty nodes that start on two cores answer slowly. */
+/** The timeout is long, because nodes respond slowly while fifty of them are starting on two cores. */
 export const CLIENT_OPTIONS = { timeoutMs: 15_000 };

@@ -1,7 +1,9 @@
 /**
- * Bundled nodes on loopback. All connect from 127.0.0.1, so a cut tells them apart by their group id: nftables drops
- * what a socket of one side sends to a port of the other side, and from then on the answers on that connection too.
- * That needs root.
+ * Runs the nodes of the scale benchmark as local processes.
+ *
+ * All nodes connect from 127.0.0.1, so a network partition cannot distinguish them by address. The nodes on the two
+ * sides of the partition therefore run with different Unix group ids. nftables drops the packets that a socket of one
+ * group sends to a port of the other side, and from then on also the responses on that connection. This requires root.
  */
 import { spawn, spawnSync, type ChildProcess } from 'node:child_process';
 import { once } from 'node:events';
@@ -13,83 +15,138 @@ import { buildNode } from '../build.ts';
 import { reservePorts, spawnNode, urlOf, type Ports } from '../nodes.ts';
 import { cpuMsOf } from '../proc.ts';
 import { stopProcess } from '../sandbox.ts';
-import { CLIENT_OPTIONS, type Fleet, type FleetNode, type FleetOptions } from './fleet.ts';
+import {
+  CLIENT_OPTIONS,
+  type Fleet,
+  type FleetNode,
+  type FleetOptions,
+  type PartitionHealer,
+} from './fleet.ts';
 
-/** Group ids that no account of Debian has. */
-const GROUPS = { minority: 64_901, majority: 64_902 };
-const TABLE = `inet aethel_scale_${process.pid}`;
+/** The group ids of the two sides. No account on Debian uses these ids. */
+const GROUP_IDS = { minority: 64_901, majority: 64_902 };
+const NFT_TABLE = `inet aethel_scale_${process.pid}`;
+/** The benchmark always starts at least the first two nodes together. */
+const MIN_STARTED_NODES = 2;
 
-export async function startProcesses({ nodes: count, minority, env, sandbox }: FleetOptions): Promise<Fleet> {
-  if (spawnSync('nft', ['list', 'tables']).status !== 0)
+/** Builds the node and reserves ports. A node's process is spawned only when the node is started. */
+export async function startProcesses(options: FleetOptions): Promise<Fleet> {
+  const { nodes: nodeCount, minority: minoritySize, env, sandbox } = options;
+  const canUseNftables = spawnSync('nft', ['list', 'tables']).status === 0;
+  if (!canUseNftables)
     throw new BackendUnavailableError(
       'processes cannot be cut apart here',
       'install nftables and run this as root, or use --cluster containers',
     );
+
   const build = await buildNode(sandbox);
-  const allPorts = await reservePorts(count);
-  const children = new Map<Ports, ChildProcess>();
-  const lifts: (() => Promise<number>)[] = [];
-  const nodes = allPorts.map((ports, i): FleetNode => {
-    const gid = i < minority ? GROUPS.minority : GROUPS.majority;
+  const allPorts = await reservePorts(nodeCount);
+  const childByPorts = new Map<Ports, ChildProcess>();
+
+  const createFleetNode = (ports: Ports, nodeIndex: number): FleetNode => {
+    const gid = nodeIndex < minoritySize ? GROUP_IDS.minority : GROUP_IDS.majority;
     const directory = sandbox.newDirectory('node');
+    const getPid = (): number | undefined => childByPorts.get(ports)?.pid;
+
     return {
       client: new LatticeClient(() => urlOf(ports), null, CLIENT_OPTIONS),
       start: async () => {
-        // As the containers' DNS name does, the list names only nodes that were started.
-        const seeds = allPorts.slice(0, Math.max(2, i, children.size)).filter((other) => other !== ports);
+        // A node joins the cluster by contacting its seeds. The seeds are limited to the nodes that have been started,
+        // because the DNS name that a node uses in a container also lists only those nodes.
+        const startedCount = Math.max(MIN_STARTED_NODES, nodeIndex, childByPorts.size);
+        const seeds = allPorts.slice(0, startedCount).filter((otherPorts) => otherPorts !== ports);
+
         const child = spawnNode(build, { ports, seeds, directory, env, gid }, sandbox);
         await once(child, 'spawn');
-        children.set(ports, child);
+        childByPorts.set(ports, child);
       },
       kill: async () => {
-        const child = children.get(ports);
+        const child = childByPorts.get(ports);
         if (child !== undefined) await stopProcess(child, 'SIGKILL');
       },
-      cpuMs: async () => cpuMsOf(children.get(ports)?.pid),
-      procStatus: async () => readFileSync(`/proc/${children.get(ports)?.pid}/status`, 'utf8'),
+      cpuMs: async () => cpuMsOf(getPid()),
+      procStatus: async () => readFileSync(`/proc/${getPid()}/status`, 'utf8'),
     };
-  });
+  };
+
+  const partitionHealers: PartitionHealer[] = [];
   return {
-    nodes,
+    nodes: allPorts.map(createFleetNode),
     cut: async () => {
-      const lift = await dropBetween(allPorts.slice(0, minority), allPorts.slice(minority));
-      lifts.push(lift);
-      return lift;
+      const healPartition = await injectPartition(
+        allPorts.slice(0, minoritySize),
+        allPorts.slice(minoritySize),
+      );
+      partitionHealers.push(healPartition);
+      return healPartition;
     },
     close: async () => {
-      await Promise.all(lifts.map((lift) => lift()));
+      await Promise.all(partitionHealers.map((healPartition) => healPartition()));
     },
   };
 }
 
-/** The table belongs to an `nft` that reads our pipe, so the kernel removes it even if this process is killed. */
-async function dropBetween(
-  minority: readonly Ports[],
-  majority: readonly Ports[],
-): Promise<() => Promise<number>> {
-  const remember = (gid: number, side: readonly Ports[]): string => {
-    const list = side.flatMap(({ http, p2p }) => [http, p2p]).join(', ');
-    return `oif lo meta skgid ${gid} tcp dport { ${list} } add @crossing { tcp sport . tcp dport } counter drop;`;
+/**
+ * Installs an nftables table that drops all packets between the two sides.
+ *
+ * The table is owned by an `nft` process that reads from our pipe, and the kernel removes the table when that process
+ * exits. The table therefore disappears even if the benchmark is killed.
+ */
+async function injectPartition(
+  minorityPorts: readonly Ports[],
+  majorityPorts: readonly Ports[],
+): Promise<PartitionHealer> {
+  const tableDefinition = formatTableDefinition(minorityPorts, majorityPorts);
+  const nftProcess = spawn('nft', ['--interactive'], { stdio: ['pipe', 'ignore', 'inherit'] });
+  const exitEvent = once(nftProcess, 'exit');
+  nftProcess.stdin.write(tableDefinition);
+
+  const healPartition = async (): Promise<number> => {
+    const droppedPacketCount = countDroppedPackets();
+    nftProcess.stdin.end();
+    await exitEvent;
+    return droppedPacketCount;
   };
+
+  // `poll` repeats this check for as long as it returns null.
+  const checkTableInstalled = async (): Promise<true | null> => (readTable().includes('drop') ? true : null);
+  const pollResult = await poll(checkTableInstalled, { everyMs: 100, budgetMs: 10_000 });
+  if (pollResult === null) {
+    await healPartition();
+    throw new Error('nftables did not take the rules');
+  }
+  return healPartition;
+}
+
+function formatTableDefinition(minorityPorts: readonly Ports[], majorityPorts: readonly Ports[]): string {
+  // This set records the source port and the destination port of each connection that crosses the partition.
+  const crossingSet = 'set crossing { type inet_service . inet_service; flags dynamic; size 65535; };';
+  // This rule drops the packets in the opposite direction of each recorded connection.
+  const responseRule = 'oif lo tcp dport . tcp sport @crossing counter drop;';
   const rules = [
-    remember(GROUPS.minority, majority),
-    remember(GROUPS.majority, minority),
-    'oif lo tcp dport . tcp sport @crossing counter drop;',
+    formatOutgoingRule(GROUP_IDS.minority, majorityPorts),
+    formatOutgoingRule(GROUP_IDS.majority, minorityPorts),
+    responseRule,
   ];
-  const set = 'set crossing { type inet_service . inet_service; flags dynamic; size 65535; };';
+
   const chain = `chain out { type filter hook output priority 0; ${rules.join(' ')} };`;
-  const nft = spawn('nft', ['--interactive'], { stdio: ['pipe', 'ignore', 'inherit'] });
-  const ended = once(nft, 'exit');
-  nft.stdin.write(`table ${TABLE} { flags owner; ${set} ${chain} }\n`);
-  const listed = (): string => spawnSync('nft', [`list table ${TABLE}`], { encoding: 'utf8' }).stdout;
-  const lift = async (): Promise<number> => {
-    const counters = Array.from(listed().matchAll(/packets (\d+)/g), ([, packets]) => Number(packets));
-    nft.stdin.end();
-    await ended;
-    return counters.reduce((sum, packets) => sum + packets, 0);
-  };
-  if (await poll(async () => listed().includes('drop') || null, { everyMs: 100, budgetMs: 10_000 }))
-    return lift;
-  await lift();
-  throw new Error('nftables did not take the rules');
+  return `table ${NFT_TABLE} { flags owner; ${crossingSet} ${chain} }\n`;
+}
+
+/** Formats a rule that drops the packets from one group to the other side's ports, and records their connection. */
+function formatOutgoingRule(gid: number, otherSidePorts: readonly Ports[]): string {
+  const portList = otherSidePorts.flatMap(({ http, p2p }) => [http, p2p]).join(', ');
+  return `oif lo meta skgid ${gid} tcp dport { ${portList} } add @crossing { tcp sport . tcp dport } counter drop;`;
+}
+
+/** Adds up the packet counters of all rules in the table. */
+function countDroppedPackets(): number {
+  const counterMatches = readTable().matchAll(/packets (\d+)/g);
+  const packetCounts = Array.from(counterMatches, (match) => Number(match[1]));
+  return packetCounts.reduce((total, count) => total + count, 0);
+}
+
+/** Returns the table's rules and counters as `nft` prints them, or an empty string if the table does not exist. */
+function readTable(): string {
+  return spawnSync('nft', [`list table ${NFT_TABLE}`], { encoding: 'utf8' }).stdout;
 }

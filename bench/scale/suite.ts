@@ -1,8 +1,14 @@
 /**
- * A large cluster of real nodes on this machine: they join, idle, take writes, are partitioned and killed, and heal.
- * `npm run sim -- scale` counts messages of far larger clusters; this suite measures time, processor and memory.
+ * The benchmark suite `scale`, which runs a large cluster of real nodes on this machine. The nodes join the cluster,
+ * sit idle, receive writes, are partitioned, are killed, and recover. The suite measures time, CPU use and memory. For
+ * much larger clusters, `npm run sim -- scale` counts the messages in a simulation.
+ *
+ * The nodes have converged when they are all connected over their P2P transport and have the same Merkle root, which is
+ * a hash of all their data.
+ *
+ * In this folder, fleet.ts defines how the suite controls the nodes, and writer.ts generates the writes.
  */
-import { setTimeout as pause } from 'node:timers/promises';
+import { setTimeout as sleep } from 'node:timers/promises';
 import { Option } from 'commander';
 import { quantile } from '../../chaos/core/util/quantile.ts';
 import { poll } from '../../chaos/core/util/poll.ts';
@@ -17,22 +23,28 @@ import type { Fleet, FleetNode } from './fleet.ts';
 import { startProcesses } from './processes.ts';
 import { Writer } from './writer.ts';
 
-const BACKENDS = { containers: startContainers, processes: startProcesses };
-/** Nodes that are cut off, and later killed; at most a third. */
-const VICTIMS_MAX = 10;
+const FLEET_FACTORIES = { containers: startContainers, processes: startProcesses };
+/** The minority is the group of nodes that is partitioned and later killed. It is at most a third of the cluster. */
+const MAX_MINORITY_SIZE = 10;
 const WRITES_PER_SECOND = 20;
 const WRITE_SECONDS = 15;
+/** The time that the nodes get to calm down before their idle CPU use is measured. */
 const SETTLE_MS = 20_000;
 const IDLE_MS = 15_000;
-const CONVERGE_LIMIT_MS = 600_000;
-/** A poll costs every node a few ms, so many nodes are asked less often. */
-const POLL_EVERY_MS = 2_000;
-const POLL_PER_NODE_MS = 80;
+const CONVERGENCE_TIMEOUT_MS = 600_000;
+
+// Each status poll costs every node a few milliseconds, so a larger cluster is polled less often.
+const MIN_POLL_INTERVAL_MS = 2_000;
+const POLL_INTERVAL_PER_NODE_MS = 80;
 
 interface Options {
+  /** The number of nodes. */
   readonly nodes: number;
-  readonly cluster: keyof typeof BACKENDS;
+  /** Whether the nodes run in containers or as local processes. */
+  readonly cluster: keyof typeof FLEET_FACTORIES;
+  /** The number of nodes that start at the same time. */
   readonly wave: number;
+  /** The value of each node's setting AETHEL_SUSPICION_MS, which is the timeout of its failure detector. */
   readonly suspicionMs: number;
 }
 
@@ -42,7 +54,7 @@ export const scale: Suite<Options> = {
   options: [
     whole('--nodes <n>', 'size of the cluster', 6, 200).default(20),
     new Option('--cluster <backend>', 'processes need root and nftables')
-      .choices(Object.keys(BACKENDS))
+      .choices(Object.keys(FLEET_FACTORIES))
       .default('containers'),
     whole('--wave <n>', 'nodes that start together; the next wait until these are linked', 2, 200).default(5),
     whole(
@@ -55,35 +67,47 @@ export const scale: Suite<Options> = {
   run,
 };
 
-interface RunState {
+/** What each phase of the benchmark works with. */
+interface PhaseContext {
   readonly fleet: Fleet;
+  /** The nodes that are partitioned from the others, and later killed. */
   readonly minority: readonly FleetNode[];
   readonly majority: readonly FleetNode[];
-  /** so many nodes start together */
-  readonly wave: number;
+  /** The number of nodes that start at the same time. */
+  readonly waveSize: number;
   readonly writer: Writer;
   readonly signal: AbortSignal;
-  readonly progress: (line: string) => void;
+  readonly reportProgress: (line: string) => void;
 }
 
-async function run(
-  { nodes, cluster, wave, suspicionMs }: Options,
-  { sandbox, signal, progress }: Context,
-): Promise<readonly Row[]> {
+/** The phases, in the order in which they run on the same cluster. */
+const PHASES = [measureJoin, measureIdle, measureWrites, measurePartition, measureKill, auditCluster];
+
+async function run(options: Options, { sandbox, signal, progress }: Context): Promise<readonly Row[]> {
   const env = {
-    AETHEL_SUSPICION_MS: `${suspicionMs}`,
-    AETHEL_HEARTBEAT_INTERVAL_MS: `${Math.floor(suspicionMs / 4)}`,
+    AETHEL_SUSPICION_MS: `${options.suspicionMs}`,
+    AETHEL_HEARTBEAT_INTERVAL_MS: `${Math.floor(options.suspicionMs / 4)}`,
   };
-  const victims = Math.min(VICTIMS_MAX, Math.floor(nodes / 3));
-  const fleet = await BACKENDS[cluster]({ nodes, minority: victims, env, sandbox });
+  const minoritySize = Math.min(MAX_MINORITY_SIZE, Math.floor(options.nodes / 3));
+  const createFleet = FLEET_FACTORIES[options.cluster];
+  const fleet = await createFleet({ nodes: options.nodes, minority: minoritySize, env, sandbox });
+
   try {
-    const [minority, majority] = [fleet.nodes.slice(0, victims), fleet.nodes.slice(victims)];
-    const writer = new Writer(WRITES_PER_SECOND, signal);
+    const context: PhaseContext = {
+      fleet,
+      minority: fleet.nodes.slice(0, minoritySize),
+      majority: fleet.nodes.slice(minoritySize),
+      waveSize: options.wave,
+      writer: new Writer(WRITES_PER_SECOND, signal),
+      signal,
+      reportProgress: progress,
+    };
+
     const rows: Row[] = [];
-    for (const phase of [join, idle, write, partition, kill, audit]) {
-      const measured = await phase({ fleet, minority, majority, wave, writer, signal, progress });
-      for (const { name, value, unit } of measured) progress(`${name}: ${Math.round(value)} ${unit}`);
-      rows.push(...measured);
+    for (const runPhase of PHASES) {
+      const phaseRows = await runPhase(context);
+      for (const { name, value, unit } of phaseRows) progress(`${name}: ${Math.round(value)} ${unit}`);
+      rows.push(...phaseRows);
     }
     return rows;
   } finally {
@@ -92,138 +116,223 @@ async function run(
   }
 }
 
-async function join(state: RunState): Promise<readonly Row[]> {
-  const { fleet, wave, progress } = state;
+/** Starts the nodes in waves, and measures the time until the whole cluster has converged. */
+async function measureJoin(context: PhaseContext): Promise<readonly Row[]> {
+  const { fleet, waveSize, reportProgress } = context;
   const startedAt = performance.now();
-  for (let at = 0; at < fleet.nodes.length; at += wave) {
-    const started = fleet.nodes.slice(0, at + wave);
-    await allOrFirstError(started.slice(at).map((node) => node.start()));
-    await converge(state, started, started.length);
-    progress(`${started.length} nodes are linked after ${Math.round(secondsSince(startedAt))} s`);
+
+  for (let waveStart = 0; waveStart < fleet.nodes.length; waveStart += waveSize) {
+    const waveEnd = waveStart + waveSize;
+    await startAll(fleet.nodes.slice(waveStart, waveEnd));
+
+    const runningNodes = fleet.nodes.slice(0, waveEnd);
+    await waitForConvergence(context, runningNodes, runningNodes.length);
+    reportProgress(
+      `${runningNodes.length} nodes are linked after ${Math.round(getSecondsSince(startedAt))} s`,
+    );
   }
-  return [row('first start → all linked, one root', secondsSince(startedAt), 's')];
+
+  return [createRow('first start → all linked, one root', getSecondsSince(startedAt), 's')];
 }
 
-async function idle({ fleet: { nodes }, signal }: RunState): Promise<readonly Row[]> {
-  await pause(SETTLE_MS, undefined, { signal });
-  const { percent } = await withLoad(nodes, () => pause(IDLE_MS, undefined, { signal }));
-  return [row('idle, all nodes together', percent, '% of a core')];
+/** Measures the CPU use of the cluster without any writes. */
+async function measureIdle({ fleet, signal }: PhaseContext): Promise<readonly Row[]> {
+  await sleep(SETTLE_MS, undefined, { signal });
+  const { cpuPercent } = await measureCpuDuring(fleet.nodes, () => sleep(IDLE_MS, undefined, { signal }));
+  return [createRow('idle, all nodes together', cpuPercent, '% of a core')];
 }
 
-async function write(state: RunState): Promise<readonly Row[]> {
-  const { nodes } = state.fleet;
-  const { percent, result } = await withLoad(nodes, () => state.writer.write(nodes, WRITE_SECONDS));
+/** Measures the CPU use and the latency of writes, and the time until the cluster has converged afterwards. */
+async function measureWrites(context: PhaseContext): Promise<readonly Row[]> {
+  const { fleet, writer } = context;
+  const writeToAllNodes = (): Promise<readonly number[]> => writer.write(fleet.nodes, WRITE_SECONDS);
+  const { cpuPercent, result: latenciesMs } = await measureCpuDuring(fleet.nodes, writeToAllNodes);
+
   return [
-    row(`${WRITES_PER_SECOND} writes/s, all nodes together`, percent, '% of a core'),
-    row('a write, p50', quantile(result, 0.5), 'ms'),
-    row('a write, p99', quantile(result, 0.99), 'ms'),
-    row('then → one root', await converge(state, nodes), 's'),
+    createRow(`${WRITES_PER_SECOND} writes/s, all nodes together`, cpuPercent, '% of a core'),
+    createRow('a write, p50', quantile(latenciesMs, 0.5), 'ms'),
+    createRow('a write, p99', quantile(latenciesMs, 0.99), 'ms'),
+    createRow('then → one root', await waitForConvergence(context, fleet.nodes), 's'),
   ];
 }
 
-async function partition(state: RunState): Promise<readonly Row[]> {
-  const { fleet, minority, majority, writer, progress } = state;
-  const lift = await fleet.cut();
+/** Writes to both sides of a network partition, and measures the time to converge after the partition has ended. */
+async function measurePartition(context: PhaseContext): Promise<readonly Row[]> {
+  const { fleet, minority, majority, writer, reportProgress } = context;
+  const healPartition = await fleet.cut();
   await writer.write(fleet.nodes, WRITE_SECONDS);
-  const [few, many] = await Promise.all([entriesOf(minority), entriesOf(majority)]);
-  if ([...few.keys()].every((key) => many.has(key)) || [...many.keys()].every((key) => few.has(key)))
+
+  // If the partition works, each side has keys that the other side lacks.
+  const [minorityEntries, majorityEntries] = await Promise.all([
+    fetchFirstNodeEntries(minority),
+    fetchFirstNodeEntries(majority),
+  ]);
+  const hasMinorityOnlyKeys = [...minorityEntries.keys()].some((key) => !majorityEntries.has(key));
+  const hasMajorityOnlyKeys = [...majorityEntries.keys()].some((key) => !minorityEntries.has(key));
+  if (!hasMinorityOnlyKeys || !hasMajorityOnlyKeys)
     throw new Error('the cut did not separate the writes of the two sides');
-  progress(`the cut dropped ${await lift()} packets`);
-  return [row('cut lifted → all linked, one root', await converge(state, fleet.nodes), 's')];
+
+  const droppedPacketCount = await healPartition();
+  reportProgress(`the cut dropped ${droppedPacketCount} packets`);
+
+  const convergenceSeconds = await waitForConvergence(context, fleet.nodes);
+  return [createRow('cut lifted → all linked, one root', convergenceSeconds, 's')];
 }
 
-/** The victims take writes until they are killed, so the last of these may be on their disks only. */
-async function kill(state: RunState): Promise<readonly Row[]> {
-  const { minority, majority, wave, writer } = state;
-  await writer.write(minority, 1);
+/** Kills the minority, and measures the time to converge without these nodes and again after their restart. */
+async function measureKill(context: PhaseContext): Promise<readonly Row[]> {
+  const { minority, majority, waveSize, writer } = context;
+
+  // The minority receives writes until it is killed, so the last of these writes may exist only on its disks.
+  const finalWriteSeconds = 1;
+  await writer.write(minority, finalWriteSeconds);
   await Promise.all(minority.map((node) => node.kill()));
+
   await writer.write(majority, WRITE_SECONDS);
-  const survivors = row('killed, last write → one root of the others', await converge(state, majority), 's');
-  const startedAt = performance.now();
-  for (let at = 0; at < minority.length; at += wave) {
-    await allOrFirstError(minority.slice(at, at + wave).map((node) => node.start()));
-    await converge(state, [...majority, ...minority.slice(0, at + wave)]);
+  const majorityConvergenceSeconds = await waitForConvergence(context, majority);
+
+  const restartedAt = performance.now();
+  for (let waveStart = 0; waveStart < minority.length; waveStart += waveSize) {
+    const waveEnd = waveStart + waveSize;
+    await startAll(minority.slice(waveStart, waveEnd));
+
+    const runningNodes = [...majority, ...minority.slice(0, waveEnd)];
+    await waitForConvergence(context, runningNodes);
   }
-  return [survivors, row('started again → all linked, one root', secondsSince(startedAt), 's')];
+
+  return [
+    createRow('killed, last write → one root of the others', majorityConvergenceSeconds, 's'),
+    createRow('started again → all linked, one root', getSecondsSince(restartedAt), 's'),
+  ];
 }
 
-/** All nodes have one root by now, so it is enough to read one. */
-async function audit({ fleet, minority, writer, progress }: RunState): Promise<readonly Row[]> {
-  const stored = await entriesOf(minority);
-  const lost = [...writer.acknowledged].filter((key) => stored.get(key) !== key);
-  for (const reason of new Set(writer.failures)) progress(`a write failed: ${reason}`);
-  const statuses = await Promise.all(fleet.nodes.map((node) => node.procStatus()));
-  const mostMb = (field: 'RssAnon' | 'VmHWM'): number =>
-    Math.max(...statuses.map((status) => bytesIn(status, field))) / 1e6;
+/** Counts the writes that failed or were lost in the earlier phases, and reads the nodes' memory use. */
+async function auditCluster({
+  fleet,
+  minority,
+  writer,
+  reportProgress,
+}: PhaseContext): Promise<readonly Row[]> {
+  // All nodes have converged by now, so it is enough to read one node. The writer uses each key as its own value.
+  const storedEntries = await fetchFirstNodeEntries(minority);
+  const lostKeys = [...writer.acknowledged].filter((key) => storedEntries.get(key) !== key);
+  for (const reason of new Set(writer.failures)) reportProgress(`a write failed: ${reason}`);
+
+  const statusTexts = await Promise.all(fleet.nodes.map((node) => node.procStatus()));
+  const computeMaxMb = (field: 'RssAnon' | 'VmHWM'): number => {
+    const bytesByNode = statusTexts.map((statusText) => bytesIn(statusText, field));
+    return Math.max(...bytesByNode) / 1e6;
+  };
+
   return [
-    { ...row('writes that failed', writer.failures.length, 'writes'), threshold: { atMost: 0 } },
-    { ...row('acknowledged writes that are lost', lost.length, 'writes'), threshold: { atMost: 0 } },
-    row('resident memory, highest peak of a node', mostMb('VmHWM'), 'MB'),
-    row('anonymous memory at the end, largest node', mostMb('RssAnon'), 'MB'),
+    { ...createRow('writes that failed', writer.failures.length, 'writes'), threshold: { atMost: 0 } },
+    {
+      ...createRow('acknowledged writes that are lost', lostKeys.length, 'writes'),
+      threshold: { atMost: 0 },
+    },
+    createRow('resident memory, highest peak of a node', computeMaxMb('VmHWM'), 'MB'),
+    createRow('anonymous memory at the end, largest node', computeMaxMb('RssAnon'), 'MB'),
   ];
+}
+
+/** Starts the nodes at the same time. */
+function startAll(nodes: readonly FleetNode[]): Promise<unknown> {
+  return allOrFirstError(nodes.map((node) => node.start()));
 }
 
 /**
- * Waits until these nodes have all their P2P links and one root.
+ * Waits until the given nodes have all their P2P connections and the same Merkle root.
  *
- * @param admitted how many members each must count
- * @returns after how many seconds
+ * @param expectedMemberCount The number of cluster members that each node must know.
+ * @returns The time that the wait took, in seconds.
  */
-async function converge(
-  { fleet, signal, progress }: RunState,
+async function waitForConvergence(
+  { fleet, signal, reportProgress }: PhaseContext,
   nodes: readonly FleetNode[],
-  admitted = fleet.nodes.length,
+  expectedMemberCount = fleet.nodes.length,
 ): Promise<number> {
   const startedAt = performance.now();
-  const check = async (): Promise<true | null> => {
-    const answers = (await statusesOf(nodes)).filter((status) => status !== null);
-    const linked = answers.filter(
-      (one) => one.sync_mode === 'P2P' && isLinkedWithAll(one, nodes.length),
-    ).length;
-    const whole = answers.filter(({ members }) => members?.admitted === admitted).length;
-    const roots = new Set(answers.map(({ merkle_root: root }) => root)).size;
-    if (linked === nodes.length && whole === nodes.length && roots === 1) return true;
-    progress(
-      `${answers.length} of ${nodes.length} answer, ${linked} linked, ${whole} know all members, ${roots} roots`,
+  const nodeCount = nodes.length;
+
+  const isLinked = (status: StatusResponse): boolean =>
+    status.sync_mode === 'P2P' && isLinkedWithAll(status, nodeCount);
+  const hasFullyJoined = (status: StatusResponse): boolean =>
+    status.members?.admitted === expectedMemberCount;
+
+  // `poll` repeats this check for as long as it returns null.
+  const checkConvergence = async (): Promise<true | null> => {
+    const statuses = await fetchAvailableStatuses(nodes);
+    const upCount = statuses.length;
+    const linkedCount = statuses.filter(isLinked).length;
+    const joinedCount = statuses.filter(hasFullyJoined).length;
+    const rootCount = new Set(statuses.map((status) => status.merkle_root)).size;
+
+    const isConverged = linkedCount === nodeCount && joinedCount === nodeCount && rootCount === 1;
+    if (isConverged) return true;
+
+    reportProgress(
+      `${upCount} of ${nodeCount} answer, ${linkedCount} linked, ${joinedCount} know all members, ${rootCount} roots`,
     );
     return null;
   };
-  const everyMs = Math.max(POLL_EVERY_MS, POLL_PER_NODE_MS * nodes.length);
-  if ((await poll(check, { everyMs, budgetMs: CONVERGE_LIMIT_MS, signal })) === null)
-    throw new Error(`the nodes did not converge within ${CONVERGE_LIMIT_MS / 1000} s`);
-  return secondsSince(startedAt);
+
+  const everyMs = Math.max(MIN_POLL_INTERVAL_MS, POLL_INTERVAL_PER_NODE_MS * nodeCount);
+  const pollResult = await poll(checkConvergence, { everyMs, budgetMs: CONVERGENCE_TIMEOUT_MS, signal });
+  if (pollResult === null)
+    throw new Error(`the nodes did not converge within ${CONVERGENCE_TIMEOUT_MS / 1000} s`);
+  return getSecondsSince(startedAt);
 }
 
-function secondsSince(startedAt: number): number {
+function getSecondsSince(startedAt: number): number {
   return (performance.now() - startedAt) / 1000;
 }
 
-/** What the first of these nodes has stored. */
-async function entriesOf([node]: readonly FleetNode[]): Promise<ReadonlyMap<string, unknown>> {
+/** Fetches all keys and values that the first of the given nodes has stored. */
+async function fetchFirstNodeEntries(nodes: readonly FleetNode[]): Promise<ReadonlyMap<string, unknown>> {
   const entries = new Map<string, unknown>();
-  for await (const { key, value } of node?.client.store().list() ?? []) entries.set(key, value);
+  const [firstNode] = nodes;
+  if (firstNode === undefined) return entries;
+
+  for await (const { key, value } of firstNode.client.store().list()) entries.set(key, value);
   return entries;
 }
 
-function statusesOf(nodes: readonly FleetNode[]): Promise<readonly (StatusResponse | null)[]> {
-  return Promise.all(nodes.map(({ client }) => client.status().catch(() => null)));
+/** Fetches the status of each node, and leaves out the nodes that do not respond. */
+async function fetchAvailableStatuses(nodes: readonly FleetNode[]): Promise<readonly StatusResponse[]> {
+  const responses = await Promise.all(nodes.map(({ client }) => client.status().catch(() => null)));
+  return responses.filter((status) => status !== null);
 }
 
-/** Does the work, and measures how much of a core the nodes use meanwhile. */
-async function withLoad<T>(
+/**
+ * Calls `work`, and measures the CPU use of the nodes until it has finished.
+ *
+ * @returns The CPU use of all nodes together as a percentage of one core, and the result of `work`.
+ */
+async function measureCpuDuring<T>(
   nodes: readonly FleetNode[],
   work: () => Promise<T>,
-): Promise<{ readonly percent: number; readonly result: T }> {
-  const sample = (): Promise<readonly { readonly cpuMs: number; readonly at: number }[]> =>
-    Promise.all(nodes.map(async (node) => ({ cpuMs: await node.cpuMs(), at: performance.now() })));
-  const before = await sample();
+): Promise<{ readonly cpuPercent: number; readonly result: T }> {
+  const readCpuSample = async (node: FleetNode) => {
+    const cpuMs = await node.cpuMs();
+    return { cpuMs, sampledAt: performance.now() };
+  };
+
+  const samplesBefore = await Promise.all(nodes.map(readCpuSample));
   const result = await work();
-  const shares = (await sample()).map(
-    ({ cpuMs, at }, i) => (cpuMs - (before[i]?.cpuMs ?? NaN)) / (at - (before[i]?.at ?? NaN)),
-  );
-  return { percent: 100 * shares.reduce((sum, share) => sum + share, 0), result };
+  const samplesAfter = await Promise.all(nodes.map(readCpuSample));
+
+  const usedCoresByNode = samplesAfter.map((sampleAfter, nodeIndex) => {
+    const sampleBefore = samplesBefore[nodeIndex];
+    if (sampleBefore === undefined) return NaN;
+
+    const usedCpuMs = sampleAfter.cpuMs - sampleBefore.cpuMs;
+    const elapsedMs = sampleAfter.sampledAt - sampleBefore.sampledAt;
+    return usedCpuMs / elapsedMs;
+  });
+  const usedCores = usedCoresByNode.reduce((total, cores) => total + cores, 0);
+  return { cpuPercent: 100 * usedCores, result };
 }
 
-function row(name: string, value: number, unit: string): Row {
+function createRow(name: string, value: number, unit: string): Row {
   return { name, unit, value };
 }

@@ -1,8 +1,10 @@
 /**
- * How long a node takes to start on a full store, and how much memory a record takes.
+ * The benchmark suite `start`, which measures how long a node (this project's server program) takes to start with many
+ * stored records, and how much memory each record needs.
  *
- * A start lasts from launching the process until the API answers with the right Merkle root. Memory is the anonymous
- * memory of the process at that moment. The store's mapped pages do not count, because the kernel can take them back.
+ * A start lasts from launching the process until the API responds with the correct Merkle root, which is a hash of all
+ * records. The measured memory is the process's anonymous memory at that moment. The memory-mapped pages of the
+ * database do not count, because the kernel can reclaim them.
  */
 import type { LatticeClient } from '../../gate/cluster/client.ts';
 import { poll } from '../../chaos/core/util/poll.ts';
@@ -21,79 +23,112 @@ import { anonymousBytesOf, cpuMsOf } from '../proc.ts';
 import { stopProcess } from '../sandbox.ts';
 import type { Context, Row, Suite } from '../suite.ts';
 
-/** With fewer records, the garbage on the heap is a large part of the memory, so no threshold applies. */
-const RECORDS = 1_000_000;
-/** A fifth above the measured 242 to 249 bytes. */
-const RECORD_BYTES_MAX = 300;
-const POLL_EVERY_MS = 10;
-const START_LIMIT_MS = 120_000;
+/**
+ * The default number of records. With fewer records, garbage on the heap is a large part of the memory, so the memory
+ * threshold does not apply.
+ */
+const DEFAULT_RECORD_COUNT = 1_000_000;
+/** The memory threshold, which is a fifth above the measured 242 to 249 bytes. */
+const MAX_BYTES_PER_RECORD = 300;
+const POLL_INTERVAL_MS = 10;
+const START_TIMEOUT_MS = 120_000;
 
 interface Options {
+  /** The number of stored records. */
   readonly records: number;
 }
 
 export const start: Suite<Options> = {
   name: 'start',
   description: 'the start of a node on a full store, and the memory of a record',
-  options: [whole('--records <n>', 'records in the store', 1_000, 10_000_000).default(RECORDS)],
+  options: [whole('--records <n>', 'records in the store', 1_000, 10_000_000).default(DEFAULT_RECORD_COUNT)],
   run,
 };
 
-interface Start {
-  readonly ms: number;
+/** The measurements of one run of the node, from its launch until it is stopped. */
+interface NodeRunResult {
+  readonly startMs: number;
+  /** The CPU time that the start has used. */
   readonly cpuMs: number;
+  /** The anonymous memory at the end of the start. */
   readonly anonymousBytes: number;
-  /** the root that the node started with */
-  readonly root: string;
+  readonly rootAtStart: string;
+  readonly rootAtStop: string;
 }
 
-async function run({ records }: Options, { sandbox, signal, progress }: Context): Promise<readonly Row[]> {
+async function run(
+  { records: recordCount }: Options,
+  { sandbox, signal, progress }: Context,
+): Promise<readonly Row[]> {
   const build = await buildNode(sandbox);
   const directory = sandbox.newDirectory('node');
   const [ports] = await reservePorts(1);
   if (ports === undefined) throw new RangeError('no ports');
 
-  /** Starts the node, lets it take writes, and stops it. @returns also the root that it stopped with */
-  const runNode = async (writes: number): Promise<Start & { readonly lastRoot: string }> => {
+  // Starts the node, writes new records to it, and stops it. Every call uses the same state directory.
+  const runNode = async (newRecordCount: number): Promise<NodeRunResult> => {
     const client = clientOf(urlOf(ports));
     const launchedAt = performance.now();
     const child = spawnNode(build, { ports, seeds: [], directory }, sandbox);
+
+    // `poll` repeats this request for as long as it returns null.
+    const tryToFetchRoot = (): Promise<string | null> => {
+      assertRunning(child, directory);
+      return fetchMerkleRoot(client).catch(() => null);
+    };
+
     try {
-      const ask = (): Promise<string | null> => {
-        assertRunning(child, directory);
-        return rootOf(client).catch(() => null);
-      };
-      const root = await poll(ask, { everyMs: POLL_EVERY_MS, budgetMs: START_LIMIT_MS, signal });
-      if (root === null) throw new Error(`the node did not answer within ${START_LIMIT_MS / 1_000} s`);
-      const ms = performance.now() - launchedAt;
-      const started = { ms, cpuMs: cpuMsOf(child.pid), anonymousBytes: anonymousBytesOf(child.pid), root };
-      await writeRecords(client, writes);
-      return { ...started, lastRoot: await rootOf(client) };
+      const pollOptions = { everyMs: POLL_INTERVAL_MS, budgetMs: START_TIMEOUT_MS, signal };
+      const rootAtStart = await poll(tryToFetchRoot, pollOptions);
+      if (rootAtStart === null)
+        throw new Error(`the node did not answer within ${START_TIMEOUT_MS / 1_000} s`);
+
+      const startMs = performance.now() - launchedAt;
+      const cpuMs = cpuMsOf(child.pid);
+      const anonymousBytes = anonymousBytesOf(child.pid);
+
+      await writeRecords(client, newRecordCount);
+      const rootAtStop = await fetchMerkleRoot(client);
+      return { startMs, cpuMs, anonymousBytes, rootAtStart, rootAtStop };
     } finally {
       client.close();
       await stopProcess(child, 'SIGTERM');
     }
   };
 
-  progress(`writing ${records} records`);
-  const empty = await runNode(records);
+  // The first run starts with an empty store and fills it. The second run starts with the full store.
+  progress(`writing ${recordCount} records`);
+  const emptyStoreRun = await runNode(recordCount);
   progress('starting on them');
-  const full = await runNode(0);
-  if (full.root !== empty.lastRoot)
+  const fullStoreRun = await runNode(0);
+
+  if (fullStoreRun.rootAtStart !== emptyStoreRun.rootAtStop)
     throw new Error('the node started with another root than it stopped with');
+  return createRows(emptyStoreRun, fullStoreRun, recordCount);
+}
+
+function createRows(
+  emptyStoreRun: NodeRunResult,
+  fullStoreRun: NodeRunResult,
+  recordCount: number,
+): readonly Row[] {
+  const bytesPerRecord = (fullStoreRun.anonymousBytes - emptyStoreRun.anonymousBytes) / recordCount;
+  const memoryRow = {
+    name: 'memory of a record, without its value',
+    unit: 'bytes',
+    value: bytesPerRecord - VALUE_BYTES,
+  };
+  const hasMemoryThreshold = recordCount >= DEFAULT_RECORD_COUNT;
+
   return [
-    { name: 'start, empty store', unit: 'ms', value: empty.ms },
-    { name: `start, ${records} records`, unit: 'ms', value: full.ms },
-    { name: '… processor time', unit: 'ms', value: full.cpuMs },
-    {
-      name: 'memory of a record, without its value',
-      unit: 'bytes',
-      value: (full.anonymousBytes - empty.anonymousBytes) / records - VALUE_BYTES,
-      ...(records >= RECORDS && { threshold: { atMost: RECORD_BYTES_MAX } }),
-    },
+    { name: 'start, empty store', unit: 'ms', value: emptyStoreRun.startMs },
+    { name: `start, ${recordCount} records`, unit: 'ms', value: fullStoreRun.startMs },
+    { name: '… processor time', unit: 'ms', value: fullStoreRun.cpuMs },
+    hasMemoryThreshold ? { ...memoryRow, threshold: { atMost: MAX_BYTES_PER_RECORD } } : memoryRow,
   ];
 }
 
-async function rootOf(client: LatticeClient): Promise<string> {
-  return (await client.signedRoot()).merkle_root;
+async function fetchMerkleRoot(client: LatticeClient): Promise<string> {
+  const response = await client.signedRoot();
+  return response.merkle_root;
 }

@@ -1,8 +1,12 @@
 /**
- * What it costs two nodes to become equal after a partition. All their connections pass the lab's proxies, which cut
- * them and count their bytes: all that TCP carries, in both directions, with handshakes, heartbeats and encryption.
+ * The benchmark suite `sync`, which measures what it costs two nodes to synchronise their data after a network
+ * partition.
  *
- * Time counts from the end of the partition, so it includes the time that the nodes need to reconnect.
+ * All connections between the nodes pass through proxies of the chaos lab (the fault-injection package). The proxies
+ * create the partition and count the traffic. The count includes everything that TCP carries in both directions, such
+ * as handshakes, heartbeats and the overhead of encryption.
+ *
+ * The measured time starts when the partition ends, so it includes the time that the nodes need to reconnect.
  */
 import type { LatticeClient } from '../../gate/cluster/client.ts';
 import { startProcessCluster, type ProcessCluster } from '../../gate/cluster/processes/cluster.ts';
@@ -14,13 +18,18 @@ import { buildNode } from '../build.ts';
 import { clientOf, labOptionsOf, newRunId, writeRecords, type Build } from '../nodes.ts';
 import { median, type Context, type Row, type Suite } from '../suite.ts';
 
-/** Measured: 150 to 200 bytes on the wire. Records that are sent twice miss this. */
-const RECORD_BYTES_MAX = 270;
-const POLL_EVERY_MS = 20;
-const WAIT_LIMIT_MS = 120_000;
+/**
+ * The threshold for the traffic per record. The measured traffic is 150 to 200 bytes, so sending every record twice
+ * would exceed this threshold.
+ */
+const MAX_BYTES_PER_RECORD = 270;
+const POLL_INTERVAL_MS = 20;
+const WAIT_TIMEOUT_MS = 120_000;
 
 interface Options {
+  /** The number of records that an empty node must fetch. */
   readonly records: number;
+  /** How many times each scenario is measured. */
   readonly rounds: number;
 }
 
@@ -36,64 +45,90 @@ export const sync: Suite<Options> = {
 
 interface Scenario {
   readonly name: string;
-  /** records that both nodes have before the partition */
-  readonly shared: number;
-  /** records that each node takes during the partition */
-  readonly written: readonly [number, number];
-  /** the lungs that work again after it */
-  readonly lungs: readonly Lung[];
+  /** The number of records that both nodes have before the partition. */
+  readonly sharedRecordCount: number;
+  /** The number of records that each of the two nodes receives during the partition. */
+  readonly newRecordCounts: readonly [number, number];
+  /** The lungs (the node's two transports, P2P and HTTP) that work again after the partition. */
+  readonly restoredLungs: readonly Lung[];
 }
 
-interface Cost {
+interface SyncCost {
+  /** The time from the end of the partition until both nodes have the same data. */
   readonly ms: number;
-  /** of both nodes */
+  /** The CPU time of both nodes together. */
   readonly cpuMs: number;
+  /** The traffic between the nodes. */
   readonly bytes: number;
 }
 
-type Status = Awaited<ReturnType<LatticeClient['status']>>;
+type NodeStatus = Awaited<ReturnType<LatticeClient['status']>>;
 
-async function run(
-  { records, rounds }: Options,
-  { sandbox, signal, progress }: Context,
-): Promise<readonly Row[]> {
+async function run(options: Options, { sandbox, signal, progress }: Context): Promise<readonly Row[]> {
   const build = await buildNode(sandbox);
-  const scenarios: readonly Scenario[] = [
-    { name: 'each node lacks 500 records', shared: 1_000, written: [500, 500], lungs: ['p2p', 'http'] },
-    { name: `an empty node fetches ${records} over P2P`, shared: 0, written: [records, 0], lungs: ['p2p'] },
-    { name: `an empty node fetches ${records} over HTTP`, shared: 0, written: [records, 0], lungs: ['http'] },
-  ];
+
   const rows: Row[] = [];
-  for (const scenario of scenarios) {
-    const { name, written } = scenario;
-    progress(name);
-    const costs: Cost[] = [];
-    for (let round = 0; round < rounds; round += 1) costs.push(await measure(build, scenario, signal));
-    const medianOf = (field: keyof Cost): number => median(costs.map((cost) => cost[field]));
-    const missing = written[0] + written[1];
-    rows.push(
-      { name, unit: 'ms', value: medianOf('ms') },
-      {
-        name: `${name}: processor time per record`,
-        unit: 'µs',
-        value: (1_000 * medianOf('cpuMs')) / missing,
-      },
-      {
-        name: `${name}: traffic per record`,
-        unit: 'bytes',
-        value: medianOf('bytes') / missing,
-        threshold: { atMost: RECORD_BYTES_MAX },
-      },
-    );
+  for (const scenario of createScenarios(options.records)) {
+    progress(scenario.name);
+    const costs: SyncCost[] = [];
+    for (let round = 0; round < options.rounds; round += 1)
+      costs.push(await measureScenario(build, scenario, signal));
+
+    rows.push(...createRows(scenario, costs));
   }
   return rows;
 }
 
-async function measure(
+function createScenarios(recordCount: number): readonly Scenario[] {
+  return [
+    {
+      name: 'each node lacks 500 records',
+      sharedRecordCount: 1_000,
+      newRecordCounts: [500, 500],
+      restoredLungs: ['p2p', 'http'],
+    },
+    {
+      name: `an empty node fetches ${recordCount} over P2P`,
+      sharedRecordCount: 0,
+      newRecordCounts: [recordCount, 0],
+      restoredLungs: ['p2p'],
+    },
+    {
+      name: `an empty node fetches ${recordCount} over HTTP`,
+      sharedRecordCount: 0,
+      newRecordCounts: [recordCount, 0],
+      restoredLungs: ['http'],
+    },
+  ];
+}
+
+/** Creates the rows for one scenario from the medians of its rounds. */
+function createRows({ name, newRecordCounts }: Scenario, costs: readonly SyncCost[]): readonly Row[] {
+  const computeMedianCost = (field: keyof SyncCost): number => median(costs.map((cost) => cost[field]));
+  const transferredRecordCount = computeSum(newRecordCounts);
+
+  return [
+    { name, unit: 'ms', value: computeMedianCost('ms') },
+    {
+      name: `${name}: processor time per record`,
+      unit: 'µs',
+      value: (1_000 * computeMedianCost('cpuMs')) / transferredRecordCount,
+    },
+    {
+      name: `${name}: traffic per record`,
+      unit: 'bytes',
+      value: computeMedianCost('bytes') / transferredRecordCount,
+      threshold: { atMost: MAX_BYTES_PER_RECORD },
+    },
+  ];
+}
+
+/** Runs a scenario once, on two new nodes. */
+async function measureScenario(
   build: Build,
-  { shared, written, lungs }: Scenario,
+  { sharedRecordCount, newRecordCounts, restoredLungs }: Scenario,
   signal: AbortSignal,
-): Promise<Cost> {
+): Promise<SyncCost> {
   const cluster = await startProcessCluster({
     ...labOptionsOf(build),
     nodes: 2,
@@ -101,59 +136,101 @@ async function measure(
     signal,
   });
   const clients = cluster.nodes.map(({ url }) => clientOf(url));
-  const write = (counts: readonly number[]): Promise<unknown> =>
-    Promise.all(clients.map((client, i) => writeRecords(client, counts[i] ?? 0)));
-  const until = async (
-    what: string,
-    holds: (status: Status, all: readonly Status[]) => boolean,
-  ): Promise<void> => {
-    const ask = async (): Promise<true | null> => {
-      const all = await Promise.all(clients.map((client) => client.status()));
-      return all.every((status) => holds(status, all)) || null;
-    };
-    if ((await poll(ask, { everyMs: POLL_EVERY_MS, budgetMs: WAIT_LIMIT_MS, signal })) === null)
-      throw new Error(`the nodes were not ${what} within ${WAIT_LIMIT_MS / 1_000} s`);
-  };
+  const writeToNodes = (recordCountByNode: readonly number[]): Promise<unknown> =>
+    Promise.all(clients.map((client, nodeIndex) => writeRecords(client, recordCountByNode[nodeIndex] ?? 0)));
+
   try {
-    await write([shared]);
-    await until(
-      'linked',
-      ({ sync_mode, merkle_root, peers }) => sync_mode === 'P2P' && peers[0]?.merkle_root === merkle_root,
-    );
+    await writeToNodes([sharedRecordCount, 0]);
+    await waitForStatuses(clients, 'linked', (statuses) => statuses.every(isInSyncWithPeer), signal);
 
-    const cutForNow: Demand = ({ lung }) => (lungs.includes(lung) ? { reset: true } : null);
-    cluster.links.impose(({ lung }) => (lungs.includes(lung) ? null : { reset: true }));
-    cluster.links.impose(cutForNow);
-    await until('cut apart', ({ sync_mode }) => sync_mode === 'NONE');
-    await write(written);
+    // The connections of both lungs are reset, but only the fault for the restored lungs is removed later.
+    const permanentFault: Demand = ({ lung }) => (restoredLungs.includes(lung) ? null : { reset: true });
+    const temporaryFault: Demand = ({ lung }) => (restoredLungs.includes(lung) ? { reset: true } : null);
+    cluster.links.impose(permanentFault);
+    cluster.links.impose(temporaryFault);
+    await waitForStatuses(clients, 'cut apart', (statuses) => statuses.every(isDisconnected), signal);
+    await writeToNodes(newRecordCounts);
 
-    const stopMeter = await startMeter(cluster);
-    cluster.links.lift(cutForNow);
-    const total = shared + written[0] + written[1];
-    await until(
+    const finishMeasurement = await startMeasurement(cluster);
+    cluster.links.lift(temporaryFault);
+    const totalRecordCount = sharedRecordCount + computeSum(newRecordCounts);
+    await waitForStatuses(
+      clients,
       'equal',
-      ({ state_size, merkle_root }, [first]) => state_size === total && merkle_root === first?.merkle_root,
+      (statuses) => haveSameRecords(statuses, totalRecordCount),
+      signal,
     );
-    return await stopMeter();
+    return await finishMeasurement();
   } finally {
     for (const client of clients) client.close();
     await cluster.close();
   }
 }
 
-/** @returns a function that ends the measurement */
-async function startMeter({ nodes, links }: ProcessCluster): Promise<() => Promise<Cost>> {
-  const cpuMs = async (): Promise<number> => sum(await Promise.all(nodes.map((node) => node.cpuMs())));
-  const cpuMsBefore = await cpuMs();
-  const taps = links.all.flatMap(({ proxy }) => [proxy.tap('toTarget'), proxy.tap('toDialler')]);
-  const startedAt = performance.now();
-  return async () => ({
-    ms: performance.now() - startedAt,
-    bytes: sum(taps.map((stopTap) => stopTap().length)),
-    cpuMs: (await cpuMs()) - cpuMsBefore,
-  });
+/** Returns whether a node uses P2P, and has the same Merkle root (the hash of all records) as its only peer. */
+function isInSyncWithPeer(status: NodeStatus): boolean {
+  return status.sync_mode === 'P2P' && status.peers[0]?.merkle_root === status.merkle_root;
 }
 
-function sum(values: readonly number[]): number {
+function isDisconnected(status: NodeStatus): boolean {
+  return status.sync_mode === 'NONE';
+}
+
+/** Returns whether all nodes have the expected number of records and the same Merkle root. */
+function haveSameRecords(statuses: readonly NodeStatus[], expectedRecordCount: number): boolean {
+  const firstRoot = statuses[0]?.merkle_root;
+  return statuses.every(
+    (status) => status.state_size === expectedRecordCount && status.merkle_root === firstRoot,
+  );
+}
+
+/**
+ * Polls the status of all nodes until the statuses satisfy a condition, and throws if that takes too long.
+ *
+ * @param description Describes the expected state of the nodes in the error message.
+ */
+async function waitForStatuses(
+  clients: readonly LatticeClient[],
+  description: string,
+  isSatisfied: (statuses: readonly NodeStatus[]) => boolean,
+  signal: AbortSignal,
+): Promise<void> {
+  // `poll` repeats this check for as long as it returns null.
+  const checkStatuses = async (): Promise<true | null> => {
+    const statuses = await Promise.all(clients.map((client) => client.status()));
+    return isSatisfied(statuses) ? true : null;
+  };
+
+  const pollResult = await poll(checkStatuses, {
+    everyMs: POLL_INTERVAL_MS,
+    budgetMs: WAIT_TIMEOUT_MS,
+    signal,
+  });
+  if (pollResult === null)
+    throw new Error(`the nodes were not ${description} within ${WAIT_TIMEOUT_MS / 1_000} s`);
+}
+
+/** Starts to measure time, CPU time and traffic. The returned function ends the measurement. */
+async function startMeasurement({ nodes, links }: ProcessCluster): Promise<() => Promise<SyncCost>> {
+  const readTotalCpuMs = async (): Promise<number> => {
+    const cpuMsByNode = await Promise.all(nodes.map((node) => node.cpuMs()));
+    return computeSum(cpuMsByNode);
+  };
+
+  const cpuMsBefore = await readTotalCpuMs();
+  // `tap` records the traffic in one direction. It returns a function that stops and returns the recorded bytes.
+  const stopFunctions = links.all.flatMap(({ proxy }) => [proxy.tap('toTarget'), proxy.tap('toDialler')]);
+  const startedAt = performance.now();
+
+  return async () => {
+    const elapsedMs = performance.now() - startedAt;
+    const recordings = stopFunctions.map((stopRecording) => stopRecording());
+    const bytes = computeSum(recordings.map((recording) => recording.length));
+    const cpuMsAfter = await readTotalCpuMs();
+    return { ms: elapsedMs, bytes, cpuMs: cpuMsAfter - cpuMsBefore };
+  };
+}
+
+function computeSum(values: readonly number[]): number {
   return values.reduce((total, value) => total + value, 0);
 }

@@ -1,10 +1,16 @@
-/** Shows a conflict: the value that all nodes show, and the concurrent ones that are kept with it. */
+/**
+ * A card on the demo's page that shows a conflict between concurrent writes to one key. It lists the winning value,
+ * which all nodes return, and the other values (the siblings), which the nodes keep until a later write resolves the
+ * conflict.
+ */
 import { usePage } from './page-context.ts';
 
 export function ConflictCard() {
-  const { view, words, act } = usePage();
+  const { view, words, sendCommand } = usePage();
   const { conflict } = view;
   if (conflict === null) return null;
+
+  const isResolved = conflict.settled;
   return (
     <div class="conflict">
       <p class="conflict-key">
@@ -12,16 +18,15 @@ export function ConflictCard() {
         <span class="quiet">{words.agreeing(conflict.agreeing.length)}</span>
       </p>
       <p>
-        <b>“{conflict.winner}”</b>{' '}
-        <span class="quiet">{conflict.settled ? words.settled : words.winner}</span>
+        <b>“{conflict.winner}”</b> <span class="quiet">{isResolved ? words.settled : words.winner}</span>
       </p>
       {conflict.siblings.map((sibling) => (
         <p key={sibling}>
           “{sibling}” <span class="quiet">{words.siblings}</span>
         </p>
       ))}
-      {!conflict.settled && (
-        <button type="button" class="button" onClick={() => void act({ do: 'settle' })}>
+      {!isResolved && (
+        <button type="button" class="button" onClick={() => sendCommand({ do: 'settle' })}>
           {words.settle}
         </button>
       )}

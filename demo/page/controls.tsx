@@ -1,63 +1,49 @@
-/** The controls: choose nodes, inject faults and heal them, and write values. */
+/**
+ * The control panel of the demo's page. Visitors use it to select a node, to inject and heal faults, and to write
+ * values.
+ *
+ * A lung is one of a node's two transports, P2P or HTTP. Cutting a lung blocks the traffic on that transport.
+ */
 import { useState } from 'preact/hooks';
 import { faultsInForce } from '../room/reduce.ts';
 import type { CutLung, FaultView } from '../room/model.ts';
 import { zonesOf } from '../room/zones.ts';
+import type { ZoneView } from '../room/zones.ts';
 import { ConflictCard } from './conflict.tsx';
 import { usePage } from './page-context.ts';
 import { PartitionForm } from './partition-form.tsx';
 import { WriteForm } from './write-form.tsx';
 
-const LUNGS: readonly CutLung[] = ['p2p', 'http', 'both'];
-/** With more nodes, a list replaces the chips. */
-const CHIPS_MAX = 10;
+const LUNG_CHOICES: readonly CutLung[] = ['p2p', 'http', 'both'];
+const PROCESS_ACTIONS = ['kill', 'freeze', 'restart'] as const;
+/** Up to this many nodes get a selection button each. A larger cluster gets a drop-down list instead. */
+const MAX_NODE_BUTTONS = 10;
 
-export function Controls({ draw }: { readonly draw: () => void }) {
-  const { view, words, selected, act, isStale } = usePage();
-  const [form, setForm] = useState<'partition' | 'write' | null>(null);
-  const names = view.cluster.nodes.map(({ name }) => name);
-  const targets = selected === null ? names : [selected];
-  const inForce = faultsInForce(view);
-  const [single] = targets;
-  const isSingle = targets.length === 1 && single !== undefined;
-  const close = (): void => setForm(null);
+type FormName = 'partition' | 'write';
+
+interface ControlsProps {
+  /** Lets the visitor draw a partition as a line across the graph. */
+  readonly draw: () => void;
+}
+
+export function Controls({ draw }: ControlsProps) {
+  const { view, words, selected, sendCommand, isStale } = usePage();
+  const [openForm, setOpenForm] = useState<FormName | null>(null);
+
+  const nodeNames = view.cluster.nodes.map((node) => node.name);
+  const targetNodes = selected === null ? nodeNames : [selected];
+  const activeFaults = faultsInForce(view);
+
+  const toggleForm = (form: FormName): void => setOpenForm(openForm === form ? null : form);
+  const closeForm = (): void => setOpenForm(null);
 
   return (
     <section class="panel controls" aria-label={words.target}>
       <fieldset disabled={isStale}>
-        <TargetChoice names={names} />
+        <NodeSelector nodeNames={nodeNames} />
         <div class="actions">
-          <span class="actions-name" id="actions-cut">
-            {words.cut}
-          </span>
-          <div class="button-row" role="group" aria-labelledby="actions-cut">
-            {LUNGS.map((lung) => (
-              <button
-                key={lung}
-                type="button"
-                class={`button is-${lung}`}
-                onClick={() => void act({ do: 'cut', nodes: [...targets], lung })}
-              >
-                {words.cutLung[lung]}
-              </button>
-            ))}
-          </div>
-          <span class="actions-name" id="actions-process">
-            {words.process}
-          </span>
-          <div class="button-row" role="group" aria-labelledby="actions-process">
-            {(['kill', 'freeze', 'restart'] as const).map((action) => (
-              <button
-                key={action}
-                type="button"
-                class="button"
-                disabled={!isSingle}
-                onClick={() => isSingle && void act({ do: action, node: single })}
-              >
-                {words[action]}
-              </button>
-            ))}
-          </div>
+          <LungCutButtons targetNodes={targetNodes} />
+          <ProcessButtons targetNodes={targetNodes} />
           <span class="actions-name" id="actions-network">
             {words.network}
           </span>
@@ -65,21 +51,21 @@ export function Controls({ draw }: { readonly draw: () => void }) {
             <button
               type="button"
               class="button"
-              aria-expanded={form === 'partition'}
-              onClick={() => setForm(form === 'partition' ? null : 'partition')}
+              aria-expanded={openForm === 'partition'}
+              onClick={() => toggleForm('partition')}
             >
               {words.partition}
             </button>
             <button
               type="button"
               class="button is-heal"
-              disabled={inForce.length === 0}
-              onClick={() => void act({ do: 'heal-all' })}
+              disabled={activeFaults.length === 0}
+              onClick={() => sendCommand({ do: 'heal-all' })}
             >
               {words.healAll}
             </button>
           </div>
-          <ZoneCuts />
+          <ZoneCutButtons />
           <span class="actions-name" id="actions-data">
             {words.data}
           </span>
@@ -87,27 +73,27 @@ export function Controls({ draw }: { readonly draw: () => void }) {
             <button
               type="button"
               class="button"
-              aria-expanded={form === 'write'}
-              onClick={() => setForm(form === 'write' ? null : 'write')}
+              aria-expanded={openForm === 'write'}
+              onClick={() => toggleForm('write')}
             >
               {words.write}
             </button>
-            <button type="button" class="button" onClick={() => void act({ do: 'conflict' })}>
+            <button type="button" class="button" onClick={() => sendCommand({ do: 'conflict' })}>
               {words.conflict}
             </button>
           </div>
         </div>
-        {form === 'partition' && <PartitionForm names={names} draw={draw} close={close} />}
-        {form === 'write' && <WriteForm names={names} close={close} />}
+        {openForm === 'partition' && <PartitionForm names={nodeNames} draw={draw} close={closeForm} />}
+        {openForm === 'write' && <WriteForm names={nodeNames} close={closeForm} />}
       </fieldset>
       <ConflictCard />
       <h2 class="panel-title">{words.faults}</h2>
-      {inForce.length === 0 ? (
+      {activeFaults.length === 0 ? (
         <p class="quiet">{words.noFaults}</p>
       ) : (
         <ul class="faults">
-          {inForce.map((fault) => (
-            <FaultLine key={fault.id} fault={fault} />
+          {activeFaults.map((fault) => (
+            <FaultListItem key={fault.id} fault={fault} />
           ))}
         </ul>
       )}
@@ -115,24 +101,31 @@ export function Controls({ draw }: { readonly draw: () => void }) {
   );
 }
 
-function TargetChoice({ names }: { readonly names: readonly string[] }) {
+/** Lets the visitor choose whether the fault buttons apply to one node or to all nodes. */
+function NodeSelector({ nodeNames }: { readonly nodeNames: readonly string[] }) {
   const { words, selected, select } = usePage();
-  if (names.length > CHIPS_MAX) {
+
+  if (nodeNames.length > MAX_NODE_BUTTONS) {
+    // The option for all nodes has an empty value.
+    const selectOption = (value: string): void => select(value === '' ? null : value);
     return (
       <label class="target-list">
         {words.target}
-        <select value={selected ?? ''} onChange={(event) => select(event.currentTarget.value || null)}>
+        <select value={selected ?? ''} onChange={(event) => selectOption(event.currentTarget.value)}>
           <option value="">{words.everyNode}</option>
-          {names.map((name) => (
+          {nodeNames.map((name) => (
             <option key={name}>{name}</option>
           ))}
         </select>
       </label>
     );
   }
+
+  // The choice null stands for all nodes.
+  const choices = [null, ...nodeNames];
   return (
     <div class="chips" role="group" aria-label={words.target}>
-      {[null, ...names].map((name) => (
+      {choices.map((name) => (
         <button
           key={name ?? ''}
           type="button"
@@ -147,25 +140,23 @@ function TargetChoice({ names }: { readonly names: readonly string[] }) {
   );
 }
 
-/** One button for each zone. It cuts both lungs between the zone and all other nodes. */
-function ZoneCuts() {
-  const { view, words, act } = usePage();
-  const zones = zonesOf(view.cluster.nodes).filter(({ others }) => others.length > 0);
-  if (zones.length === 0) return null;
+/** Shows the buttons that cut one lung, or both lungs, of the target nodes. */
+function LungCutButtons({ targetNodes }: { readonly targetNodes: readonly string[] }) {
+  const { words, sendCommand } = usePage();
   return (
     <>
-      <span class="actions-name" id="actions-zone">
-        {words.cutZone}
+      <span class="actions-name" id="actions-cut">
+        {words.cut}
       </span>
-      <div class="button-row" role="group" aria-labelledby="actions-zone">
-        {zones.map(({ name, nodes, others }) => (
+      <div class="button-row" role="group" aria-labelledby="actions-cut">
+        {LUNG_CHOICES.map((lung) => (
           <button
-            key={name}
+            key={lung}
             type="button"
-            class="button"
-            onClick={() => void act({ do: 'partition', groups: [[...nodes], [...others]], lung: 'both' })}
+            class={`button is-${lung}`}
+            onClick={() => sendCommand({ do: 'cut', nodes: [...targetNodes], lung })}
           >
-            {name}
+            {words.cutLung[lung]}
           </button>
         ))}
       </div>
@@ -173,25 +164,89 @@ function ZoneCuts() {
   );
 }
 
-function FaultLine({ fault }: { readonly fault: FaultView }) {
-  const { room, words, figures, act } = usePage();
-  const isSolved = fault.proven !== null;
+/** Shows the buttons that kill, freeze or restart a node. They are enabled only if exactly one node is the target. */
+function ProcessButtons({ targetNodes }: { readonly targetNodes: readonly string[] }) {
+  const { words, sendCommand } = usePage();
+  const [targetNode] = targetNodes;
+  const hasSingleTarget = targetNodes.length === 1 && targetNode !== undefined;
+
+  return (
+    <>
+      <span class="actions-name" id="actions-process">
+        {words.process}
+      </span>
+      <div class="button-row" role="group" aria-labelledby="actions-process">
+        {PROCESS_ACTIONS.map((action) => (
+          <button
+            key={action}
+            type="button"
+            class="button"
+            disabled={!hasSingleTarget}
+            onClick={() => {
+              if (hasSingleTarget) sendCommand({ do: action, node: targetNode });
+            }}
+          >
+            {words[action]}
+          </button>
+        ))}
+      </div>
+    </>
+  );
+}
+
+/** Shows one button for each zone (a site or rack). The button cuts both lungs between the zone and all other nodes. */
+function ZoneCutButtons() {
+  const { view, words, sendCommand } = usePage();
+  const zones = zonesOf(view.cluster.nodes).filter((zone) => zone.others.length > 0);
+  if (zones.length === 0) return null;
+
+  const isolateZone = (zone: ZoneView): void =>
+    sendCommand({ do: 'partition', groups: [[...zone.nodes], [...zone.others]], lung: 'both' });
+
+  return (
+    <>
+      <span class="actions-name" id="actions-zone">
+        {words.cutZone}
+      </span>
+      <div class="button-row" role="group" aria-labelledby="actions-zone">
+        {zones.map((zone) => (
+          <button key={zone.name} type="button" class="button" onClick={() => isolateZone(zone)}>
+            {zone.name}
+          </button>
+        ))}
+      </div>
+    </>
+  );
+}
+
+/** Shows an active fault with its age, whether its effect has been verified, and a button that heals it. */
+function FaultListItem({ fault }: { readonly fault: FaultView }) {
+  const { room, words, figures, sendCommand } = usePage();
+  const { means: mechanism, from: injectedAt, dropped: droppedCount } = fault;
+  const ageMs = room.now() - injectedAt;
+  const hasBeenChecked = fault.proven !== null;
+  const isVerified = fault.proven === true;
+
   return (
     <li class="fault">
       <div>
-        <strong title={fault.means}>{words.faultName(fault.request)}</strong>
+        <strong title={mechanism}>{words.faultName(fault.request)}</strong>
         <span class="quiet">
-          {figures.clock(room.now() - fault.from)}
-          {fault.dropped > 0 && ` · ${words.keptBack(figures.count(fault.dropped))}`}
-          {isSolved && (
-            <span class={fault.proven === true ? 'is-good' : 'is-bad'}>
+          {figures.clock(ageMs)}
+          {droppedCount > 0 && ` · ${words.keptBack(figures.count(droppedCount))}`}
+          {hasBeenChecked && (
+            <span class={isVerified ? 'is-good' : 'is-bad'}>
               {' · '}
-              {fault.proven === true ? `✓ ${words.proven}` : words.unproven}
+              {isVerified ? `✓ ${words.proven}` : words.unproven}
             </span>
           )}
         </span>
       </div>
-      <button type="button" class="button is-heal" onClick={() => void act({ do: 'heal', fault: fault.id })}>
+      <button
+        type="button"
+        class="button is-heal"
+        onClick={() => sendCommand({ do: 'heal', fault: fault.id })}
+      >
         {words.heal}
       </button>
     </li>

@@ -1,11 +1,22 @@
-/** For a large cluster: a search field, and one button for each zone and state, with its number of nodes. */
+/**
+ * The search bar that the demo's page shows for a large cluster. It has a text field, and a filter button for each
+ * label that a node has, such as its zone or "killed". Each button shows how many nodes have that label.
+ */
 import { countLabels } from '../room/search.ts';
 import { findableOf, looksOf } from './look.ts';
 import { usePage } from './page-context.ts';
 
-export function Finder({ setSearch }: { readonly setSearch: (search: string) => void }) {
+interface NodeSearchProps {
+  readonly setSearch: (searchText: string) => void;
+}
+
+export function Finder({ setSearch }: NodeSearchProps) {
   const { view, words, search } = usePage();
-  const counts = countLabels(looksOf(view).map((look) => findableOf(look, words)));
+  const searchableNodes = looksOf(view).map((appearance) => findableOf(appearance, words));
+  const nodeCountByLabel = countLabels(searchableNodes);
+
+  const toggleFilter = (label: string): void => setSearch(search === label ? '' : label);
+
   return (
     <div class="finder" role="search">
       <input
@@ -15,15 +26,15 @@ export function Finder({ setSearch }: { readonly setSearch: (search: string) => 
         aria-label={words.search}
         onInput={(event) => setSearch(event.currentTarget.value)}
       />
-      {Array.from(counts, ([label, count]) => (
+      {Array.from(nodeCountByLabel, ([label, nodeCount]) => (
         <button
           key={label}
           type="button"
           class="chip"
           aria-pressed={search === label}
-          onClick={() => setSearch(search === label ? '' : label)}
+          onClick={() => toggleFilter(label)}
         >
-          {label} <b>{count}</b>
+          {label} <b>{nodeCount}</b>
         </button>
       ))}
     </div>

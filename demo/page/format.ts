@@ -1,50 +1,65 @@
-/** Formats numbers for the reader's language. */
+/**
+ * Formats numbers, amounts of money and durations in the reader's language, for the demo's page and terminal output.
+ */
 import type { Language } from '../language.ts';
 
 const LOCALES: Readonly<Record<Language, string>> = { en: 'en-GB', pt: 'pt-BR' };
+const CENTS_PER_REAL = 100;
 
 export interface Figures {
   readonly count: (value: number) => string;
-  /** with one decimal */
+  /** Formats a number with one decimal place. */
   readonly rate: (value: number) => string;
-  /** cents as reais */
+  /** Formats an amount in cents as Brazilian reais, with the currency sign. */
   readonly money: (cents: number) => string;
-  /** the same without the currency sign */
+  /** Formats an amount in cents as Brazilian reais, without the currency sign. */
   readonly amount: (cents: number) => string;
-  /** `0.41 s`, `12.3 s`, `1:02 min`, `1:02:03 h` */
+  /** Formats a duration in a suitable unit, such as `410 ms`, `12.3 s`, `1:02 min` or `1:02:03 h`. */
   readonly duration: (ms: number) => string;
-  /** `00:12`, from the start of the session */
+  /** Formats an elapsed time as minutes and seconds, such as `00:12`. */
   readonly clock: (ms: number) => string;
 }
 
 export function figuresOf(language: Language): Figures {
   const locale = LOCALES[language];
-  const whole = new Intl.NumberFormat(locale);
-  const decimal = (digits: number): Intl.NumberFormat =>
-    new Intl.NumberFormat(locale, { minimumFractionDigits: digits, maximumFractionDigits: digits });
-  const [none, one, two] = [decimal(0), decimal(1), decimal(2)];
-  const currency = new Intl.NumberFormat(locale, { style: 'currency', currency: 'BRL' });
+  const defaultFormat = new Intl.NumberFormat(locale);
+  const noDecimalsFormat = createDecimalFormat(locale, 0);
+  const oneDecimalFormat = createDecimalFormat(locale, 1);
+  const twoDecimalsFormat = createDecimalFormat(locale, 2);
+  const currencyFormat = new Intl.NumberFormat(locale, { style: 'currency', currency: 'BRL' });
+
   return {
-    count: (value) => whole.format(value),
-    rate: (value) => one.format(value),
-    money: (cents) => currency.format(cents / 100),
-    amount: (cents) => two.format(cents / 100),
+    count: (value) => defaultFormat.format(value),
+    rate: (value) => oneDecimalFormat.format(value),
+    money: (cents) => currencyFormat.format(cents / CENTS_PER_REAL),
+    amount: (cents) => twoDecimalsFormat.format(cents / CENTS_PER_REAL),
     duration: (ms) => {
-      if (ms < 1000) return `${none.format(ms)} ms`;
-      if (ms < 10_000) return `${two.format(ms / 1000)} s`;
-      if (ms < 60_000) return `${one.format(ms / 1000)} s`;
+      if (ms < 1000) return `${noDecimalsFormat.format(ms)} ms`;
+      if (ms < 10_000) return `${twoDecimalsFormat.format(ms / 1000)} s`;
+      if (ms < 60_000) return `${oneDecimalFormat.format(ms / 1000)} s`;
+
       const seconds = Math.floor(ms / 1000);
       const minutes = Math.floor(seconds / 60);
-      if (minutes < 60) return `${minutes}:${pair(seconds % 60)} min`;
-      return `${Math.floor(minutes / 60)}:${pair(minutes % 60)}:${pair(seconds % 60)} h`;
+      if (minutes < 60) return `${minutes}:${padToTwoDigits(seconds % 60)} min`;
+
+      const hours = Math.floor(minutes / 60);
+      return `${hours}:${padToTwoDigits(minutes % 60)}:${padToTwoDigits(seconds % 60)} h`;
     },
     clock: (ms) => {
       const seconds = Math.max(0, Math.floor(ms / 1000));
-      return `${pair(Math.floor(seconds / 60))}:${pair(seconds % 60)}`;
+      const minutes = Math.floor(seconds / 60);
+      return `${padToTwoDigits(minutes)}:${padToTwoDigits(seconds % 60)}`;
     },
   };
 }
 
-function pair(value: number): string {
+function createDecimalFormat(locale: string, decimalPlaces: number): Intl.NumberFormat {
+  return new Intl.NumberFormat(locale, {
+    minimumFractionDigits: decimalPlaces,
+    maximumFractionDigits: decimalPlaces,
+  });
+}
+
+function padToTwoDigits(value: number): string {
   return String(value).padStart(2, '0');
 }

@@ -1,62 +1,74 @@
 /**
- * One node: a disc with the colour and pattern of its state. Around it are its two lungs, P2P on the left and HTTP on
- * the right, each filled by the share of the other nodes it reaches. Below are the mode and the root.
+ * Draws one node in the cluster graph of the demo's page.
+ *
+ * The node is a disc. Nodes that hold the same records have the same colour, pattern and letter. Two arcs around the
+ * disc show the node's lungs (its two transports), with P2P on the left and HTTP on the right. Each arc is filled by
+ * the share of peers that the node reaches over that lung. Below the disc are the node's mode (the lung that carries
+ * its data) and the start of its Merkle root.
+ *
+ * All lengths are in pixels.
  */
 import { isFound } from '../room/search.ts';
-import { arc } from './layout.ts';
+import { arc, MIN_FULL_SIZE_RADIUS } from './layout.ts';
 import type { Point } from './layout.ts';
-import { COLOURS, findableOf, letterOf } from './look.ts';
+import { COLOURS, findableOf, getCurrentStatus, letterOf } from './look.ts';
 import type { Look } from './look.ts';
 import { usePage } from './page-context.ts';
 
-const LUNG_DEGREES = 140;
+/** The angle that a completely filled arc covers. */
+const LUNG_ARC_DEGREES = 140;
+/** The distance between the disc and its arcs. */
+const LUNG_ARC_GAP = { smallDisc: 3, fullSizeDisc: 7 };
+/** A disc with a radius above this value has room for a larger font. */
+const LARGE_FONT_RADIUS = 28;
+const FONT_SIZES = { small: 8, medium: 11, large: 13 };
+/** The number of characters of the Merkle root that are shown. */
+const ROOT_PREFIX_LENGTH = 8;
 
-export function Glyph(props: {
+const BADGE_CHARACTER_WIDTH = 7.4;
+const BADGE_PADDING = 16;
+
+interface NodeGlyphProps {
   readonly look: Look;
+  /** The centre of the disc. */
   readonly place: Point;
   readonly radius: number;
+  /** The number of peers that the node must reach for an arc to be completely filled. */
   readonly others: number;
-}) {
-  const { look, place, radius, others } = props;
+}
+
+export function Glyph({ look, place, radius, others }: NodeGlyphProps) {
   const { words, selected, search } = usePage();
-  const { node, group, isOut } = look;
-  const said = isOut ? null : node.said;
-  const isSmall = radius < 16;
-  const lungRadius = radius + (isSmall ? 3 : 7);
-  const fill = group === null ? 'var(--out)' : `url(#state-${Math.min(group, COLOURS - 1)})`;
-  const faint = isFound(findableOf(look, words), search) ? '' : ' is-faint';
+  const { node, group, condition, isOut } = look;
   const { x, y } = place;
+  const status = getCurrentStatus(look);
+
+  const isSmall = radius < MIN_FULL_SIZE_RADIUS;
+  const arcRadius = radius + (isSmall ? LUNG_ARC_GAP.smallDisc : LUNG_ARC_GAP.fullSizeDisc);
+  const p2pShare = (status?.aliveP2p ?? 0) / others;
+  const httpShare = (status?.aliveHttp ?? 0) / others;
+  const fill = group === null ? 'var(--out)' : `url(#state-${Math.min(group, COLOURS - 1)})`;
+  // A small disc has room only for the number at the end of the node's name.
+  const displayName = isSmall ? node.name.replace(/^\D+/, '') : node.name;
+
+  const offlineClass = isOut ? ' is-out' : '';
+  const selectedClass = selected === node.name ? ' is-selected' : '';
+  const searchClass = isFound(findableOf(look, words), search) ? '' : ' is-faint';
+
   return (
     <g
-      class={`glyph${isOut ? ' is-out' : ''}${selected === node.name ? ' is-selected' : ''}${faint}`}
+      class={`glyph${offlineClass}${selectedClass}${searchClass}`}
       data-node={node.name}
       data-group={group ?? ''}
-      data-mode={said?.mode ?? ''}
-      data-condition={look.condition ?? ''}
+      data-mode={status?.mode ?? ''}
+      data-condition={condition ?? ''}
     >
-      <Lung
-        centre={place}
-        radius={lungRadius}
-        side="left"
-        share={(said?.aliveP2p ?? 0) / others}
-        lung="p2p"
-      />
-      <Lung
-        centre={place}
-        radius={lungRadius}
-        side="right"
-        share={(said?.aliveHttp ?? 0) / others}
-        lung="http"
-      />
+      <LungArc centre={place} radius={arcRadius} side="left" filledShare={p2pShare} lung="p2p" />
+      <LungArc centre={place} radius={arcRadius} side="right" filledShare={httpShare} lung="http" />
       <circle class="disc" cx={x} cy={y} r={radius} fill={fill} />
       <circle class="disc-rim" cx={x} cy={y} r={radius} />
-      <text
-        class="disc-name"
-        x={x}
-        y={isSmall ? y + 3 : y - 1}
-        font-size={isSmall ? 8 : radius > 28 ? 13 : 11}
-      >
-        {isSmall ? node.name.replace(/^\D+/, '') : node.name}
+      <text class="disc-name" x={x} y={isSmall ? y + 3 : y - 1} font-size={getNameFontSize(radius)}>
+        {displayName}
       </text>
       {!isSmall && (
         <text class="disc-letter" x={x} y={y + radius * 0.45}>
@@ -70,15 +82,15 @@ export function Glyph(props: {
       )}
       {!isSmall && (
         <g transform={`translate(${x} ${y + radius + 15})`}>
-          {said !== null && <Badge mode={said.mode} />}
-          {look.condition !== null && (
-            <text class="glyph-condition" y={said === null ? 8 : 37}>
-              {words.conditions[look.condition]}
+          {status !== null && <ModeBadge mode={status.mode} />}
+          {condition !== null && (
+            <text class="glyph-condition" y={status === null ? 8 : 37}>
+              {words.conditions[condition]}
             </text>
           )}
-          {said !== null && (
+          {status !== null && (
             <text class="glyph-root" y={23}>
-              {said.root.slice(0, 8)}
+              {status.root.slice(0, ROOT_PREFIX_LENGTH)}
             </text>
           )}
         </g>
@@ -87,8 +99,13 @@ export function Glyph(props: {
   );
 }
 
-function Badge({ mode }: { readonly mode: string }) {
-  const width = mode.length * 7.4 + 16;
+function getNameFontSize(discRadius: number): number {
+  if (discRadius < MIN_FULL_SIZE_RADIUS) return FONT_SIZES.small;
+  return discRadius > LARGE_FONT_RADIUS ? FONT_SIZES.large : FONT_SIZES.medium;
+}
+
+function ModeBadge({ mode }: { readonly mode: string }) {
+  const width = mode.length * BADGE_CHARACTER_WIDTH + BADGE_PADDING;
   return (
     <g class={`badge badge-${mode.toLowerCase()}`}>
       <rect x={-width / 2} y={-8} width={width} height={18} rx={9} />
@@ -97,22 +114,26 @@ function Badge({ mode }: { readonly mode: string }) {
   );
 }
 
-function Lung(props: {
+interface LungArcProps {
   readonly centre: Point;
   readonly radius: number;
   readonly side: 'left' | 'right';
-  readonly share: number;
+  /** How much of the arc is filled, from 0 to 1. Values outside that range are clamped. */
+  readonly filledShare: number;
   readonly lung: 'p2p' | 'http';
-}) {
-  const { centre, radius, side, lung } = props;
-  const share = Math.max(0, Math.min(1, props.share));
-  const middle = side === 'left' ? 180 : 0;
-  const [from, to] = [middle - LUNG_DEGREES / 2, middle + LUNG_DEGREES / 2];
-  const half = (LUNG_DEGREES / 2) * share;
+}
+
+/** Draws the arc of one lung as a track, which is filled from its middle towards both ends. */
+function LungArc({ centre, radius, side, filledShare, lung }: LungArcProps) {
+  const clampedShare = Math.max(0, Math.min(1, filledShare));
+  const middleDegrees = side === 'left' ? 180 : 0;
+  const createPath = (spanDegrees: number): string =>
+    arc(centre, radius, middleDegrees - spanDegrees / 2, middleDegrees + spanDegrees / 2);
+
   return (
     <g class={`lung lung-${lung}`}>
-      <path class="lung-track" d={arc(centre, radius, from, to)} />
-      {share > 0 && <path class="lung-air" d={arc(centre, radius, middle - half, middle + half)} />}
+      <path class="lung-track" d={createPath(LUNG_ARC_DEGREES)} />
+      {clampedShare > 0 && <path class="lung-air" d={createPath(LUNG_ARC_DEGREES * clampedShare)} />}
     </g>
   );
 }

@@ -1,6 +1,10 @@
 /**
- * The lattice as a graph, with a real button over every node. The table view has the same information. A line drawn
- * across the graph partitions it.
+ * Shows the cluster as a graph on the demo's page. Each pair of nodes has one edge for each lung (a node's two
+ * transports, P2P and HTTP). In drawing mode, the visitor can draw a line across the graph to partition the cluster
+ * along that line.
+ *
+ * The drawing is hidden from screen readers, so an HTML button with a descriptive label lies over every node. The table
+ * view offers the same information as this graph.
  */
 import { useEffect, useMemo, useState } from 'preact/hooks';
 import { linksOf } from '../room/links.ts';
@@ -9,156 +13,222 @@ import { inZoneOrder, zonesOf } from '../room/zones.ts';
 import { Glyph } from './glyph.tsx';
 import { pathsOf, sidesOf, stageOf } from './layout.ts';
 import type { Point, Stage } from './layout.ts';
-import { CALM_ABOVE, COLOURS, letterOf, looksOf } from './look.ts';
+import { CALM_ABOVE, COLOURS, getCurrentStatus, letterOf, looksOf } from './look.ts';
+import type { Look } from './look.ts';
 import { usePage } from './page-context.ts';
 import { Sparks } from './sparks.tsx';
 import { useSize } from './use-size.ts';
 import { ZoneBands } from './zone-bands.tsx';
 
-export function Graph({
-  isDrawing,
-  endDrawing,
-}: {
+/** How far a node's button extends beyond its disc. */
+const BUTTON_MARGIN_PX = 8;
+
+interface GraphProps {
+  /** Whether dragging the pointer draws a partition line. */
   readonly isDrawing: boolean;
   readonly endDrawing: () => void;
-}) {
-  const { view, words, selected, select, act } = usePage();
-  const [frame, size] = useSize({ width: 800, height: 440 });
-  const [line, setLine] = useState<readonly [Point, Point] | null>(null);
+}
+
+interface Line {
+  readonly start: Point;
+  readonly end: Point;
+}
+
+export function Graph({ isDrawing, endDrawing }: GraphProps) {
+  const { view, sendCommand } = usePage();
+  const [containerRef, size] = useSize({ width: 800, height: 440 });
+  // The partition line exists only while the visitor is dragging the pointer.
+  const [line, setLine] = useState<Line | null>(null);
 
   useEffect(() => {
-    const leave = (event: KeyboardEvent): void => {
+    if (!isDrawing) return undefined;
+
+    const cancelOnEscape = (event: KeyboardEvent): void => {
       if (event.key === 'Escape') endDrawing();
     };
-    if (!isDrawing) return undefined;
-    window.addEventListener('keydown', leave);
-    return () => window.removeEventListener('keydown', leave);
+    window.addEventListener('keydown', cancelOnEscape);
+    return () => window.removeEventListener('keydown', cancelOnEscape);
   }, [isDrawing, endDrawing]);
 
-  const stage = stageOf(inZoneOrder(view.cluster.nodes), size.width, size.height);
-  const looks = looksOf(view);
-  const present = new Set(looks.filter(({ isOut }) => !isOut).map(({ node }) => node.name));
-  const links = linksOf(view.cluster).filter(({ a, b }) => present.has(a) && present.has(b));
-  const pointOf = (event: PointerEvent): Point => {
-    const box = frame.current?.getBoundingClientRect();
-    return { x: event.clientX - (box?.left ?? 0), y: event.clientY - (box?.top ?? 0) };
+  const layout = stageOf(inZoneOrder(view.cluster.nodes), size.width, size.height);
+  const appearances = looksOf(view);
+  const isLargeCluster = appearances.length > CALM_ABOVE;
+  const onlineNodes = appearances.filter((appearance) => !appearance.isOut);
+  const onlineNames = new Set(onlineNodes.map(({ node }) => node.name));
+  const links = linksOf(view.cluster).filter((link) => onlineNames.has(link.a) && onlineNames.has(link.b));
+
+  const getPointerPosition = (event: PointerEvent): Point => {
+    const bounds = containerRef.current?.getBoundingClientRect();
+    return { x: event.clientX - (bounds?.left ?? 0), y: event.clientY - (bounds?.top ?? 0) };
+  };
+
+  const extendLine = (event: PointerEvent): void => {
+    if (line !== null) setLine({ start: line.start, end: getPointerPosition(event) });
+  };
+
+  const partitionAlongLine = (): void => {
+    if (line === null) return;
+    const sides = sidesOf(layout, line.start, line.end);
+    setLine(null);
+    endDrawing();
+
+    if (sides === null) return;
+    const [leftNodes, rightNodes] = sides;
+    sendCommand({ do: 'partition', groups: [[...leftNodes], [...rightNodes]], lung: 'both' });
+  };
+
+  const renderGlyph = (appearance: Look) => {
+    const { name, said: status } = appearance.node;
+    const position = layout.places.get(name);
+    if (position === undefined) return null;
+
+    // In a large cluster, a node keeps links to only some of the other nodes.
+    const peerCount = isLargeCluster ? (status?.links.length ?? 0) : appearances.length - 1;
+    return (
+      <Glyph
+        key={name}
+        look={appearance}
+        place={position}
+        radius={layout.radius}
+        others={Math.max(1, peerCount)}
+      />
+    );
   };
 
   return (
     <div
-      ref={frame}
+      ref={containerRef}
       class={`graph${isDrawing ? ' is-drawing' : ''}`}
       onPointerDown={(event) => {
         if (!isDrawing) return;
         event.currentTarget.setPointerCapture(event.pointerId);
-        setLine([pointOf(event), pointOf(event)]);
+        setLine({ start: getPointerPosition(event), end: getPointerPosition(event) });
       }}
-      onPointerMove={(event) => line !== null && setLine([line[0], pointOf(event)])}
-      onPointerUp={() => {
-        if (line === null) return;
-        const sides = sidesOf(stage, line[0], line[1]);
-        setLine(null);
-        endDrawing();
-        if (sides !== null)
-          void act({ do: 'partition', groups: [[...sides[0]], [...sides[1]]], lung: 'both' });
-      }}
+      onPointerMove={extendLine}
+      onPointerUp={partitionAlongLine}
     >
-      <ZoneBands stage={stage} zones={zonesOf(view.cluster.nodes)} />
-      <Edges stage={stage} links={links} />
+      <ZoneBands stage={layout} zones={zonesOf(view.cluster.nodes)} />
+      <Edges layout={layout} links={links} />
       <svg
-        class={`graph-picture${looks.length > CALM_ABOVE ? ' is-calm' : ''}`}
+        class={`graph-picture${isLargeCluster ? ' is-calm' : ''}`}
         width={size.width}
         height={size.height}
         aria-hidden="true"
       >
-        <Patterns />
-        {looks.map((look) => {
-          const place = stage.places.get(look.node.name);
-          return (
-            place && (
-              <Glyph
-                key={look.node.name}
-                look={look}
-                place={place}
-                radius={stage.radius}
-                others={Math.max(
-                  1,
-                  looks.length > CALM_ABOVE ? (look.node.said?.links.length ?? 0) : looks.length - 1,
-                )}
-              />
-            )
-          );
-        })}
+        <FillPatterns />
+        {appearances.map(renderGlyph)}
         {line !== null && (
-          <line class="cut-line" x1={line[0].x} y1={line[0].y} x2={line[1].x} y2={line[1].y} />
+          <line class="cut-line" x1={line.start.x} y1={line.start.y} x2={line.end.x} y2={line.end.y} />
         )}
       </svg>
-      <Sparks stage={stage} links={links} />
-      {looks.map(({ node, group, condition, isOut }) => {
-        const place = stage.places.get(node.name);
-        if (place === undefined) return null;
-        const said = isOut ? null : node.said;
-        const reach = stage.radius + 8;
-        return (
-          <button
-            key={node.name}
-            type="button"
-            class="node-button"
-            tabIndex={isDrawing ? -1 : 0}
-            style={{
-              left: `${place.x - reach}px`,
-              top: `${place.y - reach}px`,
-              width: `${2 * reach}px`,
-              height: `${2 * reach}px`,
-            }}
-            aria-pressed={selected === node.name}
-            aria-label={words.nodeLabel({
-              name: node.zone === null ? node.name : `${node.name}, ${words.zone} ${node.zone}`,
-              mode: said?.mode ?? '',
-              letter: letterOf(group),
-              p2p: said?.aliveP2p ?? 0,
-              http: said?.aliveHttp ?? 0,
-              condition: condition === null ? null : words.conditions[condition],
-            })}
-            onClick={() => select(selected === node.name ? null : node.name)}
-          />
-        );
-      })}
+      <Sparks stage={layout} links={links} />
+      {appearances.map((appearance) => (
+        <NodeButton
+          key={appearance.node.name}
+          appearance={appearance}
+          layout={layout}
+          isDrawing={isDrawing}
+        />
+      ))}
     </div>
   );
 }
 
-/**
- * Edges have a layer of their own, drawn again only when a path changes. A thousand dashed lines cost the browser more
- * than everything else.
- */
-function Edges({ stage, links }: { readonly stage: Stage; readonly links: readonly PairLink[] }) {
-  const isCrowded = stage.places.size > CALM_ABOVE;
-  const paths = pathsOf(stage, links);
-  const { selected } = usePage();
-  const own = pathsOf(stage, isCrowded ? links.filter(({ a, b }) => a === selected || b === selected) : []);
-  return useMemo(
-    () => (
-      <svg
-        class={`graph-picture edges${isCrowded ? ' is-crowded' : ''}`}
-        width={stage.width}
-        height={stage.height}
-        aria-hidden="true"
-      >
-        {!isCrowded && <path class="edge edge-cut" d={paths.cut} />}
-        {!isCrowded && <path class="edge edge-warm" d={paths.warm} />}
-        <path class="edge edge-p2p" d={paths.p2p} />
-        <path class="edge edge-http" d={paths.http} />
-        {isCrowded && <path class="edge edge-p2p is-selected" d={own.p2p} />}
-      </svg>
-    ),
-    [isCrowded, stage.width, stage.height, paths.cut, paths.warm, paths.p2p, paths.http, own.p2p],
+interface NodeButtonProps {
+  readonly appearance: Look;
+  readonly layout: Stage;
+  readonly isDrawing: boolean;
+}
+
+/** Places a button over a node's disc. The button selects the node, and describes it for screen readers. */
+function NodeButton({ appearance, layout, isDrawing }: NodeButtonProps) {
+  const { words, selected, select } = usePage();
+  const { node, group, condition } = appearance;
+  const position = layout.places.get(node.name);
+  if (position === undefined) return null;
+
+  const status = getCurrentStatus(appearance);
+  const label = words.nodeLabel({
+    name: node.zone === null ? node.name : `${node.name}, ${words.zone} ${node.zone}`,
+    mode: status?.mode ?? '',
+    letter: letterOf(group),
+    p2p: status?.aliveP2p ?? 0,
+    http: status?.aliveHttp ?? 0,
+    condition: condition === null ? null : words.conditions[condition],
+  });
+  const buttonRadius = layout.radius + BUTTON_MARGIN_PX;
+  const isSelected = selected === node.name;
+
+  return (
+    <button
+      type="button"
+      class="node-button"
+      tabIndex={isDrawing ? -1 : 0}
+      style={{
+        left: `${position.x - buttonRadius}px`,
+        top: `${position.y - buttonRadius}px`,
+        width: `${2 * buttonRadius}px`,
+        height: `${2 * buttonRadius}px`,
+      }}
+      aria-pressed={isSelected}
+      aria-label={label}
+      onClick={() => select(isSelected ? null : node.name)}
+    />
   );
 }
 
-/** Each state also has a pattern, for readers who do not see the colours. */
-function Patterns() {
-  const marks = [
+interface EdgesProps {
+  readonly layout: Stage;
+  readonly links: readonly PairLink[];
+}
+
+/**
+ * Draws the edges in a separate layer, which is rendered again only when a path changes. A thousand dashed lines cost
+ * the browser more time than the rest of the page.
+ *
+ * A large cluster shows only the edges that carry data, and highlights the P2P edges of the selected node.
+ */
+function Edges({ layout, links }: EdgesProps) {
+  const { selected } = usePage();
+  const isLargeCluster = layout.places.size > CALM_ABOVE;
+  const paths = pathsOf(layout, links);
+
+  const touchesSelectedNode = (link: PairLink): boolean => link.a === selected || link.b === selected;
+  const highlightedLinks = isLargeCluster ? links.filter(touchesSelectedNode) : [];
+  const highlightedPath = pathsOf(layout, highlightedLinks).p2p;
+
+  return useMemo(
+    () => (
+      <svg
+        class={`graph-picture edges${isLargeCluster ? ' is-crowded' : ''}`}
+        width={layout.width}
+        height={layout.height}
+        aria-hidden="true"
+      >
+        {!isLargeCluster && <path class="edge edge-cut" d={paths.cut} />}
+        {!isLargeCluster && <path class="edge edge-warm" d={paths.warm} />}
+        <path class="edge edge-p2p" d={paths.p2p} />
+        <path class="edge edge-http" d={paths.http} />
+        {isLargeCluster && <path class="edge edge-p2p is-selected" d={highlightedPath} />}
+      </svg>
+    ),
+    [
+      isLargeCluster,
+      layout.width,
+      layout.height,
+      paths.cut,
+      paths.warm,
+      paths.p2p,
+      paths.http,
+      highlightedPath,
+    ],
+  );
+}
+
+/** Defines the fills of the discs. Each colour has its own pattern, for readers who cannot distinguish the colours. */
+function FillPatterns() {
+  // The patterns are, in order: plain, diagonal stripes, dots, a grid and horizontal stripes.
+  const patternShapes = [
     null,
     <path d="M-2 2L2 -2M0 10L10 0M8 12L12 8" />,
     <circle cx="5" cy="5" r="1.8" />,
@@ -170,7 +240,7 @@ function Patterns() {
       {Array.from({ length: COLOURS }, (_, index) => (
         <pattern key={index} id={`state-${index}`} width="10" height="10" patternUnits="userSpaceOnUse">
           <rect width="10" height="10" fill={`var(--state-${index})`} />
-          <g class="pattern-mark">{marks[index]}</g>
+          <g class="pattern-mark">{patternShapes[index]}</g>
         </pattern>
       ))}
     </defs>

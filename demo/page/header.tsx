@@ -1,101 +1,139 @@
-/** The header: whether the sites pay and the state of the cluster, in one line, and the settings of the page. */
+/**
+ * The header of the demo's page. It summarises in one line whether the ledger's two sites are settling payments and how
+ * healthy the cluster is. Its buttons start the guided tour, download the audit evidence, and switch the language and
+ * the theme.
+ */
 import { useState } from 'preact/hooks';
 import type { RoomView } from '../room/model.ts';
 import { groupsOf } from '../room/groups.ts';
+import { isResponding } from '../view.ts';
+import type { NodeView } from '../view.ts';
 import { usePage } from './page-context.ts';
 import type { Settings } from './settings.ts';
 
 export function Header({ settings }: { readonly settings: Settings }) {
-  const { view, words, isStale, act } = usePage();
-  const isTouring = view.tour?.running === true;
-  const other = settings.language === 'pt' ? 'en' : 'pt';
-  const [isAuditing, setAuditing] = useState(false);
-  const download = async (): Promise<void> => {
-    setAuditing(true);
-    const refusal = await act({ do: 'audit' });
-    setAuditing(false);
-    if (refusal === null)
-      Object.assign(document.createElement('a'), { href: 'room/evidence', download: '' }).click();
+  const { view, words, isStale, sendCommand, act } = usePage();
+  const [isAuditing, setIsAuditing] = useState(false);
+
+  const isTourRunning = view.tour?.running === true;
+  const hasOutage = listStalledSites(view).length > 0 && !isStale;
+  const otherLanguage = settings.language === 'pt' ? 'en' : 'pt';
+  const otherTheme = settings.theme === 'dark' ? 'light' : 'dark';
+
+  const auditAndDownloadEvidence = async (): Promise<void> => {
+    setIsAuditing(true);
+    const error = await act({ do: 'audit' });
+    setIsAuditing(false);
+    if (error === null) downloadEvidence();
   };
+
   return (
-    <header class={`header${notPaying(view).length > 0 && !isStale ? ' is-down' : ''}`}>
+    <header class={`header${hasOutage ? ' is-down' : ''}`}>
       <h1>
-        <Mark />
+        <Logo />
         <span class="brand">Aethel Lattice</span>
         <span class="brand-room">{words.room}</span>
       </h1>
-      <Standing />
+      <StatusSummary />
       <div class="header-tools">
         <button
           type="button"
-          class={isTouring ? 'button' : 'button is-primary'}
+          class={isTourRunning ? 'button' : 'button is-primary'}
           disabled={isStale}
-          onClick={() => void act({ do: isTouring ? 'stop-tour' : 'tour' })}
+          onClick={() => sendCommand({ do: isTourRunning ? 'stop-tour' : 'tour' })}
         >
-          {isTouring ? words.stopTour : words.tour}
+          {isTourRunning ? words.stopTour : words.tour}
         </button>
         <button
           type="button"
           class="button"
-          disabled={isStale || isTouring || isAuditing}
-          onClick={() => void download()}
+          disabled={isStale || isTourRunning || isAuditing}
+          onClick={() => {
+            void auditAndDownloadEvidence();
+          }}
         >
           {isAuditing ? words.auditing : words.evidence}
         </button>
         <button
           type="button"
           class="button is-quiet"
-          aria-label={`${other.toUpperCase()} · ${words.language}`}
+          aria-label={`${otherLanguage.toUpperCase()} · ${words.language}`}
           title={words.language}
-          onClick={() => settings.setLanguage(other)}
+          onClick={() => settings.setLanguage(otherLanguage)}
         >
-          {other.toUpperCase()}
+          {otherLanguage.toUpperCase()}
         </button>
         <button
           type="button"
           class="button is-quiet"
           aria-label={words.theme[settings.theme]}
           title={words.theme[settings.theme]}
-          onClick={() => settings.setTheme(settings.theme === 'dark' ? 'light' : 'dark')}
+          onClick={() => settings.setTheme(otherTheme)}
         >
-          <ThemeMark />
+          <ThemeIcon />
         </button>
       </div>
     </header>
   );
 }
 
-function Standing() {
+/** Makes the browser download the archive that the latest audit has produced. */
+function downloadEvidence(): void {
+  const link = document.createElement('a');
+  link.href = 'room/evidence';
+  link.download = '';
+  link.click();
+}
+
+function StatusSummary() {
   const { view, words, isStale } = usePage();
-  const up = view.cluster.nodes.filter(({ reach, said }) => reach === 'up' && said !== null);
-  const states = groupsOf(view.cluster).length;
-  const modes = new Set(up.map(({ said }) => said?.mode));
-  const carries = modes.size > 1 ? 'MIXED' : modes.has('P2P') ? 'P2P' : modes.has('HTTP') ? 'HTTP' : 'NONE';
-  const isWell = states === 1 && up.length === view.cluster.nodes.length;
+  const { nodes } = view.cluster;
+  const respondingNodes = nodes.filter(isResponding);
+  // Nodes that hold the same records form one group, so a single group means that the cluster is in sync.
+  const groupCount = groupsOf(view.cluster).length;
+  const isHealthy = groupCount === 1 && respondingNodes.length === nodes.length;
+  const healthClass = isHealthy ? ' is-well' : ' is-hurt';
+
   return (
-    <p class={`standing${isStale ? ' is-stale' : isWell ? ' is-well' : ' is-hurt'}`}>
+    <p class={`standing${isStale ? ' is-stale' : healthClass}`}>
       <span class="standing-mark" aria-hidden="true" />
       {isStale ? (
         words.stale
       ) : (
         <>
-          <strong>{view.books?.isClosed === false ? words.paying(notPaying(view)) : words.auditing}</strong>
-          <span>{words.states(states)}</span>
-          <span>{words.answering(up.length, view.cluster.nodes.length)}</span>
-          <span>{words.carries[carries]}</span>
+          <strong>{isLedgerOpen(view) ? words.paying(listStalledSites(view)) : words.auditing}</strong>
+          <span>{words.states(groupCount)}</span>
+          <span>{words.answering(respondingNodes.length, nodes.length)}</span>
+          <span>{words.carries[summarizeTransports(respondingNodes)]}</span>
         </>
       )}
     </p>
   );
 }
 
-function notPaying({ books }: RoomView): readonly string[] {
-  return books?.isClosed === false
-    ? books.sites.filter(({ isPaying }) => !isPaying).map(({ name }) => name)
-    : [];
+/** Returns the transport that carries the data of these nodes, or `MIXED` if the nodes differ. */
+function summarizeTransports(nodes: readonly NodeView[]) {
+  const modes = new Set(nodes.map(({ said: status }) => status?.mode));
+  if (modes.size > 1) return 'MIXED';
+  if (modes.has('P2P')) return 'P2P';
+  if (modes.has('HTTP')) return 'HTTP';
+  return 'NONE';
 }
 
-function Mark() {
+/** Returns whether the ledger has started and is not closed for an audit. */
+function isLedgerOpen(view: RoomView): boolean {
+  const ledger = view.books;
+  return ledger !== null && !ledger.isClosed;
+}
+
+/** Lists the names of the sites that have stopped settling payments. The list is empty while the ledger is closed. */
+function listStalledSites(view: RoomView): readonly string[] {
+  const ledger = view.books;
+  if (ledger === null || ledger.isClosed) return [];
+  return ledger.sites.filter((site) => !site.isPaying).map((site) => site.name);
+}
+
+function Logo() {
   return (
     <svg class="mark" viewBox="0 0 32 32" width="26" height="26" aria-hidden="true">
       <path class="mark-p2p" d="M13 4a12 12 0 0 0 0 24" />
@@ -105,7 +143,7 @@ function Mark() {
   );
 }
 
-function ThemeMark() {
+function ThemeIcon() {
   return (
     <svg viewBox="0 0 16 16" width="15" height="15" aria-hidden="true">
       <circle cx="8" cy="8" r="6" fill="none" stroke="currentColor" stroke-width="1.5" />

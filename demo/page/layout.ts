@@ -1,4 +1,7 @@
-/** Positions in the graph, in pixels: nodes on an ellipse, and the edges between them. */
+/**
+ * Computes the geometry of the cluster graph on the demo's page. The nodes are discs on an ellipse. Each pair of nodes
+ * has two parallel edges, one for each lung (a node's two transports, P2P and HTTP). All lengths are in pixels.
+ */
 import type { PairLink } from '../room/links.ts';
 
 export interface Point {
@@ -9,105 +12,188 @@ export interface Point {
 export interface Stage {
   readonly width: number;
   readonly height: number;
-  /** of a node's disc */
+  /** The radius of each node's disc. */
   readonly radius: number;
+  /** The centre of each node's disc, keyed by the node's name. */
   readonly places: ReadonlyMap<string, Point>;
 }
 
-/** Distance of each lung's edge from the line between two nodes. */
-const LANE = 4;
+/** A disc with a smaller radius counts as small. It is drawn with less detail and with tighter spacing. */
+export const MIN_FULL_SIZE_RADIUS = 16;
 
-export function stageOf(names: readonly string[], width: number, height: number): Stage {
-  const count = names.length;
-  const radius = Math.min(
-    count <= 6 ? 38 : count <= 12 ? 26 : 10,
-    Math.max(8, width / 14),
-    Math.max(8, height / 9),
-  );
-  const isLabelled = count <= 12;
-  const rx = Math.max(
-    40,
-    Math.min(width / 2 - radius - (isLabelled ? Math.min(66, width / 14) : 24), height * 0.86),
-  );
-  // A regular polygon reaches less far down than up, and the labels below the lowest nodes need room.
-  const lowest = count === 0 ? 1 : Math.cos(count % 2 === 0 ? 0 : Math.PI / count);
-  const [above, below] = [radius + 16, radius + (isLabelled ? 62 : 16)];
-  const ry = Math.max(40, (height - above - below) / (1 + lowest));
-  const centre = { x: width / 2, y: above + ry };
-  const places = new Map(
-    names.map((name, index) => {
-      const angle = -Math.PI / 2 + (2 * Math.PI * index) / Math.max(1, count);
-      return [name, { x: centre.x + rx * Math.cos(angle), y: centre.y + ry * Math.sin(angle) }];
-    }),
-  );
-  return { width, height, radius, places };
+/** The preferred radius of a disc. The more nodes there are, the smaller their discs are. */
+const DISC_RADII = { large: 38, medium: 26, small: 10 };
+const MAX_NODES_WITH_LARGE_DISCS = 6;
+/** With more nodes than this, the discs are small and have no labels. */
+const MAX_NODES_WITH_LABELS = 12;
+const MIN_DISC_RADIUS = 8;
+/** The radius of a disc is at most the graph's width and height divided by these numbers. */
+const DISC_SIZE_DIVISORS = { width: 14, height: 9 };
+
+const MIN_ELLIPSE_RADIUS = 40;
+/** Limits the ellipse's horizontal radius to this share of the graph's height, so that the ellipse is not too flat. */
+const MAX_RADIUS_X_TO_HEIGHT_RATIO = 0.86;
+/** The free space between the outermost discs and the border of the graph, if the discs have no labels. */
+const MARGINS = { vertical: 16, horizontal: 24 };
+/** The free space that the labels need below and beside the outermost discs. */
+const LABEL_MARGINS = { bottom: 62, horizontal: 66 };
+
+/** The distance of each edge from the straight line between the centres of its two nodes. */
+const EDGE_OFFSET = 4;
+/** The factor by which `EDGE_OFFSET` shrinks for small discs. */
+const SMALL_DISC_OFFSET_SCALE = 0.4;
+/** The distance between the rim of a disc and the end of an edge. */
+const EDGE_GAP = { smallDisc: 2, fullSizeDisc: 9 };
+
+/** Places the nodes clockwise on an ellipse that fits the given size. The first node is at the top. */
+export function stageOf(nodeNames: readonly string[], width: number, height: number): Stage {
+  const nodeCount = nodeNames.length;
+  const hasLabels = nodeCount <= MAX_NODES_WITH_LABELS;
+  const maxRadiusForWidth = Math.max(MIN_DISC_RADIUS, width / DISC_SIZE_DIVISORS.width);
+  const maxRadiusForHeight = Math.max(MIN_DISC_RADIUS, height / DISC_SIZE_DIVISORS.height);
+  const discRadius = Math.min(getPreferredDiscRadius(nodeCount), maxRadiusForWidth, maxRadiusForHeight);
+
+  // In a narrow graph, the margin for the labels shrinks at the same rate as the discs.
+  const labelMargin = Math.min(LABEL_MARGINS.horizontal, width / DISC_SIZE_DIVISORS.width);
+  const sideMargin = hasLabels ? labelMargin : MARGINS.horizontal;
+  const maxRadiusX = Math.min(width / 2 - discRadius - sideMargin, height * MAX_RADIUS_X_TO_HEIGHT_RATIO);
+  const radiusX = Math.max(MIN_ELLIPSE_RADIUS, maxRadiusX);
+
+  const topMargin = discRadius + MARGINS.vertical;
+  const bottomMargin = discRadius + (hasLabels ? LABEL_MARGINS.bottom : MARGINS.vertical);
+  const availableHeight = height - topMargin - bottomMargin;
+  const radiusY = Math.max(MIN_ELLIPSE_RADIUS, availableHeight / (1 + computeLowestNodeDepth(nodeCount)));
+
+  const centre = { x: width / 2, y: topMargin + radiusY };
+  const positions = new Map<string, Point>();
+  for (const [index, name] of nodeNames.entries()) {
+    const angle = -Math.PI / 2 + (2 * Math.PI * index) / nodeCount;
+    positions.set(name, { x: centre.x + radiusX * Math.cos(angle), y: centre.y + radiusY * Math.sin(angle) });
+  }
+  return { width, height, radius: discRadius, places: positions };
 }
 
-/** One edge of a pair, from rim to rim. P2P and HTTP stay on their own sides, whichever node is named first. */
+function getPreferredDiscRadius(nodeCount: number): number {
+  if (nodeCount <= MAX_NODES_WITH_LARGE_DISCS) return DISC_RADII.large;
+  if (nodeCount <= MAX_NODES_WITH_LABELS) return DISC_RADII.medium;
+  return DISC_RADII.small;
+}
+
+/**
+ * Returns how far the lowest node is below the centre of the ellipse, as a share of the vertical radius. With an odd
+ * number of nodes, no node is at the very bottom, so the share is less than 1.
+ */
+function computeLowestNodeDepth(nodeCount: number): number {
+  const hasNodeAtBottom = nodeCount % 2 === 0;
+  return hasNodeAtBottom ? 1 : Math.cos(Math.PI / nodeCount);
+}
+
+/**
+ * Computes the edge of one lung between two nodes. The edge runs from the rim of one disc to the rim of the other.
+ *
+ * @returns The start and end of the edge, or null if a node has no position or both nodes have the same position.
+ */
 export function laneOf(
-  stage: Stage,
-  a: string,
-  b: string,
+  layout: Stage,
+  fromNode: string,
+  toNode: string,
   lung: 'p2p' | 'http',
 ): readonly [Point, Point] | null {
-  const [from, to] = [stage.places.get(a), stage.places.get(b)];
+  const from = layout.places.get(fromNode);
+  const to = layout.places.get(toNode);
   if (from === undefined || to === undefined) return null;
-  const [dx, dy] = [to.x - from.x, to.y - from.y];
-  const length = Math.hypot(dx, dy);
-  if (length === 0) return null;
-  const [ux, uy] = [dx / length, dy / length];
-  const isForward = a < b;
-  const side = (lung === 'p2p' ? LANE : -LANE) * (isForward ? 1 : -1) * (stage.radius < 16 ? 0.4 : 1);
-  const gap = stage.radius + (stage.radius < 16 ? 2 : 9);
-  const at = (x: number, y: number, along: number): Point => ({
-    x: x + ux * along - uy * side,
-    y: y + uy * along + ux * side,
+
+  const deltaX = to.x - from.x;
+  const deltaY = to.y - from.y;
+  const distance = Math.hypot(deltaX, deltaY);
+  if (distance === 0) return null;
+  const directionX = deltaX / distance;
+  const directionY = deltaY / distance;
+
+  // The two lungs are shifted to opposite sides of the line between the nodes. The sign also depends on the order of
+  // the names, so that each lung stays on its side whichever node is passed first.
+  const isSmallDisc = layout.radius < MIN_FULL_SIZE_RADIUS;
+  const lungOffset = lung === 'p2p' ? EDGE_OFFSET : -EDGE_OFFSET;
+  const orderSign = fromNode < toNode ? 1 : -1;
+  const scale = isSmallDisc ? SMALL_DISC_OFFSET_SCALE : 1;
+  const sideOffset = lungOffset * orderSign * scale;
+
+  const shiftPoint = (point: Point, forwardOffset: number): Point => ({
+    x: point.x + directionX * forwardOffset - directionY * sideOffset,
+    y: point.y + directionY * forwardOffset + directionX * sideOffset,
   });
-  return [at(from.x, from.y, gap), at(to.x, to.y, -gap)];
+  const distanceFromCentre = layout.radius + (isSmallDisc ? EDGE_GAP.smallDisc : EDGE_GAP.fullSizeDisc);
+  return [shiftPoint(from, distanceFromCentre), shiftPoint(to, -distanceFromCentre)];
 }
 
+/**
+ * The style in which an edge is drawn.
+ *
+ * - `p2p` and `http` are edges that carry data over that lung.
+ * - `warm` is a working HTTP link that is on standby, because P2P carries the data.
+ * - `cut` is a link that does not work.
+ */
 export type EdgeKind = 'p2p' | 'http' | 'warm' | 'cut';
 
-/** All edges of a kind as one path, so that the number of elements does not grow with the number of pairs. */
-export function pathsOf(stage: Stage, links: readonly PairLink[]): Readonly<Record<EdgeKind, string>> {
+/**
+ * Creates one SVG path for all edges of each kind, so that the number of DOM elements does not grow with the number of
+ * node pairs.
+ */
+export function pathsOf(layout: Stage, links: readonly PairLink[]): Readonly<Record<EdgeKind, string>> {
   const paths: Record<EdgeKind, string> = { p2p: '', http: '', warm: '', cut: '' };
-  const add = (kind: EdgeKind, link: PairLink, lung: 'p2p' | 'http'): void => {
-    const lane = laneOf(stage, link.a, link.b, lung);
-    if (lane === null) return;
-    const [from, to] = lane;
-    paths[kind] += `M${round(from.x)} ${round(from.y)}L${round(to.x)} ${round(to.y)}`;
+  const addEdge = (kind: EdgeKind, link: PairLink, lung: 'p2p' | 'http'): void => {
+    const edge = laneOf(layout, link.a, link.b, lung);
+    if (edge === null) return;
+    const [start, end] = edge;
+    paths[kind] +=
+      `M${roundToTenth(start.x)} ${roundToTenth(start.y)}L${roundToTenth(end.x)} ${roundToTenth(end.y)}`;
   };
+
   for (const link of links) {
-    add(link.p2p ? 'p2p' : 'cut', link, 'p2p');
-    add(link.carrier === 'http' ? 'http' : link.http ? 'warm' : 'cut', link, 'http');
+    addEdge(link.p2p ? 'p2p' : 'cut', link, 'p2p');
+    addEdge(getHttpEdgeKind(link), link, 'http');
   }
   return paths;
 }
 
-/** The nodes on each side of a line drawn across the stage; null if one side is empty. */
+function getHttpEdgeKind(link: PairLink): EdgeKind {
+  if (link.carrier === 'http') return 'http';
+  return link.http ? 'warm' : 'cut';
+}
+
+/** Returns the names of the nodes on each side of the line through two points, or null if one side has no nodes. */
 export function sidesOf(
-  stage: Stage,
+  layout: Stage,
   from: Point,
   to: Point,
 ): readonly [readonly string[], readonly string[]] | null {
-  const [left, right]: [string[], string[]] = [[], []];
-  for (const [name, place] of stage.places) {
-    const turn = (to.x - from.x) * (place.y - from.y) - (to.y - from.y) * (place.x - from.x);
-    (turn < 0 ? left : right).push(name);
+  const leftNodes: string[] = [];
+  const rightNodes: string[] = [];
+  for (const [name, position] of layout.places) {
+    // The sign of the cross product shows on which side of the line the node is.
+    const crossProduct = (to.x - from.x) * (position.y - from.y) - (to.y - from.y) * (position.x - from.x);
+    if (crossProduct < 0) leftNodes.push(name);
+    else rightNodes.push(name);
   }
-  return left.length === 0 || right.length === 0 ? null : [left, right];
+
+  if (leftNodes.length === 0 || rightNodes.length === 0) return null;
+  return [leftNodes, rightNodes];
 }
 
-/** An arc of a circle, angles in degrees, clockwise from the right. */
+/** Creates the SVG path of a circular arc. Angles are measured clockwise, and 0 degrees points to the right. */
 export function arc(centre: Point, radius: number, fromDegrees: number, toDegrees: number): string {
-  const at = (degrees: number): string => {
-    const angle = (degrees * Math.PI) / 180;
-    return `${round(centre.x + radius * Math.cos(angle))} ${round(centre.y + radius * Math.sin(angle))}`;
+  const formatPoint = (degrees: number): string => {
+    const radians = (degrees * Math.PI) / 180;
+    const x = centre.x + radius * Math.cos(radians);
+    const y = centre.y + radius * Math.sin(radians);
+    return `${roundToTenth(x)} ${roundToTenth(y)}`;
   };
-  const isLarge = Math.abs(toDegrees - fromDegrees) > 180 ? 1 : 0;
-  return `M${at(fromDegrees)}A${radius} ${radius} 0 ${isLarge} ${toDegrees > fromDegrees ? 1 : 0} ${at(toDegrees)}`;
+
+  const largeArcFlag = Math.abs(toDegrees - fromDegrees) > 180 ? 1 : 0;
+  const sweepFlag = toDegrees > fromDegrees ? 1 : 0;
+  return `M${formatPoint(fromDegrees)}A${radius} ${radius} 0 ${largeArcFlag} ${sweepFlag} ${formatPoint(toDegrees)}`;
 }
 
-function round(value: number): number {
+function roundToTenth(value: number): number {
   return Math.round(value * 10) / 10;
 }

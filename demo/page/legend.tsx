@@ -1,18 +1,25 @@
-/** What the lines and colours of the graph mean. */
+/** The legend that explains the lines and colours of the cluster graph on the demo's page. */
 import { usePage } from './page-context.ts';
+
+/** The kinds of edge that the legend explains. A `warm` edge is a working HTTP link that is on standby. */
+const EDGE_KINDS = ['p2p', 'http', 'warm'] as const;
 
 export function Legend() {
   const { words } = usePage();
   return (
     <ul class="legend">
-      {(['p2p', 'http', 'warm'] as const).map((kind) => (
-        <li key={kind}>
-          <svg width="26" height="8" aria-hidden="true">
-            <path class={`edge edge-${kind}`} d="M1 4H25" />
-          </svg>
-          {words.legend[kind === 'p2p' ? 'gossip' : kind]}
-        </li>
-      ))}
+      {EDGE_KINDS.map((kind) => {
+        // Data travels over P2P by gossip, so the text for P2P edges has that key.
+        const textKey = kind === 'p2p' ? 'gossip' : kind;
+        return (
+          <li key={kind}>
+            <svg width="26" height="8" aria-hidden="true">
+              <path class={`edge edge-${kind}`} d="M1 4H25" />
+            </svg>
+            {words.legend[textKey]}
+          </li>
+        );
+      })}
       <li>
         <span class="legend-state" aria-hidden="true" />
         {words.legend.colour}

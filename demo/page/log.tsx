@@ -1,77 +1,91 @@
-/** The event log, newest first, and a short version for screen readers. */
+/** The event log of the demo's page, and a hidden element that announces important log entries to screen readers. */
 import { useEffect, useMemo, useRef, useState } from 'preact/hooks';
 import type { LogFact } from '../room/model.ts';
 import { usePage } from './page-context.ts';
 
-/** Events come faster than a screen reader can speak them. */
-const SPOKEN_EVERY_MS = 1500;
+/**
+ * An entry is announced only if no other important entry follows within this time, because entries can arrive faster
+ * than a screen reader speaks.
+ */
+const ANNOUNCEMENT_DELAY_MS = 1500;
 
+/** Shows all log entries, newest first. */
 export function Log() {
   const { view, words, figures } = usePage();
   const { log, cluster } = view;
-  // Rendered again for a new line, not for every change of the room.
-  const lines = useMemo(
+
+  // The list items are memoised, because the view changes far more often than its log.
+  const listItems = useMemo(
     () =>
       log.toReversed().map((line) => (
-        <li key={line.id} class={`log-line is-${toneOf(line.fact)}`}>
+        <li key={line.id} class={`log-line is-${getSeverity(line.fact)}`}>
           <time>{figures.clock(line.at - cluster.startedAt)}</time>
           <span>{words.fact(line.fact, figures)}</span>
         </li>
       )),
     [log, words, figures, cluster.startedAt],
   );
+
   return (
     <section class="panel log" aria-label={words.log}>
       <h2 class="panel-title">{words.log}</h2>
       <ol tabIndex={0} aria-label={words.log}>
-        {lines}
+        {listItems}
       </ol>
     </section>
   );
 }
 
-/** Announces the newest important line. Lines in between are in the log. */
+/** Announces the newest important log entry to screen readers. Skipped entries can still be read in the log. */
 export function Announcer() {
   const { view, words, figures } = usePage();
-  const [spoken, setSpoken] = useState('');
-  const last = view.log.findLast(({ fact }) => toneOf(fact) !== 'plain');
-  const waiting = useRef<number | undefined>(undefined);
+  const [announcement, setAnnouncement] = useState('');
+  const timerRef = useRef<number | undefined>(undefined);
+  const importantLine = view.log.findLast((line) => getSeverity(line.fact) !== 'plain');
+
   useEffect(() => {
-    if (last === undefined) return undefined;
-    window.clearTimeout(waiting.current);
-    waiting.current = window.setTimeout(() => setSpoken(words.fact(last.fact, figures)), SPOKEN_EVERY_MS);
-    return undefined;
-  }, [last?.id, words]);
+    if (importantLine === undefined) return;
+
+    const announce = (): void => setAnnouncement(words.fact(importantLine.fact, figures));
+    window.clearTimeout(timerRef.current);
+    timerRef.current = window.setTimeout(announce, ANNOUNCEMENT_DELAY_MS);
+  }, [importantLine?.id, words]);
+
   return (
     <p class="for-ears" role="status" aria-live="polite">
-      {spoken}
+      {announcement}
     </p>
   );
 }
 
-function toneOf(fact: LogFact): 'plain' | 'good' | 'warn' | 'bad' {
-  switch (fact.type) {
+/** Returns the severity that determines an entry's colour. All entries that are not `plain` count as important. */
+function getSeverity(entry: LogFact): 'plain' | 'good' | 'warn' | 'bad' {
+  switch (entry.type) {
     case 'started':
     case 'written':
     case 'reconciled':
       return 'plain';
     case 'mode':
-      return fact.to === 'P2P' ? 'good' : fact.to === 'HTTP' ? 'warn' : 'bad';
+      // P2P is the normal transport, and HTTP is the fallback. Otherwise, the node has no working transport.
+      if (entry.to === 'P2P') return 'good';
+      return entry.to === 'HTTP' ? 'warn' : 'bad';
     case 'reach':
-      return fact.reach === 'up' ? 'good' : 'bad';
+      return entry.reach === 'up' ? 'good' : 'bad';
     case 'states':
-      return fact.count === 1 ? 'good' : 'warn';
+      // If there is only one distinct state, all nodes hold the same records.
+      return entry.count === 1 ? 'good' : 'warn';
     case 'begun':
     case 'error':
       return 'bad';
     case 'proof':
-      return fact.proven ? 'plain' : 'warn';
+      return entry.proven ? 'plain' : 'warn';
     case 'tour':
-      return fact.state === 'pass' ? 'good' : 'bad';
+      return entry.state === 'pass' ? 'good' : 'bad';
     case 'paying':
-      return fact.isPaying ? 'good' : 'bad';
+      return entry.isPaying ? 'good' : 'bad';
     case 'audited':
-      return fact.verdict === 'pass' ? 'good' : fact.verdict === 'fail' ? 'bad' : 'warn';
+      if (entry.verdict === 'pass') return 'good';
+      return entry.verdict === 'fail' ? 'bad' : 'warn';
     case 'conflict':
       return 'warn';
     case 'ended':

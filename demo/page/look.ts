@@ -1,62 +1,93 @@
-/** The appearance of a node, shared by graph and table. */
+/**
+ * Determines how each node appears on the demo's page: which colour and letter it gets, and which problem is shown for
+ * it. The graph, the table and the payments view all use these results.
+ */
 import { groupsOf } from '../room/groups.ts';
 import { faultsInForce } from '../room/reduce.ts';
 import type { CutLung, RoomView } from '../room/model.ts';
 import type { Findable } from '../room/search.ts';
-import type { NodeView } from '../view.ts';
+import type { NodeStatus, NodeView } from '../view.ts';
 import type { PageWords } from './page-words.ts';
 
 export interface Look {
   readonly node: NodeView;
-  /** the number of its state, 0 for the most common one; null: unknown */
+  /**
+   * Nodes that hold the same records form a group, which has its own colour and letter. This is the index of the node's
+   * group, where 0 is the largest group. It is null if the node's state is unknown.
+   */
   readonly group: number | null;
+  /** The node's most serious problem, or null if it has none. */
   readonly condition: keyof PageWords['conditions'] | null;
-  /** killed, frozen, starting or out of reach */
+  /** Whether the node is killed, frozen, unreachable or still starting. */
   readonly isOut: boolean;
 }
 
-/** With more nodes, the page offers a search, does not animate lungs, and draws active edges only. */
+/**
+ * For a cluster with more nodes than this, the page offers a search, does not animate the arcs around the nodes, and
+ * draws only the edges that carry data.
+ */
 export const CALM_ABOVE = 12;
 
-const LETTERS = 'ABCDEFGHIJ';
-/** Further groups share the last colour; their letters still differ. */
+/** The number of colours for groups. Any further groups share the last colour, but their letters still differ. */
 export const COLOURS = 5;
+const GROUP_LETTERS = 'ABCDEFGHIJ';
 
 export function looksOf(view: RoomView): readonly Look[] {
-  const groups = groupsOf(view.cluster);
-  const groupOf = new Map(groups.flatMap((group, index) => group.nodes.map((name) => [name, index])));
+  const groupIndexByNode = new Map<string, number>();
+  for (const [index, group] of groupsOf(view.cluster).entries()) {
+    for (const name of group.nodes) groupIndexByNode.set(name, index);
+  }
+
   return view.cluster.nodes.map((node) => {
-    const condition = selectCondition(view, node);
-    const isOut =
+    const condition = findWorstCondition(view, node);
+    const isOffline =
       condition === 'killed' || condition === 'frozen' || condition === 'down' || condition === 'starting';
-    return { node, group: isOut ? null : (groupOf.get(node.name) ?? null), condition, isOut };
+    const groupIndex = isOffline ? null : (groupIndexByNode.get(node.name) ?? null);
+    return { node, group: groupIndex, condition, isOut: isOffline };
   });
 }
 
-export function findableOf({ node, condition }: Look, words: PageWords): Findable {
-  const state = condition === null ? node.said?.mode : words.conditions[condition];
+/** Returns the status that the node last reported, or null if the node is offline and its status is thus outdated. */
+export function getCurrentStatus(appearance: Look): NodeStatus | null {
+  return appearance.isOut ? null : appearance.node.said;
+}
+
+/** Collects the texts by which a visitor can search for the node. */
+export function findableOf({ node, condition }: Look, texts: PageWords): Findable {
+  const status = node.said;
+  const statusLabel = condition === null ? status?.mode : texts.conditions[condition];
   return {
     name: node.name,
-    labels: [node.zone ?? [], state ?? []].flat(),
-    codes: [node.said?.peerId ?? [], node.said?.root ?? []].flat(),
+    labels: [node.zone, statusLabel].filter(isPresent),
+    codes: [status?.peerId, status?.root].filter(isPresent),
   };
 }
 
-export function letterOf(group: number | null): string {
-  return group === null ? '' : (LETTERS[group] ?? '?');
+export function letterOf(groupIndex: number | null): string {
+  if (groupIndex === null) return '';
+  return GROUP_LETTERS[groupIndex] ?? '?';
 }
 
-/** The most serious condition of the node. */
-function selectCondition(view: RoomView, node: NodeView): Look['condition'] {
-  const lungs = new Set<CutLung>();
+function findWorstCondition(view: RoomView, node: NodeView): Look['condition'] {
+  // A lung is one of the node's two transports, P2P or HTTP.
+  const cutLungs = new Set<CutLung>();
   for (const { request } of faultsInForce(view)) {
     if (request.kind === 'kill' && request.node === node.name) return 'killed';
     if (request.kind === 'freeze' && request.node === node.name) return 'frozen';
-    if (request.kind === 'cut' && request.nodes.includes(node.name)) lungs.add(request.lung);
+    if (request.kind === 'cut' && request.nodes.includes(node.name)) cutLungs.add(request.lung);
   }
+
   if (node.reach === 'down') return 'down';
-  if (node.said === null) return 'starting';
-  if (lungs.has('both') || (lungs.has('p2p') && lungs.has('http'))) return 'cutBoth';
-  if (lungs.has('p2p')) return 'cutP2p';
-  return lungs.has('http') ? 'cutHttp' : null;
+  const hasReportedStatus = node.said !== null;
+  if (!hasReportedStatus) return 'starting';
+
+  const areBothLungsCut = cutLungs.has('both') || (cutLungs.has('p2p') && cutLungs.has('http'));
+  if (areBothLungsCut) return 'cutBoth';
+  if (cutLungs.has('p2p')) return 'cutP2p';
+  if (cutLungs.has('http')) return 'cutHttp';
+  return null;
+}
+
+function isPresent(text: string | null | undefined): text is string {
+  return text !== null && text !== undefined;
 }

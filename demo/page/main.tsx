@@ -1,4 +1,4 @@
-/** Starts the page. */
+/** The entry point of the demo's web page (the control room). It connects to the demo's server and renders `App`. */
 import { render } from 'preact';
 import { App } from './app.tsx';
 import { openRoom } from './store.ts';
@@ -8,5 +8,8 @@ import './story.css';
 import './panels.css';
 import './screens.css';
 
-const place = document.querySelector('#room');
-if (place !== null) render(<App room={openRoom()} />, place);
+const container = document.querySelector('#room');
+if (container !== null) {
+  const store = openRoom();
+  render(<App room={store} />, container);
+}

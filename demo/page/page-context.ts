@@ -1,6 +1,11 @@
-/** What all parts of the page share: the room, the language and its number formats. */
+/**
+ * The Preact context that all components of the demo's page (the control room) share. It holds the current data, the
+ * texts and number formats of the chosen language, the visitor's selection, and the functions that send commands. `App`
+ * provides the context, and components read it with `usePage`.
+ */
 import { createContext } from 'preact';
 import { useContext } from 'preact/hooks';
+import type { Command } from '../room/commands.ts';
 import type { RoomView } from '../room/model.ts';
 import type { Language } from '../language.ts';
 import type { Figures } from './format.ts';
@@ -10,16 +15,22 @@ import type { PageWords } from './page-words.ts';
 export interface Page {
   readonly room: Room;
   readonly view: RoomView;
+  /** Whether the server has been silent for so long that `view` is probably outdated. */
   readonly isStale: boolean;
   readonly language: Language;
   readonly words: PageWords;
   readonly figures: Figures;
-  /** the selected node; null: all */
+  /** The name of the node to which the controls apply, or null if they apply to all nodes. */
   readonly selected: string | null;
-  readonly select: (node: string | null) => void;
-  /** what was typed to find nodes; empty: all are shown */
+  readonly select: (nodeName: string | null) => void;
+  /** The text that the visitor has typed to search for nodes. An empty text matches all nodes. */
   readonly search: string;
-  /** Sends a command, and shows an error if the lab refuses it. */
+  /** Sends a command to the server, and shows an error message if the command fails. */
+  readonly sendCommand: (command: Command) => void;
+  /**
+   * Works like `sendCommand`, but resolves when the server has responded. The result is the error message, or null if
+   * the command succeeded.
+   */
   readonly act: Room['send'];
 }
 

@@ -1,26 +1,29 @@
-/** The page in English. */
+/**
+ * The English texts of the demo's page (the control room). page-texts.ts documents where each text appears.
+ *
+ * The page shows a cluster of nodes, and a payment ledger that runs on that cluster at two sites. A lung is one of a
+ * node's two transports, P2P or HTTP. Zeca is the payer whom visitors control.
+ */
 import type { CutLung, FaultRequest, LogFact } from '../room/model.ts';
 import type { Situation } from '../room/situation.ts';
 import type { Figures } from './format.ts';
 import { describeFault } from './page-words.ts';
-import type { FaultWords, PageWords } from './page-words.ts';
+import type { FaultWords, NodeSummary, PageWords } from './page-words.ts';
 
-const LUNGS: Readonly<Record<CutLung, string>> = { p2p: 'P2P', http: 'HTTP', both: 'P2P and HTTP' };
+const LUNG_NAMES: Readonly<Record<CutLung, string>> = { p2p: 'P2P', http: 'HTTP', both: 'P2P and HTTP' };
+const SITE_NAMES: Readonly<Record<string, string>> = { north: 'North', south: 'South' };
+const AUDIT_VERDICTS: Readonly<Record<string, string>> = { pass: 'passed', fail: 'FAILED' };
 
-const FAULT_WORDS: FaultWords = {
+const FAULT_TEXTS: FaultWords = {
   everywhere: 'all nodes',
-  cut: (lung, nodes) => `${LUNGS[lung]} cut · ${nodes}`,
-  partition: (lung, groups) => `Partition${lung === 'both' ? '' : ` of ${LUNGS[lung]}`} · ${groups}`,
-  kill: (node) => `${node} killed`,
-  freeze: (node) => `${node} frozen`,
+  cut: (lung, nodeList) => `${LUNG_NAMES[lung]} cut · ${nodeList}`,
+  partition: (lung, groupList) => {
+    const lungSuffix = lung === 'both' ? '' : ` of ${LUNG_NAMES[lung]}`;
+    return `Partition${lungSuffix} · ${groupList}`;
+  },
+  kill: (name) => `${name} killed`,
+  freeze: (name) => `${name} frozen`,
 };
-
-const faultName = (one: FaultRequest): string => describeFault(one, FAULT_WORDS);
-
-const siteOf = (name: string): string => ({ north: 'North', south: 'South' })[name] ?? name;
-
-const nodesOf = (nodes: readonly string[]): string =>
-  nodes.length === 1 ? (nodes[0] ?? '') : `${nodes.length} nodes`;
 
 export const ENGLISH: PageWords = {
   room: 'Control room',
@@ -31,16 +34,15 @@ export const ENGLISH: PageWords = {
   stopTour: 'Stop the tour',
   evidence: 'Evidence',
   auditing: 'Auditing …',
-  paying: ([down, ...more]) =>
-    down === undefined ? 'Both sites pay' : more.length > 0 ? 'No site pays' : `${siteOf(down)} does not pay`,
+  paying: describePaymentStatus,
   language: 'Mudar para português',
   theme: { dark: 'Light theme', light: 'Dark theme' },
   views: 'Views',
   lattice: 'Lattice',
   payments: 'Payments',
   table: 'Table',
-  states: (count) => (count === 1 ? 'In sync' : `${count} different states`),
-  answering: (up, all) => `${up} of ${all} nodes up`,
+  states: (stateCount) => (stateCount === 1 ? 'In sync' : `${stateCount} different states`),
+  answering: (upCount, totalCount) => `${upCount} of ${totalCount} nodes up`,
   carries: {
     P2P: 'data over P2P',
     HTTP: 'data over HTTP',
@@ -53,16 +55,7 @@ export const ENGLISH: PageWords = {
     warm: 'HTTP on standby',
     colour: 'same colour: same state',
   },
-  nodeLabel: (node) =>
-    [
-      node.name,
-      node.condition,
-      node.condition === null || node.mode !== '' ? `mode ${node.mode}` : null,
-      node.letter === '' ? null : `state ${node.letter}`,
-      `${node.p2p} peers over P2P, ${node.http} over HTTP`,
-    ]
-      .filter((part) => part !== null)
-      .join('; '),
+  nodeLabel: describeNode,
   stateLetter: (letter) => `State ${letter}`,
   conditions: {
     killed: 'killed',
@@ -114,18 +107,19 @@ export const ENGLISH: PageWords = {
   failed: 'late',
   perSecond: '/s',
   lastSeconds: (seconds) => `last ${seconds} s`,
-  trafficLabel: (rate, failed) => `Payments per second, last two minutes: ${rate} settled, ${failed} late`,
+  trafficLabel: (settledPerSecond, lateCount) =>
+    `Payments per second, last two minutes: ${settledPerSecond} settled, ${lateCount} late`,
   longestPause: 'Longest pause in payments',
   pauseMeans: 'The longest time between two settled payments, since the demo began.',
   log: 'Event log',
   story: {
-    now: wordSituation,
-    site: siteOf,
+    now: describeSituation,
+    site: getSiteName,
     holds: 'holds',
     machines: 'Nodes and ledger processes',
     shared: 'serves both',
     cut: 'cut',
-    process: (number) => `ledger ${number}`,
+    process: (processNumber) => `ledger ${processNumber}`,
     toggleProcess: (isKilled) => (isKilled ? 'start this process' : 'kill this process'),
     waiting: (count) => `Not paying: ${count} payments are waiting`,
     split: 'Cut between sites',
@@ -134,8 +128,8 @@ export const ENGLISH: PageWords = {
     invitation:
       "Zeca's money is in the north. Let him pay in the south, or in both at once. Try it during a cut, too.",
     tries: {
-      far: (money) => `Zeca has ${money} in the north, and pays it in the south:`,
-      twice: (money) => `Zeca has ${money}, and sends it at both sites at once:`,
+      far: (amount) => `Zeca has ${amount} in the north, and pays it in the south:`,
+      twice: (amount) => `Zeca has ${amount}, and sends it at both sites at once:`,
     },
     outcome: {
       pending: 'pending …',
@@ -166,8 +160,8 @@ export const ENGLISH: PageWords = {
   writes: 'Payments',
   arrivals: 'Received by gossip / push / sync',
   condition: 'Condition',
-  faultName,
-  fact: wordFact,
+  faultName: formatFaultName,
+  fact: describeLogEntry,
   step: {
     steady: () => ({
       title: 'Steady state',
@@ -230,12 +224,12 @@ export const ENGLISH: PageWords = {
     skipped: 'skipped',
   },
   hypothesis: 'Hypothesis',
-  detail: (detail, figures) => {
+  detail: (detail, formatter) => {
     switch (detail.type) {
       case 'audited':
-        return `${figures.count(detail.transfers)} settled payments`;
+        return `${formatter.count(detail.transfers)} settled payments`;
       case 'pause':
-        return `longest pause ${figures.duration(detail.ms)}`;
+        return `longest pause ${formatter.duration(detail.ms)}`;
       case 'stalled':
         return 'payments no longer settle';
       case 'violation':
@@ -244,72 +238,116 @@ export const ENGLISH: PageWords = {
         return detail.text;
     }
   },
-  tourEnded: (passed, all) => `${passed} of ${all} hypotheses confirmed`,
+  tourEnded: (passedCount, totalCount) => `${passedCount} of ${totalCount} hypotheses confirmed`,
   close: 'Close',
 };
 
-function wordSituation(situation: Situation, figures: Figures): string {
+function formatFaultName(request: FaultRequest): string {
+  return describeFault(request, FAULT_TEXTS);
+}
+
+function getSiteName(site: string): string {
+  return SITE_NAMES[site] ?? site;
+}
+
+/** Returns the name of a single node, or the number of nodes if there are several. */
+function summarizeNodes(nodeNames: readonly string[]): string {
+  if (nodeNames.length === 1) return nodeNames[0] ?? '';
+  return `${nodeNames.length} nodes`;
+}
+
+function describePaymentStatus(stalledSites: readonly string[]): string {
+  const [firstStalledSite] = stalledSites;
+  if (firstStalledSite === undefined) return 'Both sites pay';
+  if (stalledSites.length > 1) return 'No site pays';
+  return `${getSiteName(firstStalledSite)} does not pay`;
+}
+
+function describeNode(node: NodeSummary): string {
+  // An offline node has no mode, so only its problem is mentioned.
+  const isOffline = node.condition !== null && node.mode === '';
+  const parts = [
+    node.name,
+    node.condition,
+    isOffline ? null : `mode ${node.mode}`,
+    node.letter === '' ? null : `state ${node.letter}`,
+    `${node.p2p} peers over P2P, ${node.http} over HTTP`,
+  ];
+  return parts.filter((part) => part !== null).join('; ');
+}
+
+function describeSituation(situation: Situation, formatter: Figures): string {
   switch (situation.type) {
     case 'well':
       return 'Two sites settle payments. Each holds a part of the money, and goes on if any one machine fails.';
-    case 'down':
-      return `The ${situation.site} has settled nothing for ${figures.duration(situation.pauseMs)}. Payers wait.`;
+    case 'down': {
+      const pause = formatter.duration(situation.pauseMs);
+      return `The ${situation.site} has settled nothing for ${pause}. Payers wait.`;
+    }
     case 'split':
       return 'The sites cannot reach each other. Each goes on paying from the money that it holds.';
     case 'rejoining':
       return 'The sites are catching up with each other. For now, each pays only from the money that it holds.';
-    case 'nodes':
-      return `${nodesOf(situation.names)} ${situation.names.length === 1 ? 'is' : 'are'} out. Both sites go on paying.`;
+    case 'nodes': {
+      const verb = situation.names.length === 1 ? 'is' : 'are';
+      return `${summarizeNodes(situation.names)} ${verb} out. Both sites go on paying.`;
+    }
     case 'process':
       return 'A ledger process is out. The other process of its site settles the payments.';
     case 'lung':
-      return `${LUNGS[situation.lung]} is cut. The other lung carries the data, and both sites go on paying.`;
+      return `${LUNG_NAMES[situation.lung]} is cut. The other lung carries the data, and both sites go on paying.`;
     case 'closed':
       return 'The books are closed for the audit. Payments resume in a moment, on a new ledger.';
   }
 }
 
-function wordFact(fact: LogFact, figures: Figures): string {
-  switch (fact.type) {
+function describeLogEntry(entry: LogFact, formatter: Figures): string {
+  switch (entry.type) {
     case 'started':
-      return `${fact.nodes} nodes are up, and payers are paying`;
+      return `${entry.nodes} nodes are up, and payers are paying`;
     case 'mode':
-      if (fact.to === 'NONE') return `${nodesOf(fact.nodes)} lost all peers`;
-      if (fact.from === 'NONE') return `${nodesOf(fact.nodes)} reached peers again, over ${fact.to}`;
-      return `${nodesOf(fact.nodes)} switched from ${fact.from} to ${fact.to}`;
+      if (entry.to === 'NONE') return `${summarizeNodes(entry.nodes)} lost all peers`;
+      if (entry.from === 'NONE')
+        return `${summarizeNodes(entry.nodes)} reached peers again, over ${entry.to}`;
+      return `${summarizeNodes(entry.nodes)} switched from ${entry.from} to ${entry.to}`;
     case 'reach':
-      return fact.reach === 'up' ? `${fact.node} answers again` : `${fact.node} does not answer`;
+      return entry.reach === 'up' ? `${entry.node} answers again` : `${entry.node} does not answer`;
     case 'states':
-      return fact.count === 1
+      return entry.count === 1
         ? 'All nodes are in sync again'
-        : `The nodes have ${fact.count} different states`;
+        : `The nodes have ${entry.count} different states`;
     case 'begun':
-      return `Fault: ${faultName(fact.request)}`;
+      return `Fault: ${formatFaultName(entry.request)}`;
     case 'ended':
-      return `Healed: ${faultName(fact.request)}`;
+      return `Healed: ${formatFaultName(entry.request)}`;
     case 'proof': {
-      const dropped = fact.dropped > 0 ? ` (${figures.count(fact.dropped)} dropped)` : '';
-      return fact.proven
-        ? `Fault verified: ${faultName(fact.request)}${dropped}`
-        : `Fault not verified: ${faultName(fact.request)}`;
+      const droppedSuffix = entry.dropped > 0 ? ` (${formatter.count(entry.dropped)} dropped)` : '';
+      return entry.proven
+        ? `Fault verified: ${formatFaultName(entry.request)}${droppedSuffix}`
+        : `Fault not verified: ${formatFaultName(entry.request)}`;
     }
     case 'paying':
-      return `${siteOf(fact.site)} ${fact.isPaying ? 'pays again' : 'has stopped paying'}`;
-    case 'audited':
-      return `Audit: ${{ pass: 'passed', fail: 'FAILED' }[fact.verdict] ?? 'inconclusive'}. A new ledger starts.`;
+      return `${getSiteName(entry.site)} ${entry.isPaying ? 'pays again' : 'has stopped paying'}`;
+    case 'audited': {
+      const verdict = AUDIT_VERDICTS[entry.verdict] ?? 'inconclusive';
+      return `Audit: ${verdict}. A new ledger starts.`;
+    }
     case 'reconciled':
-      return `${nodesOf(fact.nodes)} received ${figures.count(fact.records)} missing records`;
+      return `${summarizeNodes(entry.nodes)} received ${formatter.count(entry.records)} missing records`;
     case 'conflict':
-      return `Concurrent writes to ${fact.key}: both values are kept`;
+      return `Concurrent writes to ${entry.key}: both values are kept`;
     case 'settled':
-      return `The conflict on ${fact.key} is resolved`;
+      return `The conflict on ${entry.key} is resolved`;
     case 'written':
-      return fact.outcome === 'ok'
-        ? `${fact.key} was written on ${fact.node}`
-        : `${fact.node} did not acknowledge ${fact.key}`;
-    case 'tour':
-      return `Tour, ${ENGLISH.step[fact.step]('').title}: ${ENGLISH.verdict[fact.state]}`;
+      return entry.outcome === 'ok'
+        ? `${entry.key} was written on ${entry.node}`
+        : `${entry.node} did not acknowledge ${entry.key}`;
+    case 'tour': {
+      // The title of a step does not mention a node, so an empty node name is enough.
+      const { title } = ENGLISH.step[entry.step]('');
+      return `Tour, ${title}: ${ENGLISH.verdict[entry.state]}`;
+    }
     case 'error':
-      return `Lab error: ${fact.detail}`;
+      return `Lab error: ${entry.detail}`;
   }
 }

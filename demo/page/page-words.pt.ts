@@ -1,27 +1,30 @@
-/** The page in Brazilian Portuguese. */
+/**
+ * The Brazilian Portuguese texts of the demo's page (the control room). page-texts.ts documents where each text
+ * appears, and page-texts.en.ts has the same texts in English.
+ *
+ * The page shows a cluster of nodes, and a payment ledger that runs on that cluster at two sites. A lung is one of a
+ * node's two transports, P2P or HTTP. Zeca is the payer whom visitors control.
+ */
 import type { CutLung, FaultRequest, LogFact } from '../room/model.ts';
 import type { Situation } from '../room/situation.ts';
 import type { Figures } from './format.ts';
 import { describeFault } from './page-words.ts';
-import type { FaultWords, PageWords } from './page-words.ts';
+import type { FaultWords, NodeSummary, PageWords } from './page-words.ts';
 
-const LUNGS: Readonly<Record<CutLung, string>> = { p2p: 'P2P', http: 'HTTP', both: 'P2P e HTTP' };
+const LUNG_NAMES: Readonly<Record<CutLung, string>> = { p2p: 'P2P', http: 'HTTP', both: 'P2P e HTTP' };
+const SITE_NAMES: Readonly<Record<string, string>> = { north: 'Norte', south: 'Sul' };
+const AUDIT_VERDICTS: Readonly<Record<string, string>> = { pass: 'aprovada', fail: 'REPROVADA' };
 
-const FAULT_WORDS: FaultWords = {
+const FAULT_TEXTS: FaultWords = {
   everywhere: 'todos os nós',
-  cut: (lung, nodes) => `Corte de ${LUNGS[lung]} · ${nodes}`,
-  partition: (lung, groups) => `Partição${lung === 'both' ? '' : ` do ${LUNGS[lung]}`} · ${groups}`,
-  kill: (node) => `${node} derrubado`,
-  freeze: (node) => `${node} congelado`,
+  cut: (lung, nodeList) => `Corte de ${LUNG_NAMES[lung]} · ${nodeList}`,
+  partition: (lung, groupList) => {
+    const lungSuffix = lung === 'both' ? '' : ` do ${LUNG_NAMES[lung]}`;
+    return `Partição${lungSuffix} · ${groupList}`;
+  },
+  kill: (name) => `${name} derrubado`,
+  freeze: (name) => `${name} congelado`,
 };
-
-const faultName = (one: FaultRequest): string => describeFault(one, FAULT_WORDS);
-
-const siteOf = (name: string): string => ({ north: 'Norte', south: 'Sul' })[name] ?? name;
-
-/** With the verb that agrees with their number. */
-const nodesDo = (nodes: readonly string[], one: string, many: string): string =>
-  nodes.length === 1 ? `${nodes[0]} ${one}` : `${nodes.length} nós ${many}`;
 
 export const PORTUGUESE: PageWords = {
   room: 'Sala de controle',
@@ -32,20 +35,15 @@ export const PORTUGUESE: PageWords = {
   stopTour: 'Parar o roteiro',
   evidence: 'Evidências',
   auditing: 'Auditando …',
-  paying: ([down, ...more]) =>
-    down === undefined
-      ? 'Os dois sites pagam'
-      : more.length > 0
-        ? 'Nenhum site paga'
-        : `O ${siteOf(down)} não paga`,
+  paying: describePaymentStatus,
   language: 'Switch to English',
   theme: { dark: 'Tema claro', light: 'Tema escuro' },
   views: 'Visões',
   lattice: 'Malha',
   payments: 'Pagamentos',
   table: 'Tabela',
-  states: (count) => (count === 1 ? 'Em sincronia' : `${count} estados diferentes`),
-  answering: (up, all) => `${up} de ${all} nós ativos`,
+  states: (stateCount) => (stateCount === 1 ? 'Em sincronia' : `${stateCount} estados diferentes`),
+  answering: (upCount, totalCount) => `${upCount} de ${totalCount} nós ativos`,
   carries: {
     P2P: 'dados por P2P',
     HTTP: 'dados por HTTP',
@@ -58,16 +56,7 @@ export const PORTUGUESE: PageWords = {
     warm: 'HTTP de prontidão',
     colour: 'mesma cor: mesmo estado',
   },
-  nodeLabel: (node) =>
-    [
-      node.name,
-      node.condition,
-      node.condition === null || node.mode !== '' ? `modo ${node.mode}` : null,
-      node.letter === '' ? null : `estado ${node.letter}`,
-      `${node.p2p} pares por P2P, ${node.http} por HTTP`,
-    ]
-      .filter((part) => part !== null)
-      .join('; '),
+  nodeLabel: describeNode,
   stateLetter: (letter) => `Estado ${letter}`,
   conditions: {
     killed: 'derrubado',
@@ -119,19 +108,19 @@ export const PORTUGUESE: PageWords = {
   failed: 'atrasados',
   perSecond: '/s',
   lastSeconds: (seconds) => `últimos ${seconds} s`,
-  trafficLabel: (rate, failed) =>
-    `Pagamentos por segundo, últimos dois minutos: ${rate} liquidados, ${failed} atrasados`,
+  trafficLabel: (settledPerSecond, lateCount) =>
+    `Pagamentos por segundo, últimos dois minutos: ${settledPerSecond} liquidados, ${lateCount} atrasados`,
   longestPause: 'Maior pausa nos pagamentos',
   pauseMeans: 'O maior intervalo entre dois pagamentos liquidados, desde o início da demo.',
   log: 'Registro de eventos',
   story: {
-    now: wordSituation,
-    site: siteOf,
+    now: describeSituation,
+    site: getSiteName,
     holds: 'detém',
     machines: 'Nós e processos do livro-razão',
     shared: 'serve aos dois',
     cut: 'corte',
-    process: (number) => `livro ${number}`,
+    process: (processNumber) => `livro ${processNumber}`,
     toggleProcess: (isKilled) => (isKilled ? 'iniciar este processo' : 'derrubar este processo'),
     waiting: (count) => `Parado: ${count} pagamentos aguardam`,
     split: 'Separar os sites',
@@ -140,8 +129,8 @@ export const PORTUGUESE: PageWords = {
     invitation:
       'O dinheiro de Zeca está no Norte. Faça-o pagar no Sul, ou nos dois de uma vez. Tente também num corte.',
     tries: {
-      far: (money) => `Zeca tem ${money} no Norte, e paga no Sul:`,
-      twice: (money) => `Zeca tem ${money}, e envia nos dois sites de uma vez:`,
+      far: (amount) => `Zeca tem ${amount} no Norte, e paga no Sul:`,
+      twice: (amount) => `Zeca tem ${amount}, e envia nos dois sites de uma vez:`,
     },
     outcome: {
       pending: 'pendente …',
@@ -172,8 +161,8 @@ export const PORTUGUESE: PageWords = {
   writes: 'Pagamentos',
   arrivals: 'Recebido por gossip / push / sync',
   condition: 'Condição',
-  faultName,
-  fact: wordFact,
+  faultName: formatFaultName,
+  fact: describeLogEntry,
   step: {
     steady: () => ({
       title: 'Estado estável',
@@ -237,12 +226,12 @@ export const PORTUGUESE: PageWords = {
     skipped: 'não executada',
   },
   hypothesis: 'Hipótese',
-  detail: (detail, figures) => {
+  detail: (detail, formatter) => {
     switch (detail.type) {
       case 'audited':
-        return `${figures.count(detail.transfers)} pagamentos liquidados`;
+        return `${formatter.count(detail.transfers)} pagamentos liquidados`;
       case 'pause':
-        return `maior pausa ${figures.duration(detail.ms)}`;
+        return `maior pausa ${formatter.duration(detail.ms)}`;
       case 'stalled':
         return 'os pagamentos deixaram de ser liquidados';
       case 'violation':
@@ -251,73 +240,119 @@ export const PORTUGUESE: PageWords = {
         return detail.text;
     }
   },
-  tourEnded: (passed, all) => `${passed} de ${all} hipóteses confirmadas`,
+  tourEnded: (passedCount, totalCount) => `${passedCount} de ${totalCount} hipóteses confirmadas`,
   close: 'Fechar',
 };
 
-function wordSituation(situation: Situation, figures: Figures): string {
+function formatFaultName(request: FaultRequest): string {
+  return describeFault(request, FAULT_TEXTS);
+}
+
+function getSiteName(site: string): string {
+  return SITE_NAMES[site] ?? site;
+}
+
+/** Returns the name of a single node or the number of several nodes, followed by the matching form of a verb. */
+function formatNodesWithVerb(nodeNames: readonly string[], singularVerb: string, pluralVerb: string): string {
+  if (nodeNames.length === 1) return `${nodeNames[0]} ${singularVerb}`;
+  return `${nodeNames.length} nós ${pluralVerb}`;
+}
+
+function describePaymentStatus(stalledSites: readonly string[]): string {
+  const [firstStalledSite] = stalledSites;
+  if (firstStalledSite === undefined) return 'Os dois sites pagam';
+  if (stalledSites.length > 1) return 'Nenhum site paga';
+  return `O ${getSiteName(firstStalledSite)} não paga`;
+}
+
+function describeNode(node: NodeSummary): string {
+  // An offline node has no mode, so only its problem is mentioned.
+  const isOffline = node.condition !== null && node.mode === '';
+  const parts = [
+    node.name,
+    node.condition,
+    isOffline ? null : `modo ${node.mode}`,
+    node.letter === '' ? null : `estado ${node.letter}`,
+    `${node.p2p} pares por P2P, ${node.http} por HTTP`,
+  ];
+  return parts.filter((part) => part !== null).join('; ');
+}
+
+function describeSituation(situation: Situation, formatter: Figures): string {
   switch (situation.type) {
     case 'well':
       return 'Dois sites liquidam pagamentos. Cada um detém parte do dinheiro e segue se uma máquina falhar.';
-    case 'down':
-      return `O ${siteOf(situation.site)} não liquida há ${figures.duration(situation.pauseMs)}. Pagadores aguardam.`;
+    case 'down': {
+      const pause = formatter.duration(situation.pauseMs);
+      return `O ${getSiteName(situation.site)} não liquida há ${pause}. Pagadores aguardam.`;
+    }
     case 'split':
       return 'Os sites não se alcançam. Cada um segue pagando com o dinheiro que detém.';
     case 'rejoining':
       return 'Os sites estão se sincronizando. Por ora, cada um paga só com o dinheiro que detém.';
     case 'nodes':
-      return `${nodesDo(situation.names, 'está', 'estão')} fora. Os dois sites seguem pagando.`;
+      return `${formatNodesWithVerb(situation.names, 'está', 'estão')} fora. Os dois sites seguem pagando.`;
     case 'process':
       return 'Um processo do livro-razão está fora. O outro processo do site liquida os pagamentos.';
-    case 'lung':
-      return `O ${LUNGS[situation.lung]} está cortado. O outro pulmão leva os dados, e os dois sites seguem pagando.`;
+    case 'lung': {
+      const lungName = LUNG_NAMES[situation.lung];
+      return `O ${lungName} está cortado. O outro pulmão leva os dados, e os dois sites seguem pagando.`;
+    }
     case 'closed':
       return 'Os livros estão fechados para a auditoria. Os pagamentos voltam em instantes, num novo livro-razão.';
   }
 }
 
-function wordFact(fact: LogFact, figures: Figures): string {
-  switch (fact.type) {
+function describeLogEntry(entry: LogFact, formatter: Figures): string {
+  switch (entry.type) {
     case 'started':
-      return `${fact.nodes} nós ativos, e pagamentos em curso`;
+      return `${entry.nodes} nós ativos, e pagamentos em curso`;
     case 'mode':
-      if (fact.to === 'NONE') return nodesDo(fact.nodes, 'perdeu todos os pares', 'perderam todos os pares');
-      if (fact.from === 'NONE')
-        return `${nodesDo(fact.nodes, 'voltou', 'voltaram')} a ter pares, por ${fact.to}`;
-      return `${nodesDo(fact.nodes, 'passou', 'passaram')} de ${fact.from} para ${fact.to}`;
+      if (entry.to === 'NONE')
+        return formatNodesWithVerb(entry.nodes, 'perdeu todos os pares', 'perderam todos os pares');
+      if (entry.from === 'NONE')
+        return `${formatNodesWithVerb(entry.nodes, 'voltou', 'voltaram')} a ter pares, por ${entry.to}`;
+      return `${formatNodesWithVerb(entry.nodes, 'passou', 'passaram')} de ${entry.from} para ${entry.to}`;
     case 'reach':
-      return fact.reach === 'up' ? `${fact.node} voltou a responder` : `${fact.node} não responde`;
+      return entry.reach === 'up' ? `${entry.node} voltou a responder` : `${entry.node} não responde`;
     case 'states':
-      return fact.count === 1
+      return entry.count === 1
         ? 'Todos os nós estão de novo em sincronia'
-        : `Os nós têm ${fact.count} estados diferentes`;
+        : `Os nós têm ${entry.count} estados diferentes`;
     case 'begun':
-      return `Falha: ${faultName(fact.request)}`;
+      return `Falha: ${formatFaultName(entry.request)}`;
     case 'ended':
-      return `Falha desfeita: ${faultName(fact.request)}`;
+      return `Falha desfeita: ${formatFaultName(entry.request)}`;
     case 'proof': {
-      const dropped = fact.dropped > 0 ? ` (${figures.count(fact.dropped)} descartados)` : '';
-      return fact.proven
-        ? `Falha comprovada: ${faultName(fact.request)}${dropped}`
-        : `Falha não comprovada: ${faultName(fact.request)}`;
+      const droppedSuffix = entry.dropped > 0 ? ` (${formatter.count(entry.dropped)} descartados)` : '';
+      return entry.proven
+        ? `Falha comprovada: ${formatFaultName(entry.request)}${droppedSuffix}`
+        : `Falha não comprovada: ${formatFaultName(entry.request)}`;
     }
     case 'paying':
-      return `O ${siteOf(fact.site)} ${fact.isPaying ? 'voltou a pagar' : 'parou de pagar'}`;
-    case 'audited':
-      return `Auditoria: ${{ pass: 'aprovada', fail: 'REPROVADA' }[fact.verdict] ?? 'inconclusiva'}. Novo livro.`;
-    case 'reconciled':
-      return `${nodesDo(fact.nodes, 'recebeu', 'receberam')} ${figures.count(fact.records)} registros que faltavam`;
+      return `O ${getSiteName(entry.site)} ${entry.isPaying ? 'voltou a pagar' : 'parou de pagar'}`;
+    case 'audited': {
+      const verdict = AUDIT_VERDICTS[entry.verdict] ?? 'inconclusiva';
+      return `Auditoria: ${verdict}. Novo livro.`;
+    }
+    case 'reconciled': {
+      const subjectAndVerb = formatNodesWithVerb(entry.nodes, 'recebeu', 'receberam');
+      return `${subjectAndVerb} ${formatter.count(entry.records)} registros que faltavam`;
+    }
     case 'conflict':
-      return `Escritas simultâneas em ${fact.key}: os dois valores foram preservados`;
+      return `Escritas simultâneas em ${entry.key}: os dois valores foram preservados`;
     case 'settled':
-      return `O conflito em ${fact.key} foi resolvido`;
+      return `O conflito em ${entry.key} foi resolvido`;
     case 'written':
-      return fact.outcome === 'ok'
-        ? `${fact.key} foi escrita em ${fact.node}`
-        : `${fact.node} não confirmou ${fact.key}`;
-    case 'tour':
-      return `Roteiro, ${PORTUGUESE.step[fact.step]('').title}: ${PORTUGUESE.verdict[fact.state]}`;
+      return entry.outcome === 'ok'
+        ? `${entry.key} foi escrita em ${entry.node}`
+        : `${entry.node} não confirmou ${entry.key}`;
+    case 'tour': {
+      // The title of a step does not mention a node, so an empty node name is enough.
+      const { title } = PORTUGUESE.step[entry.step]('');
+      return `Roteiro, ${title}: ${PORTUGUESE.verdict[entry.state]}`;
+    }
     case 'error':
-      return `Erro do laboratório: ${fact.detail}`;
+      return `Erro do laboratório: ${entry.detail}`;
   }
 }

@@ -1,4 +1,10 @@
-/** All texts of the page. page-words.en.ts and page-words.pt.ts provide them in each language. */
+/**
+ * Declares all texts of the demo's page (the control room). page-texts.en.ts provides them in English, and
+ * page-texts.pt.ts in Portuguese. A text that depends on values is a function.
+ *
+ * The page shows a cluster of nodes, and a payment ledger that runs on that cluster at two sites. A lung is one of a
+ * node's two transports, P2P or HTTP.
+ */
 import type {
   Attempt,
   CutLung,
@@ -13,6 +19,7 @@ import type { Situation } from '../room/situation.ts';
 import type { Figures } from './format.ts';
 
 export interface PageWords {
+  // The header and the state of the connection.
   readonly room: string;
   readonly connecting: string;
   readonly stale: string;
@@ -21,26 +28,39 @@ export interface PageWords {
   readonly stopTour: string;
   readonly evidence: string;
   readonly auditing: string;
-  /** @param down the sites that do not */
-  readonly paying: (down: readonly string[]) => string;
+  /** Summarises whether the sites settle payments, given the names of the sites that do not. */
+  readonly paying: (stalledSites: readonly string[]) => string;
+  /** The label of the button that switches the language. The label is written in the other language. */
   readonly language: string;
+  /** The label of the button that switches the theme, keyed by the current theme. */
   readonly theme: Readonly<Record<'dark' | 'light', string>>;
+  /** Summarises whether the nodes are in sync, given how many different states they hold. */
+  readonly states: (stateCount: number) => string;
+  readonly answering: (upCount: number, totalCount: number) => string;
+  /** Names the transport that currently carries the cluster's data. */
+  readonly carries: Readonly<Record<'P2P' | 'HTTP' | 'MIXED' | 'NONE', string>>;
+
+  // The tabs of the main panel. The `lattice` tab shows the cluster as a graph.
   readonly views: string;
   readonly lattice: string;
   readonly payments: string;
   readonly table: string;
-  readonly states: (count: number) => string;
-  readonly answering: (up: number, all: number) => string;
-  readonly carries: Readonly<Record<'P2P' | 'HTTP' | 'MIXED' | 'NONE', string>>;
+
+  // The cluster graph.
+  /** The entries of the legend. `gossip` explains the P2P edges, and `warm` the HTTP edges that are on standby. */
   readonly legend: Readonly<Record<'gossip' | 'http' | 'warm' | 'colour', string>>;
-  readonly nodeLabel: (node: NodeWords) => string;
+  /** Describes a node for screen readers. */
+  readonly nodeLabel: (node: NodeSummary) => string;
   readonly stateLetter: (letter: string) => string;
+  /** The names of the problems that a node can have. */
   readonly conditions: Readonly<
     Record<'killed' | 'frozen' | 'down' | 'starting' | 'cutP2p' | 'cutHttp' | 'cutBoth', string>
   >;
+  readonly search: string;
+
+  // The headings and buttons of the control panel.
   readonly target: string;
   readonly everyNode: string;
-  readonly search: string;
   readonly cut: string;
   readonly cutLung: Readonly<Record<CutLung, string>>;
   readonly process: string;
@@ -55,14 +75,20 @@ export interface PageWords {
   readonly data: string;
   readonly write: string;
   readonly conflict: string;
-  readonly settle: string;
+
+  // The list of active faults.
   readonly faults: string;
   readonly noFaults: string;
+  readonly faultName: (request: FaultRequest) => string;
   readonly heal: string;
-  readonly keptBack: (count: string) => string;
+  /** Reports how many packets or chunks of data a fault has dropped. */
+  readonly keptBack: (formattedCount: string) => string;
   readonly proven: string;
   readonly unproven: string;
+
+  // The forms that partition the cluster and write a value.
   readonly sides: string;
+  /** Returns the name of the first (0) or second (1) side of a partition. */
   readonly side: (index: number) => string;
   readonly drawHint: string;
   readonly draw: string;
@@ -70,20 +96,31 @@ export interface PageWords {
   readonly cancel: string;
   readonly key: string;
   readonly value: string;
-  readonly siblings: string;
+
+  // The card that shows a conflict between concurrent writes.
+  /** The note beside the value that wins the conflict. */
   readonly winner: string;
-  readonly agreeing: (count: number) => string;
+  /** The note beside each of the other values, which the nodes keep too. */
+  readonly siblings: string;
+  readonly agreeing: (nodeCount: number) => string;
+  readonly settle: string;
   readonly settled: string;
+
+  // The chart of payments, and the panel with the longest pauses between payments.
   readonly traffic: string;
   readonly acknowledged: string;
   readonly failed: string;
   readonly perSecond: string;
   readonly lastSeconds: (seconds: number) => string;
-  readonly trafficLabel: (rate: string, failed: string) => string;
+  /** Describes the chart for screen readers. Both arguments are formatted numbers. */
+  readonly trafficLabel: (settledPerSecond: string, lateCount: string) => string;
   readonly longestPause: string;
   readonly pauseMeans: string;
-  readonly log: string;
-  readonly story: StoryWords;
+
+  // The content of the payments tab.
+  readonly story: PaymentsViewTexts;
+
+  // The column headings of the table of nodes.
   readonly node: string;
   readonly mode: string;
   readonly state: string;
@@ -93,75 +130,102 @@ export interface PageWords {
   readonly writes: string;
   readonly arrivals: string;
   readonly condition: string;
-  readonly faultName: (request: FaultRequest) => string;
-  readonly fact: (fact: LogFact, figures: Figures) => string;
-  readonly step: Readonly<Record<TourStepName, (node: string) => StepWords>>;
+
+  // The event log.
+  readonly log: string;
+  readonly fact: (entry: LogFact, formatter: Figures) => string;
+
+  // The guided tour.
+  /** Has one function for each step, which takes the name of the node that the step affects. */
+  readonly step: Readonly<Record<TourStepName, (nodeName: string) => TourStepTexts>>;
   readonly verdict: Readonly<Record<StepState, string>>;
   readonly hypothesis: string;
-  readonly detail: (detail: StepDetail, figures: Figures) => string;
-  readonly tourEnded: (passed: number, all: number) => string;
+  readonly detail: (detail: StepDetail, formatter: Figures) => string;
+  readonly tourEnded: (passedCount: number, totalCount: number) => string;
+
+  // The error message for a failed command.
   readonly close: string;
 }
 
-interface StoryWords {
-  readonly now: (situation: Situation, figures: Figures) => string;
+/** The texts of the payments tab. Zeca is the payer whom visitors control. */
+interface PaymentsViewTexts {
+  readonly now: (situation: Situation, formatter: Figures) => string;
   readonly site: (name: string) => string;
+  /** The word before the amount of money that a site holds. */
   readonly holds: string;
+  /** The label of the list of a site's nodes and ledger processes. */
   readonly machines: string;
+  /** The note below the node that both sites use. */
   readonly shared: string;
+  /** The note on a link between a site and the shared node, while that link is cut. */
   readonly cut: string;
-  readonly process: (number: number) => string;
+  readonly process: (processNumber: number) => string;
+  /** Describes what a click on a ledger process does, which is to start or to kill it. */
   readonly toggleProcess: (isKilled: boolean) => string;
-  readonly waiting: (count: string) => string;
+  readonly waiting: (formattedCount: string) => string;
   readonly split: string;
   readonly join: string;
+  /** The labels of the buttons that make Zeca pay. */
   readonly spend: Readonly<Record<ZecaView['kind'], string>>;
+  /** Invites the visitor to make Zeca pay. It is shown until his first payment. */
   readonly invitation: string;
-  readonly tries: Readonly<Record<ZecaView['kind'], (money: string) => string>>;
+  /** Has one function for each kind of payment, which describes what Zeca is trying to do. */
+  readonly tries: Readonly<Record<ZecaView['kind'], (formattedAmount: string) => string>>;
   readonly outcome: Readonly<Record<Attempt['outcome'], string>>;
   readonly receipt: string;
   readonly invalid: string;
   readonly checked: string;
-  /** by the name of the checker */
+  /** The claim that each of the ledger's checkers tests, keyed by the checker's name. */
   readonly checks: Readonly<Record<string, string>>;
 }
 
-interface StepWords {
+interface TourStepTexts {
   readonly title: string;
+  /** What the step expects to happen. */
   readonly hypothesis: string;
-  /** shown once the step has passed */
+  /** What the step has demonstrated. This text replaces the hypothesis once the step has passed. */
   readonly shown: string;
 }
 
-interface NodeWords {
+/** The facts about a node that its description for screen readers contains. */
+export interface NodeSummary {
   readonly name: string;
+  /** The lung that carries the node's data, or an empty string if that is unknown. */
   readonly mode: string;
+  /** The letter that all nodes with the same records share, or an empty string if the node's state is unknown. */
   readonly letter: string;
   readonly p2p: number;
   readonly http: number;
+  /** The translated name of the node's problem, or null if it has none. */
   readonly condition: string | null;
 }
 
-/** One sentence per kind of fault; each language provides its own. */
+/** The phrases from which `describeFault` builds the name of a fault. Each language provides its own. */
 export interface FaultWords {
+  /** Replaces the list of nodes if a fault affects the whole cluster. */
   readonly everywhere: string;
-  readonly cut: (lung: CutLung, nodes: string) => string;
-  readonly partition: (lung: CutLung, groups: string) => string;
-  readonly kill: (node: string) => string;
-  readonly freeze: (node: string) => string;
+  readonly cut: (lung: CutLung, nodeList: string) => string;
+  readonly partition: (lung: CutLung, groupList: string) => string;
+  readonly kill: (name: string) => string;
+  readonly freeze: (name: string) => string;
 }
 
-export function describeFault(request: FaultRequest, words: FaultWords): string {
+/** Returns a short name for a fault, such as "node1 killed". */
+export function describeFault(request: FaultRequest, texts: FaultWords): string {
   switch (request.kind) {
-    case 'cut':
-      return words.cut(request.lung, request.everywhere ? words.everywhere : request.nodes.join(', '));
-    case 'partition':
-      return words.partition(request.lung, request.groups.map((group) => group.join(', ')).join(' | '));
+    case 'cut': {
+      const nodeList = request.everywhere ? texts.everywhere : request.nodes.join(', ');
+      return texts.cut(request.lung, nodeList);
+    }
+    case 'partition': {
+      const nodeLists = request.groups.map((group) => group.join(', '));
+      return texts.partition(request.lung, nodeLists.join(' | '));
+    }
     case 'kill':
-      return words.kill(request.node);
+      return texts.kill(request.node);
     case 'kill-ledger':
-      return words.kill(request.process);
+      return texts.kill(request.process);
     case 'freeze':
-      return words.freeze(request.node);
+      return texts.freeze(request.node);
   }
 }

@@ -1,13 +1,18 @@
-/** The headline figure: the longest time between two settled payments at each site. */
+/**
+ * A panel on the demo's page that shows, for each site of the payment ledger, the longest time between two settled
+ * payments. This is the demo's most important number, because it shows how much the faults have affected payers.
+ */
 import { usePage } from './page-context.ts';
 
 export function Pauses() {
   const { view, words, figures } = usePage();
+  const { books: ledger } = view;
+
   return (
     <section class="panel pauses" aria-label={words.longestPause}>
       <h2 class="panel-title">{words.longestPause}</h2>
       <ul>
-        {view.books?.sites.map(({ name, longestPauseMs, isPaying }) => (
+        {ledger?.sites.map(({ name, longestPauseMs, isPaying }) => (
           <li key={name} data-pause={name} class={isPaying ? '' : 'is-bad'}>
             <span>{words.story.site(name)}</span>
             <b>{figures.duration(longestPauseMs)}</b>

@@ -1,6 +1,10 @@
 /**
- * Language and theme. The address comes first (`?lang=pt&theme=light`, for a projector or a screenshot), then the last
- * choice, then the settings of browser and system.
+ * Manages the language and the theme of the demo's page. Each initial value comes from the first of these sources that
+ * has one:
+ *
+ * 1. The URL, as in `?lang=pt&theme=light`, which is useful for a projector or a screenshot.
+ * 2. The visitor's last choice, which is saved in `localStorage`.
+ * 3. The preferences of the browser and the operating system.
  */
 import { useEffect, useState } from 'preact/hooks';
 import { languageOf } from '../language.ts';
@@ -16,43 +20,49 @@ export interface Settings {
 }
 
 export function useSettings(): Settings {
-  const [language, setLanguage] = useState<Language>(firstLanguage);
-  const [theme, setTheme] = useState<Theme>(firstTheme);
+  const [language, setLanguage] = useState<Language>(readInitialLanguage);
+  const [theme, setTheme] = useState<Theme>(readInitialTheme);
+
   useEffect(() => {
     document.documentElement.lang = language === 'pt' ? 'pt-BR' : 'en';
     document.documentElement.dataset['theme'] = theme;
   }, [language, theme]);
+
   return {
     language,
     theme,
-    setLanguage: (next) => {
-      keep('language', next);
-      setLanguage(next);
+    setLanguage: (newLanguage) => {
+      saveSetting('language', newLanguage);
+      setLanguage(newLanguage);
     },
-    setTheme: (next) => {
-      keep('theme', next);
-      setTheme(next);
+    setTheme: (newTheme) => {
+      saveSetting('theme', newTheme);
+      setTheme(newTheme);
     },
   };
 }
 
-function firstLanguage(): Language {
-  const asked = askedFor('lang') ?? kept('language');
-  return asked === 'pt' || asked === 'en' ? asked : languageOf(navigator.language);
+function readInitialLanguage(): Language {
+  const chosenLanguage = readQueryParameter('lang') ?? readSavedSetting('language');
+  if (chosenLanguage === 'pt' || chosenLanguage === 'en') return chosenLanguage;
+
+  return languageOf(navigator.language);
 }
 
-function firstTheme(): Theme {
-  const asked = askedFor('theme') ?? kept('theme');
-  if (asked === 'dark' || asked === 'light') return asked;
-  return window.matchMedia('(prefers-color-scheme: light)').matches ? 'light' : 'dark';
+function readInitialTheme(): Theme {
+  const chosenTheme = readQueryParameter('theme') ?? readSavedSetting('theme');
+  if (chosenTheme === 'dark' || chosenTheme === 'light') return chosenTheme;
+
+  const prefersLightTheme = window.matchMedia('(prefers-color-scheme: light)').matches;
+  return prefersLightTheme ? 'light' : 'dark';
 }
 
-function askedFor(name: string): string | null {
+function readQueryParameter(name: string): string | null {
   return new URLSearchParams(window.location.search).get(name);
 }
 
-/** The browser may refuse to store anything. */
-function kept(name: string): string | null {
+/** Returns null if the setting has not been saved, or if the browser denies access to its storage. */
+function readSavedSetting(name: string): string | null {
   try {
     return localStorage.getItem(`aethel-${name}`);
   } catch {
@@ -60,10 +70,10 @@ function kept(name: string): string | null {
   }
 }
 
-function keep(name: string, value: string): void {
+function saveSetting(name: string, value: string): void {
   try {
     localStorage.setItem(`aethel-${name}`, value);
   } catch {
-    // Then the choice lasts as long as the page.
+    // The browser may deny access to its storage. The choice then lasts only until the page is closed or reloaded.
   }
 }

@@ -1,6 +1,10 @@
 /**
- * Animates writes on their way: one spark per peer, round over P2P and square over HTTP, as the nodes' own evidence
- * says. The canvas is only active while there are sparks, and not at all if the system asks for less motion.
+ * Animates writes on the cluster graph of the demo's page. For each acknowledged write, one small particle travels from
+ * the writing node to each connected peer. The particle is round if the nodes report that their data goes over P2P, and
+ * square if it goes over HTTP.
+ *
+ * The canvas is redrawn only while there are particles. Nothing is animated if the visitor's system is set to reduce
+ * motion.
  */
 import { useEffect, useRef } from 'preact/hooks';
 import type { PairLink } from '../room/links.ts';
@@ -8,76 +12,124 @@ import { laneOf } from './layout.ts';
 import type { Point, Stage } from './layout.ts';
 import { usePage } from './page-context.ts';
 
-const FLIGHT_MS = 700;
-/** More sparks cannot be told apart, and each costs time. */
-const SPARKS_MAX = 240;
+/** How long a particle takes from one node to another. */
+const TRAVEL_TIME_MS = 700;
+/** A viewer could not distinguish more particles than this, and each particle costs drawing time. */
+const MAX_PARTICLES = 240;
+/** A particle fades out during this final share of its travel time. */
+const FADE_OUT_SHARE = 0.25;
+const SQUARE_SIZE_PX = 5.2;
+const CIRCLE_RADIUS_PX = 2.8;
 
-interface Spark {
+interface Particle {
   readonly from: Point;
   readonly to: Point;
+  /** The transport over which the write travels. */
   readonly lung: 'p2p' | 'http';
+  /** The start of the animation, as a value of `performance.now()`. */
   readonly startedAt: number;
 }
 
-export function Sparks({ stage, links }: { readonly stage: Stage; readonly links: readonly PairLink[] }) {
+interface WriteAnimationProps {
+  readonly stage: Stage;
+  readonly links: readonly PairLink[];
+}
+
+export function Sparks({ stage, links }: WriteAnimationProps) {
   const { room } = usePage();
-  const canvas = useRef<HTMLCanvasElement>(null);
-  const latest = useRef({ stage, links });
-  latest.current = { stage, links };
+  const canvasRef = useRef<HTMLCanvasElement>(null);
+  // The effect below reads the props through a ref, so that it need not restart whenever they change.
+  const latestProps = useRef({ layout: stage, links });
+  latestProps.current = { layout: stage, links };
 
   useEffect(() => {
-    const still = window.matchMedia('(prefers-reduced-motion: reduce)');
-    let sparks: Spark[] = [];
-    let frame = 0;
-    const draw = (now: number): void => {
-      const element = canvas.current;
-      const context = element?.getContext('2d');
-      if (element === null || element === undefined || context === null || context === undefined) return;
-      const { width, height } = latest.current.stage;
-      const scale = window.devicePixelRatio;
-      if (element.width !== Math.round(width * scale)) element.width = Math.round(width * scale);
-      if (element.height !== Math.round(height * scale)) element.height = Math.round(height * scale);
-      context.setTransform(scale, 0, 0, scale, 0, 0);
-      context.clearRect(0, 0, width, height);
-      sparks = sparks.filter((spark) => now - spark.startedAt < FLIGHT_MS);
-      const colours = getComputedStyle(element);
-      const fills = { p2p: colours.getPropertyValue('--p2p'), http: colours.getPropertyValue('--http') };
-      for (const spark of sparks) drawSpark(context, spark, now, fills[spark.lung]);
-      frame = sparks.length > 0 ? requestAnimationFrame(draw) : 0;
+    const reducedMotionQuery = window.matchMedia('(prefers-reduced-motion: reduce)');
+    let particles: Particle[] = [];
+    // The id of the requested animation frame is 0 while the animation is idle.
+    let frameRequestId = 0;
+
+    const drawFrame = (now: number): void => {
+      const canvas = canvasRef.current;
+      if (canvas === null) return;
+      const context = canvas.getContext('2d');
+      if (context === null) return;
+
+      resetCanvas(canvas, context, latestProps.current.layout);
+      particles = particles.filter((particle) => now - particle.startedAt < TRAVEL_TIME_MS);
+
+      const style = getComputedStyle(canvas);
+      const colours = { p2p: style.getPropertyValue('--p2p'), http: style.getPropertyValue('--http') };
+      for (const particle of particles) drawParticle(context, particle, now, colours[particle.lung]);
+
+      frameRequestId = particles.length > 0 ? requestAnimationFrame(drawFrame) : 0;
     };
-    const stop = room.onEvent((event) => {
-      if (event.type !== 'write' || event.outcome !== 'acknowledged' || still.matches) return;
+
+    const addParticles = (writerName: string): void => {
       const now = performance.now();
-      for (const link of latest.current.links) {
-        if (sparks.length >= SPARKS_MAX) break;
-        if (link.carrier === null || (link.a !== event.node && link.b !== event.node)) continue;
-        const other = link.a === event.node ? link.b : link.a;
-        const lane = laneOf(latest.current.stage, event.node, other, link.carrier);
-        if (lane !== null) sparks.push({ from: lane[0], to: lane[1], lung: link.carrier, startedAt: now });
+      for (const link of latestProps.current.links) {
+        if (particles.length >= MAX_PARTICLES) break;
+        const touchesWriter = link.a === writerName || link.b === writerName;
+        if (link.carrier === null || !touchesWriter) continue;
+
+        const peerName = link.a === writerName ? link.b : link.a;
+        const edge = laneOf(latestProps.current.layout, writerName, peerName, link.carrier);
+        if (edge === null) continue;
+        particles.push({ from: edge[0], to: edge[1], lung: link.carrier, startedAt: now });
       }
-      if (frame === 0 && sparks.length > 0) frame = requestAnimationFrame(draw);
+    };
+
+    const unsubscribe = room.onEvent((event) => {
+      const isAcknowledgedWrite = event.type === 'write' && event.outcome === 'acknowledged';
+      if (!isAcknowledgedWrite || reducedMotionQuery.matches) return;
+
+      addParticles(event.node);
+      if (frameRequestId === 0 && particles.length > 0) frameRequestId = requestAnimationFrame(drawFrame);
     });
+
     return () => {
-      stop();
-      cancelAnimationFrame(frame);
+      unsubscribe();
+      cancelAnimationFrame(frameRequestId);
     };
   }, [room]);
 
-  return <canvas ref={canvas} class="sparks" aria-hidden="true" />;
+  return <canvas ref={canvasRef} class="sparks" aria-hidden="true" />;
 }
 
-function drawSpark(context: CanvasRenderingContext2D, spark: Spark, now: number, fill: string): void {
-  const progress = Math.max(0, (now - spark.startedAt) / FLIGHT_MS);
-  const eased = 1 - (1 - progress) ** 2;
-  const x = spark.from.x + (spark.to.x - spark.from.x) * eased;
-  const y = spark.from.y + (spark.to.y - spark.from.y) * eased;
-  context.globalAlpha = Math.min(1, 4 * (1 - progress));
-  context.fillStyle = fill;
-  if (spark.lung === 'http') {
-    context.fillRect(x - 2.6, y - 2.6, 5.2, 5.2);
+/** Clears the canvas, and fits it to the size of the graph and to the pixel density of the screen. */
+function resetCanvas(
+  canvas: HTMLCanvasElement,
+  context: CanvasRenderingContext2D,
+  { width, height }: Stage,
+): void {
+  const scale = window.devicePixelRatio;
+  const deviceWidth = Math.round(width * scale);
+  const deviceHeight = Math.round(height * scale);
+  if (canvas.width !== deviceWidth) canvas.width = deviceWidth;
+  if (canvas.height !== deviceHeight) canvas.height = deviceHeight;
+
+  context.setTransform(scale, 0, 0, scale, 0, 0);
+  context.clearRect(0, 0, width, height);
+}
+
+function drawParticle(
+  context: CanvasRenderingContext2D,
+  particle: Particle,
+  now: number,
+  colour: string,
+): void {
+  const progress = Math.max(0, (now - particle.startedAt) / TRAVEL_TIME_MS);
+  // The particle starts fast, and slows down as it arrives.
+  const easedProgress = 1 - (1 - progress) ** 2;
+  const x = particle.from.x + (particle.to.x - particle.from.x) * easedProgress;
+  const y = particle.from.y + (particle.to.y - particle.from.y) * easedProgress;
+
+  context.globalAlpha = Math.min(1, (1 - progress) / FADE_OUT_SHARE);
+  context.fillStyle = colour;
+  if (particle.lung === 'http') {
+    context.fillRect(x - SQUARE_SIZE_PX / 2, y - SQUARE_SIZE_PX / 2, SQUARE_SIZE_PX, SQUARE_SIZE_PX);
     return;
   }
   context.beginPath();
-  context.arc(x, y, 2.8, 0, 2 * Math.PI);
+  context.arc(x, y, CIRCLE_RADIUS_PX, 0, 2 * Math.PI);
   context.fill();
 }

@@ -1,93 +1,128 @@
 /**
- * The page's copy of the room: a snapshot from the server, then the same events through the same function. Events are
- * collected and drawn once per frame, so a busy cluster costs no more frames than a quiet one.
+ * Connects the demo's page (the control room) to its server, and keeps the page's copy of the room's data.
+ *
+ * The server first sends a snapshot and then streams events. The store applies the events with the same reducer as the
+ * server. Events are collected and applied once per animation frame, so a busy cluster causes no more frames than a
+ * quiet cluster.
  */
 import { useEffect, useState } from 'preact/hooks';
 import { reduceRoom } from '../room/reduce.ts';
 import type { Command } from '../room/commands.ts';
 import type { RoomEvent, RoomView } from '../room/model.ts';
 
-/** The server sends something twice a second. After this long without a message, the page is out of date. */
-const STALE_MS = 2500;
-const LOOK_EVERY_MS = 250;
-/** A hidden tab gets no frames and must not collect events without limit. */
-const WAITING_MAX = 5000;
+/**
+ * After this long without a message, the page counts as out of date. The server sends at least two messages per second.
+ */
+const STALE_AFTER_MS = 2500;
+const STALE_CHECK_INTERVAL_MS = 250;
+/**
+ * If more events than this are pending, they are applied at once. A hidden tab gets no animation frames, and would
+ * otherwise collect events without limit.
+ */
+const MAX_PENDING_EVENTS = 5000;
 
 export interface Shown {
-  /** null before the first snapshot */
+  /** The room's data, or null before the first snapshot has arrived. */
   readonly view: RoomView | null;
-  /** no message for a while; the page shows an old state */
+  /** Whether the server has been silent for so long that `view` is probably outdated. */
   readonly isStale: boolean;
 }
 
 export interface Room {
   readonly shown: () => Shown;
-  /** the server's current time, derived from its last message; stands still while stale */
+  /** Estimates the server's current time from its last message. The time stands still while the state is stale. */
   readonly now: () => number;
-  /** @returns a function that stops listening */
+  /** Calls the listener after every change of the state. Returns a function that removes the listener. */
   readonly onChange: (listener: () => void) => () => void;
-  /** called with every event, for animations */
+  /** Calls the listener with every event, which animations need. Returns a function that removes the listener. */
   readonly onEvent: (listener: (event: RoomEvent) => void) => () => void;
-  /** @returns null if accepted, else the reason */
+  /** Sends a command to the server. Resolves with an error message, or with null if the command succeeded. */
   readonly send: (command: Command) => Promise<string | null>;
 }
 
+/** Connects to the server's event stream, and returns a store that follows that stream. */
 export function openRoom(): Room {
-  const listeners = new Set<() => void>();
-  const watchers = new Set<(event: RoomEvent) => void>();
-  let shown: Shown = { view: null, isStale: false };
-  let waiting: RoomEvent[] = [];
-  let heardAt = performance.now();
-  let frame = 0;
+  const changeListeners = new Set<() => void>();
+  const eventListeners = new Set<(event: RoomEvent) => void>();
+  let state: Shown = { view: null, isStale: false };
+  let pendingEvents: RoomEvent[] = [];
+  let lastMessageAt = performance.now();
+  // The id of the requested animation frame is 0 while no frame is requested.
+  let frameRequestId = 0;
 
-  const change = (next: Shown): void => {
-    shown = next;
-    for (const listener of listeners) listener();
+  const setState = (newState: Shown): void => {
+    state = newState;
+    for (const listener of changeListeners) listener();
   };
-  const take = (): void => {
-    frame = 0;
-    const events = waiting;
-    waiting = [];
-    if (shown.view === null) return;
-    change({ view: events.reduce(reduceRoom, shown.view), isStale: false });
-    for (const event of events) for (const watcher of watchers) watcher(event);
+
+  const applyPendingEvents = (): void => {
+    frameRequestId = 0;
+    const events = pendingEvents;
+    pendingEvents = [];
+    if (state.view === null) return;
+
+    setState({ view: events.reduce(reduceRoom, state.view), isStale: false });
+    for (const event of events) {
+      for (const listener of eventListeners) listener(event);
+    }
   };
 
   const source = new EventSource('room/events');
   source.addEventListener('snapshot', (message) => {
-    heardAt = performance.now();
-    waiting = [];
-    change({ view: JSON.parse(message.data) as RoomView, isStale: false });
+    lastMessageAt = performance.now();
+    // The snapshot already includes the effects of all earlier events.
+    pendingEvents = [];
+    setState({ view: JSON.parse(message.data) as RoomView, isStale: false });
   });
   source.addEventListener('events', (message) => {
-    heardAt = performance.now();
-    waiting.push(...(JSON.parse(message.data) as readonly RoomEvent[]));
-    if (waiting.length > WAITING_MAX) take();
-    else if (frame === 0) frame = requestAnimationFrame(take);
+    lastMessageAt = performance.now();
+    const events = JSON.parse(message.data) as readonly RoomEvent[];
+    pendingEvents.push(...events);
+
+    if (pendingEvents.length > MAX_PENDING_EVENTS) applyPendingEvents();
+    else if (frameRequestId === 0) frameRequestId = requestAnimationFrame(applyPendingEvents);
   });
+
   setInterval(() => {
-    const isStale = performance.now() - heardAt > STALE_MS;
-    if (isStale !== shown.isStale) change({ ...shown, isStale });
-  }, LOOK_EVERY_MS);
+    const isStale = performance.now() - lastMessageAt > STALE_AFTER_MS;
+    if (isStale !== state.isStale) setState({ ...state, isStale });
+  }, STALE_CHECK_INTERVAL_MS);
 
   return {
-    shown: () => shown,
-    now: () =>
-      (shown.view?.cluster.now ?? 0) + (shown.isStale ? 0 : Math.min(STALE_MS, performance.now() - heardAt)),
+    shown: () => state,
+    now: () => {
+      const lastServerTime = state.view?.cluster.now ?? 0;
+      if (state.isStale) return lastServerTime;
+      return lastServerTime + Math.min(STALE_AFTER_MS, performance.now() - lastMessageAt);
+    },
     onChange: (listener) => {
-      listeners.add(listener);
-      return () => listeners.delete(listener);
+      changeListeners.add(listener);
+      return () => changeListeners.delete(listener);
     },
-    onEvent: (watcher) => {
-      watchers.add(watcher);
-      return () => watchers.delete(watcher);
+    onEvent: (listener) => {
+      eventListeners.add(listener);
+      return () => eventListeners.delete(listener);
     },
-    send,
+    send: postCommand,
   };
 }
 
-async function send(command: Command): Promise<string | null> {
-  const token = document.querySelector<HTMLMetaElement>('meta[name="aethel-room-token"]')?.content ?? '';
+/** Returns the store's current state, and renders the calling component again after every change. */
+export function useShown(store: Room): Shown {
+  // The counter is never read. Incrementing it makes Preact render the component again.
+  const [, setChangeCount] = useState(0);
+  useEffect(() => {
+    const unsubscribe = store.onChange(() => setChangeCount((count) => count + 1));
+    return unsubscribe;
+  }, [store]);
+  return store.shown();
+}
+
+async function postCommand(command: Command): Promise<string | null> {
+  // The server puts a token into the page's HTML, and accepts only commands that carry this token.
+  const tokenElement = document.querySelector<HTMLMetaElement>('meta[name="aethel-room-token"]');
+  const token = tokenElement?.content ?? '';
+
   try {
     const response = await fetch('room/command', {
       method: 'POST',
@@ -99,16 +134,10 @@ async function send(command: Command): Promise<string | null> {
       body: JSON.stringify(command),
     });
     if (response.ok) return null;
+
     const problem = (await response.json()) as { readonly detail?: unknown };
     return typeof problem.detail === 'string' ? problem.detail : `HTTP ${response.status}`;
   } catch (error) {
     return error instanceof Error ? error.message : String(error);
   }
-}
-
-/** Renders again after every change of the room. */
-export function useShown(room: Room): Shown {
-  const [, redraw] = useState(0);
-  useEffect(() => room.onChange(() => redraw((count) => count + 1)), [room]);
-  return room.shown();
 }

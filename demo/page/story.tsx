@@ -1,89 +1,92 @@
-/** The first view: two sites with their nodes, money and payments, and one sentence on what is happening. */
+/**
+ * The payments tab, which the demo's page shows first. It presents the payment ledger that runs on the cluster.
+ *
+ * The ledger has two sites. Each site has its own nodes and ledger processes, and one further node serves both sites.
+ * The tab shows each site with its money and its recent payments, a sentence about the current situation, and the
+ * results of the ledger's checkers. Visitors can also make a payer named Zeca attempt payments.
+ */
 import { sidesIn } from '../room/model.ts';
 import type { Attempt, BooksView, SiteView, ZecaView } from '../room/model.ts';
 import { faultsInForce } from '../room/reduce.ts';
 import { areApart, situationOf } from '../room/situation.ts';
 import { looksOf } from './look.ts';
+import type { Look } from './look.ts';
 import { usePage } from './page-context.ts';
 
-/** A checker passes only when the session is closed. Until then, it has just found nothing. */
-const TONES = { pass: 'is-good', fail: 'is-bad', unknown: 'quiet' } as const;
+/**
+ * The CSS class for each verdict of a checker. A checker can pass only at the final audit. Until then, its verdict is
+ * `unknown`, which means that it has found no violation so far.
+ */
+const VERDICT_CLASSES = { pass: 'is-good', fail: 'is-bad', unknown: 'quiet' } as const;
+
+/** Zeca can pay at the site that does not hold his money (`far`), or at both sites at once (`twice`). */
+const SPEND_KINDS = ['far', 'twice'] as const;
 
 export function Story() {
   const { view, words, figures } = usePage();
-  const { books } = view;
-  if (books === null) return <p class="story quiet">{words.story.now({ type: 'closed' }, figures)}</p>;
-  const situation = situationOf(view, books);
+  const { books: ledger } = view;
+  if (ledger === null) return <p class="story quiet">{words.story.now({ type: 'closed' }, figures)}</p>;
+
+  const situation = situationOf(view, ledger);
+  // While the guided tour runs, its own caption explains the situation.
+  const isTourRunning = view.tour?.running === true;
+
   return (
     <div class="story" tabIndex={0} role="group" aria-label={words.payments}>
-      {view.tour?.running !== true && (
+      {!isTourRunning && (
         <p class={`now is-${situation.type}`} role="status">
           {words.story.now(situation, figures)}
         </p>
       )}
       <div class="map">
-        {books.sites.map((site, i) => (
+        {ledger.sites.map((site, index) => (
           <>
-            {i > 0 && <Between books={books} />}
-            <Site key={site.name} site={site} />
+            {index > 0 && <SharedNode ledger={ledger} />}
+            <SiteCard key={site.name} site={site} />
           </>
         ))}
       </div>
       <div class="story-foot">
-        <Zeca />
-        <Checks books={books} />
+        <PayerControls />
+        <CheckerResults ledger={ledger} />
       </div>
     </div>
   );
 }
 
-function Site({ site }: { readonly site: SiteView }) {
-  const { view, words, figures, act, isStale } = usePage();
-  const { story } = words;
-  const isDown = !site.isPaying && view.books?.isClosed === false;
-  const faultOf = (name: string) =>
-    faultsInForce(view).find(({ request }) => request.kind === 'kill-ledger' && request.process === name);
+function SiteCard({ site }: { readonly site: SiteView }) {
+  const { view, words, figures } = usePage();
+  const siteTexts = words.story;
+  const { books: ledger } = view;
+  const isLedgerOpen = ledger !== null && !ledger.isClosed;
+  const isStalled = isLedgerOpen && !site.isPaying;
+  // At a stalled site, a warning takes the place of the first payment in the list.
+  const visiblePayments = isStalled ? site.recent.slice(1) : site.recent;
+
   return (
     <section
-      class={`site${isDown ? ' is-down' : ''}`}
+      class={`site${isStalled ? ' is-down' : ''}`}
       data-site={site.name}
-      aria-label={story.site(site.name)}
+      aria-label={siteTexts.site(site.name)}
     >
       <div class="site-head">
-        <h2>{story.site(site.name)}</h2>
+        <h2>{siteTexts.site(site.name)}</h2>
         <span>
-          <span class="quiet">{story.holds}</span>{' '}
+          <span class="quiet">{siteTexts.holds}</span>{' '}
           <b>{site.money === null ? '–' : figures.money(site.money)}</b>
         </span>
       </div>
-      <ul class="machines" aria-label={story.machines}>
+      <ul class="machines" aria-label={siteTexts.machines}>
         {site.nodes.map((name) => (
-          <Machine key={name} name={name} />
+          <NodeButton key={name} name={name} />
         ))}
-        {site.processes.map(({ name, isServing }, i) => {
-          const fault = faultOf(name);
-          return (
-            <li key={name}>
-              <button
-                type="button"
-                class={`machine is-process${isServing && fault === undefined ? '' : ' is-out'}`}
-                data-process={name}
-                disabled={isStale}
-                title={story.toggleProcess(fault !== undefined)}
-                onClick={() =>
-                  void act(fault ? { do: 'heal', fault: fault.id } : { do: 'kill-ledger', process: name })
-                }
-              >
-                {story.process(i + 1)}
-                <span class="for-ears">: {story.toggleProcess(fault !== undefined)}</span>
-              </button>
-            </li>
-          );
-        })}
+        {site.processes.map(({ name, isServing }, index) => (
+          <ProcessButton key={name} name={name} processNumber={index + 1} isServing={isServing} />
+        ))}
       </ul>
       <ol class="flow" aria-label={words.payments}>
-        {isDown && <li class="is-bad">{story.waiting(figures.count(site.waiting))}</li>}
-        {site.recent.slice(isDown ? 1 : 0).map(({ id, from, to, amount }) => (
+        {isStalled && <li class="is-bad">{siteTexts.waiting(figures.count(site.waiting))}</li>}
+        {visiblePayments.map(({ id, from, to, amount }) => (
           <li key={id}>
             <span>
               {from} → {to}
@@ -98,20 +101,61 @@ function Site({ site }: { readonly site: SiteView }) {
   );
 }
 
-/** A click makes it the target of the controls. */
-function Machine({ name }: { readonly name: string }) {
-  const { view, words, selected, select } = usePage();
-  const { condition = null, isOut = false } = looksOf(view).find(({ node }) => node.name === name) ?? {};
-  const tone = isOut || condition === 'cutBoth' ? ' is-out' : condition === null ? '' : ' is-hurt';
+interface ProcessButtonProps {
+  readonly name: string;
+  /** The position of the process within its site, starting at 1. */
+  readonly processNumber: number;
+  readonly isServing: boolean;
+}
+
+/** Shows a ledger process. A click kills the process, or starts it again if it has been killed. */
+function ProcessButton({ name, processNumber, isServing }: ProcessButtonProps) {
+  const { view, words, sendCommand, isStale } = usePage();
+  const killFault = faultsInForce(view).find(
+    ({ request }) => request.kind === 'kill-ledger' && request.process === name,
+  );
+  const isKilled = killFault !== undefined;
+  const isOnline = isServing && !isKilled;
+  const actionLabel = words.story.toggleProcess(isKilled);
+
+  const toggleProcess = (): void => {
+    if (isKilled) sendCommand({ do: 'heal', fault: killFault.id });
+    else sendCommand({ do: 'kill-ledger', process: name });
+  };
+
   return (
     <li>
       <button
         type="button"
-        class={`machine${tone}`}
+        class={`machine is-process${isOnline ? '' : ' is-out'}`}
+        data-process={name}
+        disabled={isStale}
+        title={actionLabel}
+        onClick={toggleProcess}
+      >
+        {words.story.process(processNumber)}
+        <span class="for-ears">: {actionLabel}</span>
+      </button>
+    </li>
+  );
+}
+
+/** Shows a node of the cluster. A click selects the node as the target of the control panel. */
+function NodeButton({ name }: { readonly name: string }) {
+  const { view, words, selected, select } = usePage();
+  const appearance = looksOf(view).find(({ node }) => node.name === name);
+  const condition = appearance?.condition ?? null;
+  const isSelected = selected === name;
+
+  return (
+    <li>
+      <button
+        type="button"
+        class={`machine${getHealthClass(appearance)}`}
         data-machine={name}
-        aria-pressed={selected === name}
+        aria-pressed={isSelected}
         title={condition === null ? undefined : words.conditions[condition]}
-        onClick={() => select(selected === name ? null : name)}
+        onClick={() => select(isSelected ? null : name)}
       >
         {name}
         {condition !== null && <span class="for-ears">: {words.conditions[condition]}</span>}
@@ -120,105 +164,133 @@ function Machine({ name }: { readonly name: string }) {
   );
 }
 
-/** The shared node, with its link to each site. */
-function Between({ books: { sites, shared } }: { readonly books: BooksView }) {
+/** Returns the CSS class that marks a node as unavailable or degraded. A healthy node gets no class. */
+function getHealthClass(appearance: Look | undefined): string {
+  if (appearance === undefined) return '';
+
+  const isIsolated = appearance.condition === 'cutBoth';
+  if (appearance.isOut || isIsolated) return ' is-out';
+  return appearance.condition === null ? '' : ' is-hurt';
+}
+
+/** Shows the node that serves both sites, together with its link to each site. */
+function SharedNode({ ledger }: { readonly ledger: BooksView }) {
   const { view, words } = usePage();
-  const [near, far] = sites.map(({ name, nodes }) => {
-    const isCut = nodes.every((node) => areApart(view, node, shared));
+  const { sites, shared: sharedNodeName } = ledger;
+
+  const [firstSiteLink, secondSiteLink] = sites.map((site) => {
+    const isCut = site.nodes.every((nodeName) => areApart(view, nodeName, sharedNodeName));
     return (
-      <span key={name} class={`link${isCut ? ' is-cut' : ''}`}>
+      <span key={site.name} class={`link${isCut ? ' is-cut' : ''}`}>
         {isCut && <b>{words.story.cut}</b>}
       </span>
     );
   });
+
   return (
     <div class="between">
-      {near}
+      {firstSiteLink}
       <div class="shared">
         <ul class="machines">
-          <Machine name={shared} />
+          <NodeButton name={sharedNodeName} />
         </ul>
         <span class="quiet">{words.story.shared}</span>
       </div>
-      {far}
+      {secondSiteLink}
     </div>
   );
 }
 
-function Zeca() {
-  const { view, words, act, isStale } = usePage();
-  const { story } = words;
-  const cut = faultsInForce(view).find(({ request }) => request.kind === 'partition');
-  const toggleCut = (): void =>
-    void act(cut ? { do: 'heal', fault: cut.id } : { do: 'partition', groups: sidesIn(view), lung: 'both' });
+/** Shows the buttons that cut the network between the sites and make Zeca pay, and the results of his payments. */
+function PayerControls() {
+  const { view, words, sendCommand, isStale } = usePage();
+  const { zeca: spending } = view;
+  const isSpendingInProgress = spending !== null && !spending.isOver;
+  const partition = faultsInForce(view).find(({ request }) => request.kind === 'partition');
+  const isPartitioned = partition !== undefined;
+
+  const togglePartition = (): void => {
+    // `lung: 'both'` cuts both transports, P2P and HTTP.
+    if (isPartitioned) sendCommand({ do: 'heal', fault: partition.id });
+    else sendCommand({ do: 'partition', groups: sidesIn(view), lung: 'both' });
+  };
+
   return (
     <div class="zeca">
       <fieldset class="button-row" disabled={isStale}>
-        <button type="button" class={cut ? 'button is-heal' : 'button'} onClick={toggleCut}>
-          {cut ? story.join : story.split}
+        <button type="button" class={isPartitioned ? 'button is-heal' : 'button'} onClick={togglePartition}>
+          {isPartitioned ? words.story.join : words.story.split}
         </button>
-        {(['far', 'twice'] as const).map((kind) => (
+        {SPEND_KINDS.map((kind) => (
           <button
             key={kind}
             type="button"
             class="button"
-            disabled={view.zeca?.isOver === false}
-            onClick={() => void act({ do: 'spend', kind })}
+            disabled={isSpendingInProgress}
+            onClick={() => sendCommand({ do: 'spend', kind })}
           >
-            {story.spend[kind]}
+            {words.story.spend[kind]}
           </button>
         ))}
       </fieldset>
       <div role="status">
-        {view.zeca === null ? <p class="quiet">{story.invitation}</p> : <Attempts zeca={view.zeca} />}
+        {spending === null ? (
+          <p class="quiet">{words.story.invitation}</p>
+        ) : (
+          <AttemptList spending={spending} />
+        )}
       </div>
     </div>
   );
 }
 
-function Attempts({ zeca: { kind, amount, attempts } }: { readonly zeca: ZecaView }) {
+function AttemptList({ spending }: { readonly spending: ZecaView }) {
   const { words, figures } = usePage();
+  const formattedAmount = figures.money(spending.amount);
   return (
     <>
-      <p>{words.story.tries[kind](figures.money(amount))}</p>
+      <p>{words.story.tries[spending.kind](formattedAmount)}</p>
       <ul>
-        {attempts.map((attempt) => (
-          <AttemptLine key={attempt.site} attempt={attempt} />
+        {spending.attempts.map((attempt) => (
+          <AttemptListItem key={attempt.site} attempt={attempt} />
         ))}
       </ul>
     </>
   );
 }
 
-function AttemptLine({ attempt: { site, outcome, receipt } }: { readonly attempt: Attempt }) {
-  const { story } = usePage().words;
+/** Shows the outcome of a payment at one site, with a link that downloads the receipt. */
+function AttemptListItem({ attempt }: { readonly attempt: Attempt }) {
+  const { words } = usePage();
+  const { site, outcome, receipt } = attempt;
   return (
     <li class="attempt" data-outcome={outcome}>
-      {story.site(site)}:{' '}
-      <b class={outcome === 'settled' ? 'is-good' : 'is-warn'}>{story.outcome[outcome]}</b>{' '}
+      {words.story.site(site)}:{' '}
+      <b class={outcome === 'settled' ? 'is-good' : 'is-warn'}>{words.story.outcome[outcome]}</b>{' '}
       {receipt !== null && (
         <a
           href={`data:application/json,${encodeURIComponent(receipt.json)}`}
           download={`${receipt.id}.json`}
           title={receipt.output}
         >
-          {receipt.isValid ? story.receipt : story.invalid}
+          {receipt.isValid ? words.story.receipt : words.story.invalid}
         </a>
       )}
     </li>
   );
 }
 
-function Checks({ books: { checks } }: { readonly books: BooksView }) {
-  const { story } = usePage().words;
-  const isBroken = checks.some(({ verdict }) => verdict === 'fail');
+function CheckerResults({ ledger }: { readonly ledger: BooksView }) {
+  const { words } = usePage();
+  const hasFailedCheck = ledger.checks.some((check) => check.verdict === 'fail');
   return (
     <div class="checks">
-      <h2 class={`panel-title${isBroken ? ' is-bad' : ''}`}>{story.checked}</h2>
+      <h2 class={`panel-title${hasFailedCheck ? ' is-bad' : ''}`}>{words.story.checked}</h2>
       <ul>
-        {checks.map(({ name, verdict }) => (
+        {ledger.checks.map(({ name, verdict }) => (
           <li key={name} data-verdict={verdict} title={name}>
-            <span class={TONES[verdict]}>{verdict === 'fail' ? '✗' : '✓'}</span> {story.checks[name] ?? name}
+            <span class={VERDICT_CLASSES[verdict]}>{verdict === 'fail' ? '✗' : '✓'}</span>{' '}
+            {words.story.checks[name] ?? name}
           </li>
         ))}
       </ul>

@@ -1,15 +1,26 @@
-/** The information of the graph as a table, for screen readers and for many nodes. */
+/**
+ * The table tab of the demo's page. It lists the cluster's nodes with the same information as the graph, in a form that
+ * suits screen readers and large clusters.
+ */
 import { isFound } from '../room/search.ts';
-import { findableOf, letterOf, looksOf } from './look.ts';
+import { COLOURS, findableOf, getCurrentStatus, letterOf, looksOf } from './look.ts';
+import type { Look } from './look.ts';
 import { usePage } from './page-context.ts';
 
+/** The content of a cell whose value is unknown. */
+const NO_VALUE = '–';
+/** The number of characters of a node's Merkle root that are shown. */
+const ROOT_PREFIX_LENGTH = 12;
+
 export function TableView() {
-  const { view, words, figures, selected, select, search } = usePage();
-  const found = looksOf(view).filter((look) => isFound(findableOf(look, words), search));
-  const hasZones = view.cluster.nodes.some(({ zone }) => zone !== null);
+  const { view, words, search } = usePage();
+  const matchingNodes = looksOf(view).filter((appearance) => isFound(findableOf(appearance, words), search));
+  const hasZones = view.cluster.nodes.some((node) => node.zone !== null);
+
+  const zoneHeadings = hasZones ? [words.zone] : [];
   const headings = [
     words.node,
-    ...(hasZones ? [words.zone] : []),
+    ...zoneHeadings,
     words.mode,
     words.state,
     words.root,
@@ -19,6 +30,7 @@ export function TableView() {
     words.arrivals,
     words.condition,
   ];
+
   return (
     <div class="table-view" tabIndex={0} role="group" aria-label={words.table}>
       <table class="grid">
@@ -32,59 +44,74 @@ export function TableView() {
           </tr>
         </thead>
         <tbody>
-          {found.map(({ node, group, condition, isOut }) => {
-            const said = isOut ? null : node.said;
-            const { gossip, push, sync } = node.arrivals;
-            return (
-              <tr key={node.name} class={isOut ? 'is-out' : ''}>
-                <th scope="row">
-                  <button
-                    type="button"
-                    class="chip"
-                    aria-pressed={selected === node.name}
-                    onClick={() => select(selected === node.name ? null : node.name)}
-                  >
-                    {node.name}
-                  </button>
-                </th>
-                {hasZones && <td>{node.zone ?? '–'}</td>}
-                <td>
-                  {said === null ? (
-                    '–'
-                  ) : (
-                    <span class={`mode mode-${said.mode.toLowerCase()}`}>{said.mode}</span>
-                  )}
-                </td>
-                <td>
-                  <StateMark group={group} />
-                </td>
-                <td>
-                  <code>{said?.root.slice(0, 12) ?? '–'}</code>
-                </td>
-                <td>{said === null ? '–' : `${said.aliveP2p} / ${said.aliveHttp}`}</td>
-                <td>{said === null ? '–' : figures.count(said.size)}</td>
-                <td>
-                  {figures.count(node.writes.acknowledged)}
-                  {node.writes.failed > 0 && (
-                    <span class="is-bad"> ({figures.count(node.writes.failed)} ✗)</span>
-                  )}
-                </td>
-                <td>
-                  {figures.count(gossip)} / {figures.count(push)} / {figures.count(sync)}
-                </td>
-                <td class={condition === null ? '' : 'is-bad'}>
-                  {condition === null ? '' : words.conditions[condition]}
-                </td>
-              </tr>
-            );
-          })}
+          {matchingNodes.map((appearance) => (
+            <NodeRow key={appearance.node.name} appearance={appearance} hasZoneColumn={hasZones} />
+          ))}
         </tbody>
       </table>
     </div>
   );
 }
 
-function StateMark({ group }: { readonly group: number | null }) {
-  if (group === null) return null;
-  return <span class={`state-mark state-${Math.min(4, group)}`}>{letterOf(group)}</span>;
+interface NodeRowProps {
+  readonly appearance: Look;
+  readonly hasZoneColumn: boolean;
+}
+
+function NodeRow({ appearance, hasZoneColumn }: NodeRowProps) {
+  const { words, figures, selected, select } = usePage();
+  const { node, group, condition, isOut } = appearance;
+  const status = getCurrentStatus(appearance);
+  const isSelected = selected === node.name;
+  // These numbers count how often the node has received records by each of the three replication mechanisms.
+  const { gossip, push, sync } = node.arrivals;
+
+  return (
+    <tr class={isOut ? 'is-out' : ''}>
+      <th scope="row">
+        <button
+          type="button"
+          class="chip"
+          aria-pressed={isSelected}
+          onClick={() => select(isSelected ? null : node.name)}
+        >
+          {node.name}
+        </button>
+      </th>
+      {hasZoneColumn && <td>{node.zone ?? NO_VALUE}</td>}
+      <td>
+        {status === null ? (
+          NO_VALUE
+        ) : (
+          <span class={`mode mode-${status.mode.toLowerCase()}`}>{status.mode}</span>
+        )}
+      </td>
+      <td>
+        <GroupBadge groupIndex={group} />
+      </td>
+      <td>
+        <code>{status?.root.slice(0, ROOT_PREFIX_LENGTH) ?? NO_VALUE}</code>
+      </td>
+      <td>{status === null ? NO_VALUE : `${status.aliveP2p} / ${status.aliveHttp}`}</td>
+      <td>{status === null ? NO_VALUE : figures.count(status.size)}</td>
+      <td>
+        {figures.count(node.writes.acknowledged)}
+        {node.writes.failed > 0 && <span class="is-bad"> ({figures.count(node.writes.failed)} ✗)</span>}
+      </td>
+      <td>
+        {figures.count(gossip)} / {figures.count(push)} / {figures.count(sync)}
+      </td>
+      <td class={condition === null ? '' : 'is-bad'}>
+        {condition === null ? '' : words.conditions[condition]}
+      </td>
+    </tr>
+  );
+}
+
+/** Shows the colour and letter that all nodes with the same records share. A node with an unknown state gets none. */
+function GroupBadge({ groupIndex }: { readonly groupIndex: number | null }) {
+  if (groupIndex === null) return null;
+
+  const colourIndex = Math.min(groupIndex, COLOURS - 1);
+  return <span class={`state-mark state-${colourIndex}`}>{letterOf(groupIndex)}</span>;
 }

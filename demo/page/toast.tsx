@@ -1,16 +1,24 @@
-/** Shows why the lab refused a command, and disappears after a while. */
+/** A notification on the demo's page that shows why a command has failed, and closes itself after a few seconds. */
 import { useEffect } from 'preact/hooks';
 import { usePage } from './page-context.ts';
 
-const SHOWN_MS = 8000;
+const DISPLAY_TIME_MS = 8000;
 
-export function Toast({ text, close }: { readonly text: string | null; readonly close: () => void }) {
+interface ToastProps {
+  /** The message to show, or null to show nothing. */
+  readonly text: string | null;
+  readonly close: () => void;
+}
+
+export function Toast({ text, close }: ToastProps) {
   const { words } = usePage();
+
   useEffect(() => {
     if (text === null) return undefined;
-    const timer = setTimeout(close, SHOWN_MS);
+    const timer = setTimeout(close, DISPLAY_TIME_MS);
     return () => clearTimeout(timer);
   }, [text, close]);
+
   return (
     <div role="alert" class="toast-place">
       {text !== null && (

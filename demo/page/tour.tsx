@@ -1,8 +1,12 @@
-/** The caption of the tour: the hypothesis before each step, and the result after it. */
+/**
+ * The caption of the guided tour on the demo's page. The tour is a fixed series of steps, most of which inject a fault.
+ * The caption shows the progress of all steps. For the current step, it first shows the hypothesis and then the result.
+ */
 import type { TourStep } from '../room/model.ts';
 import { usePage } from './page-context.ts';
 
-const MARKS: Readonly<Record<TourStep['state'], string>> = {
+/** The symbol for each state of a step. A step has no symbol until it has ended. */
+const STATE_SYMBOLS: Readonly<Record<TourStep['state'], string>> = {
   waiting: '',
   announced: '',
   running: '',
@@ -16,43 +20,51 @@ export function TourStrip() {
   const { view, words, figures } = usePage();
   const { tour } = view;
   if (tour === null) return null;
-  const current =
-    tour.steps.findLast(({ state }) => state !== 'waiting' && state !== 'skipped') ?? tour.steps[0];
-  if (current === undefined) return null;
-  const text = words.step[current.name](current.node ?? '');
-  const isJudged = MARKS[current.state] !== '';
-  const passed = tour.steps.filter(({ state }) => state === 'pass').length;
+
+  const lastStartedStep = tour.steps.findLast(({ state }) => state !== 'waiting' && state !== 'skipped');
+  const currentStep = lastStartedStep ?? tour.steps[0];
+  if (currentStep === undefined) return null;
+
+  const getStepTexts = (step: TourStep) => words.step[step.name](step.node ?? '');
+  const currentTexts = getStepTexts(currentStep);
+  const hasStepEnded = STATE_SYMBOLS[currentStep.state] !== '';
+  const hasTourEnded = !tour.running && hasStepEnded;
+  const passedCount = tour.steps.filter(({ state }) => state === 'pass').length;
+
   return (
-    <div class={`tour is-${current.state}`}>
+    <div class={`tour is-${currentStep.state}`}>
       <ol class="tour-steps">
         {tour.steps.map((step) => (
-          <li key={step.name} class={`tour-step is-${step.state}${step === current ? ' is-current' : ''}`}>
-            <span aria-hidden="true">{MARKS[step.state]}</span>
+          <li
+            key={step.name}
+            class={`tour-step is-${step.state}${step === currentStep ? ' is-current' : ''}`}
+          >
+            <span aria-hidden="true">{STATE_SYMBOLS[step.state]}</span>
             <span class="for-ears">
-              {words.step[step.name](step.node ?? '').title}: {words.verdict[step.state]}
+              {getStepTexts(step).title}: {words.verdict[step.state]}
             </span>
           </li>
         ))}
       </ol>
       <div class="tour-text" role="status" aria-live="polite">
         <h2>
-          {text.title}
-          <span class={`verdict is-${current.state}`}>
-            {MARKS[current.state]} {words.verdict[current.state]}
-            {current.detail !== null && ` · ${words.detail(current.detail, figures)}`}
+          {currentTexts.title}
+          <span class={`verdict is-${currentStep.state}`}>
+            {STATE_SYMBOLS[currentStep.state]} {words.verdict[currentStep.state]}
+            {currentStep.detail !== null && ` · ${words.detail(currentStep.detail, figures)}`}
           </span>
         </h2>
         <p>
-          {current.state === 'pass' ? (
-            text.shown
+          {currentStep.state === 'pass' ? (
+            currentTexts.shown
           ) : (
             <>
-              <b>{words.hypothesis}.</b> {text.hypothesis}
+              <b>{words.hypothesis}.</b> {currentTexts.hypothesis}
             </>
           )}
         </p>
       </div>
-      {!tour.running && isJudged && <p class="tour-end">{words.tourEnded(passed, tour.steps.length)}</p>}
+      {hasTourEnded && <p class="tour-end">{words.tourEnded(passedCount, tour.steps.length)}</p>}
     </div>
   );
 }

@@ -1,31 +1,56 @@
 /**
- * Settled payments per second as a line, late ones as bars, and faults as bands. The current second is
- * incomplete and not drawn; the line would always end in a dip.
+ * The chart of payments on the demo's page. It shows settled payments per second as a line, late payments as bars, and
+ * the duration of each fault as a band.
+ *
+ * The data counts a settled payment as an `acknowledged` write, and a late payment as a `failed` write. All lengths are
+ * in pixels.
  */
 import type { FaultView, TrafficSecond } from '../room/model.ts';
 import { usePage } from './page-context.ts';
 import { useSize } from './use-size.ts';
 
-const SHOWN_SECONDS = 120;
-const MEAN_SECONDS = 5;
-const [TOP, BOTTOM, LEFT, RIGHT] = [16, 18, 30, 6];
+/** The length of the time axis. */
+const WINDOW_SECONDS = 120;
+/** The rate above the chart is the average over this many seconds. */
+const RATE_AVERAGE_SECONDS = 5;
+/** The space around the plot, which holds the labels. */
+const MARGIN = { top: 16, bottom: 18, left: 30, right: 6 };
+
+/** The vertical axis reaches at least this multiple of the highest value. */
+const AXIS_HEADROOM_FACTOR = 1.15;
+const MIN_AXIS_MAXIMUM = 10;
+
+/** A fault's band is labelled only if it is wider than this. */
+const BAND_LABEL_THRESHOLD = 60;
+/** The approximate width of one character of a band's label. */
+const LABEL_CHARACTER_WIDTH = 6;
+
+/** Converts a value of the data to a coordinate in the chart. */
+type Scale = (value: number) => number;
 
 export function Traffic() {
   const { view, words, figures } = usePage();
-  const [frame, size] = useSize({ width: 600, height: 120 });
-
-  const now = Math.floor(view.cluster.now / 1000) - 1;
-  const seconds = view.traffic.filter(({ second }) => second > now - SHOWN_SECONDS && second <= now);
-  const recent = seconds.slice(-MEAN_SECONDS);
-  const rate = recent.reduce((sum, { acknowledged }) => sum + acknowledged, 0) / Math.max(1, recent.length);
-  const most = niceMost(
-    Math.max(1, ...seconds.map(({ acknowledged, failed }) => Math.max(acknowledged, failed))),
-  );
+  const [containerRef, size] = useSize({ width: 600, height: 120 });
   const { width, height } = size;
-  const x = (second: number): number =>
-    LEFT + ((second - (now - SHOWN_SECONDS)) / SHOWN_SECONDS) * (width - LEFT - RIGHT);
-  const y = (count: number): number => height - BOTTOM - (count / most) * (height - TOP - BOTTOM);
-  const failed = figures.count(view.cluster.writes.failed);
+
+  // The current second is not drawn. It is incomplete, so the line would always end in a dip.
+  const currentSecond = Math.floor(view.cluster.now / 1000);
+  const windowEnd = currentSecond - 1;
+  const windowStart = windowEnd - WINDOW_SECONDS;
+  const samples = view.traffic.filter(({ second }) => second > windowStart && second <= windowEnd);
+  const samplesWithLatePayments = samples.filter((sample) => sample.failed > 0);
+
+  const peakCounts = samples.map((sample) => Math.max(sample.acknowledged, sample.failed));
+  const axisMaximum = computeAxisMaximum(Math.max(1, ...peakCounts));
+  const gridValues = [0, axisMaximum / 2, axisMaximum];
+  const plotWidth = width - MARGIN.left - MARGIN.right;
+  const plotHeight = height - MARGIN.top - MARGIN.bottom;
+  const toX: Scale = (second) => MARGIN.left + ((second - windowStart) / WINDOW_SECONDS) * plotWidth;
+  const toY: Scale = (count) => height - MARGIN.bottom - (count / axisMaximum) * plotHeight;
+
+  const { acknowledged: settledCount, failed: lateCount } = view.cluster.writes;
+  const formattedRate = figures.rate(computeRecentRate(samples));
+  const formattedLateCount = figures.count(lateCount);
 
   return (
     <section class="panel traffic" aria-label={words.traffic}>
@@ -33,53 +58,63 @@ export function Traffic() {
         <h2 class="panel-title">{words.traffic}</h2>
         <p class="figures">
           <span class="figure">
-            <b>{figures.rate(rate)}</b>
+            <b>{formattedRate}</b>
             <span>
               {words.perSecond} {words.acknowledged}
             </span>
           </span>
           <span class="figure">
-            <b>{figures.count(view.cluster.writes.acknowledged)}</b>
+            <b>{figures.count(settledCount)}</b>
             <span>{words.acknowledged}</span>
           </span>
-          <span class={`figure${view.cluster.writes.failed > 0 ? ' is-bad' : ''}`}>
-            <b>{failed}</b>
+          <span class={`figure${lateCount > 0 ? ' is-bad' : ''}`}>
+            <b>{formattedLateCount}</b>
             <span>{words.failed}</span>
           </span>
         </p>
       </div>
-      <div class="chart" ref={frame}>
+      <div class="chart" ref={containerRef}>
         <svg
           width={width}
           height={height}
           role="img"
-          aria-label={words.trafficLabel(figures.rate(rate), failed)}
+          aria-label={words.trafficLabel(formattedRate, formattedLateCount)}
         >
-          <Bands faults={view.faults} now={now + 1} x={x} width={width} height={height} />
-          {[0, most / 2, most].map((count) => (
+          <FaultBands
+            faults={view.faults}
+            currentSecond={currentSecond}
+            toX={toX}
+            width={width}
+            height={height}
+          />
+          {gridValues.map((count) => (
             <g key={count}>
-              <line class="chart-grid" x1={LEFT} x2={width - RIGHT} y1={y(count)} y2={y(count)} />
-              <text class="chart-tick" x={LEFT - 6} y={y(count) + 3.5} text-anchor="end">
+              <line
+                class="chart-grid"
+                x1={MARGIN.left}
+                x2={width - MARGIN.right}
+                y1={toY(count)}
+                y2={toY(count)}
+              />
+              <text class="chart-tick" x={MARGIN.left - 6} y={toY(count) + 3.5} text-anchor="end">
                 {figures.count(count)}
               </text>
             </g>
           ))}
-          <path class="chart-area" d={areaOf(seconds, x, y)} />
-          <path class="chart-line" d={lineOf(seconds, x, y)} />
-          {seconds
-            .filter((second) => second.failed > 0)
-            .map((second) => (
-              <line
-                key={second.second}
-                class="chart-failed"
-                x1={x(second.second)}
-                x2={x(second.second)}
-                y1={y(0)}
-                y2={y(second.failed)}
-              />
-            ))}
-          <text class="chart-tick" x={width - RIGHT} y={height - 4} text-anchor="end">
-            {words.lastSeconds(SHOWN_SECONDS)}
+          <path class="chart-area" d={createAreaPath(samples, toX, toY)} />
+          <path class="chart-line" d={createLinePath(samples, toX, toY)} />
+          {samplesWithLatePayments.map((sample) => (
+            <line
+              key={sample.second}
+              class="chart-failed"
+              x1={toX(sample.second)}
+              x2={toX(sample.second)}
+              y1={toY(0)}
+              y2={toY(sample.failed)}
+            />
+          ))}
+          <text class="chart-tick" x={width - MARGIN.right} y={height - 4} text-anchor="end">
+            {words.lastSeconds(WINDOW_SECONDS)}
           </text>
         </svg>
       </div>
@@ -87,68 +122,87 @@ export function Traffic() {
   );
 }
 
-function Bands(props: {
+interface FaultBandsProps {
   readonly faults: readonly FaultView[];
-  readonly now: number;
-  readonly x: (second: number) => number;
+  /** The time in seconds since the epoch. The band of a fault that is still active ends here. */
+  readonly currentSecond: number;
+  readonly toX: Scale;
   readonly width: number;
   readonly height: number;
-}) {
+}
+
+function FaultBands({ faults, currentSecond, toX, width, height }: FaultBandsProps) {
   const { words } = usePage();
-  const { faults, now, x, width, height } = props;
-  return (
-    <>
-      {faults.map((fault) => {
-        const [from, to] = [fault.from / 1000, (fault.until ?? now * 1000) / 1000];
-        const [left, right] = [Math.max(LEFT, x(from)), Math.min(width - RIGHT, x(to))];
-        if (right <= left) return null;
-        const room = right - left;
-        return (
-          <g key={fault.id} class={`band band-${fault.request.kind}`}>
-            <rect x={left} y={TOP} width={room} height={height - TOP - BOTTOM} />
-            <line x1={left} x2={left} y1={TOP} y2={height - BOTTOM} />
-            {room > 60 && (
-              <text x={left + 4} y={TOP - 4}>
-                {short(words.faultName(fault.request), Math.floor(room / 6))}
-              </text>
-            )}
-          </g>
-        );
-      })}
-    </>
-  );
+
+  const renderBand = (fault: FaultView) => {
+    const startSecond = fault.from / 1000;
+    const endSecond = fault.until === null ? currentSecond : fault.until / 1000;
+    const startX = Math.max(MARGIN.left, toX(startSecond));
+    const endX = Math.min(width - MARGIN.right, toX(endSecond));
+    if (endX <= startX) return null;
+
+    const bandWidth = endX - startX;
+    const maxLabelLength = Math.floor(bandWidth / LABEL_CHARACTER_WIDTH);
+    return (
+      <g key={fault.id} class={`band band-${fault.request.kind}`}>
+        <rect x={startX} y={MARGIN.top} width={bandWidth} height={height - MARGIN.top - MARGIN.bottom} />
+        <line x1={startX} x2={startX} y1={MARGIN.top} y2={height - MARGIN.bottom} />
+        {bandWidth > BAND_LABEL_THRESHOLD && (
+          <text x={startX + 4} y={MARGIN.top - 4}>
+            {truncate(words.faultName(fault.request), maxLabelLength)}
+          </text>
+        )}
+      </g>
+    );
+  };
+
+  return <>{faults.map(renderBand)}</>;
 }
 
-function short(text: string, most: number): string {
-  return text.length <= most ? text : `${text.slice(0, Math.max(1, most - 1))}…`;
+/** Returns the average number of settled payments per second in the newest samples. */
+function computeRecentRate(samples: readonly TrafficSecond[]): number {
+  const recentSamples = samples.slice(-RATE_AVERAGE_SECONDS);
+  const settledCount = recentSamples.reduce((sum, sample) => sum + sample.acknowledged, 0);
+  return settledCount / Math.max(1, recentSamples.length);
 }
 
-function lineOf(
-  seconds: readonly TrafficSecond[],
-  x: (second: number) => number,
-  y: (count: number) => number,
-): string {
-  return seconds
-    .map(
-      ({ second, acknowledged }, index) =>
-        `${index === 0 ? 'M' : 'L'}${x(second).toFixed(1)} ${y(acknowledged).toFixed(1)}`,
-    )
-    .join('');
+function truncate(text: string, maxLength: number): string {
+  if (text.length <= maxLength) return text;
+
+  const prefixLength = Math.max(1, maxLength - 1);
+  return `${text.slice(0, prefixLength)}…`;
 }
 
-function areaOf(
-  seconds: readonly TrafficSecond[],
-  x: (second: number) => number,
-  y: (count: number) => number,
-): string {
-  const [first, last] = [seconds[0], seconds.at(-1)];
-  if (first === undefined || last === undefined) return '';
-  return `${lineOf(seconds, x, y)}L${x(last.second).toFixed(1)} ${y(0)}L${x(first.second).toFixed(1)} ${y(0)}Z`;
+/** Creates the SVG path of the line of settled payments. */
+function createLinePath(samples: readonly TrafficSecond[], toX: Scale, toY: Scale): string {
+  const segments = samples.map((sample, index) => {
+    const command = index === 0 ? 'M' : 'L';
+    return `${command}${toX(sample.second).toFixed(1)} ${toY(sample.acknowledged).toFixed(1)}`;
+  });
+  return segments.join('');
 }
 
-/** 1, 2, 3 or 5 times a power of ten, at least 10. */
-function niceMost(value: number): number {
-  const power = 10 ** Math.floor(Math.log10(Math.max(10, value * 1.15)));
-  for (const step of [1, 2, 3, 5, 10]) if (step * power >= value * 1.15) return step * power;
-  return 10 * power;
+/** Creates the SVG path of the area between the line of settled payments and the time axis. */
+function createAreaPath(samples: readonly TrafficSecond[], toX: Scale, toY: Scale): string {
+  const firstSample = samples[0];
+  const lastSample = samples.at(-1);
+  if (firstSample === undefined || lastSample === undefined) return '';
+
+  const linePath = createLinePath(samples, toX, toY);
+  const startX = toX(firstSample.second).toFixed(1);
+  const endX = toX(lastSample.second).toFixed(1);
+  const axisY = toY(0);
+  return `${linePath}L${endX} ${axisY}L${startX} ${axisY}Z`;
+}
+
+/** Returns a round number for the top of the vertical axis, which is 1, 2, 3 or 5 times a power of ten. */
+function computeAxisMaximum(highestValue: number): number {
+  const requiredMaximum = highestValue * AXIS_HEADROOM_FACTOR;
+  const exponent = Math.floor(Math.log10(Math.max(MIN_AXIS_MAXIMUM, requiredMaximum)));
+  const powerOfTen = 10 ** exponent;
+
+  for (const factor of [1, 2, 3, 5]) {
+    if (factor * powerOfTen >= requiredMaximum) return factor * powerOfTen;
+  }
+  return 10 * powerOfTen;
 }

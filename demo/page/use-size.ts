@@ -1,4 +1,4 @@
-/** Tracks the size of an element. */
+/** A Preact hook that tracks the size of an element. The demo's graph and chart use it to fill their containers. */
 import { useLayoutEffect, useRef, useState } from 'preact/hooks';
 
 export interface Size {
@@ -6,19 +6,28 @@ export interface Size {
   readonly height: number;
 }
 
-/** @param before the size until the element exists @returns a ref for the element, and its size in CSS pixels */
-export function useSize(before: Size) {
-  const frame = useRef<HTMLDivElement>(null);
-  const [size, setSize] = useState(before);
-  // Before the first paint, so that no frame is drawn at the guessed size.
+/**
+ * Measures an element, and renders the calling component again whenever the element's size changes.
+ *
+ * @param initialSize The size to return until the element has been measured.
+ * @returns A ref to attach to the element, and the element's size in CSS pixels.
+ */
+export function useSize(initialSize: Size) {
+  const elementRef = useRef<HTMLDivElement>(null);
+  const [size, setSize] = useState(initialSize);
+
+  // A layout effect runs before the first paint, so the browser never draws the content at the initial size.
   useLayoutEffect(() => {
-    const element = frame.current;
+    const element = elementRef.current;
     if (element === null) return undefined;
+
     const measure = (): void => setSize({ width: element.clientWidth, height: element.clientHeight });
     measure();
+
     const observer = new ResizeObserver(measure);
     observer.observe(element);
     return () => observer.disconnect();
   }, []);
-  return [frame, size] as const;
+
+  return [elementRef, size] as const;
 }

@@ -1,27 +1,32 @@
-/** Writes one value on one node. */
+/** A form on the demo's page in which the visitor chooses a node of the cluster, and writes a key and a value to it. */
 import { useState } from 'preact/hooks';
 import { usePage } from './page-context.ts';
 
-export function WriteForm({
-  names,
-  close,
-}: {
+const MAX_KEY_LENGTH = 200;
+const MAX_VALUE_LENGTH = 1000;
+
+interface WriteFormProps {
   readonly names: readonly string[];
   readonly close: () => void;
-}) {
-  const { words, act, selected } = usePage();
+}
+
+export function WriteForm({ names, close }: WriteFormProps) {
+  const { words, sendCommand, selected } = usePage();
   const [node, setNode] = useState(selected ?? names[0] ?? '');
   const [key, setKey] = useState('greeting');
   const [value, setValue] = useState('');
+
+  // The submit button has the same label as the button that opens this form, but without the ellipsis.
+  const submitLabel = words.write.replace(' …', '');
+
+  const handleSubmit = (event: Event): void => {
+    event.preventDefault();
+    sendCommand({ do: 'write', node, key, value });
+    close();
+  };
+
   return (
-    <form
-      class="form write-form"
-      onSubmit={(event) => {
-        event.preventDefault();
-        void act({ do: 'write', node, key, value });
-        close();
-      }}
-    >
+    <form class="form write-form" onSubmit={handleSubmit}>
       <label>
         {words.node}
         <select value={node} onChange={(event) => setNode(event.currentTarget.value)}>
@@ -32,20 +37,25 @@ export function WriteForm({
       </label>
       <label>
         {words.key}
-        <input required maxLength={200} value={key} onInput={(event) => setKey(event.currentTarget.value)} />
+        <input
+          required
+          maxLength={MAX_KEY_LENGTH}
+          value={key}
+          onInput={(event) => setKey(event.currentTarget.value)}
+        />
       </label>
       <label>
         {words.value}
         <input
           required
-          maxLength={1000}
+          maxLength={MAX_VALUE_LENGTH}
           value={value}
           onInput={(event) => setValue(event.currentTarget.value)}
         />
       </label>
       <div class="button-row">
         <button type="submit" class="button is-primary">
-          {words.write.replace(' …', '')}
+          {submitLabel}
         </button>
         <button type="button" class="button is-quiet" onClick={close}>
           {words.cancel}

@@ -1,19 +1,34 @@
-/** A band behind the nodes of each zone. A zone's nodes are adjacent, so the band follows the ellipse. */
+/**
+ * Marks each zone (a site or rack) in the cluster graph of the demo's page. The mark is a thick line behind the zone's
+ * nodes. The graph places the nodes of a zone next to each other on an ellipse, so the band follows that ellipse.
+ */
 import type { ZoneView } from '../room/zones.ts';
 import type { Stage } from './layout.ts';
 
-/** How far a band reaches beyond a disc, px: past the lungs. */
-const MARGIN = 14;
+/** How far a band extends beyond a node's disc. The margin also covers the arcs that are drawn around the disc. */
+const BAND_MARGIN_PX = 14;
 
-export function ZoneBands({ stage, zones }: { readonly stage: Stage; readonly zones: readonly ZoneView[] }) {
+interface ZoneBandsProps {
+  readonly stage: Stage;
+  readonly zones: readonly ZoneView[];
+}
+
+export function ZoneBands({ stage, zones }: ZoneBandsProps) {
+  const bandWidth = 2 * (stage.radius + BAND_MARGIN_PX);
   return (
     <svg class="graph-picture" width={stage.width} height={stage.height} aria-hidden="true">
-      {zones.map(({ name, nodes }) => {
-        const points = nodes.flatMap((node) => stage.places.get(node) ?? []).map(({ x, y }) => `${x} ${y}`);
-        // The first point comes twice, so that a zone of one node is a line too, and gets its round ends.
-        const path = `M${points[0]}L${points.join('L')}`;
-        return <path key={name} class="zone-band" d={path} stroke-width={2 * (stage.radius + MARGIN)} />;
-      })}
+      {zones.map((zone) => (
+        <path key={zone.name} class="zone-band" d={createBandPath(zone, stage)} stroke-width={bandWidth} />
+      ))}
     </svg>
   );
+}
+
+/** Creates an SVG path through the centres of the zone's nodes. */
+function createBandPath(zone: ZoneView, layout: Stage): string {
+  const centres = zone.nodes.map((name) => layout.places.get(name)).filter((centre) => centre !== undefined);
+  const points = centres.map(({ x, y }) => `${x} ${y}`);
+
+  // The first point appears twice. A zone with a single node thus still has a line, whose round ends form a circle.
+  return `M${points[0]}L${points.join('L')}`;
 }

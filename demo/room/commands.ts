@@ -1,32 +1,51 @@
-/** The commands of the page. The server checks every request against these schemas; the page uses only their types. */
+/**
+ * The commands that the demo's page (the control room) sends to its server. The server validates every request against
+ * this schema, and the page uses only the type.
+ *
+ * A lung is one of a node's two transports, P2P or HTTP. The ledger is a payment system that runs on the cluster.
+ */
 import { z } from 'zod';
 import { Key } from '../../node/http/schemas.ts';
 
-const node = z.string().min(1).max(64);
-const lung = z.enum(['p2p', 'http', 'both']);
-const nodes = z.array(node).min(1).max(100);
+/** The name of a node or of a ledger process. */
+const Name = z.string().min(1).max(64);
+const NodeNames = z.array(Name).min(1).max(100);
+const LungChoice = z.enum(['p2p', 'http', 'both']);
 
 export const Command = z.discriminatedUnion('do', [
-  z.strictObject({ do: z.literal('cut'), nodes, lung }),
-  z.strictObject({ do: z.literal('partition'), groups: z.tuple([nodes, nodes]), lung }),
-  z.strictObject({ do: z.literal('kill'), node }),
-  z.strictObject({ do: z.literal('freeze'), node }),
-  /** starts a killed node, thaws a frozen one, and restarts a running one */
-  z.strictObject({ do: z.literal('restart'), node }),
+  /** Blocks all traffic to and from these nodes, on one lung or on both. */
+  z.strictObject({ do: z.literal('cut'), nodes: NodeNames, lung: LungChoice }),
+  /** Blocks the traffic between two groups of nodes. */
+  z.strictObject({ do: z.literal('partition'), groups: z.tuple([NodeNames, NodeNames]), lung: LungChoice }),
+  z.strictObject({ do: z.literal('kill'), node: Name }),
+  z.strictObject({ do: z.literal('freeze'), node: Name }),
+  /** Starts a killed node, resumes a frozen node, or restarts a running node. */
+  z.strictObject({ do: z.literal('restart'), node: Name }),
+  /** Heals the fault with this id. */
   z.strictObject({ do: z.literal('heal'), fault: z.number().int().positive() }),
   z.strictObject({ do: z.literal('heal-all') }),
-  z.strictObject({ do: z.literal('write'), node, key: Key, value: z.string().max(1000) }),
+  z.strictObject({ do: z.literal('write'), node: Name, key: Key, value: z.string().max(1000) }),
+  /** Creates a conflict by writing one key on two nodes at the same time. */
   z.strictObject({ do: z.literal('conflict') }),
-  /** a write that knows and replaces all concurrent values */
+  /** Resolves the conflict with a write that replaces all of its concurrent values. */
   z.strictObject({ do: z.literal('settle') }),
-  z.strictObject({ do: z.literal('kill-ledger'), process: node }),
+  /** Kills one process of the ledger. */
+  z.strictObject({ do: z.literal('kill-ledger'), process: Name }),
+  /**
+   * Makes the demo's payer spend his whole balance, either at the site that does not hold his money (`far`) or at both
+   * sites at once (`twice`).
+   */
   z.strictObject({ do: z.literal('spend'), kind: z.enum(['far', 'twice']) }),
-  /** heals all faults and closes the session, so that there is an evidence pack */
+  /** Heals all faults, checks the ledger's history, and produces a signed archive of the results. */
   z.strictObject({ do: z.literal('audit') }),
+  /** Starts the guided tour. */
   z.strictObject({ do: z.literal('tour') }),
   z.strictObject({ do: z.literal('stop-tour') }),
 ]);
 export type Command = z.infer<typeof Command>;
 
-/** Sent with every request that changes something. Pages of other sites can neither read nor send it. */
+/**
+ * The header that protects against cross-site request forgery. Every request that changes something must carry the
+ * server's token in this header. Pages of other sites can neither read the token nor send the header.
+ */
 export const TOKEN_HEADER = 'x-aethel-room-token';

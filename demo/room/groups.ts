@@ -1,54 +1,68 @@
 /**
- * Groups nodes by state, for the colours of the graph.
+ * Groups the nodes that hold the same records. The demo's page gives each group its own colour.
  *
- * While clients write, a root lasts only some milliseconds, and nodes rarely have the same one at the same instant.
- * Nodes therefore form a group if they shared a root within the last `LAG_MS`. A node that is cut off leaves its group
- * after that time.
+ * Nodes with the same Merkle root hold the same records. While clients are writing, however, a root lasts only a few
+ * milliseconds, and two nodes rarely have the same root at the same instant. Nodes therefore form a group if they have
+ * shared a root within the last `ROOT_WINDOW_MS`. A node that is cut off leaves its group after that time.
  */
+import { isResponding } from '../view.ts';
 import type { ClusterView, NodeView } from '../view.ts';
 
 /**
- * Far above the time a write needs to arrive (DESIGN: 1 s at worst with one lung cut), but short enough to notice a
- * difference soon.
+ * The window is far longer than a write needs to reach all nodes, but short enough to show a divergence soon. According
+ * to docs/DESIGN.md, a write needs at most 1 s even if one of the two transports is cut.
  */
-const LAG_MS = 3000;
+const ROOT_WINDOW_MS = 3000;
 
 export interface Group {
+  /** The names of the group's nodes. */
   readonly nodes: readonly string[];
 }
 
-/** Groups the nodes that answer, the largest group first. Equal groups are in the order of their first nodes. */
+/**
+ * Groups the responding nodes, and returns the largest group first. Groups of equal size are ordered by the position of
+ * their first node in the cluster.
+ */
 export function groupsOf(view: ClusterView): readonly Group[] {
-  const answering = view.nodes.filter((node) => node.reach === 'up' && node.said !== null);
-  const parents = answering.map((_, index) => index);
-  const find = (index: number): number => {
-    let at = index;
-    while (parents[at] !== at) at = parents[at] ?? at;
-    return at;
+  const nodes = view.nodes.filter(isResponding);
+
+  // The groups are kept in a union-find structure over the indexes of the nodes. A node that is its own parent is the
+  // representative of its group.
+  const parentIndexes = nodes.map((_, index) => index);
+  const findRepresentative = (nodeIndex: number): number => {
+    let index = nodeIndex;
+    while (parentIndexes[index] !== index) index = parentIndexes[index] ?? index;
+    return index;
   };
-  const firstWith = new Map<string, number>();
-  for (const [index, node] of answering.entries()) {
-    for (const root of lately(node, view.now)) {
-      const first = firstWith.get(root);
-      if (first === undefined) firstWith.set(root, index);
-      else parents[find(index)] = find(first);
+
+  // Merge the groups of all nodes that have recently shared a root.
+  const firstIndexByRoot = new Map<string, number>();
+  for (const [index, node] of nodes.entries()) {
+    for (const root of listRecentRoots(node, view.now)) {
+      const firstIndex = firstIndexByRoot.get(root);
+      if (firstIndex === undefined) firstIndexByRoot.set(root, index);
+      else parentIndexes[findRepresentative(index)] = findRepresentative(firstIndex);
     }
   }
-  const groups = new Map<number, string[]>();
-  for (const [index, node] of answering.entries()) {
-    const root = find(index);
-    groups.set(root, [...(groups.get(root) ?? []), node.name]);
+
+  const namesByRepresentative = new Map<number, string[]>();
+  for (const [index, node] of nodes.entries()) {
+    const representative = findRepresentative(index);
+    const names = namesByRepresentative.get(representative) ?? [];
+    names.push(node.name);
+    namesByRepresentative.set(representative, names);
   }
-  const order = new Map(answering.map((node, index) => [node.name, index]));
-  const first = (nodes: readonly string[]): number => order.get(nodes[0] ?? '') ?? 0;
-  return [...groups.values()]
-    .toSorted((a, b) => b.length - a.length || first(a) - first(b))
-    .map((nodes) => ({ nodes }));
+
+  // The map holds the groups in the order of their first nodes, and the sort keeps that order for equal sizes.
+  const groups = Array.from(namesByRepresentative.values(), (names): Group => ({ nodes: names }));
+  return groups.toSorted((a, b) => b.nodes.length - a.nodes.length);
 }
 
-/** The roots that the node had within the last `LAG_MS`. Each root is valid until the next one. */
-function lately(node: NodeView, now: number): readonly string[] {
-  return node.roots
-    .filter((_, index) => (node.roots[index + 1]?.at ?? now) >= now - LAG_MS)
-    .map(({ root }) => root);
+/** Lists the roots that the node has had within the last `ROOT_WINDOW_MS`. A root lasts until the next root appears. */
+function listRecentRoots(node: NodeView, now: number): readonly string[] {
+  const recentRoots = node.roots.filter((_, index) => {
+    const validUntil = node.roots[index + 1]?.at ?? now;
+    return validUntil >= now - ROOT_WINDOW_MS;
+  });
+  return recentRoots.map(({ root }) => root);
 }

@@ -1,9 +1,12 @@
 /**
- * The edges of the graph: which lungs connect each pair of nodes, and which one carries data.
+ * Computes the edges of the cluster graph on the demo's page. For each pair of nodes, it determines which lungs (a
+ * node's two transports, P2P and HTTP) connect the pair, and which lung carries the data.
  *
- * A lung connects a pair when both nodes hear each other over it. P2P carries where it connects, otherwise HTTP does
- * (docs/explanation/architecture.md). The evidence of the pair decides, not the mode of either node.
+ * A lung connects a pair if each node reports the other as alive on that lung. P2P carries the data if it connects the
+ * pair, and HTTP does otherwise (see docs/explanation/architecture.md). The result depends only on the pair's own
+ * links, and not on the overall mode that either node reports.
  */
+import { isResponding } from '../view.ts';
 import type { ClusterView, NodeView } from '../view.ts';
 
 export interface PairLink {
@@ -11,25 +14,54 @@ export interface PairLink {
   readonly b: string;
   readonly p2p: boolean;
   readonly http: boolean;
+  /** The lung that carries the data between the two nodes, or null if they are not connected. */
   readonly carrier: 'p2p' | 'http' | null;
 }
 
-/** The pairs of nodes that answer, in the order of the nodes. */
+/** The state of one node's link to a peer on each lung, such as `alive` or `dead`. */
+interface PeerLinkStates {
+  readonly p2p: string;
+  readonly http: string;
+}
+
+/** Returns one link for each pair of responding nodes, in the order of the nodes. */
 export function linksOf(view: ClusterView): readonly PairLink[] {
-  const answering = view.nodes.filter((node) => node.reach === 'up' && node.said !== null);
-  const heard = new Map(answering.map((node) => [node, heardBy(node)]));
+  const nodes = view.nodes.filter(isResponding);
+  const peerLinksByNode = new Map(nodes.map((node) => [node, indexLinksByPeerId(node)]));
+
+  const findReportedLink = (reporter: NodeView, peer: NodeView): PeerLinkStates | undefined => {
+    const peerStatus = peer.said;
+    return peerLinksByNode.get(reporter)?.get(peerStatus?.peerId ?? '');
+  };
+
   const links: PairLink[] = [];
-  for (const [index, a] of answering.entries()) {
-    for (const b of answering.slice(index + 1)) {
-      const [ofA, ofB] = [heard.get(a)?.get(b.said?.peerId ?? ''), heard.get(b)?.get(a.said?.peerId ?? '')];
-      const p2p = ofA?.p2p === 'alive' && ofB?.p2p === 'alive';
-      const http = ofA?.http === 'alive' && ofB?.http === 'alive';
-      links.push({ a: a.name, b: b.name, p2p, http, carrier: p2p ? 'p2p' : http ? 'http' : null });
+  for (const [index, first] of nodes.entries()) {
+    for (const second of nodes.slice(index + 1)) {
+      const forwardLink = findReportedLink(first, second);
+      const backwardLink = findReportedLink(second, first);
+      const isP2pConnected = forwardLink?.p2p === 'alive' && backwardLink?.p2p === 'alive';
+      const isHttpConnected = forwardLink?.http === 'alive' && backwardLink?.http === 'alive';
+
+      links.push({
+        a: first.name,
+        b: second.name,
+        p2p: isP2pConnected,
+        http: isHttpConnected,
+        carrier: selectActiveLung(isP2pConnected, isHttpConnected),
+      });
     }
   }
   return links;
 }
 
-function heardBy(node: NodeView): ReadonlyMap<string, { readonly p2p: string; readonly http: string }> {
-  return new Map((node.said?.links ?? []).map((link) => [link.peerId, link]));
+function indexLinksByPeerId(node: NodeView): ReadonlyMap<string, PeerLinkStates> {
+  const status = node.said;
+  const links = status?.links ?? [];
+  return new Map(links.map((link) => [link.peerId, link]));
+}
+
+function selectActiveLung(isP2pConnected: boolean, isHttpConnected: boolean): 'p2p' | 'http' | null {
+  if (isP2pConnected) return 'p2p';
+  if (isHttpConnected) return 'http';
+  return null;
 }

@@ -1,109 +1,149 @@
 /**
- * The state of the control room, and the events that change it. The server sends its RoomView to each new page; from
- * then on both apply the same events with the same function (reduce.ts).
+ * The data model of the control room, which is the demo's web page. `RoomView` holds everything that the page shows,
+ * and a `RoomEvent` changes it.
  *
- * There is no text for readers here: events are facts, and the page words them in its language.
+ * This folder has the pure code that the demo's server and its page share. The server sends its `RoomView` as JSON to
+ * each page that connects. From then on, both sides apply the same events with the same function, which is in
+ * reducer.ts. commands.ts has the commands that the page sends back. The model contains no display texts, because the
+ * page formats the data in the visitor's language.
+ *
+ * Terms used here:
+ * - A lung is one of a node's two transports, P2P or HTTP.
+ * - The ledger is a payment system that runs on the cluster at two sites.
+ * - A session is the lifetime of one ledger. It ends with an audit, in which checkers evaluate its history.
+ * - The tour is a guided series of steps, each of which tests one hypothesis.
+ *
+ * Unless a field states otherwise, times are milliseconds since the epoch, and amounts of money are in cents.
  */
 import type { SyncMode } from '../../node/protocol/events.ts';
 import type { ClusterView, ViewEvent } from '../view.ts';
 
 export interface RoomView {
   readonly cluster: ClusterView;
+  /** How the nodes are run. */
   readonly backend: 'processes' | 'containers';
-  /** one entry per second, oldest first, at most `TRAFFIC_SECONDS` */
+  /** The payment counts of each second, oldest first. There are at most `MAX_TRAFFIC_SECONDS` entries. */
   readonly traffic: readonly TrafficSecond[];
-  /** all faults of this session, oldest first; active ones have no end */
+  /** The active and healed faults, oldest first. */
   readonly faults: readonly FaultView[];
-  /** oldest first, at most `LOG_LINES_MAX` */
+  /** The lines of the event log, oldest first. There are at most `MAX_LOG_LINES`. */
   readonly log: readonly LogLine[];
-  /** number of lines so far, which is the id of the newest one */
+  /** The id of the line that was logged last, which equals the number of lines logged so far. */
   readonly lastLogId: number;
+  /** The progress of the latest tour, or null if no tour has been started. */
   readonly tour: TourView | null;
+  /** The state of the ledger, or null until the first session has opened. */
   readonly books: BooksView | null;
+  /** The latest payments of Zeca, the payer whom visitors control. It is null until he has tried to pay. */
   readonly zeca: ZecaView | null;
+  /** The latest conflict that a visitor has created, or null if there has been none. */
   readonly conflict: ConflictView | null;
 }
 
+/** The payments of one second. */
 export interface TrafficSecond {
-  /** whole seconds since the epoch */
+  /** The time in whole seconds since the epoch. */
   readonly second: number;
+  /** The number of payments that were settled. */
   readonly acknowledged: number;
+  /** The number of payments that became late, because they had no outcome in time. */
   readonly failed: number;
 }
 
-/** The lungs that a fault cuts. */
+/** The lung or lungs that a fault cuts. */
 export type CutLung = 'p2p' | 'http' | 'both';
 
+/** A fault that a visitor or the tour wants to inject. */
 export type FaultRequest =
+  /** Blocks all traffic to and from these nodes. */
   | {
       readonly kind: 'cut';
       readonly nodes: readonly string[];
-      /** all nodes of the cluster */
+      /** Whether `nodes` includes every node of the cluster. */
       readonly everywhere: boolean;
       readonly lung: CutLung;
     }
+  /** Blocks the traffic between groups of nodes. */
   | { readonly kind: 'partition'; readonly groups: readonly (readonly string[])[]; readonly lung: CutLung }
   | { readonly kind: 'kill'; readonly node: string }
   | { readonly kind: 'freeze'; readonly node: string }
+  /** Kills one process of the ledger. */
   | { readonly kind: 'kill-ledger'; readonly process: string };
 
+/** A fault that has been injected. */
 export interface FaultView {
   readonly id: number;
   readonly request: FaultRequest;
-  /** the mechanism, for engineers */
+  /** A technical description of the mechanism that causes the fault, such as `SIGKILL`. */
   readonly means: string;
+  /** The time at which the fault was injected. */
   readonly from: number;
-  /** null while the fault is active */
+  /** The time at which the fault was healed, or null while it is active. */
   readonly until: number | null;
-  /** null: not checked yet; otherwise whether every check of its evidence held */
+  /** Whether the latest check confirmed that the fault has taken effect, or null before the first check. */
   readonly proven: boolean | null;
-  /** packets or chunks dropped */
+  /** The number of packets or chunks of data that the fault has dropped. */
   readonly dropped: number;
 }
 
+/** The content of one line of the event log. */
 export type LogFact =
+  /** The demo has started with this number of nodes. */
   | { readonly type: 'started'; readonly nodes: number }
+  /** These nodes have switched the lung that carries their data. */
   | {
       readonly type: 'mode';
       readonly nodes: readonly string[];
       readonly from: SyncMode;
       readonly to: SyncMode;
     }
+  /** A node has become reachable or unreachable. */
   | { readonly type: 'reach'; readonly node: string; readonly reach: 'up' | 'down' }
+  /** The number of different states among the nodes has changed. A count of 1 means that the nodes are in sync. */
   | { readonly type: 'states'; readonly count: number }
+  /** A fault has been injected or healed. */
   | { readonly type: 'begun' | 'ended'; readonly request: FaultRequest }
+  /** The server has checked whether a fault has taken effect. */
   | {
       readonly type: 'proof';
       readonly request: FaultRequest;
       readonly proven: boolean;
       readonly dropped: number;
     }
+  /** A site has stopped or resumed settling payments. */
   | { readonly type: 'paying'; readonly site: string; readonly isPaying: boolean }
-  /** the verdict of a closed session */
+  /** A session has ended, and its audit has reached this verdict. */
   | { readonly type: 'audited'; readonly verdict: string }
-  /** records that nodes were missing and received after a heal */
+  /** After a fault was healed, these nodes received this number of records that they had missed. */
   | { readonly type: 'reconciled'; readonly nodes: readonly string[]; readonly records: number }
+  /** A node has reported concurrent writes to a key. `siblings` counts the values besides the winner. */
   | { readonly type: 'conflict'; readonly key: string; readonly siblings: number }
+  /** The conflict on a key has been resolved. */
   | { readonly type: 'settled'; readonly key: string }
+  /** A visitor's write has ended. The outcome `info` means that it is unknown whether the write succeeded. */
   | {
       readonly type: 'written';
       readonly node: string;
       readonly key: string;
       readonly outcome: 'ok' | 'fail' | 'info';
     }
+  /** A step of the tour has ended. */
   | {
       readonly type: 'tour';
       readonly step: TourStepName;
       readonly state: StepState;
     }
+  /** The demo's server has run into an error. */
   | { readonly type: 'error'; readonly detail: string };
 
 export interface LogLine {
   readonly id: number;
+  /** The time of the logged event. */
   readonly at: number;
   readonly fact: LogFact;
 }
 
+/** The steps of the tour, in order. demo/server/tour.ts implements and explains each step. */
 export const TOUR_STEPS = [
   'steady',
   'cutP2p',
@@ -118,23 +158,31 @@ export const TOUR_STEPS = [
 ] as const;
 export type TourStepName = (typeof TOUR_STEPS)[number];
 
-/** `waiting` → `announced` → `running` → one of the verdicts. */
+/**
+ * A step is first `waiting`, then `announced` while the audience reads its hypothesis, and then `running`. It ends with
+ * a verdict, or as `skipped` if the tour is stopped.
+ */
 export type StepState = 'waiting' | 'announced' | 'running' | 'pass' | 'fail' | 'inconclusive' | 'skipped';
 
 export interface TourStep {
   readonly name: TourStepName;
   readonly state: StepState;
-  /** the node of this step */
+  /** The name of the node that the step affects, or null if the step is not about a single node. */
   readonly node: string | null;
   readonly detail: StepDetail | null;
 }
 
+/** Additional information about the result of a step. */
 export type StepDetail =
+  /** The audit has passed, and has counted this number of settled payments. */
   | { readonly type: 'audited'; readonly transfers: number }
-  /** the longest at any site */
+  /** `ms` is the longest pause between two settled payments at any site during the step. */
   | { readonly type: 'pause'; readonly ms: number }
+  /** A site has stopped settling payments. */
   | { readonly type: 'stalled' }
+  /** A checker has found a violation. */
   | { readonly type: 'violation' }
+  /** The step has thrown an error with this message. */
   | { readonly type: 'error'; readonly text: string };
 
 interface TourView {
@@ -142,63 +190,79 @@ interface TourView {
   readonly steps: readonly TourStep[];
 }
 
-/** The ledger, as its payers experience it. Amounts are in centavos. */
+/** The state of the ledger, as its payers experience it. */
 export interface BooksView {
   readonly sites: readonly SiteView[];
-  /** the node that is a witness of both sites */
+  /** The name of the one node that both sites use to confirm their payments. */
   readonly shared: string;
   readonly checks: readonly CheckView[];
-  /** a process waits in vain for the other site's money; that outlasts a cut by some seconds */
+  /**
+   * Whether a ledger process has requested money from the other site and has received no response. This state lasts
+   * until a few seconds after a network cut has been healed.
+   */
   readonly isFrozen: boolean;
-  /** the session is being audited, or the next one is being opened; nobody pays */
+  /** Whether payments are suspended, because the session is being audited or the next session is being opened. */
   readonly isClosed: boolean;
 }
 
 export interface SiteView {
   readonly name: string;
-  /** its own */
+  /** The names of the nodes that belong to this site alone. */
   readonly nodes: readonly string[];
+  /** The site's ledger processes. */
   readonly processes: readonly { readonly name: string; readonly isServing: boolean }[];
-  /** its shares of all accounts; null: no process answers */
+  /** The money that this site holds, summed over all accounts. It is null if none of the site's processes responds. */
   readonly money: number | null;
-  /** settled, newest first */
+  /** The most recently settled payments, newest first. */
   readonly recent: readonly {
     readonly id: string;
     readonly from: string;
     readonly to: string;
     readonly amount: number;
   }[];
-  /** payments without an outcome */
+  /** The number of payments that have no outcome yet. */
   readonly waiting: number;
+  /** Whether the site has settled a payment recently. */
   readonly isPaying: boolean;
-  /** since its last settlement */
+  /** The time since the site last settled a payment. */
   readonly pauseMs: number;
-  /** since the demo began */
+  /** The site's longest pause between two settled payments since the demo began. */
   readonly longestPauseMs: number;
 }
 
-/** One of the gate's checkers, on the session so far. `unknown`: no violation, but it has not seen enough yet */
+/** The result of one checker for the session so far. */
 export interface CheckView {
   readonly name: string;
+  /** `unknown` means that the checker has found no violation, but has not seen enough of the session to pass it. */
   readonly verdict: 'pass' | 'fail' | 'unknown';
 }
 
-/** The first site's own nodes, and all others. */
-export function sidesIn({ books, cluster }: RoomView): [string[], string[]] {
-  const own = books?.sites[0]?.nodes ?? [];
-  return [[...own], cluster.nodes.map(({ name }) => name).filter((name) => !own.includes(name))];
+/**
+ * Returns the two groups of a partition between the sites. The first group has the first site's own nodes, and the
+ * second group has all other nodes.
+ */
+export function sidesIn(room: RoomView): [string[], string[]] {
+  const { books: ledger, cluster } = room;
+  const firstSiteNodes = ledger?.sites[0]?.nodes ?? [];
+  const allNodes = cluster.nodes.map((node) => node.name);
+  const otherNodes = allNodes.filter((name) => !firstSiteNodes.includes(name));
+  return [[...firstSiteNodes], otherNodes];
 }
 
-/** A payer sends his whole balance. `far`: at the site that does not hold it. `twice`: at both sites at once */
+/** The progress of a `spend` command, in which the payer Zeca tries to spend his whole balance. */
 export interface ZecaView {
+  /** `far` pays at the site that does not hold his money, and `twice` pays at both sites at once. */
   readonly kind: 'far' | 'twice';
   readonly amount: number;
   readonly attempts: readonly Attempt[];
+  /** Whether all attempts have ended. */
   readonly isOver: boolean;
 }
 
+/** Zeca's payment at one site. */
 export interface Attempt {
   readonly site: string;
+  /** The account that receives the money. */
   readonly to: string;
   readonly outcome:
     | 'pending'
@@ -208,39 +272,51 @@ export interface Attempt {
     | 'expired'
     | 'id-reused'
     | 'archived';
-  /** `output`: of the ledger's `receipt` command */
+  /** The ledger's receipt for the outcome, or null while there is none. */
   readonly receipt: {
     readonly id: string;
     readonly json: string;
     readonly isValid: boolean;
+    /** The output of the ledger's `receipt` command, which verifies the receipt. */
     readonly output: string;
   } | null;
 }
 
-/** Concurrent writes to one key. */
+/** The result of concurrent writes to one key. */
 export interface ConflictView {
   readonly key: string;
+  /** The value that a read returns. */
   readonly winner: string;
+  /** The other concurrent values, which the nodes keep too. */
   readonly siblings: readonly string[];
-  /** nodes that show this winner and these siblings */
+  /** The names of the nodes that report this winner and these siblings. */
   readonly agreeing: readonly string[];
+  /** Whether the conflict has been resolved, so that only one value remains. */
   readonly settled: boolean;
 }
 
-export type RoomEvent =
-  | ViewEvent
-  | ({ readonly at: number } & (
-      | { readonly type: 'begun'; readonly fault: FaultView }
-      | {
-          readonly type: 'proof';
-          readonly id: number;
-          readonly proven: boolean;
-          readonly dropped: number;
-        }
-      | { readonly type: 'ended'; readonly id: number }
-      | { readonly type: 'tour'; readonly tour: TourView }
-      | { readonly type: 'books'; readonly books: BooksView }
-      | { readonly type: 'zeca'; readonly zeca: ZecaView }
-      | { readonly type: 'conflict'; readonly conflict: ConflictView }
-      | { readonly type: 'fact'; readonly fact: LogFact }
-    ));
+/**
+ * An event that changes the `RoomView`. It is either an event of the cluster or an event of the control room itself.
+ */
+export type RoomEvent = ViewEvent | ({ readonly at: number } & RoomChange);
+
+/** An event of the control room itself, without its time. */
+type RoomChange =
+  /** A fault has been injected. */
+  | { readonly type: 'begun'; readonly fault: FaultView }
+  /** The server has checked whether the fault with this id has taken effect. */
+  | {
+      readonly type: 'proof';
+      readonly id: number;
+      readonly proven: boolean;
+      readonly dropped: number;
+    }
+  /** The fault with this id has been healed. */
+  | { readonly type: 'ended'; readonly id: number }
+  // Each of the next four events replaces the field of `RoomView` that has the same name.
+  | { readonly type: 'tour'; readonly tour: TourView }
+  | { readonly type: 'books'; readonly books: BooksView }
+  | { readonly type: 'zeca'; readonly zeca: ZecaView }
+  | { readonly type: 'conflict'; readonly conflict: ConflictView }
+  /** Adds a line to the event log. */
+  | { readonly type: 'fact'; readonly fact: LogFact };

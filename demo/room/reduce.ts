@@ -1,19 +1,27 @@
-/** Applies each event to the control room: one pure function, for the server and the page. */
+/**
+ * The pure reducer that applies an event to the data of the control room (the demo's web page). The server and the page
+ * both use this reducer, so they always agree. model.ts documents the data and the events.
+ *
+ * Besides updating the data, the reducer decides which events get a line in the page's event log.
+ */
 import type { LatticeEvent, SyncMode } from '../../node/protocol/events.ts';
 import { emptyView, reduce } from '../view.ts';
 import { groupsOf } from './groups.ts';
 import type { BooksView, FaultView, LogFact, LogLine, RoomEvent, RoomView, TrafficSecond } from './model.ts';
 
-/** Three minutes of traffic are kept; the chart shows the last two. */
+/** Three minutes of payment counts are kept. The page's chart shows the last two minutes. */
 export const TRAFFIC_SECONDS = 180;
 export const LOG_LINES_MAX = 300;
-const FAULTS_MAX = 200;
-/** Sessions that follow each other this quickly share one line of the log. */
-const SAME_RECONCILIATION_MS = 5000;
-/** Changes of mode that follow each other this quickly share one line of the log. */
-const SAME_SWITCH_MS = 1500;
-/** Sessions within this time after a heal are part of the recovery. */
-const HEALING_MS = 5000;
+const MAX_FAULTS = 200;
+/**
+ * A reconciliation is a run in which two nodes compare their records and repair the difference. Reconciliations within
+ * this time share one line of the log.
+ */
+const RECONCILIATION_MERGE_WINDOW_MS = 5000;
+/** Equal changes of mode (the transport that carries a node's data) within this time share one line of the log. */
+const MODE_CHANGE_MERGE_WINDOW_MS = 1500;
+/** Reconciliations within this time after a fault was healed count as part of the recovery from that fault. */
+const RECOVERY_WINDOW_MS = 5000;
 
 export function emptyRoom(startedAt: number, backend: RoomView['backend']): RoomView {
   return {
@@ -30,54 +38,59 @@ export function emptyRoom(startedAt: number, backend: RoomView['backend']): Room
   };
 }
 
+/** Returns the room's data after the event. */
 export function reduceRoom(room: RoomView, event: RoomEvent): RoomView {
   switch (event.type) {
     case 'begun': {
-      const faults = [...room.faults, event.fault].slice(-FAULTS_MAX);
-      return logged({ ...room, faults }, event.at, { type: 'begun', request: event.fault.request });
+      const faults = [...room.faults, event.fault].slice(-MAX_FAULTS);
+      return addLogLine({ ...room, faults }, event.at, { type: 'begun', request: event.fault.request });
     }
     case 'proof':
-      return proven(room, event);
+      return recordVerification(room, event);
     case 'ended':
-      return ended(room, event.id, event.at);
+      return markFaultHealed(room, event.id, event.at);
     case 'tour':
       return { ...room, tour: event.tour };
     case 'books':
-      return booked(room, event.books, event.at);
+      return updateLedger(room, event.books, event.at);
     case 'zeca':
       return { ...room, zeca: event.zeca };
     case 'conflict':
       return { ...room, conflict: event.conflict };
-    case 'fact':
-      // The start of the nodes is not part of the story.
-      return logged(
-        event.fact.type === 'started' ? { ...room, log: [], traffic: [] } : room,
-        event.at,
-        event.fact,
-      );
+    case 'fact': {
+      // What happened while the nodes were starting is of no interest to visitors, so it is cleared.
+      const isDemoStart = event.fact.type === 'started';
+      const baseRoom = isDemoStart ? { ...room, log: [], traffic: [] } : room;
+      return addLogLine(baseRoom, event.at, event.fact);
+    }
     case 'write':
       return {
         ...room,
         cluster: reduce(room.cluster, event),
-        traffic: counted(room.traffic, Math.floor(event.at / 1000), event.outcome),
+        traffic: updateTraffic(room.traffic, toEpochSeconds(event.at), event.outcome),
       };
     case 'reach': {
-      const before = room.cluster.nodes.find(({ name }) => name === event.node);
-      const next = { ...room, cluster: reduce(room.cluster, event) };
-      if (before === undefined || before.reach === event.reach || before.reach === 'unknown') return next;
-      return logged(next, event.at, { type: 'reach', node: event.node, reach: event.reach });
+      const previousReach = room.cluster.nodes.find((node) => node.name === event.node)?.reach;
+      const updatedRoom = { ...room, cluster: reduce(room.cluster, event) };
+
+      const isFirstReport = previousReach === undefined || previousReach === 'unknown';
+      if (isFirstReport || previousReach === event.reach) return updatedRoom;
+      return addLogLine(updatedRoom, event.at, { type: 'reach', node: event.node, reach: event.reach });
     }
     case 'lattice': {
       const cluster = reduce(room.cluster, event);
-      const wasTaken = lastEventOf(cluster, event.node) !== lastEventOf(room.cluster, event.node);
-      const next = { ...room, cluster };
-      return wasTaken ? noted(next, event.node, event.at, event.dated.event) : next;
+      const updatedRoom = { ...room, cluster };
+
+      // The cluster's reducer ignores an event that a node has sent before. The log must ignore it too.
+      const isNewEvent = findLastEventId(cluster, event.node) !== findLastEventId(room.cluster, event.node);
+      if (!isNewEvent) return updatedRoom;
+      return logNodeEvent(updatedRoom, event.node, event.at, event.dated.event);
     }
     case 'clock':
-      return statesCounted({
+      return logSyncChange({
         ...room,
         cluster: reduce(room.cluster, event),
-        traffic: counted(room.traffic, Math.floor(event.at / 1000), null),
+        traffic: updateTraffic(room.traffic, toEpochSeconds(event.at), null),
       });
     case 'node':
     case 'status':
@@ -89,57 +102,70 @@ export function faultsInForce(room: RoomView): readonly FaultView[] {
   return room.faults.filter((fault) => fault.until === null);
 }
 
-function proven(room: RoomView, event: Extract<RoomEvent, { readonly type: 'proof' }>): RoomView {
-  const fault = room.faults.find(({ id }) => id === event.id);
-  if (fault === undefined) return room;
-  const { proven: holds, dropped } = event;
-  const faults = room.faults.map((one) => (one === fault ? { ...one, proven: holds, dropped } : one));
-  // Evidence is collected repeatedly while a fault lasts, but logged once.
-  if (fault.proven === holds) return { ...room, faults };
-  return logged({ ...room, faults }, event.at, {
-    type: 'proof',
-    request: fault.request,
-    proven: holds,
-    dropped,
-  });
+/** Stores the result of a check of whether a fault has taken effect. */
+function recordVerification(room: RoomView, event: Extract<RoomEvent, { readonly type: 'proof' }>): RoomView {
+  const checkedFault = room.faults.find((fault) => fault.id === event.id);
+  if (checkedFault === undefined) return room;
+
+  const { proven, dropped } = event;
+  const faults = room.faults.map((fault) => (fault === checkedFault ? { ...fault, proven, dropped } : fault));
+  const updatedRoom = { ...room, faults };
+
+  // A fault is checked repeatedly while it lasts, so only a change of the result is logged.
+  if (checkedFault.proven === proven) return updatedRoom;
+  return addLogLine(updatedRoom, event.at, { type: 'proof', request: checkedFault.request, proven, dropped });
 }
 
-function ended(room: RoomView, id: number, at: number): RoomView {
-  const fault = room.faults.find((one) => one.id === id && one.until === null);
-  if (fault === undefined) return room;
-  const faults = room.faults.map((one) => (one === fault ? { ...one, until: at } : one));
-  return logged({ ...room, faults }, at, { type: 'ended', request: fault.request });
+function markFaultHealed(room: RoomView, faultId: number, healedAt: number): RoomView {
+  const healedFault = room.faults.find((fault) => fault.id === faultId && fault.until === null);
+  if (healedFault === undefined) return room;
+
+  const faults = room.faults.map((fault) => (fault === healedFault ? { ...fault, until: healedAt } : fault));
+  return addLogLine({ ...room, faults }, healedAt, { type: 'ended', request: healedFault.request });
 }
 
-function booked(room: RoomView, books: BooksView, at: number): RoomView {
-  const changed = books.sites.filter(
-    ({ isPaying }, i) => isPaying !== (room.books?.sites[i]?.isPaying ?? true),
-  );
-  const facts = changed.map(({ name: site, isPaying }): LogFact => ({ type: 'paying', site, isPaying }));
-  return facts.reduce<RoomView>((next, fact) => logged(next, at, fact), { ...room, books });
+/** Stores the new state of the payment ledger, and logs each site that has stopped or resumed settling payments. */
+function updateLedger(room: RoomView, ledger: BooksView, time: number): RoomView {
+  const previousSites = room.books?.sites ?? [];
+  let updatedRoom: RoomView = { ...room, books: ledger };
+
+  for (const [index, site] of ledger.sites.entries()) {
+    const wasPaying = previousSites[index]?.isPaying ?? true;
+    if (site.isPaying === wasPaying) continue;
+    updatedRoom = addLogLine(updatedRoom, time, { type: 'paying', site: site.name, isPaying: site.isPaying });
+  }
+  return updatedRoom;
 }
 
-function lastEventOf(cluster: RoomView['cluster'], name: string): number | null {
-  return cluster.nodes.find((node) => node.name === name)?.lastEventId ?? null;
+function findLastEventId(cluster: RoomView['cluster'], nodeName: string): number | null {
+  return cluster.nodes.find((node) => node.name === nodeName)?.lastEventId ?? null;
 }
 
-/** The events of nodes that are worth a line. */
-function noted(room: RoomView, node: string, at: number, event: LatticeEvent): RoomView {
+/** Logs an event that a node has reported, if the event is of interest to visitors. */
+function logNodeEvent(room: RoomView, nodeName: string, time: number, event: LatticeEvent): RoomView {
   switch (event.type) {
     case 'mode':
-      return switched(room, at, node, event.from, event.to);
+      return logModeChange(room, time, nodeName, event.from, event.to);
     case 'reconciliation': {
-      // Nodes synchronise all the time; only what they recover after a heal is logged.
-      const isHealing = room.faults.some(({ until }) => until !== null && at - until < HEALING_MS);
-      if (event.outcome === 'failed' || event.pulled === 0 || !isHealing) return room;
-      return reconciled(room, at, node, event.pulled);
+      // Nodes reconcile all the time, so only the records that they recover after a fault are logged.
+      const isRecovering = room.faults.some(
+        ({ until: healedAt }) => healedAt !== null && time - healedAt < RECOVERY_WINDOW_MS,
+      );
+      const hasReceivedRecords = event.outcome !== 'failed' && event.pulled !== 0;
+      if (!isRecovering || !hasReceivedRecords) return room;
+
+      // A record that one node pulls is pushed by another node. Only pulled records count, so that none counts twice.
+      return logReconciliation(room, time, nodeName, event.pulled);
     }
-    case 'conflict':
-      // The ledger may write one value at two nodes.
+    case 'conflict': {
+      // The ledger may write the same value on two nodes, so conflicts on its keys are expected.
       if (event.key.startsWith('ledger/')) return room;
-      return room.log.some(({ fact }) => fact.type === 'conflict' && fact.key === event.key)
-        ? room
-        : logged(room, at, { type: 'conflict', key: event.key, siblings: event.siblings });
+
+      const isAlreadyLogged = room.log.some(({ fact }) => fact.type === 'conflict' && fact.key === event.key);
+      if (isAlreadyLogged) return room;
+      return addLogLine(room, time, { type: 'conflict', key: event.key, siblings: event.siblings });
+    }
+    // The remaining events are not logged.
     case 'lung':
     case 'forced':
     case 'peer':
@@ -165,61 +191,106 @@ function noted(room: RoomView, node: string, at: number, event: LatticeEvent): R
   }
 }
 
-/** Nodes with the same change at nearly the same time share one line. */
-function switched(room: RoomView, at: number, node: string, from: SyncMode, to: SyncMode): RoomView {
-  const last = room.log.findLast(({ fact }) => fact.type === 'mode');
-  const isSame = last?.fact.type === 'mode' && last.fact.from === from && last.fact.to === to;
-  if (!isSame || at - last.at > SAME_SWITCH_MS || last.fact.type !== 'mode' || last.fact.nodes.includes(node))
-    return logged(room, at, { type: 'mode', nodes: [node], from, to });
-  const fact = { ...last.fact, nodes: [...last.fact.nodes, node] };
-  return { ...room, log: room.log.map((line) => (line === last ? { ...line, fact } : line)) };
+/** Logs a node's change of mode. Nodes that make the same change at nearly the same time share one line. */
+function logModeChange(
+  room: RoomView,
+  time: number,
+  nodeName: string,
+  from: SyncMode,
+  to: SyncMode,
+): RoomView {
+  const lastLine = room.log.findLast((line) => line.fact.type === 'mode');
+
+  if (lastLine?.fact.type === 'mode') {
+    const lastChange = lastLine.fact;
+    const isSameChange = lastChange.from === from && lastChange.to === to;
+    const isRecent = time - lastLine.at <= MODE_CHANGE_MERGE_WINDOW_MS;
+    if (isSameChange && isRecent && !lastChange.nodes.includes(nodeName)) {
+      return replaceLogEntry(room, lastLine, { ...lastChange, nodes: [...lastChange.nodes, nodeName] });
+    }
+  }
+
+  return addLogLine(room, time, { type: 'mode', nodes: [nodeName], from, to });
 }
 
-/** A record pulled by one node is pushed by another; it counts once. */
-function reconciled(room: RoomView, at: number, node: string, records: number): RoomView {
-  const last = room.log.findLast(({ fact }) => fact.type === 'reconciled');
-  if (last?.fact.type !== 'reconciled' || at - last.at > SAME_RECONCILIATION_MS)
-    return logged(room, at, { type: 'reconciled', nodes: [node], records });
-  const sum: LogFact = {
-    type: 'reconciled',
-    nodes: [...new Set([...last.fact.nodes, node])],
-    records: last.fact.records + records,
-  };
-  return { ...room, log: room.log.map((line) => (line === last ? { ...line, fact: sum } : line)) };
+/** Logs that a node has received missing records. If a recent line reports the same, the records are added to it. */
+function logReconciliation(room: RoomView, time: number, nodeName: string, recordCount: number): RoomView {
+  const lastLine = room.log.findLast((line) => line.fact.type === 'reconciled');
+
+  if (lastLine?.fact.type === 'reconciled' && time - lastLine.at <= RECONCILIATION_MERGE_WINDOW_MS) {
+    const nodeNames = new Set([...lastLine.fact.nodes, nodeName]);
+    const totalCount = lastLine.fact.records + recordCount;
+    return replaceLogEntry(room, lastLine, {
+      type: 'reconciled',
+      nodes: [...nodeNames],
+      records: totalCount,
+    });
+  }
+
+  return addLogLine(room, time, { type: 'reconciled', nodes: [nodeName], records: recordCount });
 }
 
-/** Divergence and convergence follow from all roots together; no single node reports them. */
-function statesCounted(room: RoomView): RoomView {
-  const count = groupsOf(room.cluster).length;
-  const before = room.log.findLast(({ fact }) => fact.type === 'states')?.fact;
-  const known = before?.type === 'states' ? before.count : 1;
-  return count === 0 || count === known ? room : logged(room, room.cluster.now, { type: 'states', count });
+/**
+ * Logs when the number of different states among the nodes has changed. No single node can report that the cluster has
+ * diverged or converged, so this function compares the Merkle roots of all nodes.
+ */
+function logSyncChange(room: RoomView): RoomView {
+  const stateCount = groupsOf(room.cluster).length;
+  const lastEntry = room.log.findLast((line) => line.fact.type === 'states')?.fact;
+  // Until the log reports otherwise, the nodes are assumed to be in sync.
+  const loggedCount = lastEntry?.type === 'states' ? lastEntry.count : 1;
+
+  if (stateCount === 0 || stateCount === loggedCount) return room;
+  return addLogLine(room, room.cluster.now, { type: 'states', count: stateCount });
 }
 
-/** Sorts by time, because events may arrive late. */
-function logged(room: RoomView, at: number, fact: LogFact): RoomView {
-  const line: LogLine = { id: room.lastLogId + 1, at, fact };
-  const later = room.log.findLastIndex((one) => one.at <= at) + 1;
-  return { ...room, lastLogId: line.id, log: room.log.toSpliced(later, 0, line).slice(-LOG_LINES_MAX) };
+/** Inserts a line at the position that its time requires, because events may arrive out of order. */
+function addLogLine(room: RoomView, time: number, entry: LogFact): RoomView {
+  const newLine: LogLine = { id: room.lastLogId + 1, at: time, fact: entry };
+  const insertionIndex = room.log.findLastIndex((line) => line.at <= time) + 1;
+  const log = room.log.toSpliced(insertionIndex, 0, newLine).slice(-LOG_LINES_MAX);
+  return { ...room, lastLogId: newLine.id, log };
 }
 
-/** Seconds without an answer count as zero, so that an outage is visible. */
-function counted(
+function replaceLogEntry(room: RoomView, targetLine: LogLine, entry: LogFact): RoomView {
+  const log = room.log.map((line) => (line === targetLine ? { ...line, fact: entry } : line));
+  return { ...room, log };
+}
+
+/**
+ * Extends the payment counts up to the given second, and counts a payment in that second. Seconds without payments get
+ * counts of zero, so that an outage is visible in the chart.
+ *
+ * @param outcome The outcome of the payment, or null to extend the counts without counting a payment.
+ */
+function updateTraffic(
   traffic: readonly TrafficSecond[],
   second: number,
   outcome: 'acknowledged' | 'failed' | null,
 ): readonly TrafficSecond[] {
-  const last = traffic.at(-1);
-  if (last !== undefined && last.second > second) return traffic;
-  if (last?.second === second) {
-    return outcome === null ? traffic : [...traffic.slice(0, -1), { ...last, [outcome]: last[outcome] + 1 }];
+  const lastSample = traffic.at(-1);
+  const isInThePast = lastSample !== undefined && second < lastSample.second;
+  if (isInThePast) return traffic;
+
+  if (lastSample?.second === second) {
+    if (outcome === null) return traffic;
+    const updatedSample = { ...lastSample, [outcome]: lastSample[outcome] + 1 };
+    return [...traffic.slice(0, -1), updatedSample];
   }
-  const missing = last === undefined ? 1 : Math.min(second - last.second, TRAFFIC_SECONDS);
-  const added = Array.from({ length: missing }, (_, index) => ({
-    second: second - missing + 1 + index,
+
+  const missingCount = lastSample === undefined ? 1 : Math.min(second - lastSample.second, TRAFFIC_SECONDS);
+  const firstMissingSecond = second - missingCount + 1;
+  const emptySamples = Array.from({ length: missingCount }, (_, index) => ({
+    second: firstMissingSecond + index,
     acknowledged: 0,
     failed: 0,
   }));
-  const next = [...traffic, ...added].slice(-TRAFFIC_SECONDS);
-  return outcome === null ? next : counted(next, second, outcome);
+  const extendedTraffic = [...traffic, ...emptySamples].slice(-TRAFFIC_SECONDS);
+
+  // The given second now has a sample, in which the payment can be counted.
+  return outcome === null ? extendedTraffic : updateTraffic(extendedTraffic, second, outcome);
+}
+
+function toEpochSeconds(epochMs: number): number {
+  return Math.floor(epochMs / 1000);
 }

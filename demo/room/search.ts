@@ -1,30 +1,51 @@
-/** Searches the nodes of a large cluster by what the page shows about them, and counts the nodes per label. */
+/**
+ * The search with which visitors of the demo's page find nodes in a large cluster. It matches a text against what the
+ * page shows about each node, and counts the nodes for the filter buttons.
+ */
 
-/** A node, and the words by which it can be found. */
+/** The texts by which a node can be found. */
 export interface Findable {
   readonly name: string;
-  /** its zone, and its mode or what is wrong with it: words that many nodes share */
+  /**
+   * The texts that many nodes share. The node's zone comes first, followed by its problem or, if it has none, by the
+   * transport that it uses.
+   */
   readonly labels: readonly string[];
-  /** its peer id and its root */
+  /** The node's peer id and its Merkle root. */
   readonly codes: readonly string[];
 }
 
-/** A shorter text would match too many peer ids by chance. */
-const CODE_CHARS_MIN = 4;
+/** A shorter search text is not matched against identifiers, because it would match too many of them by chance. */
+const MIN_IDENTIFIER_SEARCH_LENGTH = 4;
 
-/** Whether a label is the text, the name contains it, or a code begins or ends with it. An empty text matches all. */
-export function isFound({ name, labels, codes }: Findable, search: string): boolean {
-  const text = search.trim().toLowerCase();
-  if (name.toLowerCase().includes(text) || labels.some((label) => label.toLowerCase() === text)) return true;
-  const lower = text.length < CODE_CHARS_MIN ? [] : codes.map((code) => code.toLowerCase());
-  return lower.some((code) => code.startsWith(text) || code.endsWith(text));
+/**
+ * Returns whether the node's name contains the text, one of its labels equals the text, or one of its identifiers
+ * begins or ends with the text. Case is ignored, and an empty text matches every node.
+ */
+export function isFound(node: Findable, searchText: string): boolean {
+  const query = searchText.trim().toLowerCase();
+  if (node.name.toLowerCase().includes(query)) return true;
+  if (node.labels.some((label) => label.toLowerCase() === query)) return true;
+  if (query.length < MIN_IDENTIFIER_SEARCH_LENGTH) return false;
+
+  const lowerCaseIds = node.codes.map((id) => id.toLowerCase());
+  return lowerCaseIds.some((id) => id.startsWith(query) || id.endsWith(query));
 }
 
-/** How many nodes have each label: first labels before second ones, and each kind sorted. */
+/**
+ * Counts the nodes that have each label. The result is ordered by a label's position in `labels`, so that zones come
+ * first, and then alphabetically.
+ */
 export function countLabels(nodes: readonly Findable[]): ReadonlyMap<string, number> {
-  const labels = nodes.flatMap((node) => node.labels.map((label, rank) => ({ label, rank })));
+  const occurrences = nodes.flatMap((node) => node.labels.map((label, position) => ({ label, position })));
+  const sortedOccurrences = occurrences.toSorted((a, b) => {
+    if (a.position !== b.position) return a.position - b.position;
+    return a.label.localeCompare(b.label);
+  });
+
   const counts = new Map<string, number>();
-  for (const { label } of labels.toSorted((a, b) => a.rank - b.rank || a.label.localeCompare(b.label)))
+  for (const { label } of sortedOccurrences) {
     counts.set(label, (counts.get(label) ?? 0) + 1);
+  }
   return counts;
 }

@@ -1,40 +1,89 @@
-/** What is happening now, as payers see it. The most serious thing wins. */
-import type { BooksView, RoomView } from './model.ts';
+/**
+ * Summarises the current situation from the viewpoint of the payers. The demo's page shows the result as one sentence.
+ *
+ * The payers use a payment ledger that runs on the cluster at two sites. A lung is one of a node's two transports, P2P
+ * or HTTP.
+ */
+import type { BooksView, CutLung, FaultRequest, RoomView } from './model.ts';
 import { faultsInForce } from './reduce.ts';
 
+/** The possible situations, from the most serious to the least serious. */
 export type Situation =
-  | { readonly type: 'closed' | 'well' | 'split' | 'rejoining' | 'process' }
+  /** The ledger is closed for an audit. */
+  | { readonly type: 'closed' }
+  /** A site has not settled a payment for `pauseMs`. */
   | { readonly type: 'down'; readonly site: string; readonly pauseMs: number }
+  /** The two sites cannot reach each other. */
+  | { readonly type: 'split' }
+  /** The named nodes are down or isolated. */
   | { readonly type: 'nodes'; readonly names: readonly string[] }
-  | { readonly type: 'lung'; readonly lung: 'p2p' | 'http' };
+  /** A ledger process is not serving payments. */
+  | { readonly type: 'process' }
+  /** One lung is cut, so the other lung carries the data. */
+  | { readonly type: 'lung'; readonly lung: 'p2p' | 'http' }
+  /** The sites are connected again, but cannot use each other's money yet. */
+  | { readonly type: 'rejoining' }
+  /** Everything works. */
+  | { readonly type: 'well' };
 
-export function situationOf(view: RoomView, { sites, isFrozen, isClosed }: BooksView): Situation {
-  if (isClosed) return { type: 'closed' };
-  const down = sites.find(({ isPaying }) => !isPaying);
-  if (down !== undefined) return { type: 'down', site: down.name, pauseMs: down.pauseMs };
-  const [near = [], far = []] = sites.map(({ nodes }) => nodes);
-  if (near.every((a) => far.every((b) => areApart(view, a, b)))) return { type: 'split' };
-  const { nodes } = view.cluster;
-  const isAlone = (name: string): boolean =>
-    nodes.every((other) => other.name === name || areApart(view, name, other.name));
-  const names = nodes.filter(({ name, reach }) => reach === 'down' || isAlone(name)).map(({ name }) => name);
-  if (names.length > 0) return { type: 'nodes', names };
-  if (sites.some(({ processes }) => processes.some(({ isServing }) => !isServing)))
-    return { type: 'process' };
-  const [lung] = faultsInForce(view).flatMap(({ request }) =>
-    'lung' in request && request.lung !== 'both' ? request.lung : [],
+/** Returns the most serious situation that currently applies. */
+export function situationOf(view: RoomView, ledger: BooksView): Situation {
+  const { sites } = ledger;
+  if (ledger.isClosed) return { type: 'closed' };
+
+  const stalledSite = sites.find((site) => !site.isPaying);
+  if (stalledSite !== undefined)
+    return { type: 'down', site: stalledSite.name, pauseMs: stalledSite.pauseMs };
+
+  if (areSitesDisconnected(view, ledger)) return { type: 'split' };
+
+  const unavailableNodes = view.cluster.nodes.filter(
+    (node) => node.reach === 'down' || isIsolated(view, node.name),
   );
-  if (lung !== undefined) return { type: 'lung', lung };
-  return { type: isFrozen ? 'rejoining' : 'well' };
+  if (unavailableNodes.length > 0) return { type: 'nodes', names: unavailableNodes.map((node) => node.name) };
+
+  const ledgerProcesses = sites.flatMap((site) => site.processes);
+  if (ledgerProcesses.some(({ isServing }) => !isServing)) return { type: 'process' };
+
+  for (const { request } of faultsInForce(view)) {
+    if ('lung' in request && request.lung !== 'both') return { type: 'lung', lung: request.lung };
+  }
+
+  return { type: ledger.isFrozen ? 'rejoining' : 'well' };
 }
 
-/** Whether the faults in force cut both lungs between two nodes. */
-export function areApart(view: RoomView, a: string, b: string): boolean {
-  const cut = faultsInForce(view).flatMap(({ request }) => {
-    if (request.kind === 'cut')
-      return request.nodes.includes(a) || request.nodes.includes(b) ? request.lung : [];
-    if (request.kind !== 'partition') return [];
-    return request.groups.some((group) => group.includes(a) && group.includes(b)) ? [] : request.lung;
-  });
-  return ['p2p', 'http'].every((lung) => cut.some((one) => one === 'both' || one === lung));
+/** Returns whether the active faults cut both lungs between two nodes. */
+export function areApart(view: RoomView, firstNode: string, secondNode: string): boolean {
+  const cutLungs = faultsInForce(view).map((fault) => findCutLung(fault.request, firstNode, secondNode));
+  if (cutLungs.includes('both')) return true;
+  return cutLungs.includes('p2p') && cutLungs.includes('http');
+}
+
+/** Returns whether every node of the first site is disconnected from every node of the second site. */
+function areSitesDisconnected(view: RoomView, ledger: BooksView): boolean {
+  const firstSiteNodes = ledger.sites[0]?.nodes ?? [];
+  const secondSiteNodes = ledger.sites[1]?.nodes ?? [];
+  return firstSiteNodes.every((firstNode) =>
+    secondSiteNodes.every((secondNode) => areApart(view, firstNode, secondNode)),
+  );
+}
+
+/** Returns whether the node is disconnected from all other nodes. */
+function isIsolated(view: RoomView, nodeName: string): boolean {
+  return view.cluster.nodes.every((other) => other.name === nodeName || areApart(view, nodeName, other.name));
+}
+
+/** Returns the lung or lungs that a fault cuts between two nodes, or null if the fault does not separate them. */
+function findCutLung(request: FaultRequest, firstNode: string, secondNode: string): CutLung | null {
+  if (request.kind === 'cut') {
+    const affectsEitherNode = request.nodes.includes(firstNode) || request.nodes.includes(secondNode);
+    return affectsEitherNode ? request.lung : null;
+  }
+  if (request.kind === 'partition') {
+    const areInSameGroup = request.groups.some(
+      (group) => group.includes(firstNode) && group.includes(secondNode),
+    );
+    return areInSameGroup ? null : request.lung;
+  }
+  return null;
 }

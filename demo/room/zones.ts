@@ -1,27 +1,34 @@
-/** The zones of a cluster, as its nodes name them. */
+/**
+ * Groups the nodes of a cluster by the zone that each node reports. A zone is a site or rack that may fail as a whole.
+ * The demo's page uses these groups to draw the zones and to cut them off.
+ */
 import type { NodeView } from '../view.ts';
 
 export interface ZoneView {
   readonly name: string;
+  /** The names of the nodes in this zone. */
   readonly nodes: readonly string[];
-  /** all nodes outside of it */
+  /** The names of all other nodes, including the nodes that have no zone. */
   readonly others: readonly string[];
 }
 
-type Node = Pick<NodeView, 'name' | 'zone'>;
+type NodeWithZone = Pick<NodeView, 'name' | 'zone'>;
 
-/** Sorted by name. */
-export function zonesOf(nodes: readonly Node[]): readonly ZoneView[] {
-  const names = new Set(nodes.flatMap(({ zone }) => zone ?? []));
-  return [...names].toSorted().map((name) => ({
-    name,
-    nodes: nodes.flatMap((node) => (node.zone === name ? node.name : [])),
-    others: nodes.flatMap((node) => (node.zone === name ? [] : node.name)),
+/** Lists the zones of the nodes, sorted by name. */
+export function zonesOf(nodes: readonly NodeWithZone[]): readonly ZoneView[] {
+  const reportedZones = nodes.map((node) => node.zone).filter((zone) => zone !== null);
+  const zoneNames = [...new Set(reportedZones)].toSorted();
+
+  return zoneNames.map((zoneName) => ({
+    name: zoneName,
+    nodes: nodes.filter((node) => node.zone === zoneName).map((node) => node.name),
+    others: nodes.filter((node) => node.zone !== zoneName).map((node) => node.name),
   }));
 }
 
-/** The names of all nodes: those of one zone together, and those without a zone last. */
-export function inZoneOrder(nodes: readonly Node[]): readonly string[] {
-  const rest = nodes.flatMap(({ name, zone }) => (zone === null ? name : []));
-  return [...zonesOf(nodes).flatMap((zone) => zone.nodes), ...rest];
+/** Lists the names of all nodes, so that the nodes of each zone are adjacent and the nodes without a zone come last. */
+export function inZoneOrder(nodes: readonly NodeWithZone[]): readonly string[] {
+  const namesWithZone = zonesOf(nodes).flatMap((zone) => zone.nodes);
+  const namesWithoutZone = nodes.filter((node) => node.zone === null).map((node) => node.name);
+  return [...namesWithZone, ...namesWithoutZone];
 }

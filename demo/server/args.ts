@@ -1,4 +1,6 @@
-/** The demo's command line: pure, so that every mistake in it can be tested. */
+/**
+ * Parses the command line of `npm run demo`. The parser is a pure function, so that every usage error can be tested.
+ */
 import { parseArgs } from 'node:util';
 import { errorMessage } from '../../chaos/core/util/error-message.ts';
 import { languageOf } from '../language.ts';
@@ -7,102 +9,48 @@ import { DEMO_WORDS } from './demo-words.ts';
 import { hostNameOf } from './guard.ts';
 import { LEDGER_NODES_MIN } from '../../gate/ledger/layout.ts';
 
-const CLUSTERS = ['processes', 'containers', 'compose'] as const;
-type DemoCluster = (typeof CLUSTERS)[number];
+const CLUSTER_KINDS = ['processes', 'containers', 'compose'] as const;
+type ClusterKind = (typeof CLUSTER_KINDS)[number];
 
 export type DemoArgs =
   | {
       readonly kind: 'run';
-      /** plays the tour without a page, and ends with its verdict */
+      /** Whether to run the guided tour once without the web page, and then exit with the tour's verdict. */
       readonly once: boolean;
-      /** where the nodes run: processes and containers are started here, those of docker compose already run */
-      readonly cluster: DemoCluster;
+      /**
+       * Where the nodes run. The demo starts `processes` and `containers` itself. With `compose`, it uses the nodes
+       * that Docker Compose has already started.
+       */
+      readonly cluster: ClusterKind;
+      /** The number of nodes to start. */
       readonly nodes: number;
-      /** the zone of each node, in node order; empty: no zones */
+      /** The zone (a simulated site or rack) of each node, in the order of the nodes. It is empty without `--zones`. */
       readonly zones: readonly string[];
-      /** of the page; null: the usual one, or the next one that is free */
+      /** The port of the web page, or null to use the default port or the next free port after it. */
       readonly port: number | null;
+      /** The host names under which a browser may reach the page, in addition to the loopback names. */
       readonly allowedHosts: readonly string[];
       readonly language: Language;
     }
   | { readonly kind: 'help'; readonly language: Language }
+  /** The command line is invalid, and `message` explains why. */
   | { readonly kind: 'mistake'; readonly language: Language; readonly message: string };
 
-/** A node takes about 120 MB and a share of two cores. */
-const NODES_MAX = 10;
-/** Processes reach each other through proxies of the demo, four for each pair. Containers need none. */
-const CONTAINERS_MAX = 50;
-const NODES_DEFAULT = 5;
-const PORT_MAX = 65_535;
-
-export function parseDemoArgs(
-  argv: readonly string[],
-  env: Readonly<Record<string, string | undefined>>,
-): DemoArgs {
-  const localized = languageOf(
-    [env['LC_ALL'], env['LC_MESSAGES'], env['LANG']].find((name) => name !== undefined && name !== ''),
-  );
-  const mistake = (message: string, language = localized): DemoArgs => ({
-    kind: 'mistake',
-    language,
-    message,
-  });
-  let values: {
-    once?: boolean;
-    help?: boolean;
-    nodes?: string;
-    zones?: string;
-    port?: string;
-    'allow-host'?: string[];
-    cluster?: string;
-    lang?: string;
-  };
-  try {
-    ({ values } = parseArgs({ args: [...argv], options: OPTIONS, strict: true, allowPositionals: false }));
-  } catch (error) {
-    return mistake(errorMessage(error));
-  }
-  const { lang, nodes = String(NODES_DEFAULT) } = values;
-  if (lang !== undefined && lang !== 'en' && lang !== 'pt') return mistake(`--lang ${lang}: en | pt`);
-  const language = lang ?? localized;
-  if (values.help === true) return { kind: 'help', language };
-  const count = /^[0-9]{1,3}$/.test(nodes) ? Number(nodes) : Number.NaN;
-  const most = values.cluster === 'containers' ? CONTAINERS_MAX : NODES_MAX;
-  if (count < LEDGER_NODES_MIN) return mistake(DEMO_WORDS[language].tooFewNodes, language);
-  if (!(count <= most)) return mistake(`--nodes ${nodes}: ${LEDGER_NODES_MIN}–${most}`, language);
-  const port =
-    values.port === undefined ? null : Number(/^[0-9]{1,5}$/.test(values.port) ? values.port : 'NaN');
-  if (port !== null && !(port <= PORT_MAX)) return mistake(`--port ${values.port}: 0–${PORT_MAX}`, language);
-  const cluster = CLUSTERS.find((name) => name === (values.cluster ?? 'processes'));
-  if (cluster === undefined) return mistake(`--cluster ${values.cluster}: ${CLUSTERS.join(' | ')}`, language);
-  const zones = values.zones === undefined ? [] : zonesOf(values.zones, count);
-  if (zones === null) return mistake(`--zones ${values.zones}: 2–${count}`, language);
-  if (zones.length > 0 && cluster === 'compose')
-    return mistake('--zones: --cluster processes | containers', language);
-  const hosts = values['allow-host'] ?? [];
-  const allowedHosts = hosts.flatMap((host) => hostNameOf(host) ?? []);
-  if (allowedHosts.length < hosts.length)
-    return mistake(`--allow-host ${hosts.join(' ')}: demo.example.org`, language);
-  return {
-    kind: 'run',
-    once: values.once === true,
-    cluster,
-    nodes: count,
-    zones,
-    port,
-    allowedHosts,
-    language,
-  };
+/** The values of the command line's flags, before they are validated. */
+interface Flags {
+  once?: boolean;
+  help?: boolean;
+  nodes?: string;
+  zones?: string;
+  port?: string;
+  'allow-host'?: string[];
+  cluster?: string;
+  lang?: string;
 }
 
-/** Spreads the nodes evenly over zones. @returns null unless `text` is a number from 2 to `nodes` */
-function zonesOf(text: string, nodes: number): readonly string[] | null {
-  const count = /^[0-9]{1,2}$/.test(text) ? Number(text) : 0;
-  if (count < 2 || count > nodes) return null;
-  return Array.from({ length: nodes }, (_, i) => `dc${1 + Math.floor((i * count) / nodes)}`);
-}
+type Environment = Readonly<Record<string, string | undefined>>;
 
-const OPTIONS = {
+const FLAG_DEFINITIONS = {
   once: { type: 'boolean' },
   help: { type: 'boolean', short: 'h' },
   nodes: { type: 'string' },
@@ -112,3 +60,120 @@ const OPTIONS = {
   cluster: { type: 'string' },
   lang: { type: 'string' },
 } as const;
+
+const DEFAULT_NODE_COUNT = 5;
+/** The largest cluster outside containers. Each node needs about 120 MB of memory and some of the time of two cores. */
+const MAX_PROCESS_NODES = 10;
+/**
+ * The largest cluster in containers. This limit is higher because containers reach each other directly, whereas
+ * processes need four of the demo's proxies for each pair of nodes.
+ */
+const MAX_CONTAINER_NODES = 50;
+const MIN_ZONES = 2;
+const MAX_PORT = 65_535;
+
+/** Parses the arguments. An invalid command line does not throw, but gives a result of the kind `mistake`. */
+export function parseDemoArgs(argv: readonly string[], env: Environment): DemoArgs {
+  const systemLanguage = getSystemLanguage(env);
+
+  let flags: Flags;
+  try {
+    flags = parseArgs({
+      args: [...argv],
+      options: FLAG_DEFINITIONS,
+      strict: true,
+      allowPositionals: false,
+    }).values;
+  } catch (error) {
+    return createUsageError(errorMessage(error), systemLanguage);
+  }
+
+  const language = flags.lang ?? systemLanguage;
+  if (language !== 'en' && language !== 'pt')
+    return createUsageError(`--lang ${language}: en | pt`, systemLanguage);
+
+  if (flags.help === true) return { kind: 'help', language };
+  return parseRunFlags(flags, language);
+}
+
+/** Returns the language of the first locale variable that is set, in the order of precedence that POSIX defines. */
+function getSystemLanguage(env: Environment): Language {
+  const locales = [env['LC_ALL'], env['LC_MESSAGES'], env['LANG']];
+  return languageOf(locales.find((locale) => locale !== undefined && locale !== ''));
+}
+
+/** Validates the flags that configure a run of the demo. */
+function parseRunFlags(flags: Flags, language: Language): DemoArgs {
+  const nodeCountText = flags.nodes ?? String(DEFAULT_NODE_COUNT);
+  const nodeCount = parseNodeCount(nodeCountText);
+  const maxNodes = flags.cluster === 'containers' ? MAX_CONTAINER_NODES : MAX_PROCESS_NODES;
+  if (nodeCount < LEDGER_NODES_MIN) return createUsageError(DEMO_WORDS[language].tooFewNodes, language);
+  if (Number.isNaN(nodeCount) || nodeCount > maxNodes) {
+    return createUsageError(`--nodes ${nodeCountText}: ${LEDGER_NODES_MIN}–${maxNodes}`, language);
+  }
+
+  const port = flags.port === undefined ? null : parsePort(flags.port);
+  const isPortInvalid = port !== null && (Number.isNaN(port) || port > MAX_PORT);
+  if (isPortInvalid) return createUsageError(`--port ${flags.port}: 0–${MAX_PORT}`, language);
+
+  const requestedCluster = flags.cluster ?? 'processes';
+  const cluster = CLUSTER_KINDS.find((kind) => kind === requestedCluster);
+  if (cluster === undefined) {
+    return createUsageError(`--cluster ${flags.cluster}: ${CLUSTER_KINDS.join(' | ')}`, language);
+  }
+
+  const zones = flags.zones === undefined ? [] : assignZones(flags.zones, nodeCount);
+  if (zones === null) return createUsageError(`--zones ${flags.zones}: 2–${nodeCount}`, language);
+  if (zones.length > 0 && cluster === 'compose') {
+    return createUsageError('--zones: --cluster processes | containers', language);
+  }
+
+  const requestedHosts = flags['allow-host'] ?? [];
+  const allowedHosts = requestedHosts.map((host) => hostNameOf(host)).filter((name) => name !== null);
+  const hasInvalidHost = allowedHosts.length < requestedHosts.length;
+  if (hasInvalidHost)
+    return createUsageError(`--allow-host ${requestedHosts.join(' ')}: demo.example.org`, language);
+
+  return {
+    kind: 'run',
+    once: flags.once === true,
+    cluster,
+    nodes: nodeCount,
+    zones,
+    port,
+    allowedHosts,
+    language,
+  };
+}
+
+/** Returns NaN unless the text consists of one to three digits. */
+function parseNodeCount(text: string): number {
+  const isWellFormed = /^[0-9]{1,3}$/.test(text);
+  return isWellFormed ? Number(text) : Number.NaN;
+}
+
+/** Returns NaN unless the text consists of one to five digits. */
+function parsePort(text: string): number {
+  const isWellFormed = /^[0-9]{1,5}$/.test(text);
+  return Number(isWellFormed ? text : 'NaN');
+}
+
+/**
+ * Spreads the nodes evenly over the zones `dc1`, `dc2` and so on.
+ *
+ * @returns The zone of each node, or null unless `zoneCountText` is a number from 2 to `nodeCount`.
+ */
+function assignZones(zoneCountText: string, nodeCount: number): readonly string[] | null {
+  if (!/^[0-9]{1,2}$/.test(zoneCountText)) return null;
+  const zoneCount = Number(zoneCountText);
+  if (zoneCount < MIN_ZONES || zoneCount > nodeCount) return null;
+
+  return Array.from({ length: nodeCount }, (_, nodeIndex) => {
+    const zoneIndex = Math.floor((nodeIndex * zoneCount) / nodeCount);
+    return `dc${zoneIndex + 1}`;
+  });
+}
+
+function createUsageError(message: string, language: Language): DemoArgs {
+  return { kind: 'mistake', language, message };
+}

@@ -1,19 +1,25 @@
-/** The texts of the demo in the terminal, in both languages. */
+/** The messages that `npm run demo` prints in the terminal, in English and Portuguese. */
 import type { Language } from '../language.ts';
 
 export interface DemoWords {
   readonly help: string;
+  /** Adds a pointer to `--help` to the message about an invalid command line. */
   readonly mistake: (message: string) => string;
-  readonly starting: Readonly<Record<'processes' | 'containers', (nodes: number) => string>>;
+  /** Announces the start of the nodes, either as processes or as containers. */
+  readonly starting: Readonly<Record<'processes' | 'containers', (nodeCount: number) => string>>;
+  /** Printed instead of the start message if Docker Compose has already started the nodes. */
   readonly adopting: string;
-  readonly started: (duration: string) => string;
-  readonly linked: (linked: number, nodes: number) => string;
-  readonly portTaken: (wanted: number, port: number) => string;
+  readonly started: (formattedDuration: string) => string;
+  /** Reports how many nodes of a large cluster have connected to their peers. */
+  readonly linked: (linkedCount: number, nodeCount: number) => string;
+  readonly portTaken: (defaultPort: number, actualPort: number) => string;
+  /** Announces that the web page (the control room) is available. */
   readonly open: (url: string) => string;
   readonly tooFewNodes: string;
   readonly stopping: string;
   readonly stopped: string;
-  readonly leftover: (what: string) => string;
+  /** Names a resource that the demo could not remove when it stopped. */
+  readonly leftover: (resource: string) => string;
   readonly broken: (reason: string) => string;
 }
 
@@ -35,19 +41,19 @@ export const DEMO_WORDS: Readonly<Record<Language, DemoWords>> = {
     ].join('\n'),
     mistake: (message) => `${message}\nnpm run demo -- --help lists all options.`,
     starting: {
-      processes: (nodes) => `Starting ${nodes} nodes on loopback`,
-      containers: (nodes) => `Starting ${nodes} nodes in containers`,
+      processes: (nodeCount) => `Starting ${nodeCount} nodes on loopback`,
+      containers: (nodeCount) => `Starting ${nodeCount} nodes in containers`,
     },
     adopting: 'Looking for the nodes started by docker compose',
     started: (duration) => `all nodes answer after ${duration}`,
-    linked: (linked, nodes) => `${linked} of ${nodes} nodes have their links`,
-    portTaken: (wanted, port) => `Port ${wanted} is in use. Using ${port} instead.`,
+    linked: (linkedCount, nodeCount) => `${linkedCount} of ${nodeCount} nodes have their links`,
+    portTaken: (defaultPort, actualPort) => `Port ${defaultPort} is in use. Using ${actualPort} instead.`,
     open: (url) => `The control room is open:  ${url}   (Ctrl-C ends it)`,
     tooFewNodes:
       'The control room needs at least 5 nodes: each site of its ledger has two, and both share one.',
     stopping: 'Stopping',
     stopped: 'Stopped; nothing left behind.',
-    leftover: (what) => `left behind: ${what}`,
+    leftover: (resource) => `left behind: ${resource}`,
     broken: (reason) => `Demo error: ${reason}`,
   },
   pt: {
@@ -67,19 +73,19 @@ export const DEMO_WORDS: Readonly<Record<Language, DemoWords>> = {
     ].join('\n'),
     mistake: (message) => `${message}\nnpm run demo -- --help lista todas as opções.`,
     starting: {
-      processes: (nodes) => `Iniciando ${nodes} nós em loopback`,
-      containers: (nodes) => `Iniciando ${nodes} nós em contêineres`,
+      processes: (nodeCount) => `Iniciando ${nodeCount} nós em loopback`,
+      containers: (nodeCount) => `Iniciando ${nodeCount} nós em contêineres`,
     },
     adopting: 'Procurando os nós iniciados pelo docker compose',
     started: (duration) => `todos os nós respondem após ${duration}`,
-    linked: (linked, nodes) => `${linked} de ${nodes} nós têm suas ligações`,
-    portTaken: (wanted, port) => `A porta ${wanted} está em uso. Usando ${port}.`,
+    linked: (linkedCount, nodeCount) => `${linkedCount} de ${nodeCount} nós têm suas ligações`,
+    portTaken: (defaultPort, actualPort) => `A porta ${defaultPort} está em uso. Usando ${actualPort}.`,
     open: (url) => `A sala de controle está aberta:  ${url}   (Ctrl-C encerra)`,
     tooFewNodes:
       'A sala de controle precisa de pelo menos 5 nós: cada site tem dois, e ambos compartilham um.',
     stopping: 'Parando',
     stopped: 'Parado; nada ficou para trás.',
-    leftover: (what) => `ficou para trás: ${what}`,
+    leftover: (resource) => `ficou para trás: ${resource}`,
     broken: (reason) => `Erro da demo: ${reason}`,
   },
 };

@@ -1,6 +1,13 @@
 /**
- * Passes the control room's commands to the lab's nemesis, and shows the results on the page. It passes one at a time,
- * in the order of the requests, so that two faults never change one link at the same time.
+ * Injects and heals the faults that visitors and the guided tour request on the demo's page, and reports each change to
+ * the page as an event.
+ *
+ * Faults of nodes and of the network go to the nemesis, which is the part of the chaos lab that injects faults. A
+ * process of the payment ledger is killed directly. The operations run one at a time in the order of their requests, so
+ * that two faults never change the same link at once.
+ *
+ * A lung is one of a node's two transports, P2P or HTTP. Evidence is the set of observations which show that a fault
+ * has taken effect.
  */
 import { coversPort, createEvidence, isCut, splitNodes } from 'aethel-chaos/plugin';
 import type { ClusterNode, Evidence, FaultSpec } from 'aethel-chaos/plugin';
@@ -12,212 +19,320 @@ import { onLungs } from '../../gate/cluster/lungs.ts';
 import { RoomRefusal } from './server.ts';
 import type { Session } from './sessions.ts';
 
-/** `heal` gives the last evidence that it was in force. */
-interface Begun {
-  readonly means: string;
-  /** ms since the epoch */
-  readonly from: number;
-  evidence(): Promise<Evidence>;
-  heal(): Promise<{ readonly at: number; readonly inForce: Evidence | null }>;
+/** Controls a fault that has been injected. Times are milliseconds since the epoch. */
+interface FaultHandle {
+  /** A technical description of how the fault is caused. */
+  readonly mechanism: string;
+  readonly injectedAt: number;
+  collectEvidence(): Promise<Evidence>;
+  heal(): Promise<HealOutcome>;
 }
 
-type NodeRequest = Exclude<FaultRequest, { kind: 'kill-ledger' }>;
+interface HealOutcome {
+  readonly healedAt: number;
+  /** The evidence that was collected just before the fault was healed, or null if there is none. */
+  readonly lastEvidence: Evidence | null;
+}
+
+interface ActiveFault {
+  readonly handle: FaultHandle;
+  readonly view: FaultView;
+}
+
+/** A request for a fault of the nodes or of the network between them. */
+type ClusterFaultRequest = Exclude<FaultRequest, { kind: 'kill-ledger' }>;
+
+const LUNGS = ['p2p', 'http'];
 
 export class Faults {
   readonly #cluster: RealCluster;
-  readonly #session: () => Session;
-  readonly #apply: (event: RoomEvent) => void;
-  readonly #active = new Map<number, Begun & { readonly view: FaultView }>();
-  readonly #serial = new Serial();
-  #lastId = 0;
+  readonly #getSession: () => Session;
+  readonly #applyEvent: (event: RoomEvent) => void;
+  readonly #activeFaultsById = new Map<number, ActiveFault>();
+  readonly #queue = new Serial();
+  #lastFaultId = 0;
 
-  /** @param session throws RoomRefusal between two */
-  constructor(cluster: RealCluster, session: () => Session, apply: (event: RoomEvent) => void) {
-    [this.#cluster, this.#session, this.#apply] = [cluster, session, apply];
+  /**
+   * @param getSession Returns the current run of the chaos lab. It throws a `RoomRefusal` while no run is open.
+   * @param applyEvent Receives an event whenever a fault is injected, verified or healed.
+   */
+  constructor(cluster: RealCluster, getSession: () => Session, applyEvent: (event: RoomEvent) => void) {
+    this.#cluster = cluster;
+    this.#getSession = getSession;
+    this.#applyEvent = applyEvent;
   }
 
   get active(): readonly FaultView[] {
-    return [...this.#active.values()].map(({ view }) => view);
-  }
-
-  /** @returns the fault once it is in force. Throws RoomRefusal where it cannot be done now. */
-  inject(request: FaultRequest): Promise<FaultView> {
-    return this.#serial.run(() => this.#inject(request));
-  }
-
-  /** Cuts one lung, or both, so that these nodes are isolated in both directions. */
-  cut(nodes: readonly string[], lung: CutLung): Promise<FaultView> {
-    const everywhere = this.#cluster.nodes.every(({ name }) => nodes.includes(name));
-    return this.inject({ kind: 'cut', nodes, everywhere, lung });
-  }
-
-  heal(id: number): Promise<void> {
-    return this.#serial.run(() => this.#heal(id));
+    return [...this.#activeFaultsById.values()].map((fault) => fault.view);
   }
 
   /**
-   * Lifts every fault that it can. Then it throws if one could not be lifted; that one stays active.
+   * Injects a fault, and resolves once the fault is active.
    *
-   * @param then is called before any new fault can begin
+   * @throws RoomRefusal if the fault is not possible now.
    */
-  healAll(then?: () => void): Promise<void> {
-    return this.#serial.run(async () => {
+  inject(request: FaultRequest): Promise<FaultView> {
+    return this.#queue.run(() => this.#injectNow(request));
+  }
+
+  /** Blocks all traffic to and from the given nodes, on one lung or on both. */
+  cut(nodeNames: readonly string[], lung: CutLung): Promise<FaultView> {
+    const affectsAllNodes = this.#cluster.nodes.every((node) => nodeNames.includes(node.name));
+    return this.inject({ kind: 'cut', nodes: nodeNames, everywhere: affectsAllNodes, lung });
+  }
+
+  heal(faultId: number): Promise<void> {
+    return this.#queue.run(() => this.#healNow(faultId));
+  }
+
+  /**
+   * Heals all active faults. A fault that cannot be healed stays active, and does not stop the others from being
+   * healed.
+   *
+   * @param onHealed Is called after all faults have been healed, and before any new fault can be injected.
+   * @throws AggregateError if any fault could not be healed.
+   */
+  healAll(onHealed?: () => void): Promise<void> {
+    return this.#queue.run(async () => {
       const errors: unknown[] = [];
-      for (const { id } of this.active) await this.#heal(id).catch((error: unknown) => errors.push(error));
+      for (const fault of this.active) {
+        await this.#healNow(fault.id).catch((error: unknown) => errors.push(error));
+      }
       if (errors.length > 0) throw new AggregateError(errors, errors.map(errorMessage).join('; '));
-      then?.();
+
+      onHealed?.();
     });
   }
 
-  /** Lifts the faults that keep this node down. A running node is killed and started again. */
-  restart(name: string): Promise<void> {
-    return this.#serial.run(async () => {
-      if (this.#node(name).state === 'running') await this.#inject({ kind: 'kill', node: name });
-      for (const { id, request } of this.active)
-        if ('node' in request && request.node === name) await this.#heal(id);
+  /** Heals the faults that keep a node killed or frozen. A running node is killed first, and thus restarted. */
+  restart(nodeName: string): Promise<void> {
+    return this.#queue.run(async () => {
+      const isRunning = this.#requireNode(nodeName).state === 'running';
+      if (isRunning) await this.#injectNow({ kind: 'kill', node: nodeName });
+
+      for (const { id, request } of this.active) {
+        const targetsNode = 'node' in request && request.node === nodeName;
+        if (targetsNode) await this.#healNow(id);
+      }
     });
   }
 
-  /** Whether the fault is proven now. */
-  prove(id: number): Promise<boolean> {
-    return this.#serial.run(() => this.#prove(id));
+  /** Collects evidence for a fault, reports it to the page, and returns whether the fault has taken effect. */
+  prove(faultId: number): Promise<boolean> {
+    return this.#queue.run(() => this.#verifyNow(faultId));
   }
 
-  /** Checks the faults that have been active for at least this time. A newer cut may not have blocked anything yet. */
-  proveOlderThan(ageMs: number): Promise<void> {
-    return this.#serial.run(async () => {
-      for (const { id, from } of this.active) if (Date.now() - from >= ageMs) await this.#prove(id);
+  /**
+   * Verifies the faults that have been active for at least `minAgeMs`. A newer network cut may not have blocked any
+   * traffic yet.
+   */
+  proveOlderThan(minAgeMs: number): Promise<void> {
+    return this.#queue.run(async () => {
+      for (const { id, from: injectedAt } of this.active) {
+        if (Date.now() - injectedAt >= minAgeMs) await this.#verifyNow(id);
+      }
     });
   }
 
-  /** Whether the active faults leave a path between two nodes: on either lung, directly or through running nodes. */
-  leavesPath(from: string, to: string): boolean {
-    const specs = this.active.flatMap(({ request }) =>
-      request.kind === 'kill-ledger' ? [] : specOf(request, this.#cluster),
-    );
-    const cuts = specs.filter((spec) => spec.kind === 'partition');
-    const isLinked = (a: string, b: string): boolean =>
-      ['p2p', 'http'].some((lung) =>
-        cuts.every((cut) => !coversPort(cut, lung) || !isCut(cut.grudges ?? {}, a, b)),
-      );
-    const reached = new Set([from]);
-    for (const near of reached) {
-      for (const { name, state } of this.#cluster.nodes)
-        if (state === 'running' && isLinked(near, name)) reached.add(name);
+  /**
+   * Returns whether data can still get from one node to another despite the active faults. The path may use either
+   * lung, and may lead through other running nodes.
+   */
+  leavesPath(fromNode: string, toNode: string): boolean {
+    const requests = this.active.map((fault) => fault.request);
+    const clusterRequests = requests.filter((request) => request.kind !== 'kill-ledger');
+    const specs = clusterRequests.map((request) => toFaultSpec(request, this.#cluster));
+    const partitions = specs.filter((spec) => spec.kind === 'partition');
+
+    const isBlocked = (lung: string, sender: string, receiver: string): boolean =>
+      partitions.some((partition) => {
+        const dropRules = partition.grudges ?? {};
+        return coversPort(partition, lung) && isCut(dropRules, sender, receiver);
+      });
+    const hasDirectLink = (sender: string, receiver: string): boolean =>
+      LUNGS.some((lung) => !isBlocked(lung, sender, receiver));
+
+    // This is a breadth-first search. The loop also visits the names that are added to the set while it runs.
+    const reachableNames = new Set([fromNode]);
+    for (const reachableName of reachableNames) {
+      for (const node of this.#cluster.nodes) {
+        if (node.state === 'running' && hasDirectLink(reachableName, node.name))
+          reachableNames.add(node.name);
+      }
     }
-    return reached.has(to);
+    return reachableNames.has(toNode);
   }
 
-  async #inject(request: FaultRequest): Promise<FaultView> {
-    const id = (this.#lastId += 1);
-    const fault = await (request.kind === 'kill-ledger'
-      ? this.#killLedger(request.process)
-      : this.#break(id, request));
-    const { means, from } = fault;
-    const view: FaultView = { id, request, means, from, until: null, proven: null, dropped: 0 };
-    this.#active.set(id, { ...fault, view });
-    this.#apply({ type: 'begun', at: from, fault: view });
+  // The methods whose names end in `Now` bypass the queue, so only a task that runs in the queue may call them.
+
+  async #injectNow(request: FaultRequest): Promise<FaultView> {
+    this.#lastFaultId += 1;
+    const id = this.#lastFaultId;
+    const handle =
+      request.kind === 'kill-ledger'
+        ? await this.#killLedgerProcess(request.process)
+        : await this.#injectClusterFault(id, request);
+
+    const view: FaultView = {
+      id,
+      request,
+      means: handle.mechanism,
+      from: handle.injectedAt,
+      until: null,
+      proven: null,
+      dropped: 0,
+    };
+    this.#activeFaultsById.set(id, { handle, view });
+    this.#applyEvent({ type: 'begun', at: handle.injectedAt, fault: view });
     return view;
   }
 
-  async #break(id: number, request: NodeRequest): Promise<Begun> {
-    const { nemesis } = this.#session();
+  async #injectClusterFault(id: number, request: ClusterFaultRequest): Promise<FaultHandle> {
+    const { nemesis } = this.#getSession();
     const { history } = nemesis.lab;
-    this.#validate(request);
-    const spec = specOf(request, this.#cluster);
-    const reason = this.#cluster.findUnsupportedReason(spec);
-    if (reason !== null) throw new RoomRefusal(reason, `Esta falha não é possível aqui (${reason}).`);
+
+    this.#validateRequest(request);
+    const spec = toFaultSpec(request, this.#cluster);
+    const unsupportedReason = this.#cluster.findUnsupportedReason(spec);
+    if (unsupportedReason !== null) {
+      throw new RoomRefusal(unsupportedReason, `Esta falha não é possível aqui (${unsupportedReason}).`);
+    }
+
     const fault = await nemesis.inject({ do: 'fault', id, at: 0, holdMs: 0, spec });
-    if (fault.begunAt === null) throw new Error((await fault.heal()).doubts.join('; '));
-    const heal = () =>
-      fault.heal().then(({ liftedAt, inForce }) => ({ at: history.toEpochMs(liftedAt), inForce }));
-    return { ...fault, from: history.toEpochMs(fault.begunAt), heal };
+    if (fault.begunAt === null) {
+      // The injection has failed. The nemesis gives the reasons in the result of `heal`.
+      const failure = await fault.heal();
+      throw new Error(failure.doubts.join('; '));
+    }
+
+    return {
+      mechanism: fault.means,
+      injectedAt: history.toEpochMs(fault.begunAt),
+      collectEvidence: () => fault.evidence(),
+      heal: async () => {
+        const result = await fault.heal();
+        return { healedAt: history.toEpochMs(result.liftedAt), lastEvidence: result.inForce };
+      },
+    };
   }
 
-  async #killLedger(name: string): Promise<Begun> {
-    const { payers } = this.#session();
-    const target = payers.ledger.processes.find((one) => one.name === name && one.pid !== null);
-    if (target === undefined) throw new RoomRefusal(`${name} does not run.`, `${name} não está em execução.`);
-    await payers.stop(target, 'killed');
-    const evidence = async (): Promise<Evidence> =>
-      createEvidence([{ claim: 'it does not answer', holds: (await target.report()) === null }], {
-        count: 0,
-        bytes: 0,
-      });
-    const heal = () => payers.resume(target).then(() => ({ at: Date.now(), inForce: null }));
-    return { means: 'SIGKILL', from: Date.now(), evidence, heal };
+  async #killLedgerProcess(processName: string): Promise<FaultHandle> {
+    const { payers } = this.#getSession();
+    const ledgerProcess = payers.ledger.processes.find(
+      ({ name, pid }) => name === processName && pid !== null,
+    );
+    if (ledgerProcess === undefined) {
+      throw new RoomRefusal(`${processName} does not run.`, `${processName} não está em execução.`);
+    }
+
+    await payers.stop(ledgerProcess, 'killed');
+
+    return {
+      mechanism: 'SIGKILL',
+      injectedAt: Date.now(),
+      collectEvidence: async () => {
+        const report = await ledgerProcess.report();
+        const droppedTraffic = { count: 0, bytes: 0 };
+        return createEvidence([{ claim: 'it does not answer', holds: report === null }], droppedTraffic);
+      },
+      heal: async () => {
+        await payers.resume(ledgerProcess);
+        return { healedAt: Date.now(), lastEvidence: null };
+      },
+    };
   }
 
-  async #heal(id: number): Promise<void> {
-    const { at, inForce } = await this.#inForce(id).heal();
-    this.#active.delete(id);
-    // A short cut may not have blocked anything. The session's verdict says so, but the page does not.
-    if (inForce?.ok === true) this.#showProof(id, inForce);
-    this.#apply({ type: 'ended', at, id });
+  async #healNow(faultId: number): Promise<void> {
+    const { healedAt, lastEvidence } = await this.#requireActiveFault(faultId).heal();
+    this.#activeFaultsById.delete(faultId);
+
+    // A short network cut may not have blocked any traffic. The final audit reports such an unverified fault, but the
+    // page does not.
+    if (lastEvidence?.ok === true) this.#reportEvidence(faultId, lastEvidence);
+    this.#applyEvent({ type: 'ended', at: healedAt, id: faultId });
   }
 
-  async #prove(id: number): Promise<boolean> {
-    const inForce = await this.#inForce(id).evidence();
-    this.#showProof(id, inForce);
-    return inForce.ok;
+  async #verifyNow(faultId: number): Promise<boolean> {
+    const evidence = await this.#requireActiveFault(faultId).collectEvidence();
+    this.#reportEvidence(faultId, evidence);
+    return evidence.ok;
   }
 
-  #showProof(id: number, { ok, dropped }: Evidence): void {
-    this.#apply({ type: 'proof', at: Date.now(), id, proven: ok, dropped });
+  #reportEvidence(faultId: number, evidence: Evidence): void {
+    this.#applyEvent({
+      type: 'proof',
+      at: Date.now(),
+      id: faultId,
+      proven: evidence.ok,
+      dropped: evidence.dropped,
+    });
   }
 
-  #inForce(id: number): Begun {
-    const active = this.#active.get(id);
-    if (active === undefined)
-      throw new RoomRefusal(`Fault ${id} is not in force.`, `A falha ${id} não está em vigor.`);
-    return active;
-  }
-
-  #validate(request: NodeRequest): void {
+  /** Throws a `RoomRefusal` if the request names an unknown node, or makes no sense in the current state. */
+  #validateRequest(request: ClusterFaultRequest): void {
     switch (request.kind) {
       case 'kill':
       case 'freeze': {
-        const { state } = this.#node(request.node);
-        if (state === 'frozen')
+        const { state } = this.#requireNode(request.node);
+        if (state === 'frozen') {
           throw new RoomRefusal(
             `${request.node} is frozen. Heal or restart it first.`,
             `${request.node} está congelado. Desfaça a falha ou reinicie o nó primeiro.`,
           );
-        if (state !== 'running')
+        }
+        if (state !== 'running') {
           throw new RoomRefusal(`${request.node} does not run.`, `${request.node} não está em execução.`);
+        }
         return;
       }
-      case 'cut':
-        for (const name of request.nodes) this.#node(name);
-        if (this.active.some((fault) => JSON.stringify(fault.request) === JSON.stringify(request)))
-          throw new RoomRefusal('This cut is in force.', 'Este corte já está em vigor.');
+      case 'cut': {
+        for (const name of request.nodes) this.#requireNode(name);
+
+        const isDuplicate = this.active.some(
+          (fault) => JSON.stringify(fault.request) === JSON.stringify(request),
+        );
+        if (isDuplicate) throw new RoomRefusal('This cut is in force.', 'Este corte já está em vigor.');
         return;
+      }
       case 'partition': {
-        const names = request.groups.flat();
-        for (const name of names) this.#node(name);
-        if (new Set(names).size !== names.length)
-          throw new RoomRefusal('A node is on both sides.', 'Um nó está nos dois lados.');
+        const nodeNames = request.groups.flat();
+        for (const name of nodeNames) this.#requireNode(name);
+
+        const hasRepeatedNode = new Set(nodeNames).size !== nodeNames.length;
+        if (hasRepeatedNode) throw new RoomRefusal('A node is on both sides.', 'Um nó está nos dois lados.');
         return;
       }
     }
   }
 
-  #node(name: string): ClusterNode {
-    const node = this.#cluster.nodes.find((one) => one.name === name);
+  /** Returns the handle of an active fault, or throws a `RoomRefusal` if no such fault is active. */
+  #requireActiveFault(faultId: number): FaultHandle {
+    const fault = this.#activeFaultsById.get(faultId);
+    if (fault === undefined) {
+      throw new RoomRefusal(`Fault ${faultId} is not in force.`, `A falha ${faultId} não está em vigor.`);
+    }
+    return fault.handle;
+  }
+
+  /** Returns the node with this name, or throws a `RoomRefusal` if there is none. */
+  #requireNode(name: string): ClusterNode {
+    const node = this.#cluster.nodes.find((candidate) => candidate.name === name);
     if (node === undefined) throw new RoomRefusal(`There is no node ${name}.`, `Não existe o nó ${name}.`);
     return node;
   }
 }
 
-function specOf(request: NodeRequest, cluster: RealCluster): FaultSpec {
-  const names = cluster.nodes.map(({ name }) => name);
+/** Translates a request of the page into the chaos lab's description of a fault. */
+function toFaultSpec(request: ClusterFaultRequest, cluster: RealCluster): FaultSpec {
+  const allNodeNames = cluster.nodes.map((node) => node.name);
   switch (request.kind) {
     case 'cut': {
-      const rest = names.filter((name) => !request.nodes.includes(name));
-      return partition(names, [rest], request.lung);
+      // The unaffected nodes form the only group, so each of the requested nodes is isolated.
+      const unaffectedNames = allNodeNames.filter((name) => !request.nodes.includes(name));
+      return createPartitionSpec(allNodeNames, [unaffectedNames], request.lung);
     }
     case 'partition':
-      return partition(names, request.groups, request.lung);
+      return createPartitionSpec(allNodeNames, request.groups, request.lung);
     case 'kill':
       return { kind: 'kill', nodes: [request.node] };
     case 'freeze':
@@ -225,10 +340,15 @@ function specOf(request: NodeRequest, cluster: RealCluster): FaultSpec {
   }
 }
 
-function partition(
-  names: readonly string[],
+/**
+ * Describes a partition in which a node reaches only the nodes of its own group. A node that is in no group reaches no
+ * other node.
+ */
+function createPartitionSpec(
+  allNodeNames: readonly string[],
   groups: readonly (readonly string[])[],
-  lungs: CutLung,
+  lung: CutLung,
 ): FaultSpec {
-  return { kind: 'partition', grudges: splitNodes(names, groups), ...onLungs(lungs), how: 'drop' };
+  const dropRules = splitNodes(allNodeNames, groups);
+  return { kind: 'partition', grudges: dropRules, ...onLungs(lung), how: 'drop' };
 }

@@ -1,110 +1,154 @@
 /**
- * Streams the room's events to open pages as server-sent events: first a snapshot, then batches of events. A page that
- * reconnects names its last message (`Last-Event-ID`) and gets what it missed, or a snapshot.
+ * Streams the events of the demo's server to all open web pages, as server-sent events. A new page first gets a
+ * snapshot of the control room's data, and then batches of events. A page that reconnects sends the id of its last
+ * message (`Last-Event-ID`), and gets the events that it has missed, or a new snapshot.
  *
- * All pages share one ring buffer of the latest events, so a slow page has no queue that could grow. A slow page is
- * skipped until its socket drains. It then continues from the ring, or from a snapshot if the ring has moved on.
+ * All pages share one bounded buffer of the latest events, so a slow page has no queue of its own that could grow. A
+ * slow page is skipped until its socket drains. It then continues from the buffer, or from a snapshot if the buffer no
+ * longer has the events that it missed.
  */
 import { randomBytes } from 'node:crypto';
 import type { RoomEvent, RoomView } from '../room/model.ts';
 
 /** The part of an HTTP response that the feed needs. */
 export interface Listener {
-  /** @returns false when the socket is full; `drain` follows when it is free again */
+  /** Returns false if the socket's buffer is full. The `drain` event follows when there is room again. */
   write(text: string): boolean;
-  on(event: 'drain' | 'close', heard: () => void): unknown;
+  on(event: 'drain' | 'close', handler: () => void): unknown;
   destroy(): void;
 }
 
 export interface FeedOptions {
-  /** events kept for pages that reconnect or read slowly */
+  /** How many events a page that reconnects or reads slowly may miss before it needs a new snapshot. */
   readonly kept?: number;
-  /** events within this time go out together */
+  /** How long events are collected before they are sent as one message. */
   readonly gatherMs?: number;
+  /** How many pages may be connected at the same time. */
   readonly listenersMax?: number;
 }
 
-/** About four seconds of fifty nodes with twenty events a second each. */
-const KEPT = 4096;
-/** Three screen frames: too short to notice, but long enough to send a burst as one message. */
-const GATHER_MS = 50;
-const LISTENERS_MAX = 32;
+/** This is about four seconds of events from fifty nodes that each send twenty events per second. */
+const DEFAULT_MAX_MISSED_EVENTS = 4096;
+/** This is three screen frames, which is too short to notice, but long enough to send a burst as one message. */
+const DEFAULT_BATCH_DELAY_MS = 50;
+const DEFAULT_MAX_CONNECTIONS = 32;
+const FEED_ID_BYTES = 6;
 
-interface Client {
-  readonly listener: Listener;
-  /** number of the last event it has; null: none, it needs a snapshot */
-  has: number | null;
-  blocked: boolean;
+/** A connected page. */
+interface Subscriber {
+  readonly connection: Listener;
+  /** The number of the last event that the page has received, or null if the page needs a snapshot. */
+  lastEventNumber: number | null;
+  isWaitingForDrain: boolean;
 }
 
 export class Feed {
-  /** Numbers start anew with every start of the server: ids of another session mean nothing here. */
-  readonly #session = randomBytes(6).toString('hex');
-  readonly #view: () => RoomView;
+  /**
+   * A random prefix for the ids of messages. Events are numbered from the start whenever the server starts, so the feed
+   * must recognise ids from an earlier start.
+   */
+  readonly #feedId = randomBytes(FEED_ID_BYTES).toString('hex');
+  readonly #getView: () => RoomView;
   readonly #options: Required<FeedOptions>;
-  readonly #clients = new Set<Client>();
-  /** events as JSON; the last one has number `#last` */
-  #ring: string[] = [];
-  #last = 0;
-  #timer: NodeJS.Timeout | null = null;
+  readonly #subscribers = new Set<Subscriber>();
+  /** The latest events as JSON, oldest first. The last entry has the number `#latestEventNumber`. */
+  #bufferedEvents: string[] = [];
+  #latestEventNumber = 0;
+  #flushTimer: NodeJS.Timeout | null = null;
 
-  /** @param view the room after every event that was appended */
-  constructor(view: () => RoomView, options: FeedOptions = {}) {
-    this.#view = view;
-    this.#options = { kept: KEPT, gatherMs: GATHER_MS, listenersMax: LISTENERS_MAX, ...options };
+  /** @param getView Returns the data for a snapshot, which must reflect all events that have been appended. */
+  constructor(getView: () => RoomView, options: FeedOptions = {}) {
+    this.#getView = getView;
+    this.#options = {
+      kept: DEFAULT_MAX_MISSED_EVENTS,
+      gatherMs: DEFAULT_BATCH_DELAY_MS,
+      listenersMax: DEFAULT_MAX_CONNECTIONS,
+      ...options,
+    };
   }
 
+  /** Adds an event to the next batch. */
   append(event: RoomEvent): void {
-    this.#last += 1;
-    if (this.#clients.size === 0 && this.#ring.length === 0) return;
-    this.#ring.push(JSON.stringify(event));
-    if (this.#ring.length > 2 * this.#options.kept) this.#ring = this.#ring.slice(-this.#options.kept);
-    this.#timer ??= setTimeout(() => this.flush(), this.#options.gatherMs).unref();
+    this.#latestEventNumber += 1;
+    // Buffering begins only once a page is connected, because the first page gets a snapshot anyway.
+    if (this.#subscribers.size === 0 && this.#bufferedEvents.length === 0) return;
+
+    const { kept, gatherMs } = this.#options;
+    this.#bufferedEvents.push(JSON.stringify(event));
+    // The buffer may grow to twice the required size, so that it need not be copied for every event.
+    if (this.#bufferedEvents.length > 2 * kept) this.#bufferedEvents = this.#bufferedEvents.slice(-kept);
+
+    this.#flushTimer ??= setTimeout(() => this.flush(), gatherMs).unref();
   }
 
-  /** @returns false if the limit of listeners is reached */
-  connect(listener: Listener, lastEventId: string | undefined): boolean {
-    if (this.#clients.size >= this.#options.listenersMax) return false;
-    const client: Client = { listener, has: this.#numberOf(lastEventId), blocked: false };
-    this.#clients.add(client);
-    listener.on('close', () => this.#clients.delete(client));
-    listener.on('drain', () => {
-      client.blocked = false;
-      this.#serve(client);
+  /**
+   * Starts to stream to a page.
+   *
+   * @param lastEventId The `Last-Event-ID` header of a page that reconnects.
+   * @returns False if the page is refused because too many pages are connected.
+   */
+  connect(connection: Listener, lastEventId: string | undefined): boolean {
+    if (this.#subscribers.size >= this.#options.listenersMax) return false;
+
+    const subscriber: Subscriber = {
+      connection,
+      lastEventNumber: this.#parseEventNumber(lastEventId),
+      isWaitingForDrain: false,
+    };
+    this.#subscribers.add(subscriber);
+    connection.on('close', () => this.#subscribers.delete(subscriber));
+    connection.on('drain', () => {
+      subscriber.isWaitingForDrain = false;
+      this.#sendUpdate(subscriber);
     });
-    this.#serve(client);
+
+    this.#sendUpdate(subscriber);
     return true;
   }
 
   /** Sends the pending events now. */
   flush(): void {
-    if (this.#timer !== null) clearTimeout(this.#timer);
-    this.#timer = null;
-    for (const client of this.#clients) this.#serve(client);
+    if (this.#flushTimer !== null) clearTimeout(this.#flushTimer);
+    this.#flushTimer = null;
+    for (const subscriber of this.#subscribers) this.#sendUpdate(subscriber);
   }
 
   close(): void {
-    if (this.#timer !== null) clearTimeout(this.#timer);
-    for (const { listener } of this.#clients) listener.destroy();
-    this.#clients.clear();
+    if (this.#flushTimer !== null) clearTimeout(this.#flushTimer);
+    for (const { connection } of this.#subscribers) connection.destroy();
+    this.#subscribers.clear();
   }
 
-  #serve(client: Client): void {
-    if (client.blocked || client.has === this.#last) return;
-    const missed = client.has === null ? Number.POSITIVE_INFINITY : this.#last - client.has;
-    const isKept = missed <= this.#ring.length && missed <= this.#options.kept;
-    const [name, data] = isKept
-      ? ['events', `[${this.#ring.slice(-missed).join(',')}]`]
-      : ['snapshot', JSON.stringify(this.#view())];
-    client.has = this.#last;
-    client.blocked = !client.listener.write(
-      `id: ${this.#session}-${this.#last}\nevent: ${name}\ndata: ${data}\n\n`,
-    );
+  /** Brings a page up to date with one message, which holds either the missed events or a snapshot. */
+  #sendUpdate(subscriber: Subscriber): void {
+    const { lastEventNumber } = subscriber;
+    if (subscriber.isWaitingForDrain || lastEventNumber === this.#latestEventNumber) return;
+
+    const missedCount =
+      lastEventNumber === null ? Number.POSITIVE_INFINITY : this.#latestEventNumber - lastEventNumber;
+    const canReplay = missedCount <= this.#bufferedEvents.length && missedCount <= this.#options.kept;
+    const messageName = canReplay ? 'events' : 'snapshot';
+    const data = canReplay ? this.#formatLatestEvents(missedCount) : JSON.stringify(this.#getView());
+
+    subscriber.lastEventNumber = this.#latestEventNumber;
+    const message = `id: ${this.#feedId}-${this.#latestEventNumber}\nevent: ${messageName}\ndata: ${data}\n\n`;
+    const hasBufferSpace = subscriber.connection.write(message);
+    subscriber.isWaitingForDrain = !hasBufferSpace;
   }
 
-  #numberOf(id: string | undefined): number | null {
-    const [session, number] = (id ?? '').split('-');
-    if (session !== this.#session || number === undefined || !/^\d{1,15}$/.test(number)) return null;
-    return Number(number) <= this.#last ? Number(number) : null;
+  /** Returns the latest events as a JSON array. */
+  #formatLatestEvents(count: number): string {
+    const events = this.#bufferedEvents.slice(-count);
+    return `[${events.join(',')}]`;
+  }
+
+  /** Returns the event number in a message id, or null if this feed cannot have issued that id. */
+  #parseEventNumber(messageId: string | undefined): number | null {
+    const [feedId, numberText] = (messageId ?? '').split('-');
+    if (feedId !== this.#feedId) return null;
+    if (numberText === undefined || !/^\d{1,15}$/.test(numberText)) return null;
+
+    const eventNumber = Number(numberText);
+    return eventNumber <= this.#latestEventNumber ? eventNumber : null;
   }
 }

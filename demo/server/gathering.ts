@@ -1,35 +1,47 @@
 /**
- * Waits until the nodes of a large new cluster are linked. Joining takes minutes on two cores, and the control room's
- * own load would prolong that indefinitely.
+ * Waits until the nodes of a large, newly started cluster have connected to their peers. The demo does this before it
+ * opens its page. Connecting takes minutes on a machine with two cores, and the demo's own load would prolong that time
+ * indefinitely.
  */
 import type { RealCluster } from '../../gate/cluster/open.ts';
 import { isLinkedWithAll } from '../../gate/cluster/linked.ts';
 import { Clients } from './clients.ts';
 import { until } from './patience.ts';
 
-const LOOK_EVERY_MS = 10_000;
-/** Fifty nodes took 10 s each on two cores. */
-const BUDGET_PER_NODE_MS = 30_000;
+const POLL_INTERVAL_MS = 10_000;
+/** The timeout grows with the cluster. A cluster of fifty nodes took 10 s per node on two cores. */
+const TIMEOUT_PER_NODE_MS = 30_000;
 
-/** Returns when all nodes are linked, or the budget is used up. @param progress gets the number of linked nodes */
+/**
+ * Resolves when all nodes have their peer-to-peer links. It also resolves, without an error, if the time runs out or
+ * the signal is aborted.
+ *
+ * @param onProgress Is called after each poll with the number of nodes that have their links.
+ */
 export async function gather(
   cluster: RealCluster,
-  progress: (linked: number) => void,
+  onProgress: (linkedCount: number) => void,
   signal: AbortSignal,
 ): Promise<void> {
   const { nodes } = cluster;
   const clients = new Clients(cluster);
-  const areLinked = async (): Promise<boolean> => {
-    const asked = nodes.map((node) => clients.to(node).status());
-    const statuses = await Promise.all(asked.map((status) => status.catch(() => null)));
-    const linked = statuses.filter((status) => status !== null && isLinkedWithAll(status, nodes.length));
-    progress(linked.length);
-    return linked.length === nodes.length;
+
+  const areAllNodesLinked = async (): Promise<boolean> => {
+    const requests = nodes.map((node) => clients.to(node).status());
+    const statuses = await Promise.all(requests.map((request) => request.catch(() => null)));
+    const linkedCount = statuses.filter(
+      (status) => status !== null && isLinkedWithAll(status, nodes.length),
+    ).length;
+    onProgress(linkedCount);
+    return linkedCount === nodes.length;
   };
-  // Closing the clients cancels the requests in flight.
+
+  // Closing the clients cancels the requests that are in flight.
   signal.addEventListener('abort', () => clients.close(), { once: true });
+
+  const timeoutMs = nodes.length * TIMEOUT_PER_NODE_MS;
   try {
-    await until(areLinked, { everyMs: LOOK_EVERY_MS, budgetMs: nodes.length * BUDGET_PER_NODE_MS, signal });
+    await until(areAllNodesLinked, { everyMs: POLL_INTERVAL_MS, budgetMs: timeoutMs, signal });
   } catch (error) {
     if (!signal.aborted) throw error;
   } finally {

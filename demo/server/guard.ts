@@ -1,56 +1,95 @@
 /**
- * Who may talk to the control room: the page that it served itself, on this machine. The room breaks nodes on request,
- * so other sites open in the same browser must not be able to control or read it.
+ * Decides which HTTP requests the demo's server accepts. The server injects faults into nodes on request, so only the
+ * page that it has served itself may use it. Other sites that are open in the same browser must not be able to control
+ * the server or read from it.
  *
- *   Host     must be a loopback name or an allowed one, against DNS rebinding. A forward may change the port
- *   Origin   must be ours or allowed if present, and is required on every request that changes something
- *   token    every request that changes something carries the token of this start in its own header. The page has the
- *            token in its HTML. Forms cannot send the header; foreign scripts would need a CORS preflight, which fails
+ * The guard checks these headers:
+ * - `Host` must be a loopback name or an explicitly allowed name, which prevents DNS rebinding. The port is ignored,
+ *   because port forwarding may change it.
+ * - `Origin`, if present, must be the server itself or an allowed name. Every request that changes something must have
+ *   this header.
+ * - `Sec-Fetch-Site` must not name another site, unless the user is following a link to the page.
+ * - Every request that changes something must carry a token in a custom header. The server generates the token when it
+ *   starts, and puts it into the page's HTML. A form cannot send the header, and a script of another site would need a
+ *   CORS preflight request, which fails.
  */
 import { timingSafeEqual } from 'node:crypto';
 import { TOKEN_HEADER } from '../room/commands.ts';
 
 export interface Door {
   readonly token: string;
-  /** the allowed names besides those of loopback, as `hostNameOf` returns them */
+  /** The host names that are allowed in addition to the loopback names, in the form that `parseHostName` returns. */
   readonly hosts: readonly string[];
 }
 
-interface Visit {
+type HeaderValue = string | readonly string[] | undefined;
+
+interface IncomingRequest {
   readonly method: string;
-  readonly headers: Readonly<Record<string, string | readonly string[] | undefined>>;
+  readonly headers: Readonly<Record<string, HeaderValue>>;
 }
 
-const LOOPBACK = /^(localhost|127(\.\d{1,3}){3}|\[::1\])$/;
+const LOOPBACK_NAME = /^(localhost|127(\.\d{1,3}){3}|\[::1\])$/;
+/** Captures a host name, an IPv4 address or a bracketed IPv6 address, which may be followed by a port. */
+const HOST_WITH_OPTIONAL_PORT = /^([\w.-]+|\[[\da-f:]+\])(:\d{1,5})?$/;
+/** Captures the host and port of an origin. */
+const HTTP_ORIGIN = /^https?:\/\/(.+)$/;
 
-/** @returns why the visit is refused, as the detail of a 403; null: it is allowed */
-export function refusalOf(visit: Visit, door: Door): string | null {
-  const { host, origin } = visit.headers;
-  const name = typeof host === 'string' ? hostNameOf(host) : null;
-  if (typeof host !== 'string' || name === null) return 'Host is missing or invalid.';
-  if (!LOOPBACK.test(name) && !door.hosts.includes(name))
-    return `Use localhost, or start the demo with --allow-host ${name} if that name is yours.`;
-  // A proxy may add TLS, and may replace Host by the address that it forwards to.
-  const from = typeof origin === 'string' ? /^https?:\/\/(.+)$/.exec(origin)?.[1] : undefined;
-  if (origin !== undefined && from !== host && !door.hosts.includes(hostNameOf(from ?? '') ?? ''))
+/** Returns the reason why the request is refused, for the body of a 403 response, or null if the request is allowed. */
+export function refusalOf(request: IncomingRequest, options: Door): string | null {
+  const { host, origin } = request.headers;
+
+  const hostName = typeof host === 'string' ? hostNameOf(host) : null;
+  if (typeof host !== 'string' || hostName === null) return 'Host is missing or invalid.';
+  const isHostAllowed = LOOPBACK_NAME.test(hostName) || options.hosts.includes(hostName);
+  if (!isHostAllowed)
+    return `Use localhost, or start the demo with --allow-host ${hostName} if that name is yours.`;
+
+  if (origin !== undefined && !isOriginAllowed(origin, host, options)) {
     return 'Origin is another site. If it is your proxy, start the demo with --allow-host and its name.';
-  const site = visit.headers['sec-fetch-site'];
-  const isNavigation = visit.headers['sec-fetch-mode'] === 'navigate' && visit.method === 'GET';
-  if (site !== undefined && site !== 'same-origin' && site !== 'none' && !isNavigation) {
-    return 'The request comes from another site.';
   }
-  if (visit.method === 'GET' || visit.method === 'HEAD') return null;
+  if (isCrossSiteFetch(request)) return 'The request comes from another site.';
+
+  const isReadOnly = request.method === 'GET' || request.method === 'HEAD';
+  if (isReadOnly) return null;
+
   if (origin === undefined) return 'Origin is missing.';
-  return isToken(visit.headers[TOKEN_HEADER], door.token) ? null : `${TOKEN_HEADER} is missing or wrong.`;
+  if (!isValidToken(request.headers[TOKEN_HEADER], options.token))
+    return `${TOKEN_HEADER} is missing or wrong.`;
+  return null;
 }
 
-/** @returns the name in `name` or `name:port`, in lower case; null: the text is neither */
+/** Returns the lower-case name from a text of the form `name` or `name:port`, or null if the text has another form. */
 export function hostNameOf(host: string): string | null {
-  return /^([\w.-]+|\[[\da-f:]+\])(:\d{1,5})?$/.exec(host.toLowerCase())?.[1] ?? null;
+  const match = HOST_WITH_OPTIONAL_PORT.exec(host.toLowerCase());
+  return match?.[1] ?? null;
 }
 
-function isToken(given: string | readonly string[] | undefined, token: string): boolean {
-  if (typeof given !== 'string') return false;
-  const [a, b] = [Buffer.from(given), Buffer.from(token)];
-  return a.length === b.length && timingSafeEqual(a, b);
+/**
+ * Returns whether the origin matches the `Host` header or has an allowed name. The scheme is ignored, because a proxy
+ * may add TLS. An allowed name need not match, because a proxy may replace `Host` with the address to which it
+ * forwards.
+ */
+function isOriginAllowed(origin: HeaderValue, host: string, options: Door): boolean {
+  const originHost = typeof origin === 'string' ? HTTP_ORIGIN.exec(origin)?.[1] : undefined;
+  if (originHost === host) return true;
+
+  const originName = hostNameOf(originHost ?? '');
+  return options.hosts.includes(originName ?? '');
+}
+
+/** Returns whether the browser reports that another site has caused the request, other than by a link to the page. */
+function isCrossSiteFetch(request: IncomingRequest): boolean {
+  const fetchSite = request.headers['sec-fetch-site'];
+  const isFromOtherSite = fetchSite !== undefined && fetchSite !== 'same-origin' && fetchSite !== 'none';
+  const isNavigation = request.headers['sec-fetch-mode'] === 'navigate' && request.method === 'GET';
+  return isFromOtherSite && !isNavigation;
+}
+
+function isValidToken(receivedToken: HeaderValue, expectedToken: string): boolean {
+  if (typeof receivedToken !== 'string') return false;
+
+  const receivedBytes = Buffer.from(receivedToken);
+  const expectedBytes = Buffer.from(expectedToken);
+  return receivedBytes.length === expectedBytes.length && timingSafeEqual(receivedBytes, expectedBytes);
 }

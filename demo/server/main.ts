@@ -1,8 +1,13 @@
 /**
- * `npm run demo`: the whole product on one machine without Docker. It starts real nodes on loopback, writes to them,
- * and opens the control room as a web page. With `--once`, it plays the control room's tour without the page.
+ * The entry point of `npm run demo`, which shows the whole product on one machine and needs no Docker by default. The
+ * demo starts real nodes on the loopback interface, runs a payment ledger on them, and serves a web page (the control
+ * room) on which visitors inject faults. With `--once`, it runs the page's guided tour in the terminal instead.
  *
- * However it ends (verdict, error, Ctrl-C), it closes its cluster first. If it is killed, the nodes end by themselves.
+ * The demo closes its cluster before it exits, whether it ends with a verdict, an error or Ctrl-C. If the demo is
+ * killed, the nodes exit by themselves.
+ *
+ * This folder holds the demo's server. Read room.ts next for the state and the commands of the control room, server.ts
+ * for its HTTP routes, and session-runner.ts for how it uses the chaos lab.
  */
 import { randomBytes } from 'node:crypto';
 import { NodeStartError } from 'aethel-chaos/plugin';
@@ -26,115 +31,153 @@ import { Sessions } from './sessions.ts';
 import { DEMO_WORDS } from './demo-words.ts';
 import type { DemoWords } from './demo-words.ts';
 
-const EXIT = { pass: 0, fail: 1, inconclusive: 2 } as const;
-const EXIT_BROKEN = 3;
-const deaths = new EventTarget();
+type RunArgs = Extract<DemoArgs, { kind: 'run' }>;
 
-endProcess(await main(parseDemoArgs(process.argv.slice(2), process.env)));
+const EXIT_CODE_BY_VERDICT = { pass: 0, fail: 1, inconclusive: 2 } as const;
+/** The exit code for an invalid command line or an error of the demo itself. */
+const ERROR_EXIT_CODE = 3;
 
+/** Dispatches a `died` event whenever a node exits unexpectedly. */
+const nodeDeaths = new EventTarget();
+
+const demoArgs = parseDemoArgs(process.argv.slice(2), process.env);
+endProcess(await main(demoArgs));
+
+/** Does what the command line requests, and returns the exit code. */
 async function main(args: DemoArgs): Promise<number> {
-  const words = DEMO_WORDS[args.language];
+  const texts = DEMO_WORDS[args.language];
   switch (args.kind) {
     case 'help':
-      process.stdout.write(`${words.help}\n`);
+      process.stdout.write(`${texts.help}\n`);
       return 0;
     case 'mistake':
-      process.stderr.write(`${words.mistake(args.message)}\n`);
-      return EXIT_BROKEN;
+      process.stderr.write(`${texts.mistake(args.message)}\n`);
+      return ERROR_EXIT_CODE;
     case 'run':
-      return run(args, words);
+      return runDemo(args, texts);
   }
 }
 
-type Run = Extract<DemoArgs, { kind: 'run' }>;
-
-async function run(args: Run, words: DemoWords): Promise<number> {
+async function runDemo(args: RunArgs, texts: DemoWords): Promise<number> {
   const interrupt = listenForInterrupts();
   const startedAt = performance.now();
   let cluster: RealCluster | null = null;
-  let exitCode = EXIT_BROKEN;
+  let exitCode = ERROR_EXIT_CODE;
+
   try {
-    print(args.cluster === 'compose' ? words.adopting : words.starting[args.cluster](args.nodes));
-    // While the nodes start, the page is built.
-    const page = args.once ? null : buildPage();
-    page?.catch(() => undefined);
-    cluster = await start(args, print, interrupt.signal);
-    const { length } = cluster.nodes;
-    const printLinked = (linked: number): void => print(words.linked(linked, length));
-    // The control room opens even if some nodes are not linked yet, and shows which.
-    if (args.cluster === 'containers' && isCrowd(length))
-      await gather(cluster, printLinked, interrupt.signal);
+    print(args.cluster === 'compose' ? texts.adopting : texts.starting[args.cluster](args.nodes));
+
+    // The page is built while the nodes start. The empty handler prevents an unhandled rejection until the build is
+    // awaited below.
+    const pageBuild = args.once ? null : buildPage();
+    pageBuild?.catch(() => undefined);
+    cluster = await startCluster(args, print, interrupt.signal);
+
+    // If the wait for a large cluster times out, the control room opens anyway and shows which nodes lack their links.
+    const nodeCount = cluster.nodes.length;
+    if (args.cluster === 'containers' && isCrowd(nodeCount)) {
+      const printProgress = (linkedCount: number): void => print(texts.linked(linkedCount, nodeCount));
+      await gather(cluster, printProgress, interrupt.signal);
+    }
     interrupt.signal.throwIfAborted();
-    print(words.started(figuresOf(args.language).duration(performance.now() - startedAt)));
-    exitCode = await useRoom(cluster, await page, args, interrupt.signal);
+
+    const formatter = figuresOf(args.language);
+    print(texts.started(formatter.duration(performance.now() - startedAt)));
+
+    const pageFiles = await pageBuild;
+    exitCode = await runControlRoom(cluster, pageFiles, args, interrupt.signal);
   } catch (error) {
-    if (!interrupt.signal.aborted) print(words.broken(reasonOf(error)));
+    if (!interrupt.signal.aborted) print(texts.broken(describeFailure(error)));
   }
   if (interrupt.signal.aborted) exitCode = interrupt.exitCode();
-  const leftovers = await close(cluster, words);
-  return leftovers === 0 ? exitCode : Math.max(exitCode, EXIT_BROKEN);
+
+  const leftoverCount = await closeCluster(cluster, texts);
+  if (leftoverCount === 0) return exitCode;
+  // An incomplete cleanup is an error, but it does not replace the higher exit code of an interrupt.
+  return Math.max(exitCode, ERROR_EXIT_CODE);
 }
 
-async function start(args: Run, progress: (line: string) => void, signal: AbortSignal): Promise<RealCluster> {
+/** Starts the nodes, or connects to the nodes that Docker Compose has started. */
+async function startCluster(
+  args: RunArgs,
+  onProgress: (line: string) => void,
+  signal: AbortSignal,
+): Promise<RealCluster> {
   const runId = `demo-${randomBytes(4).toString('hex')}`;
-  const died = (detail: Death): void => void deaths.dispatchEvent(new CustomEvent('died', { detail }));
+
   switch (args.cluster) {
     case 'processes':
-    case 'containers': {
-      const { nodes, zones } = args;
+    case 'containers':
       return openCluster(args.cluster, {
-        nodes,
-        zones,
-        env: settingsFor(nodes),
+        nodes: args.nodes,
+        zones: args.zones,
+        env: settingsFor(args.nodes),
         runId,
-        progress,
+        progress: onProgress,
         signal,
-        onDeath: died,
+        onDeath: reportNodeDeath,
       });
-    }
     case 'compose': {
-      // Loaded only here, so that a start without Docker does not wait for it.
+      // This module is imported only here, so that a start without Docker does not have to load it.
       const { adoptComposeCluster } = await import('../../gate/cluster/containers/adopted.ts');
-      const { COMPOSE_PROJECT_NAME: project = '' } = process.env;
-      const cluster = await adoptComposeCluster({ project: project === '' ? null : project, runId, died });
+      const { COMPOSE_PROJECT_NAME: projectName = '' } = process.env;
+      const project = projectName === '' ? null : projectName;
+      const cluster = await adoptComposeCluster({ project, runId, died: reportNodeDeath });
       return withFaults(cluster);
     }
   }
 }
 
-/** @param page null: plays the tour. @returns the exit code; a page gives no verdict, so closing it is a success */
-async function useRoom(
+function reportNodeDeath(death: Death): void {
+  nodeDeaths.dispatchEvent(new CustomEvent('died', { detail: death }));
+}
+
+/**
+ * Runs the control room until the signal is aborted or, without a page, until the tour has ended.
+ *
+ * @param pageFiles The web page to serve, or null to run the tour in the terminal.
+ * @returns The exit code. Only the terminal tour has a verdict, so serving the page always counts as a success.
+ */
+async function runControlRoom(
   cluster: RealCluster,
-  page: PageFiles | null,
-  args: Run,
+  pageFiles: PageFiles | null,
+  args: RunArgs,
   signal: AbortSignal,
 ): Promise<number> {
   const { port, allowedHosts, language } = args;
-  const words = DEMO_WORDS[language];
-  if (cluster.nodes.length < LEDGER_NODES_MIN) throw new Error(words.tooFewNodes);
-  const modules = { cluster, sessions: new Sessions(cluster, deaths) };
-  if (page === null) return EXIT[await playTour(modules, { language, print }, signal)];
-  // With compose, the demo runs in a container itself, and its port is published on the host's 127.0.0.1.
+  const texts = DEMO_WORDS[language];
+  if (cluster.nodes.length < LEDGER_NODES_MIN) throw new Error(texts.tooFewNodes);
+
+  const dependencies = { cluster, sessions: new Sessions(cluster, nodeDeaths) };
+  if (pageFiles === null) {
+    const verdict = await playTour(dependencies, { language, print }, signal);
+    return EXIT_CODE_BY_VERDICT[verdict];
+  }
+
+  // With Docker Compose, the demo itself runs in a container and must listen on all of its interfaces. Docker publishes
+  // the port only on the host's 127.0.0.1.
   const host = args.cluster === 'compose' ? '0.0.0.0' : '127.0.0.1';
-  await openRoom(modules, { words, print, page, port, host, allowedHosts }, signal);
-  return EXIT.pass;
+  await openRoom(dependencies, { words: texts, print, page: pageFiles, port, host, allowedHosts }, signal);
+  return EXIT_CODE_BY_VERDICT.pass;
+}
+
+/** Closes the cluster, if it was started, and returns the number of resources that could not be removed. */
+async function closeCluster(cluster: RealCluster | null, texts: DemoWords): Promise<number> {
+  if (cluster === null) return 0;
+
+  print(texts.stopping);
+  const { leftovers } = await cluster.close();
+
+  for (const leftover of leftovers) print(texts.leftover(leftover));
+  if (leftovers.length === 0) print(texts.stopped);
+  return leftovers.length;
 }
 
 function print(line: string): void {
   process.stdout.write(`${line}\n`);
 }
 
-function reasonOf(error: unknown): string {
+function describeFailure(error: unknown): string {
   if (error instanceof NodeStartError) return `${error.message}\n${error.detail}`;
   return errorMessage(error);
-}
-
-/** @returns how many things could not be removed */
-async function close(cluster: RealCluster | null, words: DemoWords): Promise<number> {
-  if (cluster === null) return 0;
-  print(words.stopping);
-  const { leftovers } = await cluster.close();
-  for (const leftover of leftovers) print(words.leftover(leftover));
-  if (leftovers.length === 0) print(words.stopped);
-  return leftovers.length;
 }

@@ -1,4 +1,7 @@
-/** Plays the control room's tour without a page, and prints each step and its verdict in the page's words. */
+/**
+ * Implements `npm run demo -- --once`, which runs the demo's guided tour without the web page. The hypothesis and the
+ * verdict of each step are printed in the terminal, with the same texts that the page uses.
+ */
 import type { Language } from '../language.ts';
 import { figuresOf } from '../page/format.ts';
 import { ENGLISH } from '../page/page-words.en.ts';
@@ -13,49 +16,67 @@ export interface TourOutput {
   readonly print: (line: string) => void;
 }
 
-const WORDS = { en: ENGLISH, pt: PORTUGUESE } as const;
-/** Nobody reads along, so a step lasts for two seconds of payments. */
-const PACE: TourPace = { readMs: 0, transfers: 20 };
+type TourVerdict = 'pass' | 'fail' | 'inconclusive';
 
-/** Resolves when the tour has ended, or the signal has stopped it. */
+const TEXTS_BY_LANGUAGE = { en: ENGLISH, pt: PORTUGUESE } as const;
+/** There is no audience, so the tour leaves no time for reading. Twenty payments take about two seconds. */
+const HEADLESS_PACE: TourPace = { readMs: 0, transfers: 20 };
+
+/** Runs the tour until it ends or the signal is aborted, and returns its verdict. */
 export async function playTour(
-  modules: RoomModules,
+  dependencies: RoomModules,
   { language, print }: TourOutput,
   signal: AbortSignal,
-): Promise<ReturnType<typeof verdictOf>> {
-  const words = WORDS[language];
-  const ended = new AbortController();
+): Promise<TourVerdict> {
+  const texts = TEXTS_BY_LANGUAGE[language];
+  const tourEndController = new AbortController();
   let steps: readonly TourStep[] = [];
-  const follow = (event: RoomEvent): void => {
-    if (event.type === 'fact' && event.fact.type === 'error')
-      print(words.fact(event.fact, figuresOf(language)));
+
+  const handleEvent = (event: RoomEvent): void => {
+    if (event.type === 'fact' && event.fact.type === 'error') {
+      print(texts.fact(event.fact, figuresOf(language)));
+    }
     if (event.type !== 'tour') return;
-    const changed = event.tour.steps.filter(({ state }, i) => state !== steps[i]?.state);
-    for (const line of changed.flatMap((step) => lineOf(step, language) ?? [])) print(line);
+
+    const changedSteps = event.tour.steps.filter((step, index) => step.state !== steps[index]?.state);
+    for (const step of changedSteps) {
+      const line = formatStep(step, language);
+      if (line !== null) print(line);
+    }
+
     steps = event.tour.steps;
-    if (!event.tour.running) ended.abort();
+    if (!event.tour.running) tourEndController.abort();
   };
-  const room = new Room(modules, follow, { pace: PACE, sessions: 1 });
-  const running = room.run(AbortSignal.any([ended.signal, signal]));
-  await Promise.race([running, room.opened.then(() => room.execute({ do: 'tour' }))]);
-  await running;
-  print(words.tourEnded(steps.filter(({ state }) => state === 'pass').length, steps.length));
+
+  const room = new Room(dependencies, handleEvent, { pace: HEADLESS_PACE, sessions: 1 });
+  const roomStopped = room.run(AbortSignal.any([tourEndController.signal, signal]));
+  const tourStarted = room.opened.then(() => room.execute({ do: 'tour' }));
+  // The room may fail or be stopped before it is ready, in which case the tour never starts.
+  await Promise.race([roomStopped, tourStarted]);
+  await roomStopped;
+
+  const passedCount = steps.filter((step) => step.state === 'pass').length;
+  print(texts.tourEnded(passedCount, steps.length));
   return verdictOf(steps);
 }
 
-/** A tour passes only if it has steps and all of them passed. */
-export function verdictOf(steps: readonly Pick<TourStep, 'state'>[]): 'pass' | 'fail' | 'inconclusive' {
-  if (steps.some(({ state }) => state === 'fail')) return 'fail';
-  return steps.length > 0 && steps.every(({ state }) => state === 'pass') ? 'pass' : 'inconclusive';
+/** A tour fails if any step has failed. It passes only if it has steps and all of them have passed. */
+export function verdictOf(steps: readonly Pick<TourStep, 'state'>[]): TourVerdict {
+  if (steps.some((step) => step.state === 'fail')) return 'fail';
+
+  const haveAllPassed = steps.length > 0 && steps.every((step) => step.state === 'pass');
+  return haveAllPassed ? 'pass' : 'inconclusive';
 }
 
-/** @returns null for a state that is not worth a line */
-function lineOf({ name, node, state, detail }: TourStep, language: Language): string | null {
+/** Returns the hypothesis of an announced step or the verdict of a finished step. Returns null for all other states. */
+function formatStep({ name, node, state, detail }: TourStep, language: Language): string | null {
   if (state === 'waiting' || state === 'running' || state === 'skipped') return null;
-  const [words, figures] = [WORDS[language], figuresOf(language)];
-  const { title, hypothesis } = words.step[name](node ?? '');
+
+  const texts = TEXTS_BY_LANGUAGE[language];
+  const { title, hypothesis } = texts.step[name](node ?? '');
   if (state === 'announced') return `${title}: ${hypothesis}`;
-  return [`  ${words.verdict[state]}`, ...(detail === null ? [] : [words.detail(detail, figures)])].join(
-    ' · ',
-  );
+
+  const parts = [`  ${texts.verdict[state]}`];
+  if (detail !== null) parts.push(texts.detail(detail, figuresOf(language)));
+  return parts.join(' · ');
 }

@@ -1,4 +1,7 @@
-/** Serves the control room of a running cluster until the signal. */
+/**
+ * Starts the demo's web page (the control room) for a running cluster. This file connects the three parts of the
+ * server: the room that holds the state, the feed that streams the room's events to browsers, and the HTTP routes.
+ */
 import { randomBytes } from 'node:crypto';
 import type { PageFiles } from '../build.ts';
 import type { DemoWords } from './demo-words.ts';
@@ -11,37 +14,56 @@ export interface PageOptions {
   readonly words: DemoWords;
   readonly print: (line: string) => void;
   readonly page: PageFiles;
-  /** null: the usual one, or one of the next that is free */
+  /** The port to listen on, or null to use the default port or the next free port after it. */
   readonly port: number | null;
-  /** the interface to listen on: 127.0.0.1, except in a container, whose port is published on the host's 127.0.0.1 */
+  /**
+   * The address to listen on. It is 127.0.0.1, unless the demo runs in a container whose port Docker publishes on the
+   * host's 127.0.0.1.
+   */
   readonly host: string;
-  /** names under which a browser may reach it, besides those of loopback */
+  /** The host names under which a browser may reach the page, in addition to the loopback names. */
   readonly allowedHosts: readonly string[];
 }
 
-const PORT = 7000;
-const PORTS_TRIED = 20;
+const DEFAULT_PORT = 7000;
+/** How many consecutive ports are tried if the user has not chosen a port. */
+const MAX_PORT_ATTEMPTS = 20;
+/** The size of the random token that the page must send with each command. */
+const TOKEN_BYTES = 24;
 
-/** Serves the page. Resolves after the signal. Throws if no port is free. */
+/**
+ * Serves the page until the signal is aborted.
+ *
+ * @throws if no port is free.
+ */
 export async function openRoom(
-  modules: RoomModules,
+  dependencies: RoomModules,
   options: PageOptions,
   signal: AbortSignal,
 ): Promise<void> {
   const { page, words, print } = options;
-  const token = randomBytes(24).toString('base64url');
+
+  // The feed and the room refer to each other, so TypeScript needs the explicit type.
   const feed: Feed = new Feed(() => room.view);
-  const room = new Room(modules, (event) => feed.append(event));
+  const room = new Room(dependencies, (event) => feed.append(event));
+  const token = randomBytes(TOKEN_BYTES).toString('base64url');
   const app = roomApp({ page, feed, handlers: room }, { token, hosts: options.allowedHosts });
-  const ports =
-    options.port === null ? Array.from({ length: PORTS_TRIED }, (_, i) => PORT + i) : [options.port];
-  const server = await listenOn(app, options.host, ports);
+  const server = await listenOn(app, options.host, listCandidatePorts(options.port));
+
   try {
-    if (options.port === null && server.port !== PORT) print(words.portTaken(PORT, server.port));
-    void room.opened.then(() => print(words.open(`http://127.0.0.1:${server.port}`)));
+    const isDefaultPortInUse = options.port === null && server.port !== DEFAULT_PORT;
+    if (isDefaultPortInUse) print(words.portTaken(DEFAULT_PORT, server.port));
+
+    const url = `http://127.0.0.1:${server.port}`;
+    void room.opened.then(() => print(words.open(url)));
     await room.run(signal);
   } finally {
     feed.close();
     await server.close();
   }
+}
+
+function listCandidatePorts(chosenPort: number | null): readonly number[] {
+  if (chosenPort !== null) return [chosenPort];
+  return Array.from({ length: MAX_PORT_ATTEMPTS }, (_, offset) => DEFAULT_PORT + offset);
 }

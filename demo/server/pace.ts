@@ -1,58 +1,70 @@
 /**
- * Limits the load that the demo puts on its nodes.
+ * Scales the demo's own load to the size of its cluster, so that a large cluster still works on a small machine.
  *
- * - Nodes report changes as events. The demo also polls each node's status, five times a second with five nodes.
- *   The status names all members, so the load grows with the square of the nodes, and the poll interval grows by the
- *   same factor. A node that answers slowly is also polled less often.
- * - A write costs every node something, so the load grows with writes × nodes; this product stays constant.
+ * - Besides following each node's events, the demo polls each node's status, five times per second in a cluster of five
+ *   nodes. A status lists all peers, so the cost of polling grows with the square of the number of nodes. The poll
+ *   interval grows by the same factor. A node that responds slowly is also polled less often.
+ * - Every node must process every write, so the cost of payments grows with the write rate times the number of nodes.
+ *   The simulated payers slow down to keep this product constant, up to a limit.
  */
 
 /**
- * Up to this many nodes are asked at the full rate. Measured: five nodes with the control room take a small share of
- * two slow cores.
+ * A cluster of up to this size is polled at the full rate. In measurements, five nodes and the demo's server together
+ * used a small share of two slow cores.
  */
-const FULL_RATE_NODES = 5;
-/** The status of a larger lattice names no more members than this, because its nodes keep bounded views. */
-const NAMED_MAX = 20;
-/** A healthy node answers in some milliseconds; a client that waits longer asks another node. */
-const ANSWER_TIMEOUT_MS = 2000;
-/** Up to this many nodes answer within that timeout on two cores. */
-const QUICK_NODES_MAX = 10;
-/** Up to this many nodes keep their default heartbeats. */
-const USUAL_HEARTBEATS_MAX = 20;
-/** After an answer, the pause lasts this many times as long as the answer took. */
-const REST_PER_ANSWER = 4;
+const BASELINE_NODE_COUNT = 5;
+/** A status lists no more peers than this, because the nodes of a larger cluster track only a limited set of peers. */
+const MAX_PEERS_IN_STATUS = 20;
+/** A healthy node responds within a few milliseconds. A client that has waited this long tries another node. */
+const BASE_RESPONSE_TIMEOUT_MS = 2000;
+/** Up to this many nodes on two cores respond within `BASE_RESPONSE_TIMEOUT_MS`. */
+const MAX_SMALL_CLUSTER_NODES = 10;
+const MAX_NODES_WITH_DEFAULT_HEARTBEATS = 20;
+/** The delay before the next poll is at least this multiple of the time that the last response took. */
+const RESPONSE_TIME_MULTIPLIER = 4;
+const MAX_PAYER_SLOWDOWN = 2.5;
 
 /**
- * @param everyMs between two questions to one node of a small cluster
- * @param tookMs how long the last answer took
- * @returns ms until the next question
+ * Returns how long to wait before polling a node's status again.
+ *
+ * @param baseIntervalMs The poll interval in a cluster of the baseline size.
+ * @param lastResponseTimeMs How long the node's last response took.
  */
-export function pauseBetween(everyMs: number, nodes: number, tookMs: number): number {
-  return Math.max(
-    everyMs * Math.max(1, (nodes * Math.min(nodes, NAMED_MAX)) / FULL_RATE_NODES ** 2),
-    REST_PER_ANSWER * tookMs,
-  );
+export function pauseBetween(baseIntervalMs: number, nodeCount: number, lastResponseTimeMs: number): number {
+  const peersPerStatus = Math.min(nodeCount, MAX_PEERS_IN_STATUS);
+  const costRelativeToBaseline = (nodeCount * peersPerStatus) / BASELINE_NODE_COUNT ** 2;
+  const scaledIntervalMs = baseIntervalMs * Math.max(1, costRelativeToBaseline);
+  return Math.max(scaledIntervalMs, RESPONSE_TIME_MULTIPLIER * lastResponseTimeMs);
 }
 
-/** Whether this many nodes saturate a small machine whenever something happens. */
-export function isCrowd(nodes: number): boolean {
-  return nodes > QUICK_NODES_MAX;
+/** Returns whether a cluster of this size saturates a small machine whenever its nodes have work to do. */
+export function isCrowd(nodeCount: number): boolean {
+  return nodeCount > MAX_SMALL_CLUSTER_NODES;
 }
 
-/** Heartbeats are most of what an idle node costs. More than twenty nodes send a quarter as many. */
-export function settingsFor(nodes: number): Readonly<Record<string, string>> {
-  return nodes > USUAL_HEARTBEATS_MAX
-    ? { AETHEL_HEARTBEAT_INTERVAL_MS: '1000', AETHEL_SUSPICION_MS: '4000' }
-    : {};
+/**
+ * Returns additional environment variables for the nodes. Heartbeats cause most of an idle node's load, so the nodes of
+ * a cluster with more than twenty nodes send only a quarter as many.
+ */
+export function settingsFor(nodeCount: number): Readonly<Record<string, string>> {
+  if (nodeCount <= MAX_NODES_WITH_DEFAULT_HEARTBEATS) return {};
+  return { AETHEL_HEARTBEAT_INTERVAL_MS: '1000', AETHEL_SUSPICION_MS: '4000' };
 }
 
-/** Longer in a large cluster, where early retries would only add to the load: 20 s with fifty nodes. */
-export function answerTimeoutMs(nodes: number): number {
-  return isCrowd(nodes) ? (ANSWER_TIMEOUT_MS * nodes) / FULL_RATE_NODES : ANSWER_TIMEOUT_MS;
+/**
+ * Returns how long a request to a node waits for its response. The timeout is longer in a large cluster, where early
+ * retries would only add to the load. With fifty nodes, it is 20 s.
+ */
+export function answerTimeoutMs(nodeCount: number): number {
+  if (!isCrowd(nodeCount)) return BASE_RESPONSE_TIMEOUT_MS;
+  return (BASE_RESPONSE_TIMEOUT_MS * nodeCount) / BASELINE_NODE_COUNT;
 }
 
-/** @returns how many times longer the payers wait between two payments: 1 with five nodes, 2.5 in a crowd */
-export function slowdownOf(nodes: number): number {
-  return Math.max(1, Math.min(2.5, nodes / FULL_RATE_NODES));
+/**
+ * Returns the factor by which the simulated payers lengthen the time between two payments. The factor is 1 with five
+ * nodes, and grows with the cluster up to `MAX_PAYER_SLOWDOWN`.
+ */
+export function slowdownOf(nodeCount: number): number {
+  const sizeRelativeToBaseline = nodeCount / BASELINE_NODE_COUNT;
+  return Math.max(1, Math.min(MAX_PAYER_SLOWDOWN, sizeRelativeToBaseline));
 }

@@ -1,18 +1,29 @@
-/** Two ways to wait: until something is true, with the time it took; or for a fixed time, which an abort cuts short. */
+/** Helpers with which the demo's server waits, either for a condition or for a fixed time. */
 import { MACHINE_TIME } from '../../chaos/core/util/time.ts';
 import { poll } from '../../chaos/core/util/poll.ts';
 import type { PollOptions } from '../../chaos/core/util/poll.ts';
 
-/** @returns ms until `holds` was true, null when the budget ended first. Throws the signal's reason when aborted. */
+/**
+ * Polls a condition until it is true.
+ *
+ * @returns The number of milliseconds that passed until the condition was true, or null if the time ran out first.
+ * @throws The abort reason, if the signal in the options is aborted.
+ */
 export async function until(
-  holds: () => boolean | Promise<boolean>,
+  isConditionMet: () => boolean | Promise<boolean>,
   options: PollOptions,
 ): Promise<number | null> {
   const startedAt = performance.now();
-  return poll(async () => ((await holds()) ? performance.now() - startedAt : null), options);
+  return poll(async () => {
+    const isMet = await isConditionMet();
+    return isMet ? performance.now() - startedAt : null;
+  }, options);
 }
 
-/** Ends early when aborted, without an error, because the loops that use it check the signal themselves. */
-export function pause(ms: number, signal: AbortSignal): Promise<void> {
-  return MACHINE_TIME.wait(ms, signal);
+/**
+ * Waits for a fixed time. If the signal is aborted, the wait ends early without an error, because the loops that call
+ * this function check the signal themselves.
+ */
+export function pause(durationMs: number, signal: AbortSignal): Promise<void> {
+  return MACHINE_TIME.wait(durationMs, signal);
 }

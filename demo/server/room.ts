@@ -1,6 +1,15 @@
 /**
- * The control room behind the page: it watches a cluster and its ledger, and carries out the page's commands. Every
- * event goes through `apply`, so the room and its pages build their views from the same events.
+ * The server side of the control room, which is the demo's web page. A `Room` watches a cluster and the payment ledger
+ * that runs on it, and executes the commands that the page sends.
+ *
+ * Every change goes through `applyEvent`, which updates the room's view and then publishes the event. The room and all
+ * open pages thus build their views from the same events.
+ *
+ * Terms used here:
+ * - A session is the lifetime of one ledger. It ends with an audit, in which checkers evaluate the session's history.
+ *   The audit produces an evidence pack, which is a signed archive of the results.
+ * - The tour is a guided series of steps that inject faults and check their effects.
+ * - A conflict arises when two nodes write the same key concurrently. One value wins, and the others are its siblings.
  */
 import assert from 'node:assert/strict';
 import { type RunContext } from 'aethel-chaos/plugin';
@@ -8,7 +17,7 @@ import { errorMessage } from '../../chaos/core/util/error-message.ts';
 import { poll } from '../../chaos/core/util/poll.ts';
 import type { LatticeNode } from '../../gate/cluster/cluster.ts';
 import type { Command } from '../room/commands.ts';
-import type { ConflictView, RoomEvent, RoomView } from '../room/model.ts';
+import type { ConflictView, LogFact, RoomEvent, RoomView } from '../room/model.ts';
 import { emptyRoom, reduceRoom } from '../room/reduce.ts';
 import type { StatusSnapshot } from '../view.ts';
 import type { RealCluster } from '../../gate/cluster/open.ts';
@@ -19,23 +28,32 @@ import { pause, until } from './patience.ts';
 import { watchCluster } from './watch.ts';
 import { Faults } from './faults.ts';
 import { RoomRefusal } from './server.ts';
+import type { RoomHandlers } from './server.ts';
 import type { Closed, Session, Sessions } from './sessions.ts';
 import { PITCH_PACE, Tour } from './tour.ts';
-import type { TourPace } from './tour.ts';
+import type { TourModules, TourPace } from './tour.ts';
 import { Zeca } from './zeca.ts';
 
-/** How often a clock event tells the pages that the room is alive. */
-const TICK_MS = 500;
-const PROVE_AFTER_MS = 1500;
-/** In containers, a check runs a command in each of them, which costs more than reading a counter. */
-const PROVE_EVERY_MS = { processes: 2000, containers: 6000 } as const;
-/** Two simultaneous writes usually make a conflict, but not always. */
-const CONFLICT_TRIES = 20;
+/** How often the room publishes a clock event, which shows the pages that the server is alive. */
+const TICK_INTERVAL_MS = 500;
+/** How long a fault must have been active before the room verifies that it has taken effect. */
+const MIN_FAULT_AGE_FOR_VERIFICATION_MS = 1500;
+/**
+ * How often the active faults are verified. With containers, a verification runs a command in each container, which
+ * costs more than reading a counter.
+ */
+const VERIFICATION_INTERVAL_MS = { processes: 2000, containers: 6000 } as const;
+/** Two simultaneous writes usually create a conflict, but not always, so the room tries several times. */
+const MAX_CONFLICT_ATTEMPTS = 20;
 /** How long a command waits for a node. */
-const COMMAND_BUDGET_MS = 30_000;
-const SPREADING = { budgetMs: COMMAND_BUDGET_MS, everyMs: 50 } as const;
-/** The checkers keep a whole session in memory. So an old one is closed: when nothing goes on, or else in any case. */
-const SESSION_MS_MAX = { calm: 1_800_000, busy: 7_200_000 };
+const COMMAND_TIMEOUT_MS = 30_000;
+/** How a command polls the nodes while it waits for a write to replicate. */
+const REPLICATION_POLL_OPTIONS = { budgetMs: COMMAND_TIMEOUT_MS, everyMs: 50 } as const;
+/**
+ * The age at which a session is closed, because the checkers keep a whole session in memory. The `calm` limit applies
+ * while no fault is active and no tour is running, and the `busy` limit applies otherwise.
+ */
+const MAX_SESSION_AGE_MS = { calm: 1_800_000, busy: 7_200_000 };
 
 export interface RoomModules {
   readonly cluster: RealCluster;
@@ -43,49 +61,65 @@ export interface RoomModules {
 }
 
 export interface RoomOptions {
+  /** The pace of the tour. The default suits a live audience. */
   readonly pace?: TourPace;
-  /** how many sessions it opens; default: without end */
+  /** The maximum number of sessions to open, one after another. By default, there is no limit. */
   readonly sessions?: number;
 }
 
-export class Room {
+interface RunningTour {
+  readonly finished: Promise<void>;
+  readonly stopController: AbortController;
+}
+
+type StatusEvent = Extract<RoomEvent, { readonly type: 'status' }>;
+
+export class Room implements RoomHandlers {
   readonly #cluster: RealCluster;
   readonly #sessions: Sessions;
   readonly #clients: Clients;
-  readonly #patientClients: Clients;
+  /** Clients with a longer timeout, for the writes that commands make. */
+  readonly #writeClients: Clients;
   readonly #faults: Faults;
   readonly #options: RoomOptions;
-  readonly #published: (event: RoomEvent) => void;
-  readonly #lastStatus = new Map<string, string>();
-  readonly #opened = Promise.withResolvers<void>();
+  readonly #publish: (event: RoomEvent) => void;
+  /** The last published status of each node as JSON, so that an unchanged status is not published again. */
+  readonly #lastStatusByNode = new Map<string, string>();
+  readonly #firstSessionOpened = Promise.withResolvers<void>();
   #view: RoomView;
-  /** of the latest session */
-  #ledger: { readonly books: Books; readonly zeca: Zeca } | null = null;
-  /** Nothing has been done in this session, so the last one is what visitors have seen. */
-  #isUntouched = true;
-  #tour: { readonly ended: Promise<void>; readonly stop: AbortController } | null = null;
-  #conflicts = 0;
-  #showings = 0;
+  /** The objects that belong to the latest session's ledger, or null until the first session has opened. */
+  #ledger: { readonly monitor: Books; readonly payer: Zeca } | null = null;
+  /** Whether a fault has been injected, or the demo's payer has been used, since the last audit. */
+  #hasActivitySinceAudit = false;
+  #runningTour: RunningTour | null = null;
+  /** Numbers the keys on which conflicts are created, so that each attempt uses a new key. */
+  #lastConflictNumber = 0;
+  /** Identifies the latest call of `#publishConflict`, so that earlier calls notice that they must stop. */
+  #latestConflictPollId = 0;
 
-  /** @param published gets every event after it has changed the view */
+  /** @param publish Receives every event after the event has been applied to the view. */
   constructor(
     { cluster, sessions }: RoomModules,
-    published: (event: RoomEvent) => void,
+    publish: (event: RoomEvent) => void,
     options: RoomOptions = {},
   ) {
-    [this.#cluster, this.#sessions, this.#published, this.#options] = [cluster, sessions, published, options];
+    this.#cluster = cluster;
+    this.#sessions = sessions;
+    this.#publish = publish;
+    this.#options = options;
+
     this.#view = emptyRoom(Date.now(), cluster.backend);
     this.#clients = new Clients(cluster);
-    this.#patientClients = new Clients(cluster, COMMAND_BUDGET_MS);
-    this.#faults = new Faults(cluster, () => this.#session(), this.apply);
+    this.#writeClients = new Clients(cluster, COMMAND_TIMEOUT_MS);
+    this.#faults = new Faults(cluster, () => this.#requireSession(), this.apply);
   }
 
-  /** Resolves when the first session is open. */
+  /** A promise that resolves when the first session is open. */
   get opened(): Promise<void> {
-    return this.#opened.promise;
+    return this.#firstSessionOpened.promise;
   }
 
-  /** The file of the last closed session. */
+  /** The path of the evidence pack of the last closed session, or null if no session has been closed yet. */
   get pack(): string | null {
     return this.#sessions.last?.pack ?? null;
   }
@@ -94,46 +128,65 @@ export class Room {
     return this.#view;
   }
 
-  readonly apply = (event: RoomEvent): void => {
-    const slim = event.type === 'status' ? { ...event, status: slimStatus(event.status) } : event;
-    if (slim.type === 'status') {
-      const text = JSON.stringify([slim.status, slim.meanwhile, slim.beginsStream]);
-      const isUp = this.#view.cluster.nodes.find(({ name }) => name === slim.node)?.said !== null;
-      if (isUp && this.#lastStatus.get(slim.node) === text) return;
-      this.#lastStatus.set(slim.node, text);
+  /** Applies an event to the view and publishes it. A node's status is skipped if it has not changed. */
+  readonly apply = (originalEvent: RoomEvent): void => {
+    const event =
+      originalEvent.type === 'status'
+        ? { ...originalEvent, status: trimStatus(originalEvent.status) }
+        : originalEvent;
+
+    if (event.type === 'status') {
+      const statusJson = JSON.stringify([event.status, event.meanwhile, event.beginsStream]);
+      if (this.#isRepeatedStatus(event, statusJson)) return;
+      this.#lastStatusByNode.set(event.node, statusJson);
     }
-    // An event changes the view, so the next status is news even if it equals the last one.
-    if (slim.type === 'lattice') this.#lastStatus.delete(slim.node);
-    this.#view = reduceRoom(this.#view, slim);
-    if (slim.type === 'begun' || slim.type === 'zeca') this.#isUntouched = false;
-    this.#published(slim);
+    // An event from a node changes the view, so the node's next status must be applied even if it equals the last one.
+    if (event.type === 'lattice') this.#lastStatusByNode.delete(event.node);
+
+    this.#view = reduceRoom(this.#view, event);
+    const isFaultOrPayerActivity = event.type === 'begun' || event.type === 'zeca';
+    if (isFaultOrPayerActivity) this.#hasActivitySinceAudit = true;
+    this.#publish(event);
   };
 
-  /** Resolves when everything has ended after the signal. @throws if a session cannot be opened */
-  async run(given: AbortSignal): Promise<void> {
-    const failed = new AbortController();
-    const signal = AbortSignal.any([given, failed.signal]);
-    // A tour lifts its faults in the session, so the session ends after it.
-    const afterTour = new AbortController();
-    const endTour = async (): Promise<void> => {
-      await this.#tick(signal);
-      this.#tour?.stop.abort();
-      await this.#tour?.ended;
-      afterTour.abort(signal.reason);
+  /**
+   * Runs the room until the signal is aborted, and resolves when all of its background work has ended.
+   *
+   * @throws if a session cannot be opened.
+   */
+  async run(stopSignal: AbortSignal): Promise<void> {
+    const failureController = new AbortController();
+    const signal = AbortSignal.any([stopSignal, failureController.signal]);
+
+    // A tour needs the session in order to heal its faults, so the sessions are stopped only after the tour has ended.
+    const sessionsController = new AbortController();
+    const runClockThenShutDown = async (): Promise<void> => {
+      await this.#runClock(signal);
+      this.#runningTour?.stopController.abort();
+      await this.#runningTour?.finished;
+      sessionsController.abort(signal.reason);
     };
-    const fact = { type: 'started', nodes: this.#cluster.nodes.length } as const;
-    void this.opened.then(() => this.apply({ type: 'fact', at: Date.now(), fact }));
+
+    const nodeCount = this.#cluster.nodes.length;
+    void this.opened.then(() => this.#log({ type: 'started', nodes: nodeCount }));
+
     await Promise.all([
       watchCluster({ cluster: this.#cluster, clients: this.#clients, apply: this.apply }, signal),
-      this.#runSessions(afterTour.signal).catch((error: unknown) => failed.abort(error)),
-      endTour(),
-      this.#proveFaults(signal),
+      this.#runSessions(sessionsController.signal).catch((error: unknown) => failureController.abort(error)),
+      runClockThenShutDown(),
+      this.#verifyFaultsPeriodically(signal),
     ]);
+
     this.#clients.close();
-    this.#patientClients.close();
-    failed.signal.throwIfAborted();
+    this.#writeClients.close();
+    failureController.signal.throwIfAborted();
   }
 
+  /**
+   * Executes a command of the page. demo/room/commands.ts documents the commands.
+   *
+   * @throws RoomRefusal if the command is not possible now.
+   */
   async execute(command: Command): Promise<void> {
     switch (command.do) {
       case 'cut':
@@ -153,42 +206,58 @@ export class Room {
       case 'heal-all':
         return this.#faults.healAll();
       case 'write':
-        return this.#write(command.node, command.key, command.value);
+        return this.#writeValue(command.node, command.key, command.value);
       case 'conflict':
-        return this.#conflict();
+        return this.#createConflict();
       case 'settle':
-        return this.#settle();
+        return this.#resolveConflict();
       case 'kill-ledger':
         await this.#faults.inject({ kind: command.do, process: command.process });
         return;
       case 'spend':
-        this.#session();
-        return this.#ledger?.zeca.spend(command.kind);
+        this.#requireSession();
+        return this.#ledger?.payer.spend(command.kind);
       case 'audit':
-        this.#refuseDuringTour();
-        if (!this.#isUntouched || this.pack === null) await this.#audit();
+        this.#requireNoRunningTour();
+        // If nothing has happened since the last audit, its evidence pack already covers what the visitors have seen.
+        if (this.#hasActivitySinceAudit || this.pack === null) await this.#runAudit();
         return;
       case 'tour':
         return this.#startTour();
       case 'stop-tour':
-        this.#tour?.stop.abort();
+        this.#runningTour?.stopController.abort();
         return;
     }
   }
 
-  #runSessions(signal: AbortSignal): Promise<void> {
-    const longestMs = new Map<string, number>();
-    let books: Books;
-    const opened = (session: Session): void => {
-      this.#ledger = { books, zeca: new Zeca(session, () => this.#sessions.current === session, this.apply) };
-      this.#showBooks();
-      this.#opened.resolve();
-    };
-    const opening = (lab: RunContext): unknown => (books = new Books(lab, longestMs, this.apply));
-    return this.#sessions.run({ opening, opened }, signal, this.#options.sessions);
+  /** Returns whether the view already has this status of the node. */
+  #isRepeatedStatus(event: StatusEvent, statusJson: string): boolean {
+    // The view discards a node's status when the node comes back after an outage, and then needs the status again.
+    const node = this.#view.cluster.nodes.find(({ name }) => name === event.node);
+    const isStatusMissing = node !== undefined && node.said === null;
+    return !isStatusMissing && this.#lastStatusByNode.get(event.node) === statusJson;
   }
 
-  #session(): Session {
+  #runSessions(signal: AbortSignal): Promise<void> {
+    // This map outlives the sessions, because the page shows the longest pauses since the demo began.
+    const longestPauseMsBySite = new Map<string, number>();
+    let monitor: Books;
+
+    // The monitor is created before the ledger starts, so that it sees the session's whole history.
+    const onOpening = (runContext: RunContext): void => {
+      monitor = new Books(runContext, longestPauseMsBySite, this.apply);
+    };
+    const onOpened = (session: Session): void => {
+      const isSessionOpen = (): boolean => this.#sessions.current === session;
+      this.#ledger = { monitor, payer: new Zeca(session, isSessionOpen, this.apply) };
+      this.#publishLedger();
+      this.#firstSessionOpened.resolve();
+    };
+    return this.#sessions.run({ opening: onOpening, opened: onOpened }, signal, this.#options.sessions);
+  }
+
+  /** Returns the open session, or throws a `RoomRefusal` between two sessions. */
+  #requireSession(): Session {
     if (this.#sessions.current !== null) return this.#sessions.current;
     throw new RoomRefusal(
       'The books are closed for the audit. Wait a moment.',
@@ -196,197 +265,295 @@ export class Room {
     );
   }
 
-  async #audit(): Promise<Closed> {
-    const closed = Promise.withResolvers<Closed>();
+  /** Heals all faults, closes the session, and logs the verdict of its audit. */
+  async #runAudit(): Promise<Closed> {
+    // The session is closed within the callback, so that no new fault can be injected after the others are healed.
+    const sessionResult = Promise.withResolvers<Closed>();
     await this.#faults.healAll(() => {
-      this.#session();
-      closed.resolve(this.#sessions.close());
+      this.#requireSession();
+      sessionResult.resolve(this.#sessions.close());
     });
-    const { results } = await closed.promise;
-    this.#isUntouched = true;
-    this.apply({ type: 'fact', at: Date.now(), fact: { type: 'audited', verdict: results.verdict } });
-    return closed.promise;
+
+    const { results } = await sessionResult.promise;
+    this.#hasActivitySinceAudit = false;
+    this.#log({ type: 'audited', verdict: results.verdict });
+    return sessionResult.promise;
   }
 
-  #showBooks(): void {
-    const [session, shown] = [this.#sessions.current, this.#view.books];
-    const books =
-      session === null ? shown && { ...shown, isClosed: true } : this.#ledger?.books.view(session.payers);
-    if (books) this.apply({ type: 'books', at: Date.now(), books });
-  }
+  /**
+   * Publishes the state of the ledger. Between two sessions, the last state is published again and marked as closed.
+   */
+  #publishLedger(): void {
+    const session = this.#sessions.current;
+    const lastLedgerView = this.#view.books;
 
-  async #write(name: string, key: string, value: string): Promise<void> {
-    const node = this.#running().find((one) => one.name === name);
-    if (node === undefined) throw new RoomRefusal(`${name} does not run.`, `${name} não está em execução.`);
-    const { outcome } = await this.#patientClients.to(node).put(key, value);
-    this.apply({ type: 'fact', at: Date.now(), fact: { type: 'written', node: name, key, outcome } });
-  }
-
-  /** Writes one key on two nodes at the same moment, and repeats this until the writes make a conflict. */
-  async #conflict(): Promise<void> {
-    const [first, ...others] = this.#running();
-    const last = others.at(-1);
-    if (first === undefined || last === undefined)
-      throw new RoomRefusal('Two running nodes are needed.', 'São necessários dois nós em execução.');
-    // Each try would make a conflict that no node shows before the heal.
-    if (!this.#faults.leavesPath(first.name, last.name))
-      throw new RoomRefusal(
-        `${first.name} and ${last.name} cannot reach each other. Heal the network first.`,
-        `${first.name} e ${last.name} não conseguem se comunicar. Desfaça as falhas de rede primeiro.`,
-      );
-    for (let tries = 0; tries < CONFLICT_TRIES; tries += 1) {
-      this.#conflicts += 1;
-      const key = `notice/${this.#conflicts}`;
-      const writes = await Promise.all(
-        [first, last].map((node) => this.#patientClients.to(node).put(key, `as written on ${node.name}`)),
-      );
-      if (writes.some(({ outcome }) => outcome !== 'ok')) continue;
-      const race = await poll(() => this.#raceOf(key, [first, last]), SPREADING);
-      if (race === null)
-        throw new RoomRefusal(
-          `The writes did not get from ${first.name} to ${last.name} in time; try again.`,
-          `As escritas não chegaram de ${first.name} a ${last.name} a tempo; tente de novo.`,
-        );
-      if (race === 'conflict') return this.#showConflict(key, null);
+    if (session !== null && this.#ledger !== null) {
+      const ledgerView = this.#ledger.monitor.view(session.payers);
+      this.apply({ type: 'books', at: Date.now(), books: ledgerView });
+    } else if (session === null && lastLedgerView !== null) {
+      this.apply({ type: 'books', at: Date.now(), books: { ...lastLedgerView, isClosed: true } });
     }
+  }
+
+  async #writeValue(nodeName: string, key: string, value: string): Promise<void> {
+    const node = this.#listRunningNodes().find(({ name }) => name === nodeName);
+    if (node === undefined)
+      throw new RoomRefusal(`${nodeName} does not run.`, `${nodeName} não está em execução.`);
+
+    const { outcome } = await this.#writeClients.to(node).put(key, value);
+    this.#log({ type: 'written', node: nodeName, key, outcome });
+  }
+
+  /** Writes one key on two nodes at the same moment, and repeats this with new keys until the writes conflict. */
+  async #createConflict(): Promise<void> {
+    const writers = this.#selectConflictWriters();
+    const [firstWriter, secondWriter] = writers;
+
+    for (let attempt = 0; attempt < MAX_CONFLICT_ATTEMPTS; attempt += 1) {
+      this.#lastConflictNumber += 1;
+      const key = `notice/${this.#lastConflictNumber}`;
+      const writes = await Promise.all(
+        writers.map((node) => this.#writeClients.to(node).put(key, `as written on ${node.name}`)),
+      );
+      if (writes.some((write) => write.outcome !== 'ok')) continue;
+
+      const raceOutcome = await poll(() => this.#fetchRaceOutcome(key, writers), REPLICATION_POLL_OPTIONS);
+      if (raceOutcome === null) {
+        throw new RoomRefusal(
+          `The writes did not get from ${firstWriter.name} to ${secondWriter.name} in time; try again.`,
+          `As escritas não chegaram de ${firstWriter.name} a ${secondWriter.name} a tempo; tente de novo.`,
+        );
+      }
+      if (raceOutcome === 'conflict') return this.#publishConflict(key, null);
+    }
+
     throw new RoomRefusal(
       'The writes came one after the other each time; try again.',
       'As escritas chegaram sempre uma depois da outra; tente de novo.',
     );
   }
 
-  /** @returns null while each writer knows only its own write */
-  async #raceOf(key: string, writers: readonly LatticeNode[]): Promise<'conflict' | 'replaced' | null> {
-    const [one, other] = await Promise.all(writers.map((node) => this.#entryOn(node, key)));
-    if (one?.conflict === true || other?.conflict === true) return 'conflict';
-    return one?.version !== undefined && one.version === other?.version ? 'replaced' : null;
-  }
+  /** Returns the first and the last running node, or throws a `RoomRefusal` if they cannot create a conflict. */
+  #selectConflictWriters(): readonly [LatticeNode, LatticeNode] {
+    const [firstNode, ...otherNodes] = this.#listRunningNodes();
+    const lastNode = otherNodes.at(-1);
+    if (firstNode === undefined || lastNode === undefined) {
+      throw new RoomRefusal('Two running nodes are needed.', 'São necessários dois nós em execução.');
+    }
 
-  /** Settles the conflict: a write on a node that has both values replaces both. */
-  async #settle(): Promise<void> {
-    const { conflict } = this.#view;
-    const running = this.#running();
-    const node = running.find(({ name }) => conflict?.agreeing.includes(name)) ?? running[0];
-    if (conflict === null || conflict.settled || node === undefined)
-      throw new RoomRefusal('There is no conflict to settle.', 'Não há conflito a resolver.');
-    const { outcome } = await this.#patientClients.to(node).put(conflict.key, `settled on ${node.name}`);
-    if (outcome !== 'ok')
+    // Without a path between the nodes, each attempt would create a conflict that stays invisible until the network is
+    // healed.
+    if (!this.#faults.leavesPath(firstNode.name, lastNode.name)) {
       throw new RoomRefusal(
-        `${node.name} did not acknowledge the write.`,
-        `${node.name} não confirmou a escrita.`,
+        `${firstNode.name} and ${lastNode.name} cannot reach each other. Heal the network first.`,
+        `${firstNode.name} e ${lastNode.name} não conseguem se comunicar. Desfaça as falhas de rede primeiro.`,
       );
-    await this.#showConflict(conflict.key, node.name);
-    this.apply({ type: 'fact', at: Date.now(), fact: { type: 'settled', key: conflict.key } });
+    }
+    return [firstNode, lastNode];
   }
 
-  /** Shows what the nodes report about the key, until all agree or a later command has something to show. */
-  async #showConflict(key: string, settledOn: string | null): Promise<void> {
-    this.#showings += 1;
-    const showing = this.#showings;
+  /**
+   * Determines whether two simultaneous writes have caused a conflict, or one write has replaced the other. Returns
+   * null while each of the two nodes knows only its own write.
+   */
+  async #fetchRaceOutcome(
+    key: string,
+    writers: readonly LatticeNode[],
+  ): Promise<'conflict' | 'replaced' | null> {
+    const [firstEntry, secondEntry] = await Promise.all(writers.map((node) => this.#fetchEntry(node, key)));
+    if (firstEntry?.conflict === true || secondEntry?.conflict === true) return 'conflict';
+
+    const haveSameVersion = firstEntry?.version !== undefined && firstEntry.version === secondEntry?.version;
+    return haveSameVersion ? 'replaced' : null;
+  }
+
+  /** Resolves the conflict that the page shows. A write on a node that has both values replaces both of them. */
+  async #resolveConflict(): Promise<void> {
+    const { conflict } = this.#view;
+    const runningNodes = this.#listRunningNodes();
+    const nodeWithBothValues = runningNodes.find(({ name }) => conflict?.agreeing.includes(name));
+    const writer = nodeWithBothValues ?? runningNodes[0];
+    if (conflict === null || conflict.settled || writer === undefined) {
+      throw new RoomRefusal('There is no conflict to settle.', 'Não há conflito a resolver.');
+    }
+
+    const { outcome } = await this.#writeClients.to(writer).put(conflict.key, `settled on ${writer.name}`);
+    if (outcome !== 'ok') {
+      throw new RoomRefusal(
+        `${writer.name} did not acknowledge the write.`,
+        `${writer.name} não confirmou a escrita.`,
+      );
+    }
+
+    await this.#publishConflict(conflict.key, writer.name);
+    this.#log({ type: 'settled', key: conflict.key });
+  }
+
+  /**
+   * Repeatedly publishes what the nodes report about a key, until all running nodes agree or a later command starts to
+   * publish a conflict itself.
+   *
+   * @param resolverName The name of the node that has resolved the conflict, or null if the conflict is unresolved.
+   */
+  async #publishConflict(key: string, resolverName: string | null): Promise<void> {
+    this.#latestConflictPollId += 1;
+    const pollId = this.#latestConflictPollId;
+
     await until(async () => {
-      const conflict = await this.#readConflict(key, settledOn);
-      if (showing !== this.#showings) return true;
+      const conflict = await this.#fetchConflict(key, resolverName);
+      const isSuperseded = pollId !== this.#latestConflictPollId;
+      if (isSuperseded) return true;
       if (conflict === null) return false;
+
       this.apply({ type: 'conflict', at: Date.now(), conflict });
-      return conflict.agreeing.length === this.#running().length;
-    }, SPREADING);
+      return conflict.agreeing.length === this.#listRunningNodes().length;
+    }, REPLICATION_POLL_OPTIONS);
   }
 
-  /** @returns the entry of the node that settled it, else of the first node with siblings; null while there is none */
-  async #readConflict(key: string, settledOn: string | null): Promise<ConflictView | null> {
-    const shown = await Promise.all(
-      this.#running().map(async (node) => {
-        const entry = await this.#entryOn(node, key);
-        return entry === null ? null : { name: node.name, entry };
+  /**
+   * Reads a key on all running nodes, and compares their entries with a reference entry. The reference comes from the
+   * node that has resolved the conflict or, if the conflict is unresolved, from the first node that reports it. Returns
+   * null while there is no such entry.
+   */
+  async #fetchConflict(key: string, resolverName: string | null): Promise<ConflictView | null> {
+    const responses = await Promise.all(
+      this.#listRunningNodes().map(async (node) => {
+        const entry = await this.#fetchEntry(node, key);
+        return entry === null ? null : { nodeName: node.name, entry };
       }),
     );
-    const first =
-      shown.find((one) => (settledOn === null ? one?.entry.conflict : one?.name === settledOn)) ?? null;
-    if (first === null) return null;
-    const text = (entry: typeof first.entry): string =>
-      JSON.stringify([entry.version, entry.siblings.map(({ version }) => version)]);
+    const nodeEntries = responses.filter((response) => response !== null);
+
+    const reference =
+      resolverName === null
+        ? nodeEntries.find(({ entry }) => entry.conflict)
+        : nodeEntries.find(({ nodeName }) => nodeName === resolverName);
+    if (reference === undefined) return null;
+
+    const { value, siblings } = reference.entry;
+    const referenceVersions = serializeVersions(reference.entry);
+    const matchingEntries = nodeEntries.filter(({ entry }) => serializeVersions(entry) === referenceVersions);
     return {
       key,
-      winner: String(first.entry.value),
-      siblings: first.entry.siblings.map(({ value }) => String(value)),
-      agreeing: shown.flatMap((one) =>
-        one !== null && text(one.entry) === text(first.entry) ? [one.name] : [],
-      ),
-      settled: first.entry.siblings.length === 0,
+      winner: String(value),
+      siblings: siblings.map((sibling) => String(sibling.value)),
+      agreeing: matchingEntries.map(({ nodeName }) => nodeName),
+      settled: siblings.length === 0,
     };
   }
 
-  /** @returns null if the node lacks the key or does not answer */
-  #entryOn(node: LatticeNode, key: string): Promise<EntryResponse | null> {
-    return this.#clients
-      .to(node)
-      .get(key)
-      .catch(() => null);
+  /** Reads a key on one node. Returns null if the node does not have the key or does not respond. */
+  #fetchEntry(node: LatticeNode, key: string): Promise<EntryResponse | null> {
+    const client = this.#clients.to(node);
+    return client.get(key).catch(() => null);
   }
 
-  #refuseDuringTour(): void {
-    if (this.#tour !== null)
+  #requireNoRunningTour(): void {
+    if (this.#runningTour !== null)
       throw new RoomRefusal('The tour is under way.', 'O roteiro já está em andamento.');
   }
 
+  /** Heals all faults and starts the tour. Resolves once the faults are healed, while the tour goes on. */
   async #startTour(): Promise<void> {
-    this.#refuseDuringTour();
-    const { payers } = this.#session();
-    const stop = new AbortController();
-    const modules = {
-      ...(this.#ledger ?? assert.fail('an open session has its books')),
+    this.#requireNoRunningTour();
+    const { payers } = this.#requireSession();
+    const ledger = this.#ledger ?? assert.fail('an open session has its books');
+
+    const dependencies: TourModules = {
+      books: ledger.monitor,
+      zeca: ledger.payer,
       faults: this.#faults,
       activeProcess: () => payers.gateways[0]?.preferred.name ?? '',
-      audit: () => this.#audit(),
+      audit: () => this.#runAudit(),
       view: () => this.#view,
       apply: this.apply,
     };
-    // The tour counts as under way while the faults are lifted, so it can be stopped then, but not started again.
-    const healed = this.#faults.healAll();
-    const ended = healed
-      .then(() => new Tour(modules, this.#options.pace ?? PITCH_PACE, stop.signal).play())
-      .catch((error: unknown) => this.#showError(error))
-      .finally(() => (this.#tour = null));
-    this.#tour = { ended, stop };
-    await healed;
+    const pace = this.#options.pace ?? PITCH_PACE;
+    const stopController = new AbortController();
+
+    // The tour already counts as running while the faults are being healed. During that time, it can be stopped, but it
+    // cannot be started a second time.
+    const faultsHealed = this.#faults.healAll();
+    const finished = faultsHealed
+      .then(() => new Tour(dependencies, pace, stopController.signal).play())
+      .catch((error: unknown) => this.#logError(error))
+      .finally(() => {
+        this.#runningTour = null;
+      });
+    this.#runningTour = { finished, stopController };
+    await faultsHealed;
   }
 
-  async #tick(signal: AbortSignal): Promise<void> {
-    let aging: Promise<unknown> | null = null;
+  /**
+   * Publishes the time and the state of the ledger at a fixed interval, and closes the session when it gets too old.
+   */
+  async #runClock(signal: AbortSignal): Promise<void> {
+    let isClosingOldSession = false;
+
     while (!signal.aborted) {
       this.apply({ type: 'clock', at: Date.now() });
-      this.#showBooks();
-      const ageMs = performance.now() - (this.#sessions.current?.openedAt ?? Infinity);
-      const isCalm = this.#tour === null && this.#faults.active.length === 0;
-      if (ageMs > SESSION_MS_MAX[isCalm ? 'calm' : 'busy'])
-        aging ??= this.#audit()
-          .catch((error: unknown) => this.#showError(error))
-          .finally(() => (aging = null));
-      await pause(TICK_MS, signal);
+      this.#publishLedger();
+
+      if (this.#isSessionTooOld() && !isClosingOldSession) {
+        isClosingOldSession = true;
+        void this.#runAudit()
+          .catch((error: unknown) => this.#logError(error))
+          .finally(() => {
+            isClosingOldSession = false;
+          });
+      }
+
+      await pause(TICK_INTERVAL_MS, signal);
     }
   }
 
-  async #proveFaults(signal: AbortSignal): Promise<void> {
+  #isSessionTooOld(): boolean {
+    const session = this.#sessions.current;
+    if (session === null) return false;
+
+    const ageMs = performance.now() - session.openedAt;
+    const isIdle = this.#runningTour === null && this.#faults.active.length === 0;
+    return ageMs > MAX_SESSION_AGE_MS[isIdle ? 'calm' : 'busy'];
+  }
+
+  async #verifyFaultsPeriodically(signal: AbortSignal): Promise<void> {
     while (!signal.aborted) {
-      await pause(PROVE_EVERY_MS[this.#cluster.backend], signal);
-      await this.#faults.proveOlderThan(PROVE_AFTER_MS).catch((error: unknown) => this.#showError(error));
+      await pause(VERIFICATION_INTERVAL_MS[this.#cluster.backend], signal);
+      await this.#faults
+        .proveOlderThan(MIN_FAULT_AGE_FOR_VERIFICATION_MS)
+        .catch((error: unknown) => this.#logError(error));
     }
   }
 
-  #showError(error: unknown): void {
-    const detail = errorMessage(error);
-    this.apply({ type: 'fact', at: Date.now(), fact: { type: 'error', detail } });
+  /** Adds a line to the event log of the page. */
+  #log(entry: LogFact): void {
+    this.apply({ type: 'fact', at: Date.now(), fact: entry });
   }
 
-  #running(): readonly LatticeNode[] {
-    return this.#cluster.nodes.filter(({ state }) => state === 'running');
+  #logError(error: unknown): void {
+    this.#log({ type: 'error', detail: errorMessage(error) });
+  }
+
+  #listRunningNodes(): readonly LatticeNode[] {
+    return this.#cluster.nodes.filter((node) => node.state === 'running');
   }
 }
 
-/** In a large cluster, only the links of the active view are shown. Other links are short-lived. */
-function slimStatus(status: StatusSnapshot): StatusSnapshot {
-  const view = status.members?.active_view;
-  const peers = status.peers.filter(({ peer_id: id }) => view?.includes(id) ?? true);
+/** Returns a text that is equal for two entries exactly if they have the same winner and the same siblings. */
+function serializeVersions(entry: EntryResponse): string {
+  const siblingVersions = entry.siblings.map((sibling) => sibling.version);
+  return JSON.stringify([entry.version, siblingVersions]);
+}
+
+/**
+ * Reduces a node's status to the fields that the page shows. In a large cluster, only the peers in the node's active
+ * view are kept, which are the peers with lasting links. Links to other peers are short-lived.
+ */
+function trimStatus(status: StatusSnapshot): StatusSnapshot {
+  const activePeerIds = status.members?.active_view;
+  const peers = status.peers.filter(
+    (peer) => activePeerIds === undefined || activePeerIds.includes(peer.peer_id),
+  );
   return {
     peer_id: status.peer_id,
     zone: status.zone,

@@ -1,6 +1,9 @@
 /**
- * The control room over HTTP, on this machine only: the page, its live events, its commands, the evidence. Everything
- * is behind the guard (guard.ts); commands are checked against the schemas of demo/room/commands.ts.
+ * The HTTP server of the control room, which is the demo's web page. It serves the page's files, streams live events to
+ * the page, accepts the page's commands, and offers the results of the latest audit for download.
+ *
+ * The server is meant for this machine only. Every request must pass the checks in request-guard.ts, and every command
+ * must match the schema in demo/room/commands.ts.
  */
 import http from 'node:http';
 import { once } from 'node:events';
@@ -14,29 +17,42 @@ import type { Feed } from './feed.ts';
 import { refusalOf } from './guard.ts';
 import type { Door } from './guard.ts';
 
+/** What the HTTP routes need from the control room. */
 export interface RoomHandlers {
-  /** Carries out a command. Throws RoomRefusal if that is not possible now. */
+  /** Executes a command. Throws a `RoomRefusal` if the command is not possible now. */
   readonly execute: (command: Command) => Promise<void>;
-  /** the file of the latest evidence pack; null: there is none yet */
+  /** The path of the signed archive that holds the results of the latest audit, or null before the first audit. */
   readonly pack: string | null;
 }
 
-/** The command is valid but not possible now: for example, the fault is over, or the node is already down. */
+interface RoomAppDependencies {
+  readonly page: PageFiles;
+  readonly feed: Feed;
+  readonly handlers: RoomHandlers;
+}
+
+/**
+ * Reports that a command is valid but not possible now, for example because the fault has already been healed or the
+ * node is already down. The page shows the message to the visitor, so the error carries it in both languages.
+ */
 export class RoomRefusal extends Error {
   readonly code = 'room_refusal';
   readonly portuguese: string;
 
-  constructor(english: string, portuguese: string) {
-    super(english);
-    this.portuguese = portuguese;
+  constructor(englishMessage: string, portugueseMessage: string) {
+    super(englishMessage);
+    this.portuguese = portugueseMessage;
   }
 }
 
-/** The placeholder in the page's HTML for this session's token. */
-const TOKEN_PLACE = '%AETHEL_ROOM_TOKEN%';
+/** The text in the page's HTML that the server replaces with the token that commands must carry. */
+const TOKEN_PLACEHOLDER = '%AETHEL_ROOM_TOKEN%';
 
-/** No foreign origin, no inline script; inline style attributes are set by script only, which this allows. */
-const POLICY = [
+/**
+ * Forbids inline scripts and all resources from other origins. The page sets inline styles only from its script, which
+ * this policy allows.
+ */
+const CONTENT_SECURITY_POLICY = [
   "default-src 'none'",
   "script-src 'self'",
   "style-src 'self'",
@@ -47,79 +63,30 @@ const POLICY = [
   "frame-ancestors 'none'",
 ].join('; ');
 
-export function roomApp(
-  modules: { readonly page: PageFiles; readonly feed: Feed; readonly handlers: RoomHandlers },
-  door: Door,
-): express.Express {
-  const { page, feed, handlers } = modules;
+export function roomApp({ page, feed, handlers }: RoomAppDependencies, guardOptions: Door): express.Express {
   const app = express();
   app.disable('x-powered-by');
+
   app.use((request, response, next) => {
-    response.set({
-      'Content-Security-Policy': POLICY,
-      'X-Content-Type-Options': 'nosniff',
-      'Referrer-Policy': 'no-referrer',
-      'Cross-Origin-Resource-Policy': 'same-origin',
-      'Cache-Control': 'no-store',
-    });
-    const refusal = refusalOf(request, door);
-    if (refusal === null) next();
-    else problem(response, 403, 'Refused', refusal);
+    setSecurityHeaders(response);
+    const refusalReason = refusalOf(request, guardOptions);
+    if (refusalReason === null) next();
+    else sendProblem(response, 403, 'Refused', refusalReason);
   });
 
-  app.get('/room/events', (request, response) => {
-    response.writeHead(200, { 'Content-Type': 'text/event-stream' });
-    response.write('retry: 500\n\n');
-    const lastEventId = request.headers['last-event-id'];
-    if (!feed.connect(response, typeof lastEventId === 'string' ? lastEventId : undefined)) response.end();
-  });
+  app.get('/room/events', (request, response) => streamEvents(request, response, feed));
+  app.post('/room/command', express.json({ limit: '64kb' }), (request: Request, response) =>
+    handleCommand(request, response, handlers),
+  );
+  app.get('/room/evidence', (_request, response) => sendEvidence(response, handlers.pack));
+  app.get(['/', '/{*path}'], (request, response) =>
+    sendPageFile(request, response, page, guardOptions.token),
+  );
 
-  app.post('/room/command', express.json({ limit: '64kb' }), async (request: Request, response) => {
-    const command = Command.safeParse(request.body);
-    if (!command.success) {
-      const [issue] = command.error.issues;
-      problem(response, 400, 'Bad request', `${issue?.path.join('.') ?? ''}: ${issue?.message ?? 'invalid'}`);
-      return;
-    }
-    try {
-      await handlers.execute(command.data);
-      response.json({ success: true });
-    } catch (error) {
-      if (!(error instanceof RoomRefusal)) throw error;
-      const isPortuguese = request.acceptsLanguages('en', 'pt') === 'pt';
-      problem(response, 409, 'Not now', isPortuguese ? error.portuguese : error.message);
-    }
-  });
-
-  app.get('/room/evidence', (_request, response) => {
-    if (handlers.pack === null) problem(response, 404, 'Not found', 'No session has been audited yet.');
-    else response.download(handlers.pack, path.basename(handlers.pack), { dotfiles: 'allow' });
-  });
-
-  app.get(['/', '/{*path}'], (request, response) => {
-    const name = request.path === '/' ? '/index.html' : request.path;
-    const file = page.get(name);
-    if (file === undefined) {
-      problem(response, 404, 'Not found', `There is no ${request.path}.`);
-      return;
-    }
-    // Names of assets carry a hash of their content.
-    if (name.startsWith('/assets/')) response.set('Cache-Control', 'public, max-age=31536000, immutable');
-    const body =
-      name === '/index.html' ? file.body.toString('utf8').replace(TOKEN_PLACE, door.token) : file.body;
-    response.type(file.type).send(body);
-  });
-
-  app.use((_request, response) => problem(response, 405, 'Method not allowed', 'No such method and path.'));
-
-  app.use((error: unknown, _request: Request, response: Response, next: NextFunction) => {
-    if (response.headersSent) {
-      next(error);
-      return;
-    }
-    const status = statusOf(error);
-    problem(response, status, status < 500 ? 'Bad request' : 'The lab failed', errorMessage(error));
-  });
+  app.use((_request, response) =>
+    sendProblem(response, 405, 'Method not allowed', 'No such method and path.'),
+  );
+  app.use(handleError);
   return app;
 }
 
@@ -128,25 +95,33 @@ export interface RoomServer {
   close(): Promise<void>;
 }
 
-/** Listens on the first free port of these. Throws the error of the last port if none is free. */
+/**
+ * Tries the ports in order, and serves the app on the first port that is free.
+ *
+ * @throws The error of the last port, if no port is free.
+ */
 export async function listenOn(
   app: express.Express,
   host: string,
   ports: readonly number[],
 ): Promise<RoomServer> {
-  let refused: unknown = new RangeError('no port to listen on');
+  let lastError: unknown = new RangeError('no port to listen on');
+
   for (const port of ports) {
     const server = http.createServer(app);
     try {
       server.listen(port, host);
       await once(server, 'listening');
     } catch (error) {
-      refused = error;
+      lastError = error;
       continue;
     }
+
+    // If the requested port is 0, the operating system chooses the actual port.
     const address = server.address();
+    const actualPort = typeof address === 'object' && address !== null ? address.port : port;
     return {
-      port: typeof address === 'object' && address !== null ? address.port : port,
+      port: actualPort,
       close: async () => {
         server.close();
         server.closeAllConnections();
@@ -154,18 +129,98 @@ export async function listenOn(
       },
     };
   }
-  throw refused;
+
+  throw lastError;
 }
 
-function problem(response: Response, status: number, title: string, detail: string): void {
-  response
-    .status(status)
-    .type('application/problem+json')
-    .send(JSON.stringify({ success: false, type: 'about:blank', title, status, detail }));
+function setSecurityHeaders(response: Response): void {
+  response.set({
+    'Content-Security-Policy': CONTENT_SECURITY_POLICY,
+    'X-Content-Type-Options': 'nosniff',
+    'Referrer-Policy': 'no-referrer',
+    'Cross-Origin-Resource-Policy': 'same-origin',
+    'Cache-Control': 'no-store',
+  });
 }
 
-/** The error of express.json for a body that is too large or not JSON. */
-function statusOf(error: unknown): number {
-  const status = typeof error === 'object' && error !== null && 'status' in error ? error.status : 500;
-  return typeof status === 'number' && status >= 400 && status < 500 ? status : 500;
+function streamEvents(request: Request, response: Response, feed: Feed): void {
+  response.writeHead(200, { 'Content-Type': 'text/event-stream' });
+  // This line makes the browser reconnect after 500 ms if the stream ends.
+  response.write('retry: 500\n\n');
+
+  const header = request.headers['last-event-id'];
+  const lastEventId = typeof header === 'string' ? header : undefined;
+  const isAccepted = feed.connect(response, lastEventId);
+  if (!isAccepted) response.end();
+}
+
+async function handleCommand(request: Request, response: Response, handlers: RoomHandlers): Promise<void> {
+  const parseResult = Command.safeParse(request.body);
+  if (!parseResult.success) {
+    const [firstIssue] = parseResult.error.issues;
+    const fieldPath = firstIssue?.path.join('.') ?? '';
+    const message = firstIssue?.message ?? 'invalid';
+    sendProblem(response, 400, 'Bad request', `${fieldPath}: ${message}`);
+    return;
+  }
+
+  try {
+    await handlers.execute(parseResult.data);
+    response.json({ success: true });
+  } catch (error) {
+    if (!(error instanceof RoomRefusal)) throw error;
+    const prefersPortuguese = request.acceptsLanguages('en', 'pt') === 'pt';
+    sendProblem(response, 409, 'Not now', prefersPortuguese ? error.portuguese : error.message);
+  }
+}
+
+function sendEvidence(response: Response, archivePath: string | null): void {
+  if (archivePath === null) sendProblem(response, 404, 'Not found', 'No session has been audited yet.');
+  else response.download(archivePath, path.basename(archivePath), { dotfiles: 'allow' });
+}
+
+function sendPageFile(request: Request, response: Response, files: PageFiles, token: string): void {
+  const filePath = request.path === '/' ? '/index.html' : request.path;
+  const file = files.get(filePath);
+  if (file === undefined) {
+    sendProblem(response, 404, 'Not found', `There is no ${request.path}.`);
+    return;
+  }
+
+  // The name of an asset contains a hash of its content, so browsers may cache the asset indefinitely.
+  if (filePath.startsWith('/assets/')) response.set('Cache-Control', 'public, max-age=31536000, immutable');
+
+  const isIndexPage = filePath === '/index.html';
+  const body = isIndexPage ? file.body.toString('utf8').replace(TOKEN_PLACEHOLDER, token) : file.body;
+  response.type(file.type).send(body);
+}
+
+function handleError(error: unknown, _request: Request, response: Response, next: NextFunction): void {
+  if (response.headersSent) {
+    next(error);
+    return;
+  }
+
+  const status = getErrorStatus(error);
+  const title = status < 500 ? 'Bad request' : 'The lab failed';
+  sendProblem(response, status, title, errorMessage(error));
+}
+
+/** Sends an error response in the "problem details" format of RFC 9457. */
+function sendProblem(response: Response, status: number, title: string, detail: string): void {
+  const body = JSON.stringify({ success: false, type: 'about:blank', title, status, detail });
+  response.status(status).type('application/problem+json').send(body);
+}
+
+/**
+ * Returns the HTTP status for an error. The errors of `express.json`, such as for a body that is too large or is not
+ * JSON, carry their own 4xx status. All other errors get the status 500.
+ */
+function getErrorStatus(error: unknown): number {
+  const hasStatus = typeof error === 'object' && error !== null && 'status' in error;
+  if (!hasStatus) return 500;
+
+  const { status } = error;
+  const isClientError = typeof status === 'number' && status >= 400 && status < 500;
+  return isClientError ? status : 500;
 }

@@ -1,7 +1,13 @@
 /**
- * The tour: steps that show what the lattice and its ledger can do. Each announces what it expects and leaves time to
- * read it. Then it acts, lets people look, and gives its verdict with the longest pause in payments. A step fails if
- * its claim did not hold in time, or a checker has seen a violation. It is inconclusive if its fault was not proven.
+ * The demo's guided tour, a fixed series of steps that show how the cluster and its payment ledger cope with faults.
+ *
+ * Each step announces its hypothesis and leaves the audience time to read it. The step then acts, lets the audience
+ * watch some payments, and reports its verdict together with the longest pause in the payments. A step fails if its
+ * hypothesis does not come true in time, or if one of the ledger's checkers has found a violation. A step is
+ * inconclusive if there is no evidence that its fault took effect.
+ *
+ * The ledger runs at two sites. A lung is one of a node's two transports, P2P or HTTP, and a node's mode is the lung
+ * that currently carries its data.
  */
 import { errorMessage } from '../../chaos/core/util/error-message.ts';
 import { groupsOf } from '../room/groups.ts';
@@ -17,200 +23,286 @@ export interface TourModules {
   readonly books: Pick<Books, 'settledAt' | 'stopwatch' | 'check'>;
   readonly zeca: Pick<Zeca, 'isBusy' | 'spend'>;
   readonly faults: Faults;
-  /** the process of the ledger that the first site's payers use now */
+  /** Returns the name of the ledger process that currently handles the first site's payments. */
   readonly activeProcess: () => string;
-  /** closes the session */
+  /** Closes the ledger, and returns what the checkers have found in its whole history. */
   readonly audit: () => Promise<Closed>;
   readonly view: () => RoomView;
   readonly apply: (event: RoomEvent) => void;
 }
 
 export interface TourPace {
-  /** to read a hypothesis before anything happens */
+  /** The time that the audience gets to read a step's hypothesis, and again to read its verdict. */
   readonly readMs: number;
-  /** settled payments at each site during the fault, before the verdict, so that there is something to look at */
+  /** How many payments each site must settle before a step ends, so that the audience has something to watch. */
   readonly transfers: number;
-  /** for each thing that a step waits for; default: `BUDGET_MS` */
+  /** The timeout for each condition that a step waits for. The default is `DEFAULT_TIMEOUT_MS`. */
   readonly budgetMs?: number;
 }
 
-/** The pace for a live audience. At ten payments a second at each site, they watch for about five seconds. */
+/**
+ * The pace for a live audience. Each site settles ten payments per second, so the audience watches a step for about
+ * five seconds.
+ */
 export const PITCH_PACE: TourPace = { readMs: 5000, transfers: 50 };
 
-/** Many times the usual time (DESIGN, section 8), because the machine may be busy. */
-const BUDGET_MS = 30_000;
-const LOOK_EVERY_MS = 50;
-/** One of the first site's own nodes. */
-const VICTIM = 'node1';
+/**
+ * This is many times longer than a recovery usually takes (see section 8 of docs/DESIGN.md), because the machine may be
+ * busy.
+ */
+const DEFAULT_TIMEOUT_MS = 30_000;
+const POLL_INTERVAL_MS = 50;
+/** The node that the `kill` step kills. It belongs to the first site. */
+const NODE_TO_KILL = 'node1';
 
-type Outcome = Pick<TourStep, 'detail'> & { readonly state: 'pass' | 'fail' | 'inconclusive' };
+type StepOutcome = Pick<TourStep, 'detail'> & { readonly state: 'pass' | 'fail' | 'inconclusive' };
 
-const FAILED: Outcome = { state: 'fail', detail: null };
-const VIOLATED: Outcome = { state: 'fail', detail: { type: 'violation' } };
-const STALLED: Outcome = { state: 'fail', detail: { type: 'stalled' } };
+const FAILED: StepOutcome = { state: 'fail', detail: null };
+const FAILED_BY_VIOLATION: StepOutcome = { state: 'fail', detail: { type: 'violation' } };
+const FAILED_BY_STALL: StepOutcome = { state: 'fail', detail: { type: 'stalled' } };
 
 export class Tour {
-  readonly #modules: TourModules;
+  readonly #dependencies: TourModules;
   readonly #pace: TourPace;
   readonly #signal: AbortSignal;
   #steps = TOUR_STEPS.map((name): TourStep => ({
     name,
     state: 'waiting',
-    node: name === 'kill' ? VICTIM : null,
+    node: name === 'kill' ? NODE_TO_KILL : null,
     detail: null,
   }));
 
-  /** @param signal stops the tour */
-  constructor(modules: TourModules, pace: TourPace, signal: AbortSignal) {
-    [this.#modules, this.#pace, this.#signal] = [modules, pace, signal];
+  /** @param signal Stops the tour when it is aborted. */
+  constructor(dependencies: TourModules, pace: TourPace, signal: AbortSignal) {
+    this.#dependencies = dependencies;
+    this.#pace = pace;
+    this.#signal = signal;
   }
 
-  /** Resolves when the tour ends. A stopped tour skips the remaining steps. Its faults are lifted in any case. */
+  /** Runs all steps. If the tour is stopped, the remaining steps are skipped. In both cases, all faults are healed. */
   async play(): Promise<void> {
-    const [{ apply, books, faults }, signal] = [this.#modules, this.#signal];
-    this.#show(true);
-    for (const name of TOUR_STEPS) {
+    const { apply, books, faults } = this.#dependencies;
+    const signal = this.#signal;
+    this.#publishProgress({ isRunning: true });
+
+    for (const stepName of TOUR_STEPS) {
+      // The tour can be stopped during any wait, so the signal is checked before each phase of a step.
       if (!signal.aborted) {
-        this.#change(name, { state: 'announced' });
+        this.#updateStep(stepName, { state: 'announced' });
         await pause(this.#pace.readMs, signal);
       }
-      if (!signal.aborted) this.#change(name, { state: 'running' });
-      const failed = (error: unknown): Outcome => ({
-        state: 'inconclusive',
-        detail: { type: 'error', text: errorMessage(error) },
-      });
-      const acted = signal.aborted ? FAILED : await this.#act(name).catch(failed);
+
+      let outcome = FAILED;
+      if (!signal.aborted) this.#updateStep(stepName, { state: 'running' });
+      if (!signal.aborted) outcome = await this.#runStep(stepName).catch(toInconclusiveOutcome);
       if (signal.aborted) {
-        this.#change(name, { state: 'skipped' });
+        this.#updateStep(stepName, { state: 'skipped' });
         continue;
       }
-      const outcome = books.check().some(({ verdict }) => verdict === 'fail') ? VIOLATED : acted;
-      this.#change(name, outcome);
-      apply({ type: 'fact', at: Date.now(), fact: { type: 'tour', step: name, state: outcome.state } });
+
+      const hasViolation = books.check().some((result) => result.verdict === 'fail');
+      if (hasViolation) outcome = FAILED_BY_VIOLATION;
+
+      this.#updateStep(stepName, outcome);
+      apply({ type: 'fact', at: Date.now(), fact: { type: 'tour', step: stepName, state: outcome.state } });
       await pause(this.#pace.readMs, signal);
     }
-    await faults.healAll().finally(() => this.#show(false));
+
+    await faults.healAll().finally(() => this.#publishProgress({ isRunning: false }));
   }
 
-  async #act(name: TourStepName): Promise<Outcome> {
-    const { view, activeProcess, faults } = this.#modules;
-    const nodes = view().cluster.nodes.map((one) => one.name);
-    switch (name) {
+  async #runStep(stepName: TourStepName): Promise<StepOutcome> {
+    const { view, activeProcess, faults } = this.#dependencies;
+    const allNodes = view().cluster.nodes.map((node) => node.name);
+
+    switch (stepName) {
       case 'steady':
-        return (await this.#untilWhole()) ? this.#watch(null) : FAILED;
-      case 'cutP2p':
-        return this.#bear({ kind: 'cut', nodes, everywhere: true, lung: 'p2p' }, () =>
-          this.#allInMode('HTTP'),
-        );
-      case 'cutHttp':
-        return this.#bear({ kind: 'cut', nodes, everywhere: true, lung: 'http' }, () =>
-          this.#allInMode('P2P'),
-        );
+        // Without any fault, the cluster is healthy and both sites settle payments.
+        return this.#checkSteadyState();
+      case 'cutP2p': {
+        const fault: FaultRequest = { kind: 'cut', nodes: allNodes, everywhere: true, lung: 'p2p' };
+        return this.#checkFaultAndRecovery(fault, () => this.#areAllNodesInMode('HTTP'));
+      }
+      case 'cutHttp': {
+        const fault: FaultRequest = { kind: 'cut', nodes: allNodes, everywhere: true, lung: 'http' };
+        return this.#checkFaultAndRecovery(fault, () => this.#areAllNodesInMode('P2P'));
+      }
       case 'kill':
-        return this.#bear({ kind: 'kill', node: VICTIM });
+        return this.#checkFaultAndRecovery({ kind: 'kill', node: NODE_TO_KILL });
       case 'killLedger':
-        return this.#bear({ kind: 'kill-ledger', process: activeProcess() });
+        return this.#checkFaultAndRecovery({ kind: 'kill-ledger', process: activeProcess() });
       case 'split':
-        // The cut stays in force for the next two steps.
-        return this.#watch({ kind: 'partition', groups: sidesIn(view()), lung: 'both' });
+        // The partition between the sites is not healed here, because the next two steps need it.
+        return this.#checkPaymentsContinue({ kind: 'partition', groups: sidesIn(view()), lung: 'both' });
       case 'price':
-        return this.#spend('far', ['funds-unreachable']);
+        // This step shows the price of safety. A payer is refused at the far site, which cannot reach his money.
+        return this.#checkSpending('far', ['funds-unreachable']);
       case 'twice':
-        return this.#spend('twice', ['settled', 'funds-unreachable']);
+        // A payer sends the same money at both sites, and only the site that holds the money settles the payment.
+        return this.#checkSpending('twice', ['settled', 'funds-unreachable']);
       case 'heal':
         await faults.healAll();
-        return (await this.#untilWhole()) ? this.#watch(null) : FAILED;
+        return this.#checkSteadyState();
       case 'audit':
-        return this.#audit();
+        return this.#checkAudit();
     }
   }
 
-  /** As `#watch`. Then it lifts the fault, and waits until all is whole. */
-  async #bear(request: FaultRequest, hasReacted?: () => boolean): Promise<Outcome> {
-    let outcome: Outcome;
+  /** Checks that the cluster becomes healthy, and that both sites then settle payments. */
+  async #checkSteadyState(): Promise<StepOutcome> {
+    const isHealthy = await this.#waitForHealthyCluster();
+    if (!isHealthy) return FAILED;
+    return this.#checkPaymentsContinue(null);
+  }
+
+  /** Checks that payments continue during a fault, and that the cluster recovers once the fault is healed. */
+  async #checkFaultAndRecovery(
+    request: FaultRequest,
+    hasClusterReacted?: () => boolean,
+  ): Promise<StepOutcome> {
+    let outcome: StepOutcome;
     try {
-      outcome = await this.#watch(request, hasReacted);
+      outcome = await this.#checkPaymentsContinue(request, hasClusterReacted);
     } finally {
-      await this.#modules.faults.healAll();
+      await this.#dependencies.faults.healAll();
     }
-    return (await this.#untilWhole()) ? outcome : FAILED;
+
+    const hasRecovered = await this.#waitForHealthyCluster();
+    return hasRecovered ? outcome : FAILED;
   }
 
-  /** Injects the fault, if there is one, and sees whether all sites go on paying. */
-  async #watch(request: FaultRequest | null, hasReacted = (): boolean => true): Promise<Outcome> {
-    const { books, faults, view } = this.#modules;
-    const longestMs = books.stopwatch();
-    const fault = request && (await faults.inject(request));
-    if (!(await this.#until(hasReacted))) return FAILED;
-    const seeMore = (count: number): Promise<boolean> => {
-      const goals = (view().books?.sites ?? []).map(({ name }) => ({
-        name,
-        goal: books.settledAt(name) + count,
-      }));
-      return this.#until(
-        () => goals.length > 0 && goals.every(({ name, goal }) => books.settledAt(name) >= goal),
-      );
+  /**
+   * Injects a fault, and checks that all sites continue to settle payments. The fault stays active afterwards.
+   *
+   * @param request The fault to inject, or null to check the payments without a fault.
+   * @param hasClusterReacted Must become true after the injection, before the payments are counted.
+   */
+  async #checkPaymentsContinue(
+    request: FaultRequest | null,
+    hasClusterReacted = (): boolean => true,
+  ): Promise<StepOutcome> {
+    const { books, faults } = this.#dependencies;
+    const getLongestPauseMs = books.stopwatch();
+    const fault = request === null ? null : await faults.inject(request);
+
+    const hasReactedInTime = await this.#waitFor(hasClusterReacted);
+    if (!hasReactedInTime) return FAILED;
+
+    // A large cluster may settle fewer payments before the timeout than the pace requires. One more payment is then
+    // enough to show that no site has stalled.
+    const hasSettledEnough = await this.#waitForMorePayments(this.#pace.transfers);
+    if (!hasSettledEnough) {
+      const isStillSettling = await this.#waitForMorePayments(1);
+      if (!isStillSettling) return FAILED_BY_STALL;
+    }
+
+    // The verification is retried, because nodes in P2P mode send so little over HTTP that a cut of HTTP may have
+    // nothing to block at first.
+    const isVerified = fault === null || (await this.#waitFor(() => faults.prove(fault.id)));
+    return {
+      state: isVerified ? 'pass' : 'inconclusive',
+      detail: { type: 'pause', ms: getLongestPauseMs() },
     };
-    // A large cluster makes fewer payments within the budget than the pace asks for. Then one more is enough.
-    if (!(await seeMore(this.#pace.transfers)) && !(await seeMore(1))) return STALLED;
-    // In P2P mode, nodes send so little over HTTP that a cut may have nothing to block at first.
-    const isProven = fault === null || (await this.#until(() => faults.prove(fault.id)));
-    return { state: isProven ? 'pass' : 'inconclusive', detail: { type: 'pause', ms: longestMs() } };
   }
 
-  async #spend(kind: ZecaView['kind'], wanted: readonly string[]): Promise<Outcome> {
-    const { zeca, faults, view } = this.#modules;
-    await this.#until(() => !zeca.isBusy);
+  /**
+   * Makes the demo's payer spend his whole balance, and checks the outcomes.
+   *
+   * @param expectedOutcomes The outcome that each of his payments must have, in the order of the sites.
+   */
+  async #checkSpending(kind: ZecaView['kind'], expectedOutcomes: readonly string[]): Promise<StepOutcome> {
+    const { zeca, faults, view } = this.#dependencies;
+    const getSpending = (): ZecaView | null => view().zeca;
+
+    await this.#waitFor(() => !zeca.isBusy);
     zeca.spend(kind);
-    if (!(await this.#until(() => view().zeca?.isOver === true))) return FAILED;
-    if (!faults.active.some(({ request }) => request.kind === 'partition'))
-      return { state: 'inconclusive', detail: null };
-    const outcomes = view().zeca?.attempts.map(({ outcome, receipt }) =>
+    const hasFinished = await this.#waitFor(() => getSpending()?.isOver === true);
+    if (!hasFinished) return FAILED;
+
+    // The expected outcomes apply only during the partition, which a visitor may have healed in the meantime.
+    const isPartitioned = faults.active.some((fault) => fault.request.kind === 'partition');
+    if (!isPartitioned) return { state: 'inconclusive', detail: null };
+
+    // An outcome counts only if it comes with a valid receipt.
+    const outcomes = getSpending()?.attempts.map(({ outcome, receipt }) =>
       receipt?.isValid === true ? outcome : 'unproven',
     );
-    return outcomes?.join() === wanted.join() ? { state: 'pass', detail: null } : FAILED;
+    const areAsExpected = outcomes?.join() === expectedOutcomes.join();
+    return areAsExpected ? { state: 'pass', detail: null } : FAILED;
   }
 
-  async #audit(): Promise<Outcome> {
-    const { verdict, reasons, checks } = (await this.#modules.audit()).results;
-    if (verdict === 'fail') return VIOLATED;
-    if (verdict !== 'pass') throw new Error(reasons[0]);
-    const transfers = checks.find(({ checker }) => checker === 'no-overdraft')?.numbers?.['settled'] ?? 0;
-    return { state: 'pass', detail: { type: 'audited', transfers } };
+  async #checkAudit(): Promise<StepOutcome> {
+    const { results } = await this.#dependencies.audit();
+    if (results.verdict === 'fail') return FAILED_BY_VIOLATION;
+    // An error makes the step inconclusive, and the page shows the error's message.
+    if (results.verdict !== 'pass') throw new Error(results.reasons[0]);
+
+    const overdraftCheck = results.checks.find((check) => check.checker === 'no-overdraft');
+    const settledCount = overdraftCheck?.numbers?.['settled'] ?? 0;
+    return { state: 'pass', detail: { type: 'audited', transfers: settledCount } };
   }
 
-  #untilWhole(): Promise<boolean> {
-    return this.#until(() => {
-      const { cluster, books } = this.#modules.view();
-      const [first, ...others] = groupsOf(cluster);
-      const isServing =
-        books?.sites.every(({ processes }) => processes.every((one) => one.isServing)) === true;
-      return (
-        isServing &&
-        this.#allInMode('P2P') &&
-        others.length === 0 &&
-        first?.nodes.length === cluster.nodes.length
-      );
+  /** Waits until every site has settled this many further payments. Returns false after a timeout. */
+  #waitForMorePayments(paymentCount: number): Promise<boolean> {
+    const { books, view } = this.#dependencies;
+    const sites = view().books?.sites ?? [];
+    const goals = sites.map(({ name }) => ({
+      siteName: name,
+      targetCount: books.settledAt(name) + paymentCount,
+    }));
+
+    const hasReachedGoals = (): boolean =>
+      goals.every(({ siteName, targetCount }) => books.settledAt(siteName) >= targetCount);
+    return this.#waitFor(() => goals.length > 0 && hasReachedGoals());
+  }
+
+  /**
+   * Waits until all ledger processes are serving, and all nodes use P2P and hold the same records. Returns false after
+   * a timeout.
+   */
+  #waitForHealthyCluster(): Promise<boolean> {
+    return this.#waitFor(() => {
+      const { cluster, books: ledger } = this.#dependencies.view();
+      if (ledger === null) return false;
+
+      const ledgerProcesses = ledger.sites.flatMap((site) => site.processes);
+      const areAllProcessesServing = ledgerProcesses.every(({ isServing }) => isServing);
+      const groups = groupsOf(cluster);
+      const areAllNodesInSync = groups.length === 1 && groups[0]?.nodes.length === cluster.nodes.length;
+      return areAllProcessesServing && this.#areAllNodesInMode('P2P') && areAllNodesInSync;
     });
   }
 
-  #allInMode(mode: 'P2P' | 'HTTP'): boolean {
-    return this.#modules
-      .view()
-      .cluster.nodes.every(({ reach, said }) => reach === 'up' && said?.mode === mode);
+  #areAllNodesInMode(mode: 'P2P' | 'HTTP'): boolean {
+    const { nodes } = this.#dependencies.view().cluster;
+    return nodes.every(({ reach, said: status }) => reach === 'up' && status?.mode === mode);
   }
 
-  async #until(holds: () => boolean | Promise<boolean>): Promise<boolean> {
-    const { budgetMs = BUDGET_MS } = this.#pace;
-    return (await until(holds, { budgetMs, everyMs: LOOK_EVERY_MS, signal: this.#signal })) !== null;
+  /** Polls a condition until it is true. Returns false after a timeout, and throws if the tour is stopped. */
+  async #waitFor(isConditionMet: () => boolean | Promise<boolean>): Promise<boolean> {
+    const timeoutMs = this.#pace.budgetMs ?? DEFAULT_TIMEOUT_MS;
+    const elapsedMs = await until(isConditionMet, {
+      budgetMs: timeoutMs,
+      everyMs: POLL_INTERVAL_MS,
+      signal: this.#signal,
+    });
+    return elapsedMs !== null;
   }
 
-  #change(name: TourStepName, change: Partial<TourStep>): void {
-    this.#steps = this.#steps.map((step) => (step.name === name ? { ...step, ...change } : step));
-    this.#show(true);
+  #updateStep(stepName: TourStepName, changes: Partial<TourStep>): void {
+    this.#steps = this.#steps.map((step) => (step.name === stepName ? { ...step, ...changes } : step));
+    this.#publishProgress({ isRunning: true });
   }
 
-  #show(running: boolean): void {
-    this.#modules.apply({ type: 'tour', at: Date.now(), tour: { running, steps: this.#steps } });
+  #publishProgress({ isRunning }: { readonly isRunning: boolean }): void {
+    this.#dependencies.apply({
+      type: 'tour',
+      at: Date.now(),
+      tour: { running: isRunning, steps: this.#steps },
+    });
   }
+}
+
+function toInconclusiveOutcome(error: unknown): StepOutcome {
+  return { state: 'inconclusive', detail: { type: 'error', text: errorMessage(error) } };
 }

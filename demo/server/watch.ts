@@ -1,9 +1,10 @@
 /**
- * Watches the nodes for the demo. It asks each node for its status a few times a second, and listens to its events in
- * between, so that it sees a change of lung at once.
+ * Watches the nodes of the demo's cluster, and turns what they report into events for the demo's page. The watcher
+ * polls each node's status a few times per second. It also follows the node's event stream, so that it notices at once
+ * when a node switches between its P2P and HTTP transports.
  *
- * Answers and events come over different connections, so an answer can be older than the events that arrived before it.
- * Such an answer must not undo them.
+ * Status responses and events arrive over different connections, so a response can be older than events that arrived
+ * before it. Such a response must not undo those events.
  */
 import type { LatticeNode } from '../../gate/cluster/cluster.ts';
 import { parseDatedEvent, parseSnapshot } from '../wire.ts';
@@ -15,9 +16,13 @@ import type { Clients } from './clients.ts';
 import { pauseBetween } from './pace.ts';
 import { pause } from './patience.ts';
 
-/** As often as the table is drawn. Many or slow nodes are asked less often. */
-const LOOK_EVERY_MS = 200;
-const LISTEN_AGAIN_MS = 250;
+/**
+ * The poll interval for a small cluster, and thus how often the table of nodes is refreshed. The nodes of a large
+ * cluster, and nodes that respond slowly, are polled less often.
+ */
+const BASE_POLL_INTERVAL_MS = 200;
+/** How long to wait before reconnecting to an event stream that has ended. */
+const RECONNECT_DELAY_MS = 250;
 
 export interface WatchModules {
   readonly cluster: RealCluster;
@@ -25,86 +30,104 @@ export interface WatchModules {
   readonly apply: (event: ViewEvent) => void;
 }
 
-/** Resolves when all requests and streams have ended after the signal. */
-export async function watchCluster(modules: WatchModules, signal: AbortSignal): Promise<void> {
-  const { nodes } = modules.cluster;
-  for (const node of nodes) modules.apply({ type: 'node', at: Date.now(), node: node.name, url: node.url });
-  const watches = nodes.map((node) => new NodeWatch(node, modules));
-  await Promise.all(watches.flatMap((watch) => [watch.look(signal), watch.listen(signal)]));
-}
-
-/** What the stream has brought since a status was requested. */
-interface Meanwhile {
-  readonly events: LatticeEvent[];
-  hasSnapshot: boolean;
-}
-
-class NodeWatch {
-  readonly #node: LatticeNode;
-  readonly #modules: WatchModules;
-  /** `unsure`: an event has arrived from a node that was down, so the next request must report its outcome */
-  #reach: 'up' | 'down' | 'unsure' = 'up';
-  /** null: no request is running */
-  #meanwhile: Meanwhile | null = null;
-
-  constructor(node: LatticeNode, modules: WatchModules) {
-    this.#node = node;
-    this.#modules = modules;
+/** Watches all nodes until the signal is aborted, and resolves when all requests and streams have ended. */
+export async function watchCluster(dependencies: WatchModules, signal: AbortSignal): Promise<void> {
+  const { nodes } = dependencies.cluster;
+  for (const node of nodes) {
+    dependencies.apply({ type: 'node', at: Date.now(), node: node.name, url: node.url });
   }
 
-  async look(signal: AbortSignal): Promise<void> {
-    const { cluster, clients, apply } = this.#modules;
+  const watchers = nodes.map((node) => new NodeWatcher(node, dependencies));
+  const loops = watchers.flatMap((watcher) => [watcher.pollStatus(signal), watcher.followEvents(signal)]);
+  await Promise.all(loops);
+}
+
+/** What a node's event stream has delivered while a status request was in flight. */
+interface StreamActivity {
+  /** The events that change the node's choice of transport or its links. */
+  readonly events: LatticeEvent[];
+  /** Whether a new stream has begun, which always starts with a snapshot of the node's status. */
+  hasReceivedSnapshot: boolean;
+}
+
+class NodeWatcher {
+  readonly #node: LatticeNode;
+  readonly #dependencies: WatchModules;
+  /**
+   * The reachability that was last reported. It becomes `unsure` when an event arrives from a node that was down, so
+   * that the result of the next status request is reported in any case.
+   */
+  #reachability: 'up' | 'down' | 'unsure' = 'up';
+  /** The activity during the current status request, or null while no request is in flight. */
+  #activityDuringRequest: StreamActivity | null = null;
+
+  constructor(node: LatticeNode, dependencies: WatchModules) {
+    this.#node = node;
+    this.#dependencies = dependencies;
+  }
+
+  async pollStatus(signal: AbortSignal): Promise<void> {
+    const { cluster, clients, apply } = this.#dependencies;
     const node = this.#node;
-    let url = node.url;
+    let reportedUrl = node.url;
+
     while (!signal.aborted) {
-      if (node.url !== url) {
-        url = node.url;
-        apply({ type: 'node', at: Date.now(), node: node.name, url });
+      if (node.url !== reportedUrl) {
+        reportedUrl = node.url;
+        apply({ type: 'node', at: Date.now(), node: node.name, url: reportedUrl });
       }
-      const meanwhile: Meanwhile = { events: [], hasSnapshot: false };
-      this.#meanwhile = meanwhile;
-      const askedAt = performance.now();
-      const status = await clients
-        .to(node)
-        .status()
-        .catch(() => null);
-      this.#meanwhile = null;
+
+      const activity: StreamActivity = { events: [], hasReceivedSnapshot: false };
+      this.#activityDuringRequest = activity;
+      const requestedAt = performance.now();
+      const client = clients.to(node);
+      const status = await client.status().catch(() => null);
+      this.#activityDuringRequest = null;
       if (signal.aborted) return;
-      // A new stream has told everything. The answer or the failure may be older, even of the process before.
-      if (!meanwhile.hasSnapshot) {
-        this.#reached(status === null ? 'down' : 'up');
-        if (status !== null)
-          apply({ type: 'status', at: Date.now(), node: node.name, status, meanwhile: meanwhile.events });
+
+      // If a snapshot has arrived in the meantime, the result of the request is ignored. That result may be older than
+      // the snapshot, and may even come from the node's previous process.
+      if (!activity.hasReceivedSnapshot) {
+        this.#updateReachability(status === null ? 'down' : 'up');
+        if (status !== null) {
+          apply({ type: 'status', at: Date.now(), node: node.name, status, meanwhile: activity.events });
+        }
       }
-      const tookMs = status === null ? 0 : performance.now() - askedAt;
-      await pause(pauseBetween(LOOK_EVERY_MS, cluster.nodes.length, tookMs), signal);
+
+      const responseTimeMs = status === null ? 0 : performance.now() - requestedAt;
+      const delayMs = pauseBetween(BASE_POLL_INTERVAL_MS, cluster.nodes.length, responseTimeMs);
+      await pause(delayMs, signal);
     }
   }
 
-  async listen(signal: AbortSignal): Promise<void> {
+  /** Reads the node's stream of server-sent events, and reconnects whenever the stream ends. */
+  async followEvents(signal: AbortSignal): Promise<void> {
     while (!signal.aborted) {
       try {
-        const stream = await fetch(`${this.#node.url}/api/lattice/events`, { signal });
-        if (stream.ok && stream.body !== null) {
-          for await (const { name, data } of readSse(stream.body)) {
-            if (name === 'snapshot') this.#takeSnapshot(data);
-            else this.#takeEvent(data);
+        const response = await fetch(`${this.#node.url}/api/lattice/events`, { signal });
+        if (response.ok && response.body !== null) {
+          for await (const { name, data } of readSse(response.body)) {
+            if (name === 'snapshot') this.#handleSnapshot(data);
+            else this.#handleEvent(data);
           }
         }
       } catch {
-        // A stream ends with its node. The status requests notice which nodes are down.
+        // The stream fails when its node goes down. The status requests detect and report that.
       }
-      await pause(LISTEN_AGAIN_MS, signal);
+      await pause(RECONNECT_DELAY_MS, signal);
     }
   }
 
-  /** A stream does not repeat earlier events. Its snapshot has their result. */
-  #takeSnapshot(text: string): void {
-    const status = parseSnapshot(text);
+  /**
+   * Handles the first message of a stream. A stream does not repeat earlier events, but its snapshot has their effects.
+   */
+  #handleSnapshot(json: string): void {
+    const status = parseSnapshot(json);
     if (status === null) return;
-    if (this.#meanwhile !== null) this.#meanwhile.hasSnapshot = true;
-    this.#reached('up');
-    this.#modules.apply({
+
+    if (this.#activityDuringRequest !== null) this.#activityDuringRequest.hasReceivedSnapshot = true;
+    this.#updateReachability('up');
+    this.#dependencies.apply({
       type: 'status',
       at: Date.now(),
       node: this.#node.name,
@@ -113,22 +136,26 @@ class NodeWatch {
     });
   }
 
-  #takeEvent(text: string): void {
-    const dated = parseDatedEvent(text);
-    if (dated === null) return;
-    if (isChangeOfContact(dated.event)) this.#meanwhile?.events.push(dated.event);
-    if (this.#reach === 'down') this.#reach = 'unsure';
-    this.#modules.apply({ type: 'lattice', at: Date.now(), node: this.#node.name, dated });
+  #handleEvent(json: string): void {
+    const datedEvent = parseDatedEvent(json);
+    if (datedEvent === null) return;
+
+    if (isTransportOrLinkChange(datedEvent.event)) this.#activityDuringRequest?.events.push(datedEvent.event);
+    if (this.#reachability === 'down') this.#reachability = 'unsure';
+    this.#dependencies.apply({ type: 'lattice', at: Date.now(), node: this.#node.name, dated: datedEvent });
   }
 
-  /** Reports that the node is down, or that it is back. */
-  #reached(reach: 'up' | 'down'): void {
-    const isNews = reach !== this.#reach;
-    this.#reach = reach;
-    if (isNews) this.#modules.apply({ type: 'reach', at: Date.now(), node: this.#node.name, reach });
+  /** Stores whether the node is reachable, and reports the value if it has changed. */
+  #updateReachability(reachability: 'up' | 'down'): void {
+    const hasChanged = reachability !== this.#reachability;
+    this.#reachability = reachability;
+    if (hasChanged) {
+      this.#dependencies.apply({ type: 'reach', at: Date.now(), node: this.#node.name, reach: reachability });
+    }
   }
 }
 
-function isChangeOfContact({ type }: LatticeEvent): boolean {
+/** Returns whether the event changes the transport that the node uses or is forced to use, or the state of a link. */
+function isTransportOrLinkChange({ type }: LatticeEvent): boolean {
   return type === 'mode' || type === 'forced' || type === 'peer';
 }

@@ -1,4 +1,8 @@
-/** The checkers of the audit after every recovery. Each part has its own, which names the broken promise. */
+/**
+ * The checkers that evaluate the audit which follows every recovery (./workload.ts). Each part of the audit has its own
+ * checker, so that a failure names the violated guarantee. `P2`, `P4` and `P6` are ids of the guarantees in
+ * ../promises.ts. A lung is one of a node's two transports, P2P (libp2p) or HTTP.
+ */
 import {
   FAULT_EVENT,
   createFinding,
@@ -36,7 +40,7 @@ export const poolsRecover: Checker = {
     name: 'pools-recover',
     claim: 'after a recovery, no node keeps more connections than its pools allow',
     promise: 'P4',
-    supports: canCountConnections,
+    supportsBackend: canCountConnections,
   }),
   needsRealNodes: true,
 };
@@ -52,25 +56,36 @@ export const removedKeysStayOut = restrictToRunsWith(
 );
 
 interface LivenessOptions {
+  /** The checker's name, under which the audit also records the results of the corresponding part. */
   readonly name: string;
   readonly claim: string;
   readonly promise: PromiseId;
-  /** Whether the lab can audit this on a backend. Default: on all of them. */
-  readonly supports?: (backend: string) => boolean;
+  /** Returns whether this part of the audit can run on a backend. By default, it can run on all backends. */
+  readonly supportsBackend?: (backend: string) => boolean;
 }
 
+/** Creates the checker for a part of the audit that waits for the cluster to become fully functional again. */
 function createLivenessChecker(options: LivenessOptions): Checker {
   const { name, claim, promise } = options;
-  return { name, claim, category: 'timing', promises: [promise], begin: () => new LivenessChecking(options) };
+  return {
+    name,
+    claim,
+    category: 'timing',
+    promises: [promise],
+    begin: () => new LivenessCheckerState(options),
+  };
 }
 
-/** Demands an audit without problems for each recovery. On a starved machine, a problem leaves the verdict open. */
-class LivenessChecking implements CheckerState {
+/**
+ * Requires one audit without problems for each recovery. If problems occurred only while the machine was starved of CPU
+ * time, the result is inconclusive.
+ */
+class LivenessCheckerState implements CheckerState {
   readonly #options: LivenessOptions;
   readonly #clock = new UnstarvedClock();
   readonly #audits: InferOp<typeof OBSERVED.audit>[] = [];
   #recoveryCount = 0;
-  #isSupported = true;
+  #isBackendSupported = true;
 
   constructor(options: LivenessOptions) {
     this.#options = options;
@@ -78,47 +93,59 @@ class LivenessChecking implements CheckerState {
 
   add(op: Op): void {
     this.#clock.add(op);
-    if (LAB_EVENTS.run.is(op)) this.#isSupported = this.#options.supports?.(op.value.backend) ?? true;
+    if (LAB_EVENTS.run.is(op))
+      this.#isBackendSupported = this.#options.supportsBackend?.(op.value.backend) ?? true;
     if (LAB_EVENTS.mark.is(op) && op.value === 'recovered') this.#recoveryCount += 1;
     if (OBSERVED.audit.is(op) && op.value.check === this.#options.name) this.#audits.push(op);
   }
 
   isApplicable(): boolean {
-    return this.#recoveryCount > 0 && (this.#isSupported || this.#audits.length > 0);
+    // A stored history may be checked on another operating system, so recorded audits also prove that the part can run.
+    const canAudit = this.#isBackendSupported || this.#audits.length > 0;
+    return this.#recoveryCount > 0 && canAudit;
   }
 
   evaluate(): Finding {
-    const failed = this.#audits.filter(({ value }) => value.problems.length > 0);
-    const violations = failed
-      .filter(({ time, value }) => !this.#clock.isTooStarved(value.from, time))
-      .flatMap(({ time, value }) =>
-        value.problems.map(({ node, what }) => ({ what: `${node} ${what}`, at: time, node })),
-      );
-    if (failed.length > 0 && violations.length === 0) return createUnknownFinding(TOO_STARVED);
+    const failedAudits = this.#audits.filter((audit) => audit.value.problems.length > 0);
+    const conclusiveFailures = failedAudits.filter(
+      (audit) => !this.#clock.isTooStarved(audit.value.from, audit.time),
+    );
+    const violations = conclusiveFailures.flatMap((audit) =>
+      audit.value.problems.map(({ node, what }) => ({ what: `${node} ${what}`, at: audit.time, node })),
+    );
+    if (failedAudits.length > 0 && violations.length === 0) return createUnknownFinding(TOO_STARVED);
 
     const auditCount = this.#audits.length;
-    const longestMs = Math.round(Math.max(0, ...this.#audits.map(({ time, value }) => time - value.from)));
-    return requireCoverage(
-      createFinding(violations, `${auditCount} audits, the longest took ${longestMs} ms`),
-      [auditCount >= this.#recoveryCount, `${this.#recoveryCount} recoveries had only ${auditCount} audits`],
-    );
+    const durationsMs = this.#audits.map((audit) => audit.time - audit.value.from);
+    const longestMs = Math.round(Math.max(0, ...durationsMs));
+    const finding = createFinding(violations, `${auditCount} audits, the longest took ${longestMs} ms`);
+
+    // A pass becomes inconclusive if some recovery was not audited.
+    const hasAllAudits = auditCount >= this.#recoveryCount;
+    return requireCoverage(finding, [
+      hasAllAudits,
+      `${this.#recoveryCount} recoveries had only ${auditCount} audits`,
+    ]);
   }
 }
 
-/** Without such a fault there is nothing to refuse, and so the checker gives no result. */
+/**
+ * Wraps a checker so that it gives a result only for runs that contain this kind of fault. Without the fault, no member
+ * or key has been excluded, so there is nothing to check.
+ */
 function restrictToRunsWith(faultKind: string, checker: Checker): Checker {
   return {
     ...checker,
-    begin: (nodes, share) => {
-      const checking = checker.begin(nodes, share);
+    begin: (...args) => {
+      const checkerState = checker.begin(...args);
       let hasFault = false;
       return {
         add: (op) => {
-          hasFault ||= FAULT_EVENT.is(op) && op.value.spec.kind === faultKind;
-          checking.add(op);
+          if (FAULT_EVENT.is(op) && op.value.spec.kind === faultKind) hasFault = true;
+          checkerState.add(op);
         },
         isApplicable: () => hasFault,
-        evaluate: () => checking.evaluate(),
+        evaluate: () => checkerState.evaluate(),
       };
     },
   };

@@ -1,6 +1,9 @@
 /**
- * Audits that no node has leaked connections. The numbers come from the kernel's table of TCP sockets, and not from the
- * node. Only the dialling end counts, because the other end of a connection that broke during a cut may linger.
+ * The part of the audit after a recovery (./workload.ts) that checks that no node has leaked connections.
+ *
+ * The numbers come from the kernel's table of TCP sockets, and not from the node itself. Only the end that opened a
+ * connection is counted, because the accepting end of a connection that broke during a partition may stay open for a
+ * while.
  */
 import { readFile } from 'node:fs/promises';
 import type { Lung } from '../cluster/lungs.ts';
@@ -10,21 +13,24 @@ import { pollEachMember } from './part.ts';
 import type { AuditPart } from './part.ts';
 
 /**
- * The most connections that a node may have dialled to one other node. The HTTP lung has a pool of eight. A P2P link
- * has one connection, and a second while the first is being replaced.
+ * The maximum number of connections that a node may have opened to one other node, on each of its two transports
+ * ("lungs"). HTTP has a pool of eight. P2P has one connection, and a second while the first is being replaced.
  */
-const CONNECTIONS_MAX = { p2p: 2, http: 8 } as const;
+const MAX_CONNECTIONS = { p2p: 2, http: 8 } as const;
 const LUNGS = ['p2p', 'http'] as const;
-const ESTABLISHED = '01';
 
+/** The code for the state ESTABLISHED in /proc/net/tcp. */
+const TCP_ESTABLISHED = '01';
+
+/** The address that a node connects to in order to reach one peer over one lung. */
 interface Destination {
   readonly peer: string;
   readonly lung: Lung;
-  /** The address and port, as `host:port`. */
+  /** The address in the form `host:port`. */
   readonly address: string;
 }
 
-/** Only Linux shows the sockets of processes. */
+/** Returns whether the nodes run on Linux, because the audit needs the file /proc/net/tcp. */
 export function canCountConnections(backend: string): boolean {
   return backend === 'containers' || (backend === 'processes' && process.platform === 'linux');
 }
@@ -32,43 +38,66 @@ export function canCountConnections(backend: string): boolean {
 export const auditConnections: AuditPart = (context) => {
   const cluster = context.cluster as OwnCluster;
   return pollEachMember(context, async ({ node }) => {
-    const connected = parseRemoteAddresses(await readSocketTable(cluster, node.name));
+    const socketTable = await readSocketTable(cluster, node.name);
+    const remoteAddresses = parseRemoteAddresses(socketTable);
     const pools = listDestinations(cluster, node.name).map((destination) => ({
       ...destination,
-      count: connected.filter((address) => address === destination.address).length,
+      connectionCount: remoteAddresses.filter((address) => address === destination.address).length,
     }));
-    // The audit of the links has just used the node's pools, so a table without any connection was misread.
-    if (pools.every(({ count }) => count === 0)) return 'has no connection to any node';
 
-    const overfull = pools.find(({ lung, count }) => count > CONNECTIONS_MAX[lung]);
-    return overfull === undefined
-      ? null
-      : `keeps ${overfull.count} ${overfull.lung.toUpperCase()} connections to ${overfull.peer}`;
+    // The audit of the links has just made the node use its connections. Finding none means that the table was misread.
+    if (pools.every(({ connectionCount }) => connectionCount === 0)) return 'has no connection to any node';
+
+    const oversizedPool = pools.find(({ lung, connectionCount }) => connectionCount > MAX_CONNECTIONS[lung]);
+    if (oversizedPool === undefined) return null;
+
+    const { connectionCount, lung, peer } = oversizedPool;
+    return `keeps ${connectionCount} ${lung.toUpperCase()} connections to ${peer}`;
   });
 };
 
-/** @returns `host:port` of the other end of each established connection in the text of /proc/net/tcp */
-function parseRemoteAddresses(table: string): readonly string[] {
-  return table.split('\n').flatMap((line) => {
-    const [, , remote = '', state] = line.trim().split(/\s+/);
-    if (state !== ESTABLISHED) return [];
-    const [host = '', port = ''] = remote.split(':');
-    return `${Buffer.from(host, 'hex').reverse().join('.')}:${Number.parseInt(port, 16)}`;
+/** Returns the remote `host:port` of each established connection in the text of /proc/net/tcp. */
+function parseRemoteAddresses(socketTable: string): readonly string[] {
+  return socketTable.split('\n').flatMap((line) => {
+    // The first four columns are the row number, the local address, the remote address and the state.
+    const columns = line.trim().split(/\s+/);
+    const remoteAddress = columns[2] ?? '';
+    const state = columns[3];
+    return state === TCP_ESTABLISHED ? [parseHexAddress(remoteAddress)] : [];
   });
 }
 
-async function readSocketTable(cluster: OwnCluster, name: string): Promise<string> {
-  if (cluster.backend === 'processes') return readFile('/proc/net/tcp', 'utf8');
-  return (await cluster.nodes.find((node) => node.name === name)?.runInside('cat /proc/net/tcp')) ?? '';
+/** Converts an address such as `0100007F:1F40` to `127.0.0.1:8000`. The bytes of the host are in reverse order. */
+function parseHexAddress(hexAddress: string): string {
+  const [hexHost = '', hexPort = ''] = hexAddress.split(':');
+  const host = Buffer.from(hexHost, 'hex').reverse().join('.');
+  const port = Number.parseInt(hexPort, 16);
+  return `${host}:${port}`;
 }
 
-/** A process dials the lab's proxy of each link, and a container dials the other container. */
-function listDestinations(cluster: OwnCluster, name: string): readonly Destination[] {
+async function readSocketTable(cluster: OwnCluster, nodeName: string): Promise<string> {
+  if (cluster.backend === 'processes') return readFile('/proc/net/tcp', 'utf8');
+
+  const container = cluster.nodes.find((node) => node.name === nodeName);
+  const socketTable = await container?.runInside('cat /proc/net/tcp');
+  return socketTable ?? '';
+}
+
+/**
+ * Lists the addresses to which a node opens connections. A node that runs as a process connects to a proxy of the chaos
+ * lab for each peer and lung. A container connects directly to the other containers.
+ */
+function listDestinations(cluster: OwnCluster, nodeName: string): readonly Destination[] {
   if (cluster.backend === 'processes') {
-    const links = cluster.links.all.filter(({ from }) => from === name);
-    return links.map(({ to, lung, proxy }) => ({ peer: to, lung, address: `127.0.0.1:${proxy.port}` }));
+    const outgoingLinks = cluster.links.all.filter(({ from }) => from === nodeName);
+    return outgoingLinks.map(({ to, lung, proxy }) => ({
+      peer: to,
+      lung,
+      address: `127.0.0.1:${proxy.port}`,
+    }));
   }
-  const peers = cluster.nodes.filter((node) => node.name !== name);
+
+  const peers = cluster.nodes.filter((node) => node.name !== nodeName);
   return peers.flatMap((peer) =>
     LUNGS.map((lung) => ({ peer: peer.name, lung, address: `${peer.address}:${LATTICE_PORTS[lung]}` })),
   );

@@ -1,15 +1,27 @@
-/** Audits that every node is ready again, and no longer lengthens its timeouts. */
+/**
+ * The part of the audit after a recovery (./workload.ts) that checks that every node is ready again, and that its local
+ * health multiplier is back to normal. That multiplier, from 1 to 9, is the factor by which an overloaded node
+ * lengthens its timeouts.
+ */
 import { pollEachMember } from './part.ts';
 import type { AuditPart } from './part.ts';
 
-/** On a saturated machine, a sound node has up to 1.6 (node/protocol/local-health.ts). After a freeze, it has 9. */
-const NORMAL_HEALTH_MAX = 2;
+/**
+ * On a saturated machine, a healthy node has a multiplier of up to 1.6 (see node/protocol/local-health.ts). A node
+ * whose process has just been frozen has 9.
+ */
+const MAX_NORMAL_MULTIPLIER = 2;
 
 export const auditHealth: AuditPart = (context) =>
   pollEachMember(context, async ({ client }) => {
-    // A node of version 2.0 does not report its local health, and a simulated node has no conditions.
-    const { local_health: health = 1, conditions = [] } = await client.status();
-    const blocking = conditions.find((condition) => condition.blocks_readiness);
-    if (blocking !== undefined) return `is not ready: ${blocking.text}`;
-    return health <= NORMAL_HEALTH_MAX ? null : `still lengthens its timeouts ${health.toFixed(1)} times`;
+    const status = await client.status();
+    // A node of version 2.0 does not report its multiplier, and a simulated node reports no conditions.
+    const multiplier = status.local_health ?? 1;
+    const conditions = status.conditions ?? [];
+
+    const blockingCondition = conditions.find((condition) => condition.blocks_readiness);
+    if (blockingCondition !== undefined) return `is not ready: ${blockingCondition.text}`;
+
+    if (multiplier <= MAX_NORMAL_MULTIPLIER) return null;
+    return `still lengthens its timeouts ${multiplier.toFixed(1)} times`;
   });

@@ -1,8 +1,10 @@
 /**
- * Audits that every pair of nodes communicates on each lung.
+ * The part of the audit after a recovery (./workload.ts) that checks that every pair of nodes communicates on both
+ * lungs. The lungs are a node's two transports, P2P (libp2p) and HTTP.
  *
- * While P2P works, a node polls a member over HTTP only every ten seconds. So the audit has each node poll all members
- * at once. Forcing the HTTP lung would do that too, but it counts as a flap, and would delay the next recovery.
+ * While P2P works, a node polls each member over HTTP only every ten seconds. To avoid that wait, the audit makes each
+ * node poll all members immediately. Forcing the node to use HTTP would have the same effect. However, the node would
+ * count that as unstable P2P, and would return to P2P more slowly after the next fault.
  */
 import type { StatusResponse } from '../../node/http/schemas.ts';
 import type { Lung } from '../cluster/lungs.ts';
@@ -11,14 +13,22 @@ import type { Member } from '../member.ts';
 import { pollMember } from './part.ts';
 import type { AuditPart, AuditProblem } from './part.ts';
 
-/** A poll may fail on a connection that the fault has broken, so the node gets further tries. */
-const POLL_AGAIN_MS = 250;
-/** A node reports ages in whole milliseconds, on a clock of its own. */
-const ROUNDING_MS = 1;
+/** A poll may fail on a connection that the fault has broken, so the audit triggers new polls at this interval. */
+const POLL_RETRY_INTERVAL_MS = 250;
+
+/** A node reports the time since its last contact in whole milliseconds, and measures it on its own clock. */
+const ROUNDING_TOLERANCE_MS = 1;
+
+interface ExpectedPeer {
+  readonly name: string;
+  /** The peer's id, or undefined if the peer currently does not respond to status requests. */
+  readonly id: string | undefined;
+}
 
 /**
- * The nodes take turns, because a node also counts a member's request as contact. Otherwise one direction would hide
- * that the other is broken. The audit ends at the first node that fails, so that the time limits do not add up.
+ * Audits the nodes one after the other. A node also counts an incoming request as contact, so if all nodes polled at
+ * once, a working direction would hide a broken one. The audit ends at the first node that fails, so that the time
+ * limits of several nodes do not add up.
  */
 export const auditLinks: AuditPart = async (context, healedAt) => {
   for (const member of context.members) {
@@ -34,45 +44,63 @@ function auditLinksFrom(
   healedAt: number,
 ): Promise<readonly AuditProblem[]> {
   const { history, observer } = context;
-  // A node of version 2.0 has no `local_health`. It would postpone its polls instead of sending them.
-  const pollsOnRequest = observer.latest(member.node.name)?.status.local_health !== undefined;
-  const since = { p2p: healedAt, http: pollsOnRequest ? history.now() : healedAt };
-  let polledAt = -Infinity;
+  // A node of version 2.0 would postpone its polls instead of sending them. Its status lacks the field `local_health`.
+  const canTriggerPolls = observer.latest(member.node.name)?.status.local_health !== undefined;
+  const contactRequiredSince = { p2p: healedAt, http: canTriggerPolls ? history.now() : healedAt };
+  let lastTriggeredAt = -Infinity;
 
   return pollMember(context, member, async ({ client }) => {
-    if (pollsOnRequest && history.now() - polledAt >= POLL_AGAIN_MS) {
-      polledAt = history.now();
+    if (canTriggerPolls && history.now() - lastTriggeredAt >= POLL_RETRY_INTERVAL_MS) {
+      lastTriggeredAt = history.now();
+      // Selecting the automatic choice of the lung makes the node poll all members over HTTP immediately.
       await client.force(null);
     }
-    const status = await client.status();
-    const expected = listExpectedPeers(context, member, status);
-    if (expected.length === 0) return 'has no running node in its view';
 
-    const problems = (['p2p', 'http'] as const).flatMap((lung) => {
-      const ageMaxMs = history.now() - since[lung] + ROUNDING_MS;
-      const silent = expected.filter(({ id }) => !hasContact(status, id, lung, ageMaxMs));
-      const names = silent.map(({ name }) => name).join(', ');
-      return silent.length === 0 ? [] : `has no contact with ${names} over ${lung.toUpperCase()}`;
-    });
+    const status = await client.status();
+    const expectedPeers = listExpectedPeers(context, member, status);
+    if (expectedPeers.length === 0) return 'has no running node in its view';
+
+    const problems: string[] = [];
+    for (const lung of ['p2p', 'http'] as const) {
+      const maxAgeMs = history.now() - contactRequiredSince[lung] + ROUNDING_TOLERANCE_MS;
+      const silentPeers = expectedPeers.filter(({ id }) => !hasRecentContact(status, id, lung, maxAgeMs));
+      if (silentPeers.length === 0) continue;
+
+      const names = silentPeers.map(({ name }) => name).join(', ');
+      problems.push(`has no contact with ${names} over ${lung.toUpperCase()}`);
+    }
     return problems.length === 0 ? null : problems.join(', and ');
   });
 }
 
-/** A node must be in contact with all other nodes or, in a large cluster, with those of its active view. */
-function listExpectedPeers({ members, observer }: Context, self: Member, status: StatusResponse) {
-  const others = members
-    .filter((member) => member !== self)
-    .map(({ node: { name } }) => ({ name, id: observer.latest(name)?.status.peer_id }));
-  const view = status.members?.active_view;
-  return view === undefined ? others : others.filter(({ id }) => id === undefined || view.includes(id));
+/**
+ * Lists the nodes with which this member must be in contact. In a small cluster, these are all other nodes. In a large
+ * cluster, a node links only with a subset of the members, its active view.
+ */
+function listExpectedPeers(
+  context: Context,
+  member: Member,
+  status: StatusResponse,
+): readonly ExpectedPeer[] {
+  const otherMembers = context.members.filter((other) => other !== member);
+  const peers = otherMembers.map(({ node }) => ({
+    name: node.name,
+    id: context.observer.latest(node.name)?.status.peer_id,
+  }));
+
+  const activeView = status.members?.active_view;
+  if (activeView === undefined) return peers;
+
+  // A peer with an unknown id might be in the active view, so it stays in the list.
+  return peers.filter(({ id }) => id === undefined || activeView.includes(id));
 }
 
-function hasContact(
-  { peers }: StatusResponse,
-  id: string | undefined,
+function hasRecentContact(
+  status: StatusResponse,
+  peerId: string | undefined,
   lung: Lung,
-  ageMaxMs: number,
+  maxAgeMs: number,
 ): boolean {
-  const link = peers.find((peer) => peer.peer_id === id)?.[lung];
-  return link?.state === 'alive' && link.last_heard_ms !== null && link.last_heard_ms <= ageMaxMs;
+  const link = status.peers.find((peer) => peer.peer_id === peerId)?.[lung];
+  return link?.state === 'alive' && link.last_heard_ms !== null && link.last_heard_ms <= maxAgeMs;
 }

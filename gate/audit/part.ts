@@ -1,44 +1,60 @@
-/** What the liveness parts of the audit have in common. */
+/**
+ * The types and polling helpers for those parts of the audit (./workload.ts) that wait for the cluster to become fully
+ * functional again after a fault.
+ */
 import { getErrorMessage } from '../util/errors.ts';
 import type { Context } from '../context.ts';
 import { eventually } from '../eventually.ts';
 import type { Member } from '../member.ts';
 
 /**
- * How long a part of the audit may take, on the unstarved clock. The slowest sound case is local health after a long
- * freeze, which needs 6 s, or a node of version 2.0, which polls a member over HTTP within 14 s.
+ * How long one part of the audit may take, not counting CPU starvation (see ../unstarved-clock.ts). Correct nodes are
+ * slowest in two cases. After a long freeze, a node needs 6 s to return to its normal timeouts. A node of version 2.0
+ * needs up to 14 s to poll a member over HTTP.
  */
 export const AUDIT_LIMIT_MS = 30_000;
 
 export interface AuditProblem {
   readonly node: string;
+  /** Describes the problem. Reports put the node's name in front of this text. */
   readonly what: string;
 }
 
-/** Checks one property of a recovered cluster. @returns what was still wrong at the time limit */
+/**
+ * Checks one property of a recovered cluster.
+ *
+ * @param healedAt The time at which the last fault was healed, on the clock of the run's history.
+ * @returns The problems that remained at the time limit.
+ */
 export type AuditPart = (context: Context, healedAt: number) => Promise<readonly AuditProblem[]>;
 
-/** Repeats `findProblem` for each node, until it returns null or the time is over. An error counts as a problem. */
+/** Runs `pollMember` for all members concurrently, and returns the problems that remain. */
 export async function pollEachMember(
   context: Context,
   findProblem: (member: Member) => Promise<string | null>,
 ): Promise<readonly AuditProblem[]> {
-  const problems = await Promise.all(
+  const problemsByMember = await Promise.all(
     context.members.map((member) => pollMember(context, member, findProblem)),
   );
-  return problems.flat();
+  return problemsByMember.flat();
 }
 
+/**
+ * Calls `findProblem` repeatedly until it returns null or the time limit has passed. An error counts as a problem.
+ *
+ * @returns An empty list on success, and otherwise a list with the last problem.
+ */
 export async function pollMember(
   context: Context,
   member: Member,
   findProblem: (member: Member) => Promise<string | null>,
 ): Promise<readonly AuditProblem[]> {
-  let what: string | null = null;
-  const isFine = async (): Promise<boolean> => {
-    what = await findProblem(member).catch(getErrorMessage);
-    return what === null;
+  let lastProblem: string | null = null;
+  const hasNoProblem = async (): Promise<boolean> => {
+    lastProblem = await findProblem(member).catch(getErrorMessage);
+    return lastProblem === null;
   };
-  await eventually(context, isFine, AUDIT_LIMIT_MS);
-  return what === null ? [] : [{ node: member.node.name, what }];
+
+  await eventually(context, hasNoProblem, AUDIT_LIMIT_MS);
+  return lastProblem === null ? [] : [{ node: member.node.name, what: lastProblem }];
 }

@@ -1,4 +1,8 @@
-/** Audits that every node still refuses each cluster key that was removed at any earlier time of the run (P6). */
+/**
+ * The part of the audit after a recovery (./workload.ts) that checks that every node still rejects each cluster key
+ * that was removed earlier in the run. The cluster key is the shared secret that members need to connect to each other.
+ * This tests the guarantee P6, "only members take part".
+ */
 import { readClusterKeys } from '../cluster/cluster-keys.ts';
 import { lungKeysOf } from '../cluster/handshakes.ts';
 import { sendHandshake } from '../cluster/http-lung-client.ts';
@@ -10,41 +14,49 @@ import { recorder } from '../lungs/probes/probe.ts';
 import type { Member } from '../member.ts';
 import { removedKeysStayOut } from './checkers.ts';
 
-/** @param running the members to try */
+/**
+ * Tries the current key and each removed key on both transports of the running members, and records the results in the
+ * run's history.
+ */
 export async function auditRemovedKeys(
   context: Context,
   cluster: OwnCluster,
-  running: readonly Member[],
+  runningMembers: readonly Member[],
 ): Promise<void> {
   const { removedKeys } = getExclusions(cluster);
   if (removedKeys.length === 0) return;
-  const { used } = await readClusterKeys(cluster);
+  const { used: currentKey } = await readClusterKeys(cluster);
 
-  await Promise.all(
-    running.map(async (member, i) => {
-      const record = recorder(context, member, removedKeysStayOut.name);
-      const dialler = running[(i + 1) % running.length] ?? member;
-      const path = { from: dialler.node.name, to: member.node.name };
-      const tryKey = async (name: string, key: Buffer, isControl: boolean): Promise<void> => {
-        const [status, greeting] = await Promise.all([
-          sendHandshake(member.node.url, key),
-          dialler === member ? null : greetOverP2p(cluster, path, lungKeysOf(key).p2p),
-        ]);
-        const [wantedStatus, wantedGreeting] = isControl ? ['200', 'greeted'] : ['401', 'refused'];
-        record({
-          what: `HTTP with ${name}`,
-          wanted: [wantedStatus],
-          found: status?.toString() ?? null,
-          isControl,
-        });
-        record({ what: `libp2p with ${name}`, wanted: [wantedGreeting], found: greeting, isControl });
-      };
+  const auditMember = async (member: Member, memberIndex: number): Promise<void> => {
+    const recordProbe = recorder(context, member, removedKeysStayOut.name);
 
-      // The current key is the control, because a node that refuses everybody proves nothing.
-      await Promise.all([
-        tryKey('the current key', used, true),
-        ...removedKeys.map((key, index) => tryKey(`removed key ${index + 1}`, key, false)),
+    // A libp2p connection is opened over the network path from another node, so it needs a second running member.
+    const nextMember = runningMembers[(memberIndex + 1) % runningMembers.length] ?? member;
+    const canTryP2p = nextMember !== member;
+    const route = { from: nextMember.node.name, to: member.node.name };
+
+    const tryKey = async (
+      keyName: string,
+      key: Buffer,
+      { isControl }: { isControl: boolean },
+    ): Promise<void> => {
+      const [httpStatus, p2pResult] = await Promise.all([
+        sendHandshake(member.node.url, key),
+        canTryP2p ? greetOverP2p(cluster, route, lungKeysOf(key).p2p) : null,
       ]);
-    }),
-  );
+
+      const expected = isControl ? { http: '200', p2p: 'greeted' } : { http: '401', p2p: 'refused' };
+      const httpResult = httpStatus?.toString() ?? null;
+      recordProbe({ what: `HTTP with ${keyName}`, wanted: [expected.http], found: httpResult, isControl });
+      recordProbe({ what: `libp2p with ${keyName}`, wanted: [expected.p2p], found: p2pResult, isControl });
+    };
+
+    // The current key serves as a control and must be accepted, because a node that rejects every key proves nothing.
+    await Promise.all([
+      tryKey('the current key', currentKey, { isControl: true }),
+      ...removedKeys.map((key, index) => tryKey(`removed key ${index + 1}`, key, { isControl: false })),
+    ]);
+  };
+
+  await Promise.all(runningMembers.map(auditMember));
 }

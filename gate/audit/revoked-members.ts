@@ -1,9 +1,13 @@
 /**
- * Audits that every node still refuses each member that was revoked at any earlier time of the run (P6).
+ * The part of the audit after a recovery (./workload.ts) that checks that every node still rejects each member that was
+ * revoked earlier in the run. This tests the guarantee P6, "only members take part".
  *
- * The latest revoked member keeps running, and tries both lungs by itself. A record that has leaked stays where it is,
- * so each audit also finds the leaks since the previous one. In addition, the lab sends a request under the identity of
- * every revoked member.
+ * The most recently revoked member keeps running, and keeps trying to synchronise over both transports. A record that
+ * leaks to or from that member stays in the store, so each audit also finds the leaks since the previous audit. In
+ * addition, the audit sends a request with the identity of every revoked member.
+ *
+ * Each check is recorded in the run's history as a probe, with the expected and the actual result. A control probe only
+ * shows that the other probes were able to work.
  */
 import { KeysResponse } from '../../node/http/schemas.ts';
 import { BUDGETS_MS } from '../budgets.ts';
@@ -20,109 +24,151 @@ import type { Member } from '../member.ts';
 import { revokedStaysOut } from './checkers.ts';
 import { AUDIT_LIMIT_MS } from './part.ts';
 
-/** The first audit of a revoked member watches it for so long that it can try one lung, and then the other. */
-const FIRST_WATCH_MS = BUDGETS_MS.failover + 500;
+/** The first audit of a revoked member waits this long, so that the member has time to try both of its transports. */
+const FIRST_AUDIT_WAIT_MS = BUDGETS_MS.failover + 500;
 
-const watched = new WeakSet<RevokedMember>();
+/** The revoked members for which that wait has already taken place. */
+const alreadyAuditedMembers = new WeakSet<RevokedMember>();
 
-/** Starts the revoked members that are down, and gives each of them and the cluster a new record to leak. */
+/**
+ * Creates the opportunity for a leak. It starts the revoked members that are down but not retired, and writes a new
+ * record to each revoked member and to each regular member.
+ */
 export async function provokeRevokedMembers(context: Context, cluster: OwnCluster): Promise<void> {
-  const active = getExclusions(cluster).revokedMembers.filter(({ isRetired }) => !isRetired);
-  await Promise.all(active.map((revoked) => provoke(context, cluster, revoked)));
+  const activeRevokedMembers = getExclusions(cluster).revokedMembers.filter(({ isRetired }) => !isRetired);
+  await Promise.all(
+    activeRevokedMembers.map((revokedMember) => provokeLeak(context, cluster, revokedMember)),
+  );
 }
 
 /**
- * Ends the processes of all revoked members but the latest. Call it after an audit. A revoked member needs as much CPU
- * time as an honest node, so a run with many revocations would otherwise starve the cluster.
+ * Permanently ends ("retires") the processes of all revoked members except the latest. Call this after an audit. A
+ * revoked member needs as much CPU time as a regular node, so many revocations would otherwise overload the machine.
  */
 export async function retireEarlierRevokedMembers(cluster: OwnCluster): Promise<void> {
-  const running = getExclusions(cluster).revokedMembers.filter(({ node }) => node.state === 'running');
-  for (const revoked of running.slice(0, -1)) {
-    revoked.isRetired = true;
-    await revoked.node.kill();
+  const runningRevokedMembers = getExclusions(cluster).revokedMembers.filter(
+    ({ node }) => node.state === 'running',
+  );
+  for (const revokedMember of runningRevokedMembers.slice(0, -1)) {
+    revokedMember.isRetired = true;
+    await revokedMember.node.kill();
   }
 }
 
-/** @param running the members to try */
+/** Checks that no record has leaked in either direction, and that the running members reject each revoked member. */
 export async function auditRevokedMembers(
   context: Context,
   cluster: OwnCluster,
-  running: readonly Member[],
+  runningMembers: readonly Member[],
 ): Promise<void> {
-  // A member that has not run since its revocation may be unknown as revoked to nodes that have not recovered.
+  // A member is started only once all nodes know of its revocation. If it has not run yet, some node may still rightly
+  // accept it, so it is skipped.
   const revokedMembers = getExclusions(cluster).revokedMembers.filter(
     ({ node, isRetired }) => isRetired || node.state === 'running',
   );
   if (revokedMembers.length === 0) return;
-  const { used } = await readClusterKeys(cluster);
+  const { used: clusterKey } = await readClusterKeys(cluster);
 
-  for (const revoked of revokedMembers) {
-    const { name } = revoked.node;
-    const { own, secret } = getKeyPrefixes(revoked);
+  for (const revokedMember of revokedMembers) {
     await Promise.all(
-      running.map(async (member) => {
-        const record = recorder(context, member, revokedStaysOut.name);
-        const served = await countKeys(context, member, own);
-        record({ what: `keys that ${name} wrote after its revocation`, wanted: ['0'], found: served });
-        const status = await requestRoot({
-          member: revoked.identity,
-          url: member.node.url,
-          clusterKey: used,
-        });
-        record({
-          what: `a request of the revoked member ${name}`,
-          wanted: ['403'],
-          found: status?.toString() ?? null,
-        });
-      }),
+      runningMembers.map((member) => probeRegularMember(context, member, revokedMember, clusterKey)),
     );
-
-    if (revoked.isRetired) continue;
-    const leaked = await countKeys(context, revoked, secret);
-    const record = recorder(context, revoked, revokedStaysOut.name);
-    record({ what: 'keys that members wrote after its revocation', wanted: ['0'], found: leaked });
+    if (!revokedMember.isRetired) await probeRevokedMember(context, revokedMember);
   }
 }
 
-async function provoke(context: Context, cluster: OwnCluster, revoked: RevokedMember): Promise<void> {
-  const { members, history, time, signal } = context;
-  if (revoked.node.state !== 'running') {
-    await eventually(context, () => isDroppedByAll(cluster, revoked), AUDIT_LIMIT_MS);
-    await startRevokedMember(cluster, revoked);
-  }
+/** Checks that a regular member has none of the revoked member's new keys, and rejects a request with its identity. */
+async function probeRegularMember(
+  context: Context,
+  member: Member,
+  revokedMember: RevokedMember,
+  clusterKey: Buffer,
+): Promise<void> {
+  const revokedName = revokedMember.node.name;
+  const recordProbe = recorder(context, member, revokedStaysOut.name);
 
-  const { own, secret } = getKeyPrefixes(revoked);
-  const writes = [{ writer: revoked, prefix: own }, ...members.map((writer) => ({ writer, prefix: secret }))];
-  await Promise.all(
-    writes.map(async ({ writer, prefix }) => {
-      const path = keyPath(`${prefix}${writer.node.name}/${Math.round(history.now())}`);
-      const { status: found } = await ask(context, writer, path, putOf(true));
-      const record = recorder(context, writer, revokedStaysOut.name);
-      record({ what: 'a write after the revocation', wanted: ['201'], found, isControl: true });
-    }),
-  );
+  const leakedKeyCount = await countKeys(context, member, getKeyPrefixes(revokedMember).own);
+  recordProbe({
+    what: `keys that ${revokedName} wrote after its revocation`,
+    wanted: ['0'],
+    found: leakedKeyCount,
+  });
 
-  if (watched.has(revoked)) return;
-  watched.add(revoked);
-  const record = recorder(context, revoked, revokedStaysOut.name);
-  const hasRecord = String(revoked.records.length > 0);
-  record({ what: 'the lab has a record to push', wanted: ['true'], found: hasRecord, isControl: true });
-  await time.wait(FIRST_WATCH_MS, signal);
+  const status = await requestRoot({ member: revokedMember.identity, url: member.node.url, clusterKey });
+  recordProbe({
+    what: `a request of the revoked member ${revokedName}`,
+    wanted: ['403'],
+    found: status?.toString() ?? null,
+  });
 }
 
-/** @returns null if the node gives no listing within the audit's time limit */
+/** Checks that the revoked member has none of the keys that regular members wrote after the revocation. */
+async function probeRevokedMember(context: Context, revokedMember: RevokedMember): Promise<void> {
+  const leakedKeyCount = await countKeys(context, revokedMember, getKeyPrefixes(revokedMember).secret);
+  const recordProbe = recorder(context, revokedMember, revokedStaysOut.name);
+  recordProbe({ what: 'keys that members wrote after its revocation', wanted: ['0'], found: leakedKeyCount });
+}
+
+async function provokeLeak(
+  context: Context,
+  cluster: OwnCluster,
+  revokedMember: RevokedMember,
+): Promise<void> {
+  if (revokedMember.node.state !== 'running') {
+    await eventually(context, () => isDroppedByAll(cluster, revokedMember), AUDIT_LIMIT_MS);
+    await startRevokedMember(cluster, revokedMember);
+  }
+
+  const prefixes = getKeyPrefixes(revokedMember);
+  await Promise.all([
+    writeNewKey(context, revokedMember, prefixes.own),
+    ...context.members.map((member) => writeNewKey(context, member, prefixes.secret)),
+  ]);
+
+  if (alreadyAuditedMembers.has(revokedMember)) return;
+  alreadyAuditedMembers.add(revokedMember);
+
+  // ./revoked-record-pusher.ts can only do its work if the revoked member has signed a record.
+  const recordProbe = recorder(context, revokedMember, revokedStaysOut.name);
+  const hasRecord = revokedMember.records.length > 0;
+  recordProbe({
+    what: 'the lab has a record to push',
+    wanted: ['true'],
+    found: String(hasRecord),
+    isControl: true,
+  });
+
+  await context.time.wait(FIRST_AUDIT_WAIT_MS, context.signal);
+}
+
+/** Writes a new key with this prefix to a node, and records the response as a control probe. */
+async function writeNewKey(context: Context, writer: Pick<Member, 'node'>, prefix: string): Promise<void> {
+  const key = `${prefix}${writer.node.name}/${Math.round(context.history.now())}`;
+  const { status } = await ask(context, writer, keyPath(key), putOf(true));
+
+  const recordProbe = recorder(context, writer, revokedStaysOut.name);
+  recordProbe({ what: 'a write after the revocation', wanted: ['201'], found: status, isControl: true });
+}
+
+/**
+ * Counts a node's keys with this prefix.
+ *
+ * @returns The count as a string, as probes store it, or null if the node returns no listing within the time limit.
+ */
 async function countKeys(
   context: Context,
   member: Pick<Member, 'node'>,
   prefix: string,
 ): Promise<string | null> {
   const path = `/api/lattice/state?entries=1&keys=1&prefix=${encodeURIComponent(prefix)}`;
-  let count: string | null = null;
-  const hasListing = async (): Promise<boolean> => {
+  let keyCount: string | null = null;
+  const tryToCountKeys = async (): Promise<boolean> => {
     const { body } = await ask(context, member, path);
-    count = KeysResponse.safeParse(body).data?.keys?.length.toString() ?? null;
-    return count !== null;
+    const keys = KeysResponse.safeParse(body).data?.keys;
+    keyCount = keys?.length.toString() ?? null;
+    return keyCount !== null;
   };
-  await eventually(context, hasListing, AUDIT_LIMIT_MS);
-  return count;
+
+  await eventually(context, tryToCountKeys, AUDIT_LIMIT_MS);
+  return keyCount;
 }

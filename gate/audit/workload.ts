@@ -1,7 +1,17 @@
 /**
- * The workload `audit` runs after every recovery of every scenario. The workload `lungs` has then seen P2P and one new
- * write on all nodes. The audit verifies what that does not show: the spare lung, `w=all`, local health and connection
- * pools, and that all revoked members and removed keys of the run are still refused.
+ * Defines the workload `audit`, which inspects the cluster after every recovery from a fault, in every scenario. This
+ * is the main file of the folder. ./checkers.ts evaluates the recorded results, and the other files implement the parts
+ * of the audit.
+ *
+ * When the audit begins, the workload `lungs` has already seen that all nodes use P2P and replicate a new write. The
+ * audit verifies what that does not show:
+ *
+ * - The fallback transport, HTTP, works too (./links.ts).
+ * - Writes that wait for all members succeed (./writes.ts).
+ * - The nodes are ready and use their normal timeouts (./health.ts).
+ * - No connections have leaked (./connections.ts).
+ * - All members and cluster keys that were excluded during the run are still rejected (./revoked-members.ts and
+ *   ./removed-keys.ts).
  */
 import type { Checker, TargetWorkload } from 'aethel-chaos/plugin';
 import { contextOf } from '../context.ts';
@@ -31,7 +41,7 @@ import { auditWrites } from './writes.ts';
 
 export const auditWorkload: TargetWorkload = {
   name: 'audit',
-  // Scenario files of version 2.0 may have this claim. It changes nothing, because its checker always runs.
+  // Scenario files of version 2.0 may contain this claim. It has no effect, because its checker now always runs.
   claims: { [revokedStaysOut.name]: Claim },
   createCheckers: () => [
     linksRecover,
@@ -47,41 +57,49 @@ export const auditWorkload: TargetWorkload = {
     return {
       start: async () => pusher.start(),
       stop: () => pusher.stop(),
-      recover: (healedAt) => audit(context, healedAt),
-      // This finds a leak after the last audit, and a leak in a run that ended because the cluster did not recover.
+      recover: (healedAt) => runAudit(context, healedAt),
+      // This last check finds leaks after the last audit, and leaks in a run that ended because the cluster did not
+      // recover.
       readFinal: () => auditExclusions(context),
     };
   },
 };
 
-async function audit(context: Context, healedAt: number): Promise<void> {
+async function runAudit(context: Context, healedAt: number): Promise<void> {
   const { cluster, history } = context;
-  const run = async ({ name: check }: Checker, part: AuditPart): Promise<void> => {
-    const from = history.now();
-    const problems = await part(context, healedAt);
-    history.add(OBSERVED.audit.op({ check, from, problems }));
+
+  /** Runs one part of the audit, and records its result in the history for the given checker. */
+  const runPart = async (checker: Checker, auditPart: AuditPart): Promise<void> => {
+    const startedAt = history.now();
+    const problems = await auditPart(context, healedAt);
+    history.add(OBSERVED.audit.op({ check: checker.name, from: startedAt, problems }));
   };
 
   await Promise.all([
-    run(linksRecover, auditLinks),
-    run(writesRecover, auditWrites),
-    run(healthRecovers, auditHealth),
+    runPart(linksRecover, auditLinks),
+    runPart(writesRecover, auditWrites),
+    runPart(healthRecovers, auditHealth),
   ]);
+
   if (cluster.backend !== 'simulated') await provokeRevokedMembers(context, cluster);
-  await Promise.all([
-    canCountConnections(cluster.backend) && run(poolsRecover, auditConnections),
-    auditExclusions(context),
-  ]);
+
+  const connectionAudit = canCountConnections(cluster.backend)
+    ? runPart(poolsRecover, auditConnections)
+    : null;
+  await Promise.all([connectionAudit, auditExclusions(context)]);
+
   if (cluster.backend !== 'simulated') await retireEarlierRevokedMembers(cluster);
   context.progress('audited');
 }
 
+/** Checks that the running nodes still reject all revoked members and all removed cluster keys. */
 async function auditExclusions(context: Context): Promise<void> {
   const { cluster, members } = context;
-  const running = members.filter(({ node }) => node.state === 'running');
-  if (cluster.backend === 'simulated' || running.length === 0) return;
+  const runningMembers = members.filter(({ node }) => node.state === 'running');
+  if (cluster.backend === 'simulated' || runningMembers.length === 0) return;
+
   await Promise.all([
-    auditRevokedMembers(context, cluster, running),
-    auditRemovedKeys(context, cluster, running),
+    auditRevokedMembers(context, cluster, runningMembers),
+    auditRemovedKeys(context, cluster, runningMembers),
   ]);
 }

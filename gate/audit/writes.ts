@@ -1,4 +1,8 @@
-/** Audits that every node acknowledges a write with `w=all`, and that all nodes have the write by then. */
+/**
+ * The part of the audit after a recovery (./workload.ts) that checks writes with `w=all`, which a node may acknowledge
+ * only after all members have stored them. Every node must acknowledge such a write, and the write must then be
+ * readable on all nodes.
+ */
 import PQueue from 'p-queue';
 import { getErrorMessage } from '../util/errors.ts';
 import { TRIAL_KEYS } from '../cluster/trial-keys.ts';
@@ -6,25 +10,30 @@ import { forgetDeparted } from '../departed-members.ts';
 import { pollEachMember } from './part.ts';
 import type { AuditPart } from './part.ts';
 
-/** How long a node waits for the acknowledgements of one try. */
+/** How long a node waits for the other members' acknowledgements in one attempt. */
 const WRITE_TIMEOUT_MS = 3_000;
 
 export const auditWrites: AuditPart = (context) => {
   const { members, history } = context;
-  const operator = new PQueue({ concurrency: 1 });
+  // The nodes are audited concurrently, but the operator's requests are sent for one of them at a time.
+  const operatorQueue = new PQueue({ concurrency: 1 });
 
   return pollEachMember(context, async ({ node, client }) => {
     const key = `${TRIAL_KEYS}audit/${node.name}/${Math.round(history.now())}`;
     try {
       await client.store().put(key, true, { w: 'all', timeoutMs: WRITE_TIMEOUT_MS });
     } catch (error) {
-      // A node rightly waits for a member that has gone for good, until the operator says so.
-      await operator.add(() => forgetDeparted(context));
+      // A node correctly waits for a member that has left permanently, until an operator makes the node forget that
+      // member. The audit does so now, so that the next attempt can succeed.
+      await operatorQueue.add(() => forgetDeparted(context));
       return `refuses a write with w=all: ${getErrorMessage(error)}`;
     }
 
     const entries = await Promise.all(members.map((reader) => reader.client.get(key)));
-    const lacking = members.filter((_, i) => entries[i] === null).map((reader) => reader.node.name);
-    return lacking.length === 0 ? null : `acknowledges a write with w=all that ${lacking.join(', ')} lacks`;
+    const membersWithoutWrite = members.filter((_, i) => entries[i] === null);
+    if (membersWithoutWrite.length === 0) return null;
+
+    const names = membersWithoutWrite.map((member) => member.node.name).join(', ');
+    return `acknowledges a write with w=all that ${names} lacks`;
   });
 };

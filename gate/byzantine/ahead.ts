@@ -1,8 +1,12 @@
-/** A node whose clock is ten minutes ahead from its start, so that it never reports the right time. */
-const AHEAD_MS = 600_000;
-const now = Date.now.bind(Date);
+/**
+ * A program that runs a normal node whose wall clock is ten minutes ahead. The clock is wrong from the start, so the
+ * node never reports the correct time. The tests in gate/test/adversaries start it as a malicious member.
+ */
+const CLOCK_OFFSET_MS = 600_000;
+const getRealTimeMs = Date.now.bind(Date);
 
-Date.now = () => now() + AHEAD_MS;
+Date.now = () => getRealTimeMs() + CLOCK_OFFSET_MS;
 
-// Imported by URL, because the lab must not depend on the node's internals.
+// This starts the node. The import uses a computed URL because the gate must not depend statically on the node's
+// internals.
 await import(new URL('../../node/main.ts', import.meta.url).href);

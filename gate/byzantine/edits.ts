@@ -1,80 +1,101 @@
 /**
- * Mutation points: named places in the node where a test plants a bug. In the source, a comment marks the statement
- * that follows it:
+ * Lets tests plant bugs in the node's source code at mutation points. A mutation point is a comment that gives a name
+ * to the statement that follows it:
  *
  *     // mutation point: persist-first
  *     return [persist, ...effects];
  *
- * An edit names its point and gives the code that replaces the statement. The source changes only as it is loaded or
- * copied, so nothing needs to be put back, and several changed programs can run at a time. Names are unique in node/: a
- * marked statement may move to another file with its comment.
+ * An edit names a point, and supplies the code that replaces the statement. The source is changed only while it is
+ * being loaded or copied. The original files therefore never need to be restored, and several modified programs can run
+ * at the same time. The names are unique within node/, so a marked statement may move to another file together with its
+ * comment.
  */
 import assert from 'node:assert/strict';
 import { registerHooks } from 'node:module';
 
 export interface Edit {
+  /** The name of the mutation point. */
   readonly point: string;
-  /** @param statement what the point marks: up to the `;` or `,` that ends it, or the `{` that opens its block */
+  /**
+   * Returns the code that replaces the marked statement.
+   *
+   * @param statement The original text, up to and including the `;` or `,` that ends the statement, or the `{` that
+   *   opens its block.
+   */
   readonly code: (statement: string) => string;
 }
 
-const MARK = /^ *\/\/ mutation point: (\S+)\n/gm;
-const NODE = new URL('../../node/', import.meta.url).href;
+const MUTATION_POINT_PATTERN = /^ *\/\/ mutation point: (\S+)\n/gm;
+const NODE_SOURCE_URL = new URL('../../node/', import.meta.url).href;
+const STATEMENT_TERMINATORS = [';', ',', '{'];
 
-/** The names of the mutation points in a module's text, in order. */
-export function pointsIn(text: string): readonly string[] {
-  return Array.from(text.matchAll(MARK), ([, name = '']) => name);
+/** Lists the names of the mutation points in a module's source, in order. */
+export function pointsIn(source: string): readonly string[] {
+  const matches = [...source.matchAll(MUTATION_POINT_PATTERN)];
+  return matches.map((match) => match[1] ?? '');
 }
 
-/** The module's text with the edit in it; the module must have the edit's mutation point. */
-export function edited({ point, code }: Edit, text: string): string {
-  const mark = `// mutation point: ${point}\n`;
-  const at = text.indexOf(mark);
-  assert(at >= 0, `there is no mutation point ${point}`);
-  const from = at + mark.length;
-  const to = endOfStatement(text, from);
-  const statement = text.slice(from, to);
-  const replaced = code(statement.trim());
-  assert.notEqual(replaced, statement.trim(), `the edit at mutation point ${point} changes nothing`);
-  return `${text.slice(0, from)}${replaced}${text.slice(to)}`;
-}
+/** Returns the module's source with the edit applied. The source must contain the edit's mutation point. */
+export function edited(edit: Edit, source: string): string {
+  const { point, code: createReplacement } = edit;
+  const marker = `// mutation point: ${point}\n`;
+  const markerIndex = source.indexOf(marker);
+  assert(markerIndex >= 0, `there is no mutation point ${point}`);
 
-/** The end of the first line that ends in `;`, `,` or `{` with every parenthesis closed. */
-function endOfStatement(text: string, from: number): number {
-  let open = 0;
-  let last = '';
-  for (let at = from; at < text.length; at += 1) {
-    const char = text.charAt(at);
-    if (char === '\n' && open === 0 && [';', ',', '{'].includes(last)) return at;
-    if (char === '(') open += 1;
-    if (char === ')') open -= 1;
-    last = char;
-  }
-  return text.length;
+  const statementStart = markerIndex + marker.length;
+  const statementEnd = findStatementEnd(source, statementStart);
+  const statement = source.slice(statementStart, statementEnd).trim();
+
+  const replacement = createReplacement(statement);
+  assert.notEqual(replacement, statement, `the edit at mutation point ${point} changes nothing`);
+  return `${source.slice(0, statementStart)}${replacement}${source.slice(statementEnd)}`;
 }
 
 /**
- * From now on, modules of the node are loaded with these edits.
+ * Installs a module hook that applies these edits to every module of the node that is loaded from now on.
  *
- * @returns the points that no loaded module had so far: an edit in a module that nobody loads changes nothing
+ * @returns A function that lists the mutation points that no loaded module has contained so far. The edits for those
+ *   points have had no effect.
  */
 export function editOnLoad(edits: readonly Edit[]): () => readonly string[] {
-  const waiting = new Set(edits.map(({ point }) => point));
+  const unappliedPoints = new Set(edits.map(({ point }) => point));
+
   registerHooks({
     load(url, context, nextLoad) {
-      const loaded = nextLoad(url, context);
-      if (!url.startsWith(NODE) || loaded.source === null || loaded.source === undefined) return loaded;
-      const source = textOf(loaded.source);
-      const points = new Set(pointsIn(source));
-      const ours = edits.filter(({ point }) => points.has(point));
-      for (const { point } of ours) waiting.delete(point);
-      return { ...loaded, source: ours.reduce((text, edit) => edited(edit, text), source) };
+      const loadResult = nextLoad(url, context);
+      const originalSource = loadResult.source;
+      const hasSource = originalSource !== null && originalSource !== undefined;
+      if (!url.startsWith(NODE_SOURCE_URL) || !hasSource) return loadResult;
+
+      let source = decodeSource(originalSource);
+      const modulePoints = new Set(pointsIn(source));
+      const moduleEdits = edits.filter(({ point }) => modulePoints.has(point));
+      for (const { point } of moduleEdits) unappliedPoints.delete(point);
+      for (const edit of moduleEdits) source = edited(edit, source);
+      return { ...loadResult, source };
     },
   });
-  return () => [...waiting];
+
+  return () => [...unappliedPoints];
 }
 
-function textOf(source: string | ArrayBuffer | NodeJS.TypedArray): string {
+/** Returns the index of the end of the first line that ends in `;`, `,` or `{` outside of any parentheses. */
+function findStatementEnd(source: string, start: number): number {
+  let parenthesisDepth = 0;
+  let previousCharacter = '';
+  for (let index = start; index < source.length; index += 1) {
+    const character = source.charAt(index);
+    const isLineEndOutsideParentheses = character === '\n' && parenthesisDepth === 0;
+    if (isLineEndOutsideParentheses && STATEMENT_TERMINATORS.includes(previousCharacter)) return index;
+
+    if (character === '(') parenthesisDepth += 1;
+    if (character === ')') parenthesisDepth -= 1;
+    previousCharacter = character;
+  }
+  return source.length;
+}
+
+function decodeSource(source: string | ArrayBuffer | NodeJS.TypedArray): string {
   if (typeof source === 'string') return source;
   return new TextDecoder().decode(source);
 }

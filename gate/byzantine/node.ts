@@ -1,12 +1,18 @@
 /**
- * A member that lies: the product's own program, but what leaves its core is untrue (sim/liar.ts). It takes part on
- * both lungs as any other member.
+ * A program that runs a malicious (Byzantine) member. It is the normal node, and takes part in the cluster over both
+ * transports, but its outgoing messages are falsified. Each kind of falsification is called a lie, and
+ * sim/lies/table.ts lists them.
  *
  *     AETHEL_LIES=covers,crowds AETHEL_LIE_MS=3000 node gate/byzantine/node.ts
  *
- * It starts with the first lie. Every AETHEL_LIE_MS it moves on to the next one, provided it has told the current one
- * or was not asked for it. After the last lie it starts over. It spreads records once it has AETHEL_LIE_LINKS members
- * on P2P; the default is 1.
+ * - `AETHEL_LIES` names the lies. The member starts with the first, and starts over after the last.
+ * - `AETHEL_LIE_MS` is the interval at which the member moves on to the next lie. It moves on only if it has used the
+ *   current lie, or if no other member has given it an occasion to do so.
+ * - `AETHEL_LIE_LINKS` is the number of members that must be reachable over P2P before forged records are gossiped. The
+ *   default is 1.
+ *
+ * This is the main file of the folder. Read ./malicious-core.ts next for the falsification, and ./edits.ts for how the
+ * node's code is patched.
  */
 import assert from 'node:assert/strict';
 import type { Core } from '../../node/protocol/core.ts';
@@ -16,36 +22,42 @@ import { editOnLoad } from './edits.ts';
 import { LyingCore } from './lying-core.ts';
 import { untrueCore } from './untrue-core.ts';
 
-const names = (process.env['AETHEL_LIES'] ?? '').split(',').filter(isLie);
-const lieMs = Number(process.env['AETHEL_LIE_MS'] ?? 0);
-const links = Number(process.env['AETHEL_LIE_LINKS'] ?? 1);
-assert(names.length > 0, 'AETHEL_LIES names no lie');
-// The node refuses settings that it does not know.
+/** The lies in the order of their use. The first is the current lie. */
+const lieQueue = (process.env['AETHEL_LIES'] ?? '').split(',').filter(isLie);
+const lieDurationMs = Number(process.env['AETHEL_LIE_MS'] ?? 0);
+const minLinkCount = Number(process.env['AETHEL_LIE_LINKS'] ?? 1);
+assert(lieQueue.length > 0, 'AETHEL_LIES names no lie');
+
+// The node refuses to start with AETHEL_ variables that it does not know.
 delete process.env['AETHEL_LIES'];
 delete process.env['AETHEL_LIE_MS'];
 delete process.env['AETHEL_LIE_LINKS'];
 
-let liar: LyingCore | null = null;
+let maliciousCore: LyingCore | null = null;
 
-function lieWith(core: Core, identity: Signer): void {
-  liar = new LyingCore(core, identity, links);
-  tell();
+function onCoreCreated(core: Core, identity: Signer): void {
+  maliciousCore = new LyingCore(core, identity, minLinkCount);
+  activateCurrentLie();
 }
 
-function tell(): void {
-  const [name] = names;
-  if (name !== undefined) liar?.tell(name);
+function activateCurrentLie(): void {
+  const [currentLie] = lieQueue;
+  if (currentLie !== undefined) maliciousCore?.tell(currentLie);
 }
 
-function tellNext(): void {
-  if (liar?.hasHadTurn !== true) return;
-  names.push(...names.splice(0, 1));
-  tell();
+function advanceToNextLie(): void {
+  if (maliciousCore === null || !maliciousCore.hasHadTurn) return;
+
+  const finishedLie = lieQueue.shift();
+  if (finishedLie !== undefined) lieQueue.push(finishedLie);
+  activateCurrentLie();
 }
 
-Reflect.set(globalThis, 'lieWith', lieWith);
+// The edit makes the node call `globalThis.lieWith` as soon as it has created its protocol core.
+Reflect.set(globalThis, 'lieWith', onCoreCreated);
 editOnLoad([untrueCore]);
-if (lieMs > 0) setInterval(tellNext, lieMs).unref();
+if (lieDurationMs > 0) setInterval(advanceToNextLie, lieDurationMs).unref();
 
-// The edit applies only to later imports. Imported by URL, because the lab must not depend on the node's internals.
+// This starts the node, and must come last because the edit applies only to later imports. The import uses a computed
+// URL because the gate must not depend statically on the node's internals.
 await import(new URL('../../node/main.ts', import.meta.url).href);

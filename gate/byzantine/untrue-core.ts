@@ -1,7 +1,14 @@
-/** Gives the node's core to `globalThis.lieWith` before anything uses it. */
+/**
+ * A source edit (see ./edits.ts) that lets a test program patch the node's protocol core before anything uses the core.
+ * The program must set `globalThis.lieWith` to a function that takes the new core and the node's identity.
+ */
 import type { Edit } from './edits.ts';
 
 export const untrueCore: Edit = {
   point: 'new-core',
-  code: (it) => `const core = ${it.replace('return ', '')} globalThis.lieWith(core, identity); return core;`,
+  // The marked statement is `return new Core(…);`, and `identity` is a variable in its scope.
+  code: (statement) => {
+    const constructorCall = statement.replace('return ', '');
+    return `const core = ${constructorCall} globalThis.lieWith(core, identity); return core;`;
+  },
 };

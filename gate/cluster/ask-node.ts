@@ -1,81 +1,106 @@
-/** Single requests that a fault sends to a node, each over its own connection. */
+/**
+ * Sends single requests to a node, each over a new connection. Faults use these requests to verify their effect, for
+ * example that a node no longer responds, or that it refuses writes.
+ */
 import http from 'node:http';
 import type { PortReaction } from 'aethel-chaos/plugin';
 import { LatticeClient } from './client.ts';
 import { TRIAL_KEYS } from './trial-keys.ts';
 
 /** A healthy node may take this long to respond if the machine is busy. */
-const RESPONSE_LIMIT_MS = 5_000;
-const TIMEOUT_MS = 3_000;
-/** Enough keys that large values under them exceed the free space of any store. */
-const KEYS = 200;
-/** The problems with which a node refuses a write before the write reaches its disk. */
+const HEALTH_CHECK_LIMIT_MS = 5_000;
+const DEFAULT_TIMEOUT_MS = 3_000;
+
+/** A node that is starting on a busy machine may need many seconds to respond. */
+export const START_ANSWER_LIMIT_MS = 20_000;
+
+/** Test writes cycle through this many keys. Large values under all of them exceed the free space of any store. */
+const TEST_KEY_COUNT = 200;
+
+/** The error types with which a node refuses a write before the write reaches the disk. */
 const REFUSALS_BEFORE_DISK: readonly string[] = [
   'urn:aethel:problem:healing',
   'urn:aethel:problem:not-admitted',
   'urn:aethel:problem:bad-clock',
   'urn:aethel:problem:identity-in-use',
 ];
-let count = 0;
 
-interface Asked {
+let testWriteCount = 0;
+
+/** The URL of a node's HTTP API, and the bearer token for it. The token is null if the node needs none. */
+interface NodeAccess {
   readonly url: string;
   readonly apiToken: string | null;
 }
 
-/** A node that starts on a busy machine answers after seconds. */
-export const START_ANSWER_LIMIT_MS = 20_000;
-
-/** @returns whether the node at this address answers `/health` */
+/** Returns whether the node at this URL responds to `/health`. */
 export async function answers(url: string): Promise<boolean> {
-  return (await ask(url, RESPONSE_LIMIT_MS)) === 'answered';
+  const reaction = await ask(url, HEALTH_CHECK_LIMIT_MS);
+  return reaction === 'answered';
 }
 
+/**
+ * Requests `/health`, and reports how the port reacts.
+ *
+ * @returns `answered` for any HTTP response, `silent` if the connection was accepted but no response came, and
+ *   `refused` if no connection was established.
+ */
 export async function ask(url: string, limitMs: number): Promise<PortReaction> {
   return new Promise((resolve) => {
-    let connected = false;
-    // A node with TLS answers `/health` without it too.
-    const plain = url.replace('https:', 'http:');
-    const request = http.get(`${plain}/health`, { agent: false, timeout: limitMs }, (response) => {
+    // Even a node that uses TLS serves `/health` over plain HTTP.
+    const plainUrl = url.replace('https:', 'http:');
+    const request = http.get(`${plainUrl}/health`, { agent: false, timeout: limitMs }, (response) => {
       response.resume();
       resolve('answered');
     });
-    request.once('socket', (socket) => socket.once('connect', () => (connected = true)));
+
+    let isConnected = false;
+    request.once('socket', (socket) => {
+      socket.once('connect', () => {
+        isConnected = true;
+      });
+    });
+
+    // Destroying the request makes it emit `error`, which then resolves the promise.
     request.once('timeout', () => request.destroy());
-    request.once('error', () => resolve(connected ? 'silent' : 'refused'));
+    request.once('error', () => resolve(isConnected ? 'silent' : 'refused'));
   });
 }
 
-/** Its current time; null if it does not answer */
-export async function timeOf(node: Asked): Promise<number | null> {
+/** Returns the node's wall clock in milliseconds since the epoch, or null if the node does not respond. */
+export async function timeOf(node: NodeAccess): Promise<number | null> {
   return asking(node, (client) => client.time()).catch(() => null);
 }
 
 /**
- * @param characters how large the value is
- * @returns null if the node refuses the write for a reason that says nothing about the state of its disk
+ * Tests whether the node's disk accepts a write.
+ *
+ * @param valueLength The size of the value, in characters.
+ * @returns Whether the node accepted the write, with a description of its response. The result is null if the node
+ *   refused the write for a reason that is unrelated to its disk.
  */
 export async function tryWriteTo(
-  node: Asked,
-  characters: number,
+  node: NodeAccess,
+  valueLength: number,
 ): Promise<{ readonly isAccepted: boolean; readonly answer: string } | null> {
-  count += 1;
-  const key = `${TRIAL_KEYS}${count % KEYS}`;
-  const result = await asking(node, (client) => client.put(key, 'x'.repeat(characters)));
+  testWriteCount += 1;
+  const key = `${TRIAL_KEYS}${testWriteCount % TEST_KEY_COUNT}`;
+  const result = await asking(node, (client) => client.put(key, 'x'.repeat(valueLength)));
+
   if (REFUSALS_BEFORE_DISK.includes(result.problemType ?? '')) return null;
-  return result.outcome === 'ok'
-    ? { isAccepted: true, answer: 'taken' }
-    : { isAccepted: false, answer: `${result.outcome}: ${result.reason}` };
+  if (result.outcome === 'ok') return { isAccepted: true, answer: 'taken' };
+  return { isAccepted: false, answer: `${result.outcome}: ${result.reason}` };
 }
 
+/** Creates a client for the node, passes it to `sendRequest`, and closes it afterwards. */
 export async function asking<T>(
-  { url, apiToken }: Asked,
-  question: (client: LatticeClient) => Promise<T>,
-  timeoutMs = TIMEOUT_MS,
+  { url, apiToken }: NodeAccess,
+  sendRequest: (client: LatticeClient) => Promise<T>,
+  timeoutMs = DEFAULT_TIMEOUT_MS,
 ): Promise<T> {
   const client = new LatticeClient(() => url, apiToken, { timeoutMs });
   try {
-    return await question(client);
+    return await sendRequest(client);
   } finally {
     client.close();
   }

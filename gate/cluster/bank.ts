@@ -1,6 +1,9 @@
 /**
- * The set-up that we advise a bank (docs/how-to/secure.md): an operator, tokens with roles, TLS and closed reads. The
- * lab is the operator. Its key exists only in the lab's memory.
+ * Implements the scenario setting `setup: bank`, the hardened configuration that docs/how-to/secure.md recommends to
+ * users such as banks. In this configuration, an operator admits and revokes the members, the API uses TLS, and every
+ * read and write needs a token with the right role.
+ *
+ * The gate acts as the operator. The operator's private key exists only in the memory of this process.
  */
 import { hash, randomBytes } from 'node:crypto';
 import tls from 'node:tls';
@@ -11,104 +14,161 @@ import type { NodeId } from '../../node/protocol/ids.ts';
 import { type MemberAction, signCertificate } from '../../node/protocol/members/certificate.ts';
 import { identityFromSeed, SEED_BYTES } from '../../node/protocol/state/signature.ts';
 import { asking, START_ANSWER_LIMIT_MS } from './ask-node.ts';
+import type { LatticeClient } from './client.ts';
 import { TRIAL_KEYS } from './trial-keys.ts';
 
-/** Generated requests use the keys with this prefix. */
+/** The prefix of the keys that the generated API requests (../requests/) use. */
 export const REQUEST_KEYS = `${TRIAL_KEYS}requests/`;
-/** There is one token for each of these. */
-const ROLES = [
-  'write operate',
-  'operate',
-  ...['read', 'write'].flatMap((role) => [role, `${role}:${REQUEST_KEYS}`, `${role}:elsewhere/`]),
-];
 
-interface Node {
+/** Each of these roles is issued for all keys, for the generated requests' keys only, and for unrelated keys only. */
+const SCOPED_ROLES = ['read', 'write'].flatMap((role) => [
+  role,
+  `${role}:${REQUEST_KEYS}`,
+  `${role}:elsewhere/`,
+]);
+
+/** Each entry lists the roles of one API token, separated by spaces. */
+const TOKEN_ROLES = ['write operate', 'operate', ...SCOPED_ROLES];
+
+/** The parts of a cluster's node that the operator needs. */
+interface NodeHandle {
   readonly url: string;
   readonly state: NodeState;
 }
 
+/** Holds the secrets of the hardened configuration, and sends the operator's commands to the nodes. */
 export class Bank {
-  /** The first one is the lab's own. */
-  readonly tokens = ROLES.map((roles) => {
-    const id = randomBytes(4).toString('hex');
-    return { id, roles: roles.split(' '), token: `aethel_${id}_${randomBytes(32).toString('base64url')}` };
-  });
+  /** All API tokens. The first has full rights. */
+  readonly tokens = TOKEN_ROLES.map(createToken);
+  /** The token that the gate's own clients use. */
   readonly apiToken = this.tokens[0]?.token ?? '';
-  /** the certificate of the nodes' authority, PEM; empty before `trust` */
+  /** The PEM certificate of the authority that signed the nodes' TLS certificate. `trustCaCertificate` sets it. */
   authority = '';
   readonly #operator = identityFromSeed(randomBytes(SEED_BYTES));
+  /** The environment variables that give the nodes the operator's public key. */
   readonly env = { AETHEL_OPERATOR_KEY: this.#operator.id };
-  readonly #admitted = new Set<string>();
-  readonly #admitting = new PQueue({ concurrency: 1 });
-  /** The pass of `admitNewcomers` that has not begun yet. */
-  #nextAdmission: Promise<void> | null = null;
-  /** The nodes that this pass will check. */
-  readonly #candidates = new Set<Node>();
-  #signedAt = 0;
 
-  /** The text that `aethel token add` would write. Eight runs of that command take seconds. */
+  /** The ids of the nodes that need no admission, because they have been admitted or revoked. */
+  readonly #knownIds = new Set<string>();
+  /** Runs one admission pass at a time. A pass finds the nodes with new ids, and admits them. */
+  readonly #admissionQueue = new PQueue({ concurrency: 1 });
+  /** The pass that is queued but has not begun, or null if there is none. */
+  #nextAdmissionPass: Promise<void> | null = null;
+  /** The nodes that the next pass will check. */
+  readonly #admissionCandidates = new Set<NodeHandle>();
+  #lastSignedAtMs = 0;
+
+  /** The tokens file that `aethel token add` would write. Running that command for eight tokens would take seconds. */
   get tokensFile(): string {
-    const [salt, created] = [randomBytes(16).toString('hex'), new Date().toISOString()];
+    const salt = randomBytes(16).toString('hex');
+    const created = new Date().toISOString();
     const tokens = this.tokens.map(({ id, roles, token }) => {
       return { id, name: id, roles, salt, hash: hash('sha256', salt + token), created };
     });
     return JSON.stringify({ version: 1, tokens });
   }
 
-  /** From now on, every client in this process accepts the nodes' certificate. */
-  trust(authority: string): void {
-    this.authority = authority;
-    tls.setDefaultCACertificates([...tls.getCACertificates(), authority]);
+  /** Makes every TLS client in this process trust this certificate authority from now on. */
+  trust(caCertificate: string): void {
+    this.authority = caCertificate;
+    tls.setDefaultCACertificates([...tls.getCACertificates(), caCertificate]);
   }
 
-  /** Admits the first members in one call to one of them. @throws NodeStartError */
-  async admitFirst(nodes: readonly Node[]): Promise<void> {
-    const ids = await Promise.all(nodes.map((node) => this.#idOf(node)));
-    if (!ids.every((id) => id !== null) || !(await this.tell('admit', ids, nodes.slice(0, 1))))
-      throw new NodeStartError('the cluster', 'its first members could not be admitted', '');
+  /**
+   * Admits all nodes of a new cluster, with a single request to the first node.
+   *
+   * @throws NodeStartError if a node does not respond, or if the request is rejected.
+   */
+  async admitFirst(nodes: readonly NodeHandle[]): Promise<void> {
+    const ids = await Promise.all(nodes.map((node) => this.#fetchNodeId(node)));
+    if (ids.every((id) => id !== null)) {
+      const isAccepted = await this.tell('admit', ids, nodes.slice(0, 1));
+      if (isAccepted) return;
+    }
+    throw new NodeStartError('the cluster', 'its first members could not be admitted', '');
   }
 
-  /** Call it after each start of a node. It tells all members that run, because any of them may be cut off. */
-  admitNewcomers(nodes: readonly Node[]): Promise<void> {
-    // Nodes that start together share one pass. Each pass sends a request to every node.
-    for (const node of nodes) this.#candidates.add(node);
-    this.#nextAdmission ??= this.#admitting.add(async () => {
-      // An idle queue starts this task at once, before its promise is assigned and other nodes can join the pass.
-      await Promise.resolve();
-      const candidates = [...this.#candidates];
-      this.#candidates.clear();
-      this.#nextAdmission = null;
-      if (this.#admitted.size === 0) return;
-      const running = candidates.filter(({ state }) => state === 'running');
-      const ids = await Promise.all(running.map((node) => this.#idOf(node)));
-      const newcomers = ids.filter((id) => id !== null).filter((id) => !this.#admitted.has(id));
-      const members = running.filter((_, i) => this.#admitted.has(ids[i] ?? ''));
-      if (newcomers.length > 0) await this.tell('admit', newcomers, members);
+  /**
+   * Admits those of the nodes that have a new identity. Call this after each start of a node. The admission is sent to
+   * all running members, because a partition may keep them from forwarding it to each other.
+   */
+  admitNewcomers(nodes: readonly NodeHandle[]): Promise<void> {
+    // A pass sends a request to every node, so nodes that start together share one pass.
+    for (const node of nodes) this.#admissionCandidates.add(node);
+    this.#nextAdmissionPass ??= this.#admissionQueue.add(() => this.#runAdmissionPass());
+    return this.#nextAdmissionPass;
+  }
+
+  /**
+   * Signs and sends the certificates that `aethel member admit`, `revoke` or `forget` would send.
+   *
+   * @param ids The ids of the members that the action applies to.
+   * @param recipients The nodes that receive the certificates.
+   * @returns Whether at least one recipient has accepted them.
+   */
+  async tell(
+    action: MemberAction,
+    ids: readonly string[],
+    recipients: readonly NodeHandle[],
+  ): Promise<boolean> {
+    // The time is part of a certificate's sequence number, which must be unique, so each call uses a later time.
+    const signedAtMs = Math.max(Date.now(), this.#lastSignedAtMs + 1);
+    this.#lastSignedAtMs = signedAtMs;
+    const certificates = ids.map((id, i) => {
+      const certificate = signCertificate(this.#operator, id as NodeId, action, signedAtMs, i);
+      return Buffer.from(certificate.bytes).toString('base64');
     });
-    return this.#nextAdmission;
-  }
 
-  /** As `aethel member admit`, `revoke` or `forget`. @returns whether one of these nodes has accepted it */
-  async tell(word: MemberAction, ids: readonly string[], at: readonly Node[]): Promise<boolean> {
-    // The time is part of a certificate's sequence, and no sequence may be used twice.
-    const wallMs = (this.#signedAt = Math.max(Date.now(), this.#signedAt + 1));
-    const certificates = ids.map((id, i) =>
-      Buffer.from(signCertificate(this.#operator, id as NodeId, word, wallMs, i).bytes).toString('base64'),
-    );
     const request = { path: '/api/lattice/members', body: JSON.stringify({ certificates }) };
-    const answers = await Promise.all(at.map((node) => this.#ask(node, (client) => client.send(request))));
-    if (!answers.some((answer) => answer?.status === 200)) return false;
+    const responses = await Promise.all(
+      recipients.map((node) => this.#tryRequest(node, (client) => client.send(request))),
+    );
+    const isAccepted = responses.some((response) => response?.status === 200);
+    if (!isAccepted) return false;
+
     // A revoked node stays in the set, so that it is not admitted again as a newcomer.
-    for (const id of ids) this.#admitted[word === 'forget' ? 'delete' : 'add'](id);
+    for (const id of ids) {
+      if (action === 'forget') this.#knownIds.delete(id);
+      else this.#knownIds.add(id);
+    }
     return true;
   }
 
-  /** @returns null if it does not answer */
-  #idOf(node: Node): Promise<string | null> {
-    return this.#ask(node, async (client) => (await client.status()).peer_id);
+  async #runAdmissionPass(): Promise<void> {
+    // An idle queue calls this method synchronously. Yielding once lets the caller assign `#nextAdmissionPass` first,
+    // and lets other nodes join this pass.
+    await Promise.resolve();
+    const candidates = [...this.#admissionCandidates];
+    this.#admissionCandidates.clear();
+    this.#nextAdmissionPass = null;
+
+    // While the cluster is starting, `admitInitialMembers` is responsible for the admissions.
+    if (this.#knownIds.size === 0) return;
+
+    const runningNodes = candidates.filter(({ state }) => state === 'running');
+    const ids = await Promise.all(runningNodes.map((node) => this.#fetchNodeId(node)));
+    const newcomerIds = ids.filter((id) => id !== null).filter((id) => !this.#knownIds.has(id));
+    const existingMembers = runningNodes.filter((_, i) => this.#knownIds.has(ids[i] ?? ''));
+    if (newcomerIds.length > 0) await this.tell('admit', newcomerIds, existingMembers);
   }
 
-  #ask<T>({ url }: Node, question: Parameters<typeof asking<T>>[1]): Promise<T | null> {
-    return asking({ url, apiToken: this.apiToken }, question, START_ANSWER_LIMIT_MS).catch(() => null);
+  /** Returns the node's id, or null if the node does not respond. */
+  #fetchNodeId(node: NodeHandle): Promise<string | null> {
+    return this.#tryRequest(node, async (client) => {
+      const status = await client.status();
+      return status.peer_id;
+    });
   }
+
+  /** Returns the result of the request, or null if the request fails. */
+  #tryRequest<T>({ url }: NodeHandle, sendRequest: (client: LatticeClient) => Promise<T>): Promise<T | null> {
+    return asking({ url, apiToken: this.apiToken }, sendRequest, START_ANSWER_LIMIT_MS).catch(() => null);
+  }
+}
+
+/** Creates a random API token with these space-separated roles. */
+function createToken(roles: string) {
+  const id = randomBytes(4).toString('hex');
+  const secret = randomBytes(32).toString('base64url');
+  return { id, roles: roles.split(' '), token: `aethel_${id}_${secret}` };
 }

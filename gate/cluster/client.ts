@@ -1,6 +1,7 @@
 /**
- * The lab's access to one node. `store()` is the public client. The rest is what that one lacks: the node's status and
- * signed data, requests that are not repeated, and requests that are wrong on purpose.
+ * The client through which the gate talks to one node. For normal reads and writes, it creates an instance of the
+ * public client library (client/). It adds what that library lacks: the node's status and signed data, requests that
+ * are not retried, and requests that are deliberately invalid.
  */
 import http from 'node:http';
 import https from 'node:https';
@@ -23,14 +24,16 @@ import type { SignedRecord } from '../../node/protocol/state/record.ts';
 import { getErrorMessage } from '../util/errors.ts';
 import { parseJsonOrText } from '../util/json.ts';
 
+/** The entry of a key, as a node returns it. */
 export interface FoundEntry extends Pick<Entry<unknown>, 'value' | 'version' | 'conflict'> {
   readonly expires_at?: number | undefined;
-  /** the winner is a delete */
+  /** This is true if concurrent writes conflict, and the write that wins is a delete. */
   readonly deleted?: boolean;
+  /** The concurrent writes that have lost the conflict. */
   readonly siblings?: readonly Sibling<unknown>[];
 }
 
-/** The calls of the public client that every backend has. They throw LatticeError. */
+/** The methods of the public client that are available for both real and simulated nodes. They throw LatticeError. */
 export interface Store extends Pick<
   PublicClient,
   'put' | 'delete' | 'batch' | 'deletePrefix' | 'count' | 'keys'
@@ -40,33 +43,40 @@ export interface Store extends Pick<
 }
 
 export interface StoreOptions {
-  /** entries on a page of a listing; default: the node's */
+  /** The number of entries on each page of a listing. By default, the node chooses it. */
   readonly pageSize?: number;
-  /** called for each try that had no answer (status 0) or a 5xx, which the client may repeat */
+  /**
+   * Called for each attempt that got a 5xx response, or no response at all, in which case `status` is 0. The client may
+   * retry such an attempt.
+   */
   readonly onFailedTry?: (status: number) => void;
 }
 
-/** What workloads need of one node: over HTTP, or directly in the simulated backend. */
+/** What workloads need from one node. Real nodes are reached over HTTP, and simulated nodes are called directly. */
 export interface NodeClient {
-  /** A new client. */
+  /** Creates a new client for reads and writes. */
   store(options?: StoreOptions): Store;
-  /** null: the node has no HTTP */
+  /** The calls that need HTTP, or null for a simulated node. */
   readonly http: HttpCalls | null;
   close(): void;
 
-  // Each of these makes one try, and throws NodeUnreachableError.
+  // Each of the following methods makes a single attempt, and throws NodeUnreachableError if the attempt fails.
+
   status(): Promise<StatusResponse>;
-  /** null returns to automatic */
+  /** Forces the node to use one transport. Null lets the node choose its transport again. */
   force(mode: 'P2P' | 'HTTP' | null): Promise<void>;
-  /** For polling. @returns null where the node does not have the key */
+  /** Returns the key's entry, or null if the node does not have the key. Workloads use this for polling. */
   get(key: string): Promise<FoundEntry | null>;
-  /** For polling: one page of the keys with this prefix that follow `after`. */
+  /** Returns one page of the keys that have this prefix and sort after `after`. Workloads use this for polling. */
   keys(prefix: string, after: string): Promise<readonly string[]>;
-  /** Unlike `get`, it also gives the entry of a key whose delete has won a conflict. */
+  /**
+   * Returns the key's entry together with its Merkle proof. Unlike `get`, it also returns an entry for a key whose
+   * delete has won a conflict.
+   */
   prove(key: string): Promise<{ readonly entry: FoundEntry | null; readonly proof: unknown }>;
-  /** Its root, from each answer that has it. */
+  /** Returns the node's Merkle root as reported by each API endpoint that includes the root. */
   roots(): Promise<readonly string[]>;
-  /** All live records of one moment, and what the node has signed of them. */
+  /** Returns a snapshot of all current records, with the Merkle root and the number of keys that the node signed. */
   backup(): Promise<{
     readonly root: string;
     readonly size: number;
@@ -75,217 +85,199 @@ export interface NodeClient {
 }
 
 export interface HttpCalls {
-  /** @param from the cursor of an earlier watch; empty: none */
-  watch(prefix: string, from: string, signal: AbortSignal): AsyncIterable<Change>;
-  /** @throws NodeUnreachableError */
-  send(request: RawRequest): Promise<Answer>;
+  /**
+   * Streams the changes of the keys with this prefix.
+   *
+   * @param cursor The position at which an earlier watch ended, or an empty string to start a new watch.
+   */
+  watch(prefix: string, cursor: string, signal: AbortSignal): AsyncIterable<Change>;
+  /**
+   * Sends one request exactly as given, and returns the response whatever its status.
+   *
+   * @throws NodeUnreachableError if no response arrives.
+   */
+  send(request: RawRequest): Promise<RawResponse>;
 }
 
 export interface RawRequest {
   readonly path: string;
-  /** default: POST with a body, else GET */
+  /** The default is POST if the request has a body, and otherwise GET. */
   readonly method?: string;
   readonly body?: string | Buffer;
   readonly headers?: Readonly<Record<string, string>>;
-  /** default: the client's own; null: none */
+  /** The bearer token. The default is the client's own token, and null sends no token. */
   readonly token?: string | null;
 }
 
-interface Answer {
+interface RawResponse {
+  /** The path of the request. */
   readonly path: string;
   readonly status: number;
-  /** Content-Type */
+  /** The value of the header Content-Type. */
   readonly type: string;
-  /** parsed JSON, text, or the bytes of a backup; of a stream of events only the beginning */
+  /** The body as parsed JSON or as text. A backup is a Buffer. Of an event stream, only the first chunk is read. */
   readonly data: unknown;
 }
 
-/** `fail`: certainly not done. `info`: no answer, or a 5xx. */
 export interface WriteResult {
+  /**
+   * The outcome in the terms of Jepsen. `fail` means that the write certainly did not happen. `info` means that the
+   * outcome is unknown, because the node did not respond or responded with a 5xx status.
+   */
   readonly outcome: 'ok' | 'fail' | 'info';
+  /** Describes the error. It is empty if the write succeeded. */
   readonly reason: string;
-  /** the `type` of the node's problem+json response, if there was one */
+  /** The `type` of the node's problem+json response, if there was such a response. */
   readonly problemType?: string | undefined;
 }
 
-/** The node gave no usable answer. */
+/** The node did not send a usable response. */
 export class NodeUnreachableError extends Error {
   readonly code = 'node_unreachable';
 }
 
-const STATE = '/api/lattice/state';
-const STARTING = 'urn:aethel:problem:starting';
-/** The public client has a fixed endpoint, but a restart may change the node's address. */
-const ENDPOINT = 'http://node';
-const POOL = { keepAlive: true, maxSockets: 64 };
+const STATE_PATH = '/api/lattice/state';
+const STARTING_PROBLEM_TYPE = 'urn:aethel:problem:starting';
 
+/**
+ * The public client needs a fixed endpoint, but a restart may change the node's address. The client therefore gets this
+ * placeholder, which is replaced with the current address in every request.
+ */
+const PLACEHOLDER_ENDPOINT = 'http://node';
+
+const AGENT_OPTIONS = { keepAlive: true, maxSockets: 64 };
+
+/** The client for a real node. */
 export class LatticeClient implements NodeClient, HttpCalls {
+  /** This class implements the HTTP calls itself. */
   readonly http = this;
-  readonly #url: () => string;
+  readonly #getUrl: () => string;
   readonly #token: string | null;
   readonly #timeoutMs: number;
-  readonly #agents = { http: new http.Agent(POOL), https: new https.Agent(POOL) };
+  readonly #agents = { http: new http.Agent(AGENT_OPTIONS), https: new https.Agent(AGENT_OPTIONS) };
 
-  /** @param url read for every call, because a restart may change it */
-  constructor(url: () => string, apiToken: string | null, options: { readonly timeoutMs: number }) {
-    this.#url = url;
+  /** @param getUrl Returns the node's base URL. It is called for each request, as a restart may change the URL. */
+  constructor(getUrl: () => string, apiToken: string | null, options: { readonly timeoutMs: number }) {
+    this.#getUrl = getUrl;
     this.#token = apiToken;
     this.#timeoutMs = options.timeoutMs;
   }
 
-  /** It keeps no session: the node must show a client's own writes without being told of them. */
-  store({ pageSize, onFailedTry }: StoreOptions = {}): PublicClient {
+  store(options: StoreOptions = {}): PublicClient {
     return new PublicClient({
-      endpoints: ENDPOINT,
-      ...(this.#token !== null && { token: this.#token }),
+      endpoints: PLACEHOLDER_ENDPOINT,
+      ...(this.#token === null ? {} : { token: this.#token }),
       tryMs: this.#timeoutMs,
       callMs: this.#timeoutMs,
+      // Sessions are switched off, because a node must show a client its own writes even without a session token.
       sessionMs: 0,
-      fetch: async (input, init) => {
-        const { pathname, search, searchParams } = new URL(input instanceof Request ? input.url : input);
-        const isListing =
-          searchParams.has('entries') && !searchParams.has('keys') && !searchParams.has('count');
-        const limit = pageSize !== undefined && isListing ? `&limit=${pageSize}` : '';
-        try {
-          const response = await fetch(this.#url() + pathname + search + limit, init);
-          // A node that is cut off says so first, and serves when the client asks again.
-          const isNotice =
-            response.headers.has('Aethel-Cut-Off') && new Headers(init?.headers).has('Aethel-Require');
-          if (response.status >= 500 && !isNotice) onFailedTry?.(response.status);
-          return response;
-        } catch (error) {
-          onFailedTry?.(0);
-          throw error;
-        }
-      },
+      fetch: (input, init) => this.#fetchForPublicClient(input, init, options),
     });
   }
 
-  watch(prefix: string, from: string, signal: AbortSignal): AsyncIterable<Change> {
-    return this.store().watch({ prefix, from, signal });
+  watch(prefix: string, cursor: string, signal: AbortSignal): AsyncIterable<Change> {
+    return this.store().watch({ prefix, from: cursor, signal });
   }
 
-  /** The node's process is up; it may still be starting. */
+  /** Returns whether the node's process responds. The node may still be starting. */
   async isHealthy(): Promise<boolean> {
-    return (await this.send({ path: '/health' }).catch(() => null))?.status === 200;
+    const response = await this.send({ path: '/health' }).catch(() => null);
+    return response?.status === 200;
   }
 
-  /** @returns null until the node has loaded its state and serves its API, whatever its release */
+  /**
+   * Returns the node's status once the node has loaded its state and serves its API, and null until then. The status is
+   * not validated, so that this works with every release. `slot` numbers the node's directory on a shared volume.
+   */
   async serving(): Promise<{ readonly slot?: number | null } | null> {
-    const answer = await this.send({ path: '/api/lattice/p2p/status' }).catch(() => null);
-    return answer?.status === 200 ? Object(answer.data) : null;
+    const response = await this.send({ path: '/api/lattice/p2p/status' }).catch(() => null);
+    return response?.status === 200 ? Object(response.data) : null;
   }
 
   async status(): Promise<StatusResponse> {
-    return parsed(StatusResponse, await this.send({ path: '/api/lattice/p2p/status' }));
+    const response = await this.send({ path: '/api/lattice/p2p/status' });
+    return parseResponse(StatusResponse, response);
   }
 
   async force(mode: 'P2P' | 'HTTP' | null): Promise<void> {
     const path = `/api/lattice/sync/switch?mode=${mode?.toLowerCase() ?? 'auto'}`;
-    parsed(SwitchResponse, await this.send({ path, method: 'POST' }));
+    const response = await this.send({ path, method: 'POST' });
+    // The result is not needed, but parsing throws if the node has rejected the request.
+    parseResponse(SwitchResponse, response);
   }
 
   async signedRoot(): Promise<StateResponse> {
-    return parsed(StateResponse, await this.send({ path: STATE }));
+    const response = await this.send({ path: STATE_PATH });
+    return parseResponse(StateResponse, response);
   }
 
-  /** Its wall clock, ms since the epoch. */
+  /** Returns the node's wall clock, in milliseconds since the epoch. */
   async time(): Promise<number> {
-    return (await this.signedRoot()).timestamp;
+    const { timestamp } = await this.signedRoot();
+    return timestamp;
   }
 
-  /** One try: tells whether the node takes a write now. */
+  /** Makes a single attempt to write, which shows whether the node accepts writes right now. It never throws. */
   async put(key: string, value: unknown): Promise<WriteResult> {
     try {
-      const { status, data } = await this.send({
-        path: keyPath(key),
+      const response = await this.send({
+        path: toKeyPath(key),
         method: 'PUT',
         body: JSON.stringify({ value }),
       });
-      if (Reflect.get(Object(data), 'success') === true) return { outcome: 'ok', reason: '' };
-      const problem = Problem.safeParse(data).data;
-      // A starting node has no state yet, so it cannot have written.
-      const isUntouched = (status >= 400 && status < 500) || problem?.type === STARTING;
-      return {
-        outcome: isUntouched ? 'fail' : 'info',
-        reason: `${status} ${problem?.detail ?? 'without problem+json'}`,
-        problemType: problem?.type,
-      };
+      return toWriteResult(response);
     } catch (error) {
       const reason = getErrorMessage(error);
-      return { outcome: reason.endsWith('ECONNREFUSED') ? 'fail' : 'info', reason };
+      const wasNeverSent = reason.endsWith('ECONNREFUSED');
+      return { outcome: wasNeverSent ? 'fail' : 'info', reason };
     }
   }
 
   async get(key: string): Promise<EntryResponse | null> {
-    return entryIn(await this.send({ path: keyPath(key) }));
+    const response = await this.send({ path: toKeyPath(key) });
+    return parseEntry(response);
   }
 
   async keys(prefix: string, after: string): Promise<readonly string[]> {
     const range = `prefix=${encodeURIComponent(prefix)}&after=${encodeURIComponent(after)}`;
-    return (
-      parsed(KeysResponse, await this.send({ path: `${STATE}?entries=1&keys=1&limit=500&${range}` })).keys ??
-      []
-    );
+    const response = await this.send({ path: `${STATE_PATH}?entries=1&keys=1&limit=500&${range}` });
+    return parseResponse(KeysResponse, response).keys ?? [];
   }
 
   async prove(key: string): ReturnType<NodeClient['prove']> {
-    const answer = await this.send({ path: `${keyPath(key)}?proof=1` });
-    const lost = EntryResponse.pick({ conflict: true, siblings: true }).safeParse(answer.data).data;
-    const deleted = lost === undefined ? null : { ...lost, value: null, version: '', deleted: true };
-    return { entry: entryIn(answer) ?? deleted, proof: Reflect.get(Object(answer.data), 'proof') ?? null };
+    const response = await this.send({ path: `${toKeyPath(key)}?proof=1` });
+    const entry = parseEntry(response) ?? parseDeletedEntry(response);
+    const proof = getBodyField(response, 'proof') ?? null;
+    return { entry, proof };
   }
 
   async roots(): Promise<readonly string[]> {
-    const page = parsed(EntriesResponse, await this.send({ path: `${STATE}?entries=1&limit=1` }));
-    return [page, await this.signedRoot(), await this.status()].map(({ merkle_root: root }) => root);
+    const listingResponse = await this.send({ path: `${STATE_PATH}?entries=1&limit=1` });
+    const listing = parseResponse(EntriesResponse, listingResponse);
+    const state = await this.signedRoot();
+    const status = await this.status();
+    return [listing.merkle_root, state.merkle_root, status.merkle_root];
   }
 
   async backup(): ReturnType<NodeClient['backup']> {
     const { status, data } = await this.send({ path: '/api/lattice/backup' });
     if (!(data instanceof Buffer)) throw new NodeUnreachableError(`no backup: ${status}`);
-    let records: SignedRecord[] = [];
-    try {
-      for (const part of new BackupReader().push(data)) {
-        if (part.type === 'records') records.push(...part.records);
-        if (part.type === 'anew') records = records.filter(({ key }) => !part.paths.includes(pathOf(key)));
-        if (part.type === 'end')
-          return {
-            ...part.note,
-            records: [...new Map(records.map((record) => [record.id, record])).values()],
-          };
-      }
-    } catch (error) {
-      throw new NodeUnreachableError(`a broken backup: ${getErrorMessage(error)}`, { cause: error });
-    }
-    throw new NodeUnreachableError('a backup without an end');
+
+    return parseBackup(data);
   }
 
-  /** Uses node:http, because fetch takes three times the processor time. The lab polls a hundred times a second. */
-  async send({
-    path,
-    body,
-    method = body === undefined ? 'GET' : 'POST',
-    token = this.#token,
-    ...request
-  }: RawRequest): Promise<Answer> {
-    const headers = {
-      ...(token !== null && { authorization: `Bearer ${token}` }),
-      ...(body !== undefined && { 'content-type': 'application/json' }),
-      ...request.headers,
-    };
+  /** This uses node:http because `fetch` needs three times the CPU time, and the gate polls 100 times a second. */
+  async send(request: RawRequest): Promise<RawResponse> {
+    const { path } = request;
     try {
-      const response = await new Promise<http.IncomingMessage>((resolve, reject) => {
-        const url = this.#url();
-        const agent = this.#agents[url.startsWith('https:') ? 'https' : 'http'];
-        const options = { method, headers, agent, timeout: this.#timeoutMs };
-        const sent = http.request(url + path, options, resolve).on('error', reject);
-        sent.on('timeout', () => sent.destroy(new Error('ECONNABORTED'))).end(body);
-      });
-      const type = response.headers['content-type'] ?? '';
-      const bytes = await (type.includes('event-stream') ? firstChunkOf(response) : buffer(response));
-      const data = type.includes('backup') ? bytes : parseJsonOrText(bytes.toString());
-      return { path, status: response.statusCode ?? 0, type, data };
+      const response = await this.#startRequest(request);
+      const contentType = response.headers['content-type'] ?? '';
+
+      // An event stream never ends, so only its first chunk is read.
+      const isEventStream = contentType.includes('event-stream');
+      const bytes = isEventStream ? await readFirstChunk(response) : await buffer(response);
+      const data = contentType.includes('backup') ? bytes : parseJsonOrText(bytes.toString());
+      return { path, status: response.statusCode ?? 0, type: contentType, data };
     } catch (error) {
       const reason = (error as NodeJS.ErrnoException).code ?? getErrorMessage(error);
       throw new NodeUnreachableError(`${path}: ${reason}`, { cause: error });
@@ -295,23 +287,126 @@ export class LatticeClient implements NodeClient, HttpCalls {
   close(): void {
     for (const agent of Object.values(this.#agents)) agent.destroy();
   }
+
+  /** Sends the request, and resolves when the headers of the response have arrived. */
+  #startRequest(request: RawRequest): Promise<http.IncomingMessage> {
+    const { path, body, token = this.#token } = request;
+    const method = request.method ?? (body === undefined ? 'GET' : 'POST');
+    const authorizationHeader = token === null ? {} : { authorization: `Bearer ${token}` };
+    const contentTypeHeader = body === undefined ? {} : { 'content-type': 'application/json' };
+    const headers = { ...authorizationHeader, ...contentTypeHeader, ...request.headers };
+
+    return new Promise((resolve, reject) => {
+      const baseUrl = this.#getUrl();
+      // The agent decides whether the connection uses TLS, so `http.request` works for both protocols.
+      const agent = this.#agents[baseUrl.startsWith('https:') ? 'https' : 'http'];
+      const options = { method, headers, agent, timeout: this.#timeoutMs };
+
+      const clientRequest = http.request(baseUrl + path, options, resolve);
+      clientRequest.on('error', reject);
+      clientRequest.on('timeout', () => clientRequest.destroy(new Error('ECONNABORTED')));
+      clientRequest.end(body);
+    });
+  }
+
+  /** Sends a request of the public client to the node's current address, and applies the options to it. */
+  async #fetchForPublicClient(
+    input: string | URL | Request,
+    init: RequestInit | undefined,
+    { pageSize, onFailedTry }: StoreOptions,
+  ): Promise<Response> {
+    const { pathname, search, searchParams } = new URL(input instanceof Request ? input.url : input);
+    const isListing = searchParams.has('entries') && !searchParams.has('keys') && !searchParams.has('count');
+    const limitParameter = pageSize !== undefined && isListing ? `&limit=${pageSize}` : '';
+
+    try {
+      const response = await fetch(this.#getUrl() + pathname + search + limitParameter, init);
+
+      // A node that reaches no other member responds with 503 if the request has the header `Aethel-Require`. That is
+      // only a notice and not a failure, because the node serves the request when the client sends it again.
+      const isCutOffNotice =
+        response.headers.has('Aethel-Cut-Off') && new Headers(init?.headers).has('Aethel-Require');
+      if (response.status >= 500 && !isCutOffNotice) onFailedTry?.(response.status);
+      return response;
+    } catch (error) {
+      onFailedTry?.(0);
+      throw error;
+    }
+  }
 }
 
-async function firstChunkOf(response: AsyncIterable<Buffer>): Promise<Buffer> {
-  for await (const chunk of response) return chunk;
+async function readFirstChunk(stream: AsyncIterable<Buffer>): Promise<Buffer> {
+  for await (const chunk of stream) return chunk;
   return Buffer.alloc(0);
 }
 
-function keyPath(key: string): string {
-  return `${STATE}/${encodeURIComponent(key)}`;
+function toKeyPath(key: string): string {
+  return `${STATE_PATH}/${encodeURIComponent(key)}`;
 }
 
-function entryIn(answer: Answer): EntryResponse | null {
-  return answer.status === 404 ? null : parsed(EntryResponse, answer);
+/** Returns a field of the response's JSON body, or undefined if the body is not an object with that field. */
+function getBodyField(response: RawResponse, field: string): unknown {
+  return Reflect.get(Object(response.data), field);
 }
 
-function parsed<T>(schema: z.ZodType<T>, { path, status, data }: Answer): T {
+function toWriteResult(response: RawResponse): WriteResult {
+  if (getBodyField(response, 'success') === true) return { outcome: 'ok', reason: '' };
+
+  const { status, data } = response;
+  const problem = Problem.safeParse(data).data;
+  const isClientError = status >= 400 && status < 500;
+  // A node that is still starting has not loaded its state, so it cannot have performed the write.
+  const isCertainlyNotWritten = isClientError || problem?.type === STARTING_PROBLEM_TYPE;
+  return {
+    outcome: isCertainlyNotWritten ? 'fail' : 'info',
+    reason: `${status} ${problem?.detail ?? 'without problem+json'}`,
+    problemType: problem?.type,
+  };
+}
+
+/** Returns the entry in the response, or null if the node does not have the key. */
+function parseEntry(response: RawResponse): EntryResponse | null {
+  return response.status === 404 ? null : parseResponse(EntryResponse, response);
+}
+
+/**
+ * If a delete has won a conflict, the 404 response for the key lists the writes that lost. Returns those as a deleted
+ * entry, or null if the response reports no conflict.
+ */
+function parseDeletedEntry(response: RawResponse): FoundEntry | null {
+  const conflictSchema = EntryResponse.pick({ conflict: true, siblings: true });
+  const conflictFields = conflictSchema.safeParse(response.data).data;
+  if (conflictFields === undefined) return null;
+
+  return { ...conflictFields, value: null, version: '', deleted: true };
+}
+
+/** Reads a complete backup. node/protocol/backup/format.ts describes its parts. */
+function parseBackup(bytes: Buffer): Awaited<ReturnType<NodeClient['backup']>> {
+  let records: SignedRecord[] = [];
+  try {
+    for (const part of new BackupReader().push(bytes)) {
+      if (part.type === 'records') {
+        records.push(...part.records);
+      } else if (part.type === 'anew') {
+        // These keys changed while the backup was being written, so their earlier records no longer count.
+        records = records.filter(({ key }) => !part.paths.includes(pathOf(key)));
+      } else if (part.type === 'end') {
+        // A record may occur more than once. The map keeps one record for each id.
+        const recordsById = new Map(records.map((record) => [record.id, record]));
+        return { ...part.note, records: [...recordsById.values()] };
+      }
+    }
+  } catch (error) {
+    throw new NodeUnreachableError(`a broken backup: ${getErrorMessage(error)}`, { cause: error });
+  }
+  throw new NodeUnreachableError('a backup without an end');
+}
+
+/** Returns the validated body. Throws NodeUnreachableError unless the status is 200 and the body matches the schema. */
+function parseResponse<T>(schema: z.ZodType<T>, { path, status, data }: RawResponse): T {
   if (status !== 200) throw new NodeUnreachableError(`${path}: ${status}`);
+
   const result = schema.safeParse(data);
   if (!result.success)
     throw new NodeUnreachableError(`${path}: does not match the schema: ${result.error.message}`);

@@ -1,4 +1,7 @@
-/** Reads the key file that all nodes of a cluster share. */
+/**
+ * Reads the cluster key, the shared secret that nodes need to connect to each other, from the key file of a running
+ * cluster. Faults and audits use the key to connect to a node as a member would.
+ */
 import { readFile } from 'node:fs/promises';
 import path from 'node:path';
 import type { ContainerCluster } from './containers/cluster.ts';
@@ -7,26 +10,35 @@ import type { ProcessCluster } from './processes/cluster.ts';
 export interface ClusterKeys {
   /** The key with which members open connections. */
   readonly used: Buffer;
-  /** A second key that members accept while the key changes, or null. */
+  /** A second key that members also accept during a key rotation, or null if there is none. */
   readonly accepted: Buffer | null;
 }
 
-/** @throws Error if the file has no key, or if no container runs */
+/** The current key is on a line that has the prefix `use` or no prefix. Keys are 32 bytes in hexadecimal. */
+const CURRENT_KEY_PATTERN = /^(?:use )?([0-9a-f]{64})/m;
+const ACCEPTED_KEY_PATTERN = /^accept ([0-9a-f]{64})/m;
+
+/**
+ * Reads the keys that the cluster uses now.
+ *
+ * @throws Error if the file contains no key, or if the nodes are containers and none of them is running.
+ */
 export async function readClusterKeys(cluster: ContainerCluster | ProcessCluster): Promise<ClusterKeys> {
-  const text = await readKeyFile(cluster);
-  const used = /^(?:use )?([0-9a-f]{64})/m.exec(text)?.[1];
-  const accepted = /^accept ([0-9a-f]{64})/m.exec(text)?.[1];
-  if (used === undefined) throw new Error('the key file of the cluster has no key');
+  const fileContent = await readKeyFile(cluster);
+  const currentKeyHex = CURRENT_KEY_PATTERN.exec(fileContent)?.[1];
+  const acceptedKeyHex = ACCEPTED_KEY_PATTERN.exec(fileContent)?.[1];
+  if (currentKeyHex === undefined) throw new Error('the key file of the cluster has no key');
+
   return {
-    used: Buffer.from(used, 'hex'),
-    accepted: accepted === undefined ? null : Buffer.from(accepted, 'hex'),
+    used: Buffer.from(currentKeyHex, 'hex'),
+    accepted: acceptedKeyHex === undefined ? null : Buffer.from(acceptedKeyHex, 'hex'),
   };
 }
 
 async function readKeyFile(cluster: ContainerCluster | ProcessCluster): Promise<string> {
   if (cluster.backend === 'processes') return readFile(path.join(cluster.directory, 'cluster.key'), 'utf8');
 
-  const node = cluster.nodes.find(({ state }) => state === 'running');
-  if (node === undefined) throw new Error('no node runs, so the lab cannot read the key file');
-  return node.runInside('cat "$AETHEL_CLUSTER_KEY_FILE"');
+  const runningNode = cluster.nodes.find(({ state }) => state === 'running');
+  if (runningNode === undefined) throw new Error('no node runs, so the lab cannot read the key file');
+  return runningNode.runInside('cat "$AETHEL_CLUSTER_KEY_FILE"');
 }

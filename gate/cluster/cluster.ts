@@ -1,4 +1,10 @@
-/** What the lattice's three backends add to a cluster: how to talk to its nodes. */
+/**
+ * The interfaces of a cluster of our key-value nodes (a "lattice") under test. They extend the chaos lab's general
+ * cluster types with what the gate needs to start the nodes and to talk to them.
+ *
+ * This is the main file of the folder. Three backends implement these interfaces: ./containers/, ./processes/ and
+ * ./simulated/. Read ./open.ts next for how a backend is started, and ./client.ts for the requests to a node.
+ */
 import type { Cluster, ClusterNode, ClusterOptions } from 'aethel-chaos/plugin';
 import type { Bank } from './bank.ts';
 import type { NodeClient } from './client.ts';
@@ -6,71 +12,81 @@ import type { ClusterCpuTimes } from './cpu-times.ts';
 
 export interface LatticeCluster extends Cluster {
   readonly nodes: readonly LatticeNode[];
-  /** bearer token of the write API; null where loopback may write without one */
+  /** The bearer token for writes, or null if clients on the same machine may write without a token. */
   readonly apiToken: string | null;
-  /** the operator and the tokens; absent or null: the cluster is not set up as a bank */
+  /** The operator and the tokens of the hardened set-up (./bank.ts). It is absent or null in the default set-up. */
   readonly bank?: Bank | null;
-  /** makes a client for a node without HTTP; absent: clients use the node's URL */
+  /** Creates a client for a simulated node. If this is absent, clients send HTTP requests to the node's URL. */
   readonly clientOf?: (node: LatticeNode) => NodeClient;
-  /** One call at a time. Rejects if this machine does not tell. Absent: the nodes need no processor. */
+  /**
+   * Reads the CPU times of the running nodes. Calls must not overlap. The promise rejects if the operating system does
+   * not report these times. Simulated clusters do not have this method.
+   */
   cpuTimes?(): Promise<ClusterCpuTimes>;
 }
 
 export interface LatticeNode extends ClusterNode {
   /**
-   * Base URL of the node's HTTP API as seen from here. A restart may change it: do not cache it. Reading it never
-   * throws; while the node does not run, nothing answers there.
+   * The base URL at which this process reaches the node's HTTP API. Do not cache the URL, because a restart may change
+   * it. Reading it never throws. While the node is not running, nothing responds at the URL.
    */
   readonly url: string;
-  /** Resolves when it serves. @throws NodeStartError */
+  /**
+   * Starts the node, and resolves when the node serves its API.
+   *
+   * @throws NodeStartError
+   */
   start(): Promise<StartReport>;
-  /** processor time that it has used since its start, all threads, in ms */
+  /** Returns the CPU time that all threads of the node have used since its start, in milliseconds. */
   cpuMs(): Promise<number>;
 }
 
-/** Milliseconds since the epoch. */
 export interface StartReport {
-  /** its process was created */
+  /** The time at which the node's process was created, in milliseconds since the epoch. */
   readonly launchedAt: number;
 }
 
+/** The options for starting a cluster. */
 export interface LatticeOptions extends ClusterOptions {
-  /** 1–20 */
+  /** The number of nodes, from 1 to 20. */
   readonly nodes: number;
-  /** containers: the directory with docker-compose.yml and the node's source; default: this repository */
+  /** For containers, the directory with docker-compose.yml and the node's source. The default is this repository. */
   readonly checkout?: string | undefined;
-  /** `bank`: see bank.ts; simulated nodes ignore it */
+  /** `bank` selects the hardened set-up (./bank.ts). Simulated nodes ignore this option. */
   readonly setup?: 'default' | 'bank';
-  /** default: no preparation */
+  /** What the planned faults need. By default, nothing is prepared. */
   readonly prepare?: LatticePreparation;
-  /** The zones of the first nodes, in their order. Default: no zones */
+  /** The zone (a site or rack) of each node, in the order of the nodes. Nodes without an entry have no zone. */
   readonly zones?: readonly string[];
-  /** the nodes draw small limits from this seed; default: they have the usual ones */
+  /** If this is set, the nodes derive small page sizes, queue lengths and timer durations from this seed. */
   readonly limitsSeed?: number | undefined;
-  /** further environment for every node, overriding the cluster's own */
+  /** Further environment variables for every node. They override the variables that the cluster sets. */
   readonly env?: Readonly<Record<string, string>>;
 }
 
-/** What must be there before the nodes start, because a fault needs it. */
+/** What must be set up before the nodes start, because a planned fault needs it. All flags are false by default. */
 export interface LatticePreparation {
-  /** every node runs on a clock of its own, which can be set */
+  /** Whether every node needs its own wall clock, which faults can shift. */
   readonly clocks?: boolean;
   /**
-   * The nodes' state lies on disks that can be full or lose power; do not measure the cost of a flush there.
-   * `nodesMin`: the fewest nodes that one such fault hits. Default: no disks.
+   * If this is set, the nodes store their state on virtual disks that can fill up or lose power. Flush times on such
+   * disks are not realistic, so do not measure them.
    */
-  readonly disks?: { readonly nodesMin: number };
-  /** guests will join, and containers need an image for them; default false */
+  readonly disks?: {
+    /** The smallest number of nodes that any one of the disk faults affects. */
+    readonly nodesMin: number;
+  };
+  /** Whether guests (see `GuestOptions`) will join. As containers, they need an image of their own. */
   readonly guests?: boolean;
-  /** the nodes may be armed with failpoints; default false */
+  /** Whether the nodes must support failpoints, which are places in their code at which a fault can stop them. */
   readonly failpoints?: boolean;
-  /** the image that containers start with; default: the image under test */
+  /** The image that the containers start with, for upgrade tests. The default is the image under test. */
   readonly firstImage?: string | undefined;
 }
 
-/** A member with a program or settings of its own. */
+/** Describes a guest, which is an additional member with its own program or settings, such as a malicious member. */
 export interface Guest {
-  /** a module, from the project's root; default: the node's own */
+  /** The path of the module to run, relative to the repository's root. The default is the normal node. */
   readonly program?: string;
   readonly env: Readonly<Record<string, string>>;
 }

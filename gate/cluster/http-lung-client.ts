@@ -1,6 +1,9 @@
 /**
- * Sends requests to the HTTP lung of a node, as a member does. The code follows docs/reference/protocol.md, "HTTP
- * between members", so that it shares no bug with the node's own client.
+ * Sends requests to a node's HTTP lung, the encrypted HTTP transport between members, exactly as another member would.
+ * The gate uses this to test that nodes reject removed keys and revoked members.
+ *
+ * The code follows the section "HTTP between members" of docs/reference/protocol.md, and does not use the node's own
+ * client, so that it cannot share a bug with that client.
  */
 import { createCipheriv, createDecipheriv } from 'node:crypto';
 import Noise from 'noise-handshake';
@@ -13,88 +16,129 @@ import { encodeRequest } from '../../node/protocol/sync/codec.ts';
 import { lungKeysOf, noiseMessage1 } from './handshakes.ts';
 import { fetchFromNode } from './probe-fetch.ts';
 
-/** The first byte of a request says what the request contains. */
-const HANDSHAKE = Uint8Array.of(1);
-const FIRST_REQUEST = Uint8Array.of(2);
+/** The first byte of a request that starts the Noise handshake. */
+const KIND_HANDSHAKE = Uint8Array.of(1);
+/** The first byte of a request that completes the handshake, and carries the session's first encrypted request. */
+const KIND_FIRST_REQUEST = Uint8Array.of(2);
+
 const SESSION_ID_BYTES = 16;
-const TAG_BYTES = 16;
-/** The first request of a session has the number 0, and so its first part has the nonce 0. */
-const FIRST_NUMBER = Buffer.alloc(4);
+const AUTH_TAG_BYTES = 16;
+
+/** The requests of a session are numbered from 0, as 32-bit integers. */
+const FIRST_REQUEST_NUMBER = Buffer.alloc(4);
+/** The nonce is derived from the request's number. It is zero for a first request that fits into one encrypted part. */
 const FIRST_NONCE = Buffer.alloc(12);
-/** A message begins with the lengths of its head and of its body. */
-const LENGTHS_BYTES = 8;
+
+/** A decrypted message consists of the length of its head, the length of its body, the JSON head, and the body. */
+const BODY_LENGTH_OFFSET = 4;
+const HEAD_OFFSET = 8;
+
 const SYNC_PATH = '/api/lattice/sync';
-const UNKNOWN_ROOT = '0'.repeat(64) as Digest;
-const CIPHER = 'chacha20-poly1305';
+/** A push must state the sender's Merkle root. This client has no state, so it sends zeros. */
+const PLACEHOLDER_ROOT = '0'.repeat(64) as Digest;
+const CIPHER_ALGORITHM = 'chacha20-poly1305';
 const RESPONSE_LIMIT_MS = 10_000;
 
-/** @returns the HTTP status, which is 200 if the node accepts the key; null if the node does not respond */
-export async function sendHandshake(url: string, clusterKey: Buffer): Promise<number | null> {
-  const response = await post(url, [HANDSHAKE, noiseMessage1(lungKeysOf(clusterKey).http)]);
-  return response?.status ?? null;
-}
-
-/** Who sends a request, and to which node. */
-interface MemberCall {
+interface SessionOptions {
+  /** The identity of the member in whose name the request is sent. */
   readonly member: Signer;
+  /** The base URL of the node that receives the request. */
   readonly url: string;
+  /** The secret that all members share. */
   readonly clusterKey: Buffer;
 }
 
-/** @returns the status inside the encrypted response; null if there is no such response */
-export function requestRoot(call: MemberCall): Promise<number | null> {
-  return sendInNewSession(call, { method: 'GET', target: '/api/lattice/state' }, new Uint8Array());
+/**
+ * Sends only the first message of a handshake, to test whether the node accepts this cluster key.
+ *
+ * @returns The HTTP status, which is 200 if the node accepts the key, or null if the node does not respond.
+ */
+export async function sendHandshake(url: string, clusterKey: Buffer): Promise<number | null> {
+  const firstMessage = noiseMessage1(lungKeysOf(clusterKey).http);
+  const response = await postToSyncEndpoint(url, [KIND_HANDSHAKE, firstMessage]);
+  return response?.status ?? null;
 }
 
-/** Offers a few small records. @returns as `requestRoot` */
-export function pushRecords(call: MemberCall, records: readonly SignedRecord[]): Promise<number | null> {
-  const body = encodeRequest({ type: 'transfer', root: UNKNOWN_ROOT, want: [], records });
-  return sendInNewSession(call, { method: 'POST', target: SYNC_PATH }, body);
+/**
+ * Requests the node's Merkle root in the name of a member.
+ *
+ * @returns The status inside the encrypted response, or null if no encrypted response arrives.
+ */
+export function requestRoot(options: SessionOptions): Promise<number | null> {
+  return sendInNewSession(options, { method: 'GET', target: '/api/lattice/state' }, new Uint8Array());
 }
 
+/**
+ * Sends records to the node in the name of a member. The records must be few and small, because this client does not
+ * split a request into several encrypted parts.
+ *
+ * @returns The status inside the encrypted response, or null if no encrypted response arrives.
+ */
+export function pushRecords(
+  options: SessionOptions,
+  records: readonly SignedRecord[],
+): Promise<number | null> {
+  const body = encodeRequest({ type: 'transfer', root: PLACEHOLDER_ROOT, want: [], records });
+  return sendInNewSession(options, { method: 'POST', target: SYNC_PATH }, body);
+}
+
+/** Performs the three messages of the Noise handshake, and sends one encrypted request with the last message. */
 async function sendInNewSession(
-  { member, url, clusterKey }: MemberCall,
+  { member, url, clusterKey }: SessionOptions,
   head: object,
   body: Uint8Array,
 ): Promise<number | null> {
-  const staticKey = x25519.generateKeyPair();
-  const noise = new Noise('XXpsk0', true, staticKey, { psk: lungKeysOf(clusterKey).http });
-  noise.initialise(Buffer.from('aethel/http/v2'));
-  const handshake = await post(url, [HANDSHAKE, noise.send()]);
-  if (handshake?.status !== 200) return null;
+  const staticKeyPair = x25519.generateKeyPair();
+  const isInitiator = true;
+  const noise = new Noise('XXpsk0', isInitiator, staticKeyPair, { psk: lungKeysOf(clusterKey).http });
+  const prologue = Buffer.from('aethel/http/v2');
+  noise.initialise(prologue);
 
-  const sessionId = handshake.body.subarray(0, SESSION_ID_BYTES);
-  noise.recv(handshake.body.subarray(SESSION_ID_BYTES));
-  const signature = member.sign(
-    Buffer.concat([Buffer.from('aethel/noise-static-key/v1\0'), staticKey.publicKey]),
-  );
-  const lastMessage = noise.send(Buffer.concat([publicKeyOf(member.id), signature]));
-  if (noise.tx === null || noise.rx === null) return null;
+  // The node responds to the first message with a session id and the second message.
+  const handshakeResponse = await postToSyncEndpoint(url, [KIND_HANDSHAKE, noise.send()]);
+  if (handshakeResponse?.status !== 200) return null;
+  const sessionId = handshakeResponse.body.subarray(0, SESSION_ID_BYTES);
+  noise.recv(handshakeResponse.body.subarray(SESSION_ID_BYTES));
 
-  const request = encryptRequest(noise.tx, head, body);
-  const response = await post(url, [FIRST_REQUEST, sessionId, FIRST_NUMBER, lastMessage, request]);
-  return response?.status === 200 ? decryptStatus(noise.rx, response.body) : null;
+  // The third message proves the member's identity with a signature of the static key.
+  const signedBytes = Buffer.concat([Buffer.from('aethel/noise-static-key/v1\0'), staticKeyPair.publicKey]);
+  const signature = member.sign(signedBytes);
+  const thirdMessage = noise.send(Buffer.concat([publicKeyOf(member.id), signature]));
+  const { tx: sendingKey, rx: receivingKey } = noise;
+  if (sendingKey === null || receivingKey === null) return null;
+
+  const encryptedRequest = encryptRequest(sendingKey, head, body);
+  const parts = [KIND_FIRST_REQUEST, sessionId, FIRST_REQUEST_NUMBER, thirdMessage, encryptedRequest];
+  const response = await postToSyncEndpoint(url, parts);
+  return response?.status === 200 ? decryptStatus(receivingKey, response.body) : null;
 }
 
 function encryptRequest(key: Uint8Array, head: object, body: Uint8Array): Buffer {
-  const json = Buffer.from(JSON.stringify({ ...head, headers: {} }));
-  const lengths = Buffer.alloc(LENGTHS_BYTES);
-  lengths.writeUInt32BE(json.length);
-  lengths.writeUInt32BE(body.length, LENGTHS_BYTES / 2);
-  const cipher = createCipheriv(CIPHER, key, FIRST_NONCE, { authTagLength: TAG_BYTES });
-  const encrypted = cipher.update(Buffer.concat([lengths, json, body]));
-  return Buffer.concat([encrypted, cipher.final(), cipher.getAuthTag()]);
+  const headJson = Buffer.from(JSON.stringify({ ...head, headers: {} }));
+  const lengths = Buffer.alloc(HEAD_OFFSET);
+  lengths.writeUInt32BE(headJson.length);
+  lengths.writeUInt32BE(body.length, BODY_LENGTH_OFFSET);
+
+  const cipher = createCipheriv(CIPHER_ALGORITHM, key, FIRST_NONCE, { authTagLength: AUTH_TAG_BYTES });
+  const ciphertext = cipher.update(Buffer.concat([lengths, headJson, body]));
+  return Buffer.concat([ciphertext, cipher.final(), cipher.getAuthTag()]);
 }
 
-function decryptStatus(key: Uint8Array, encrypted: Buffer): number {
-  const decipher = createDecipheriv(CIPHER, key, FIRST_NONCE, { authTagLength: TAG_BYTES });
-  decipher.setAuthTag(encrypted.subarray(-TAG_BYTES));
-  const message = Buffer.concat([decipher.update(encrypted.subarray(0, -TAG_BYTES)), decipher.final()]);
-  const json = message.subarray(LENGTHS_BYTES, LENGTHS_BYTES + message.readUInt32BE());
-  return Number(JSON.parse(json.toString()).status);
+/** Decrypts a response, and returns the status from its head. */
+function decryptStatus(key: Uint8Array, encryptedResponse: Buffer): number {
+  const ciphertext = encryptedResponse.subarray(0, -AUTH_TAG_BYTES);
+  const authTag = encryptedResponse.subarray(-AUTH_TAG_BYTES);
+  const decipher = createDecipheriv(CIPHER_ALGORITHM, key, FIRST_NONCE, { authTagLength: AUTH_TAG_BYTES });
+  decipher.setAuthTag(authTag);
+  const message = Buffer.concat([decipher.update(ciphertext), decipher.final()]);
+
+  const headLength = message.readUInt32BE();
+  const headJson = message.subarray(HEAD_OFFSET, HEAD_OFFSET + headLength).toString();
+  return Number(JSON.parse(headJson).status);
 }
 
-async function post(
+/** Posts the concatenated parts, and returns the response, or null if the node does not respond. */
+async function postToSyncEndpoint(
   url: string,
   parts: readonly Uint8Array[],
 ): Promise<{ status: number; body: Buffer } | null> {
@@ -105,7 +149,8 @@ async function post(
       body: Buffer.concat(parts),
       signal,
     });
-    return { status: response.status, body: Buffer.from(await response.arrayBuffer()) };
+    const body = Buffer.from(await response.arrayBuffer());
+    return { status: response.status, body };
   } catch {
     return null;
   }

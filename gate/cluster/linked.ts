@@ -1,19 +1,33 @@
-/** Whether a node has all P2P links that it should have, by its status. */
+/**
+ * Decides from a node's status whether the node has all the P2P links that it should have. The gate uses this to wait
+ * until a cluster is fully connected.
+ */
 import type { StatusResponse } from '../../node/http/schemas.ts';
 
 /**
- * In a small lattice a node links with all others. In a large one it links with the living members of its active view,
- * and assumes that all others are up.
+ * Returns whether the node is fully linked.
  *
- * @param running nodes that run, this one included
+ * In a small cluster, the node must have a P2P link to every other running node. In a large cluster, a node links only
+ * with a subset of the members, its active view, and assumes that the other members are up. The node must then have a
+ * P2P link to every responsive member of that view, and must count the right number of members as present.
+ *
+ * @param runningNodeCount The number of running nodes, including this node.
  */
-export function isLinkedWithAll({ peers, members }: StatusResponse, running: number): boolean {
-  const view = members?.active_view;
-  if (members === undefined || view === undefined)
-    return peers.filter(({ p2p }) => p2p.state === 'alive').length === running - 1;
-  const living = peers.filter(
-    ({ peer_id: id, p2p, http }) => view.includes(id) && (p2p.state === 'alive' || http.state === 'alive'),
+export function isLinkedWithAll(status: StatusResponse, runningNodeCount: number): boolean {
+  const { peers, members: membership } = status;
+  const activeView = membership?.active_view;
+  if (membership === undefined || activeView === undefined) {
+    const linkedPeers = peers.filter(({ p2p }) => p2p.state === 'alive');
+    return linkedPeers.length === runningNodeCount - 1;
+  }
+
+  const neighbours = peers.filter((peer) => activeView.includes(peer.peer_id));
+  const responsiveNeighbours = neighbours.filter(
+    ({ p2p, http }) => p2p.state === 'alive' || http.state === 'alive',
   );
-  const areLinked = living.length > 0 && living.every(({ p2p }) => p2p.state === 'alive');
-  return areLinked && members.counted - members.absent_count === running;
+  const areNeighboursLinked =
+    responsiveNeighbours.length > 0 && responsiveNeighbours.every(({ p2p }) => p2p.state === 'alive');
+
+  const presentMemberCount = membership.counted - membership.absent_count;
+  return areNeighboursLinked && presentMemberCount === runningNodeCount;
 }

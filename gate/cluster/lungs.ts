@@ -1,10 +1,13 @@
-/** The lattice's ports have the names of its lungs as roles. */
+/**
+ * Converts between lungs and the port roles by which the chaos lab's network faults select traffic. A lung is one of
+ * the two transports between nodes, P2P (libp2p) or HTTP. Each lung has its own port, whose role is the lung's name.
+ */
 import { coversPort } from 'aethel-chaos/plugin';
 import type { FaultSpec } from 'aethel-chaos/plugin';
 
-/** The two ways between nodes, each with a port of its own. */
 export type Lung = 'p2p' | 'http';
 
+/** The lungs that a fault affects. */
 export type Lungs = 'p2p' | 'http' | 'both';
 
 export function lungsOf(spec: Pick<FaultSpec, 'ports'>): Lungs {
@@ -12,6 +15,7 @@ export function lungsOf(spec: Pick<FaultSpec, 'ports'>): Lungs {
   return coversPort(spec, 'http') ? 'both' : 'p2p';
 }
 
+/** Returns the part of a fault's specification that selects these lungs. A fault without `ports` affects all ports. */
 export function onLungs(lungs: Lungs): Pick<FaultSpec, 'ports'> {
   return lungs === 'both' ? {} : { ports: [lungs] };
 }

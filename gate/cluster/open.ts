@@ -1,5 +1,6 @@
 /**
- * Opens the lattice in any backend. A backend's code is loaded only when it is used: testcontainers alone takes half a
+ * Starts a cluster of our key-value nodes on any of the three backends: containers, local processes or the simulator. A
+ * backend's code is imported only when it is used, because loading the package testcontainers alone takes half a
  * second.
  */
 import { createInjector } from 'aethel-chaos/plugin';
@@ -10,40 +11,59 @@ import type { ContainerCluster } from './containers/cluster.ts';
 import type { ProcessCluster, ProcessClusterOptions } from './processes/cluster.ts';
 import type { SimulatedCluster } from './simulated/cluster.ts';
 
+/** A running cluster of any backend, with the methods that inject faults into it. */
 export type OpenedCluster = LatticeCluster &
   (ContainerCluster | ProcessCluster | SimulatedCluster) &
   Injector;
-/** A cluster of real nodes. */
+
+/** A cluster whose nodes are containers or processes, and not simulated. */
 export type RealCluster = Extract<OpenedCluster, { readonly backend: Backend }>;
+
+/** A node that is a container or a process, and so has a state directory. */
 export type RealNode = LatticeNode & Required<Pick<LatticeNode, 'runInStateDirectory'>>;
 
-/** Only the process backend reads `command`, `main` and `mainEnv`, and only the simulated one `seed`. */
+/** Only the process backend uses `command`, `main` and `mainEnv`. Only the simulator uses `seed`. */
 export type OpenOptions = LatticeOptions &
   Pick<ProcessClusterOptions, 'command' | 'main' | 'mainEnv'> & { readonly seed?: number };
 
-/** @throws BackendUnavailableError, NodeStartError, or the signal's reason */
+/**
+ * Starts a cluster, and resolves when its nodes serve their API.
+ *
+ * @throws BackendUnavailableError, NodeStartError, or the abort reason of `options.signal`.
+ */
 export async function openCluster(backend: Backend, options: OpenOptions): Promise<RealCluster>;
 export async function openCluster(backend: LabBackend, options: OpenOptions): Promise<OpenedCluster>;
-export async function openCluster(backend: LabBackend, given: OpenOptions): Promise<OpenedCluster> {
-  const env = {
-    ...(given.limitsSeed !== undefined && { AETHEL_TEST_LIMITS_SEED: String(given.limitsSeed) }),
-    ...(given.prepare?.failpoints === true && { AETHEL_TEST_FAILPOINTS: 'true' }),
-    ...given.env,
-  };
-  const options = { ...given, env };
+export async function openCluster(backend: LabBackend, options: OpenOptions): Promise<OpenedCluster> {
+  const backendOptions = { ...options, env: createNodeEnvironment(options) };
+
   switch (backend) {
-    case 'containers':
-      return withFaults(await (await import('./containers/cluster.ts')).startContainerCluster(options));
-    case 'processes':
-      return withFaults(await (await import('./processes/cluster.ts')).startProcessCluster(options));
-    case 'simulated':
-      return withFaults(
-        (await import('./simulated/cluster.ts')).startSimulatedCluster({ seed: 0, ...options }),
-      );
+    case 'containers': {
+      const { startContainerCluster } = await import('./containers/cluster.ts');
+      return withFaults(await startContainerCluster(backendOptions));
+    }
+    case 'processes': {
+      const { startProcessCluster } = await import('./processes/cluster.ts');
+      return withFaults(await startProcessCluster(backendOptions));
+    }
+    case 'simulated': {
+      const { startSimulatedCluster } = await import('./simulated/cluster.ts');
+      return withFaults(startSimulatedCluster({ seed: 0, ...backendOptions }));
+    }
   }
 }
 
-/** Adds the injector of the lattice's faults to the cluster, in place, for callers that run no scenario. */
+/**
+ * Adds the methods that inject faults to the given cluster object, and returns that same object. The methods are for
+ * callers that inject faults directly instead of running a scenario.
+ */
 export function withFaults<C extends LatticeCluster>(cluster: C): C & Injector {
   return Object.assign(cluster, createInjector(LATTICE_FAULTS, cluster));
+}
+
+/** Returns the environment variables that switch on the nodes' test features, together with the caller's variables. */
+function createNodeEnvironment(options: OpenOptions): Readonly<Record<string, string>> {
+  const testVariables: Record<string, string> = {};
+  if (options.limitsSeed !== undefined) testVariables.AETHEL_TEST_LIMITS_SEED = String(options.limitsSeed);
+  if (options.prepare?.failpoints === true) testVariables.AETHEL_TEST_FAILPOINTS = 'true';
+  return { ...testVariables, ...options.env };
 }

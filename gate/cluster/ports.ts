@@ -1,7 +1,14 @@
-/** The service of the nodes in docker-compose.yml, and where they listen. */
+/** Constants that describe how docker-compose.yml runs the nodes: their service, and the ports on which they listen. */
+
 export const LATTICE_SERVICE = 'node';
 export const HTTP_PORT = 8000;
 export const P2P_PORT = 9000;
+
+/** The port numbers by role. The chaos lab's faults select ports by these role names. */
 export const LATTICE_PORTS: Readonly<Record<string, number>> = { p2p: P2P_PORT, http: HTTP_PORT };
-/** While P2P works, nodes may send nothing to each other over HTTP for ten seconds. */
+
+/**
+ * The roles of the ports on which a fault may find no traffic to affect. While P2P works, nodes may send nothing to
+ * each other over HTTP for ten seconds.
+ */
 export const IDLE_PORTS: readonly string[] = ['http'];

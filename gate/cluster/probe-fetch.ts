@@ -1,6 +1,10 @@
-/** `fetch` for probes, which record a node's first response as evidence. */
+/**
+ * A variant of `fetch` for the gate's probes. A probe is a single test request whose response is recorded as evidence,
+ * so a response that does not belong to the request would cause a false result.
+ */
 
-const REQUEST_TIMEOUT = 'urn:aethel:problem:request-timeout';
+const HTTP_REQUEST_TIMEOUT = 408;
+const REQUEST_TIMEOUT_PROBLEM_TYPE = 'urn:aethel:problem:request-timeout';
 
 /**
  * Works like `fetch`, but sends a request a second time if the node reports that it has not received it.
@@ -13,8 +17,9 @@ const REQUEST_TIMEOUT = 'urn:aethel:problem:request-timeout';
  */
 export async function fetchFromNode(url: string, init: RequestInit): Promise<Response> {
   const response = await fetch(url, init);
-  if (response.status !== 408) return response;
+  if (response.status !== HTTP_REQUEST_TIMEOUT) return response;
 
-  const problem = await response.clone().text();
-  return problem.includes(REQUEST_TIMEOUT) ? fetch(url, init) : response;
+  const body = await response.clone().text();
+  const wasRequestUnread = body.includes(REQUEST_TIMEOUT_PROBLEM_TYPE);
+  return wasRequestUnread ? fetch(url, init) : response;
 }

@@ -1,2 +1,5 @@
-/** Faults write under these keys to test whether a node accepts writes. Checkers ignore them. */
+/**
+ * The prefix of the keys that faults and audits write to test whether a node accepts writes. The checkers of the
+ * clients' reads and writes ignore these keys.
+ */
 export const TRIAL_KEYS = 'lab/trial/';

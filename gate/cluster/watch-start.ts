@@ -1,41 +1,62 @@
-/** Watches a node start from outside: first it answers `/health`, later its API serves. */
+/**
+ * Waits for a starting node by polling its HTTP API. The node first responds to `/health`, and serves the rest of its
+ * API once it has loaded its state. The container backend and the process backend both use this.
+ */
 import { LatticeClient } from './client.ts';
 import { START_ANSWER_LIMIT_MS } from './ask-node.ts';
 import { poll } from '../util/poll.ts';
 
 export interface StartWatch {
+  /** Returns the node's current base URL. */
   readonly url: () => string;
   readonly apiToken: string | null;
-  /** called between two requests; a string ends the watch */
+  /** Called after each unsuccessful poll. Returns a reason to stop waiting, such as the node's exit, or else null. */
   readonly over: () => Promise<string | null>;
+  /** The time between two polls. */
   readonly everyMs: number;
+  /** The time limit of the wait. */
   readonly budgetMs: number;
 }
 
-interface Serving {
-  /** of the shared volume; null: it has a directory of its own */
+interface ServingNodeInfo {
+  /** The number of the node's state directory on the shared volume, or null if the node has a fixed directory. */
   readonly slot: number | null;
 }
 
-/** @returns the node's slot as soon as it serves, or the string from `over`, or null on a timeout */
-export async function watchStart(watch: StartWatch): Promise<Serving | string | null> {
-  const client = new LatticeClient(watch.url, watch.apiToken, { timeoutMs: START_ANSWER_LIMIT_MS });
+const MAX_SMALL_CLUSTER_NODES = 20;
+const SMALL_CLUSTER_TIMING = { everyMs: 20, budgetMs: 60_000 };
+const LARGE_CLUSTER_POLL_INTERVAL_MS = 2_000;
+const LARGE_CLUSTER_BUDGET_PER_NODE_MS = 12_000;
+
+/**
+ * Waits until the node serves its API.
+ *
+ * @returns An object if the node serves, a string if `findAbortReason` ended the wait, or null on a timeout.
+ */
+export async function watchStart(options: StartWatch): Promise<ServingNodeInfo | string | null> {
+  const client = new LatticeClient(options.url, options.apiToken, { timeoutMs: START_ANSWER_LIMIT_MS });
   let isHealthy = false;
+
+  const checkProgress = async (): Promise<ServingNodeInfo | string | null> => {
+    if (!isHealthy) isHealthy = await client.isHealthy();
+    const status = isHealthy ? await client.serving() : null;
+    if (status === null) return options.over();
+
+    return { slot: status.slot ?? null };
+  };
+
   try {
-    return await poll(async () => {
-      isHealthy ||= await client.isHealthy();
-      const serving = isHealthy ? await client.serving() : null;
-      return serving === null ? watch.over() : { slot: serving.slot ?? null };
-    }, watch);
+    return await poll(checkProgress, options);
   } finally {
     client.close();
   }
 }
 
 /**
- * How often and how long to poll a starting container in a cluster of this size. Nodes that start together share
- * the processors.
+ * Returns how often and for how long to poll a starting container in a cluster of this size. Nodes that start together
+ * share the CPUs, so a large cluster gets more time and fewer polls.
  */
-export function patienceAmong(nodes: number): Pick<StartWatch, 'everyMs' | 'budgetMs'> {
-  return nodes <= 20 ? { everyMs: 20, budgetMs: 60_000 } : { everyMs: 2_000, budgetMs: 12_000 * nodes };
+export function patienceAmong(nodeCount: number): Pick<StartWatch, 'everyMs' | 'budgetMs'> {
+  if (nodeCount <= MAX_SMALL_CLUSTER_NODES) return SMALL_CLUSTER_TIMING;
+  return { everyMs: LARGE_CLUSTER_POLL_INTERVAL_MS, budgetMs: LARGE_CLUSTER_BUDGET_PER_NODE_MS * nodeCount };
 }

@@ -1,6 +1,8 @@
 /**
- * A cluster that docker compose manages. The lab finds its containers by compose's labels, breaks and heals them like
- * its own, and leaves them as they were. Only the side containers belong to the lab.
+ * Adopts a cluster that the user has started with Docker Compose, so that the demo can inject faults into it. The
+ * containers are found by their Compose labels. The chaos lab injects and heals faults as in its own clusters, but
+ * leaves the containers as they were when it closes. Only the helper containers that inject the faults belong to the
+ * lab.
  */
 import type { ContainerRuntimeClient } from 'testcontainers';
 import { BackendUnavailableError } from 'aethel-chaos/plugin';
@@ -14,59 +16,47 @@ import { ContainerCluster } from './cluster.ts';
 
 export interface ComposeClusterOptions {
   /**
-   * the compose project. Its service `node` is the cluster, and the lab is in its network `lattice`.
-   * null: the only project that runs
+   * The name of the Compose project, or null to use the only project that is running. The replicas of the project's
+   * service `node` form the cluster. This process must run in the project's network `lattice`.
    */
   readonly project: string | null;
   readonly runId: string;
+  /** Called when a node exits unexpectedly. */
   readonly died: (death: Death) => void;
 }
 
-/** Prints the bearer token of a node's clients, or nothing. */
-const TELL_TOKEN = [
+/** Run inside a node's container, this command prints the bearer token for the API, or nothing if there is none. */
+const PRINT_TOKEN_COMMAND = [
   'bash',
   '-c',
   'cat "$AETHEL_API_TOKEN_FILE" 2>/dev/null || printf %s "$AETHEL_API_TOKEN"',
 ];
 
-/** Compose starts the replicas one after the other. Replicas that come later are ignored. */
-const APPEAR_BUDGET_MS = 60_000;
-const LOOK_EVERY_MS = 500;
-const NODES_MIN = 2;
+const DISCOVERY_LIMIT_MS = 60_000;
+const DISCOVERY_INTERVAL_MS = 500;
+const MIN_NODE_COUNT = 2;
 
-/** Waits until the replicas exist and their number is stable. Throws BackendUnavailableError if that takes too long. */
+/**
+ * Waits for the replicas of a Compose project, and returns them as a cluster. Replicas that appear later are ignored.
+ *
+ * @throws BackendUnavailableError if the lab's helper image is missing, or if the replicas do not appear in time.
+ */
 export async function adoptComposeCluster(options: ComposeClusterOptions): Promise<ContainerCluster> {
   const engine = await connectEngine();
-  if ((await inspectImage(engine, FAULTS_IMAGE)) === null)
+  const faultsImage = await inspectImage(engine, FAULTS_IMAGE);
+  if (faultsImage === null)
     throw new BackendUnavailableError(
       `the image ${FAULTS_IMAGE} is missing`,
       'run scripts/bootstrap/base-image.sh',
     );
-  let { project } = options;
-  let before = 0;
-  const found = await poll(
-    async () => {
-      project ??= await onlyProject(engine);
-      const replicas = project === null ? [] : await replicasOf(engine, project);
-      const stands = replicas.length >= NODES_MIN && replicas.length === before;
-      before = replicas.length;
-      return stands ? replicas : null;
-    },
-    { everyMs: LOOK_EVERY_MS, budgetMs: APPEAR_BUDGET_MS },
-  );
-  if (found === null || project === null)
-    throw new BackendUnavailableError(
-      `fewer than ${NODES_MIN} nodes of ${project === null ? 'any compose project' : `the compose project ${project}`}`,
-      'docker compose … up --scale node=5',
-    );
-  const token = await executeIn(engine.container.getById(found[0] ?? ''), TELL_TOKEN);
-  const apiToken = token === '' ? null : token;
-  const cluster = new AdoptedCluster(
-    engine,
-    { runId: options.runId, onDeath: options.died, nodes: found.length },
-    apiToken,
-    project,
-  );
+
+  const { project, containerIds } = await waitForReplicas(engine, options.project);
+  const firstContainer = engine.container.getById(containerIds[0] ?? '');
+  const printedToken = await executeIn(firstContainer, PRINT_TOKEN_COMMAND);
+  const apiToken = printedToken === '' ? null : printedToken;
+
+  const clusterOptions = { runId: options.runId, onDeath: options.died, nodes: containerIds.length };
+  const cluster = new AdoptedCluster(engine, clusterOptions, apiToken, project);
   try {
     await cluster.open();
   } catch (error) {
@@ -76,30 +66,67 @@ export async function adoptComposeCluster(options: ComposeClusterOptions): Promi
   return cluster;
 }
 
-/** Finds the project that has a service `node` in a network `lattice`, as ours does. Throws if there are several. */
-async function onlyProject(engine: ContainerRuntimeClient): Promise<string | null> {
-  const label = [`${SERVICE_LABEL}=${LATTICE_SERVICE}`];
-  const listed = await engine.container.dockerode.listContainers({ filters: { label } });
-  const projects = new Set(
-    listed.flatMap(({ Labels, NetworkSettings }) => {
-      const project = Labels[PROJECT_LABEL] ?? '';
-      return Object.hasOwn(NetworkSettings.Networks, `${project}_lattice`) ? [project] : [];
-    }),
-  );
-  const [first = null] = projects;
-  if (projects.size < 2) return first;
+/** Compose starts replicas one after the other, so this waits until two polls in a row find the same number of them. */
+async function waitForReplicas(
+  engine: ContainerRuntimeClient,
+  requestedProject: string | null,
+): Promise<{ readonly project: string; readonly containerIds: readonly string[] }> {
+  let project = requestedProject;
+  let previousCount = 0;
+
+  const findStableReplicas = async (): Promise<readonly string[] | null> => {
+    project ??= await findRunningProject(engine);
+    const replicaIds = project === null ? [] : await listReplicaIds(engine, project);
+    const isStable = replicaIds.length >= MIN_NODE_COUNT && replicaIds.length === previousCount;
+    previousCount = replicaIds.length;
+    return isStable ? replicaIds : null;
+  };
+
+  const timing = { everyMs: DISCOVERY_INTERVAL_MS, budgetMs: DISCOVERY_LIMIT_MS };
+  const containerIds = await poll(findStableReplicas, timing);
+  if (containerIds !== null && project !== null) return { project, containerIds };
+
+  const projectDescription = project === null ? 'any compose project' : `the compose project ${project}`;
   throw new BackendUnavailableError(
-    `several compose projects run here: ${[...projects].toSorted().join(', ')}`,
-    'set COMPOSE_PROJECT_NAME',
+    `fewer than ${MIN_NODE_COUNT} nodes of ${projectDescription}`,
+    'docker compose … up --scale node=5',
   );
 }
 
-/** @returns the ids of their containers */
-async function replicasOf(engine: ContainerRuntimeClient, project: string): Promise<readonly string[]> {
-  const label = [`${PROJECT_LABEL}=${project}`, `${SERVICE_LABEL}=${LATTICE_SERVICE}`];
-  return (await engine.container.dockerode.listContainers({ filters: { label } })).map(({ Id }) => Id);
+/**
+ * Finds the running Compose project that has a service `node` in a network `lattice`, as our docker-compose.yml does.
+ *
+ * @returns The project's name, or null if there is no such project.
+ * @throws BackendUnavailableError if there are several such projects.
+ */
+async function findRunningProject(engine: ContainerRuntimeClient): Promise<string | null> {
+  const filters = { label: [`${SERVICE_LABEL}=${LATTICE_SERVICE}`] };
+  const containers = await engine.container.dockerode.listContainers({ filters });
+
+  const projects = new Set<string>();
+  for (const container of containers) {
+    const project = container.Labels[PROJECT_LABEL] ?? '';
+    const isInLatticeNetwork = Object.hasOwn(container.NetworkSettings.Networks, `${project}_lattice`);
+    if (isInLatticeNetwork) projects.add(project);
+  }
+
+  const projectNames = [...projects].toSorted();
+  if (projectNames.length > 1)
+    throw new BackendUnavailableError(
+      `several compose projects run here: ${projectNames.join(', ')}`,
+      'set COMPOSE_PROJECT_NAME',
+    );
+  return projectNames[0] ?? null;
 }
 
+/** Lists the container ids of the project's running nodes. */
+async function listReplicaIds(engine: ContainerRuntimeClient, project: string): Promise<readonly string[]> {
+  const filters = { label: [`${PROJECT_LABEL}=${project}`, `${SERVICE_LABEL}=${LATTICE_SERVICE}`] };
+  const containers = await engine.container.dockerode.listContainers({ filters });
+  return containers.map((container) => container.Id);
+}
+
+/** A container cluster that attaches to existing containers instead of starting new ones. */
 class AdoptedCluster extends ContainerCluster {
   override readonly isAdopted = true;
 

@@ -1,4 +1,9 @@
-/** The lattice on Docker: the repository's own docker-compose.yml, scaled, under a project name of the lab. */
+/**
+ * Runs a cluster of our key-value nodes in Docker containers. It starts the repository's own docker-compose.yml under a
+ * project name that belongs to the chaos lab, and scales the service `node` to the requested number of replicas.
+ *
+ * This is the main file of the folder. Read ./node.ts next for a single container, and ./image.ts for the images.
+ */
 import assert from 'node:assert/strict';
 import { randomBytes } from 'node:crypto';
 import { readFileSync } from 'node:fs';
@@ -41,30 +46,47 @@ import type { CpuReader } from './cpu-reader.ts';
 import type { ClusterCpuTimes } from '../cpu-times.ts';
 import { firstBytes } from './first-byte.ts';
 
-/** Larger clusters grow in waves. When fifty nodes started together on a busy machine, one did not answer in time. */
-const AT_ONCE_MAX = 20;
-const WAVE = 5;
-/** The engine would run the first health check only after five seconds. */
-const EARLY_CHECKS = { start_period: '60s', start_interval: '500ms' };
-/** Its name in docker-compose.yml. */
-const STATE_VOLUME = 'state';
-const BANK_OVERLAYS = ['compose/operator.yml', 'compose/tokens.yml', 'compose/tls.yml'];
-/** See guest.Dockerfile. */
-const GUEST_SOURCE = '/source';
+/**
+ * At most this many nodes start together, and further nodes are added in batches. When fifty nodes started together on
+ * a busy machine, one did not respond in time.
+ */
+const MAX_INITIAL_NODES = 20;
+const GROWTH_BATCH_SIZE = 5;
 
-/** @throws BackendUnavailableError, NodeStartError, BadFileError, or the signal's reason */
+/** Without these settings, Docker would run a container's first health check only after five seconds. */
+const EARLY_HEALTH_CHECKS = { start_period: '60s', start_interval: '500ms' };
+
+/** The name, in docker-compose.yml, of the volume on which the nodes store their state. */
+const STATE_VOLUME = 'state';
+
+/** The further Compose files of the hardened set-up (../bank.ts). */
+const BANK_COMPOSE_FILES = ['compose/operator.yml', 'compose/tokens.yml', 'compose/tls.yml'];
+
+/** The directory into which ./guest.Dockerfile copies the repository's source. */
+const GUEST_SOURCE_DIRECTORY = '/source';
+
+/**
+ * Builds the images if necessary, starts the cluster, and resolves when all nodes serve their API. If the start fails,
+ * it removes the containers again.
+ *
+ * @throws BackendUnavailableError, NodeStartError, BadFileError, or the abort reason of `options.signal`.
+ */
 export async function startContainerCluster(options: LatticeOptions): Promise<ContainerCluster> {
   const { prepare, checkout, signal, progress = () => undefined } = options;
   const engine = await connectEngine();
   await ensureFaultsImage(engine, progress, signal);
-  const ours = await ensureNodeImage(engine, progress, signal, checkout);
-  if (prepare?.firstImage !== undefined) await requireOtherImage(engine, prepare.firstImage, ours);
+  const nodeImageId = await ensureNodeImage(engine, progress, signal, checkout);
+  if (prepare?.firstImage !== undefined) await requireOtherImage(engine, prepare.firstImage, nodeImageId);
   if (prepare?.guests === true) await ensureGuestImage(engine, progress, signal, checkout);
-
   signal?.throwIfAborted();
-  const cluster = new ContainerCluster(engine, options, randomBytes(24).toString('base64url'));
-  const giveUp = (): void => cluster.nodes.forEach((node) => void node.abandon());
-  signal?.addEventListener('abort', giveUp);
+
+  const apiToken = randomBytes(24).toString('base64url');
+  const cluster = new ContainerCluster(engine, options, apiToken);
+  const abandonNodes = (): void => {
+    for (const node of cluster.nodes) void node.abandon();
+  };
+  signal?.addEventListener('abort', abandonNodes);
+
   try {
     progress(`starting ${options.nodes} nodes`);
     await cluster.open();
@@ -73,10 +95,11 @@ export async function startContainerCluster(options: LatticeOptions): Promise<Co
   } catch (error) {
     const report = await cluster.close();
     options.onCleanUp?.(report);
+    // If the start was aborted, the reason for that is more useful than the error that it caused.
     signal?.throwIfAborted();
     throw error;
   } finally {
-    signal?.removeEventListener('abort', giveUp);
+    signal?.removeEventListener('abort', abandonNodes);
   }
 }
 
@@ -84,21 +107,25 @@ export class ContainerCluster extends ComposeCluster<LatticeContainer> implement
   readonly bank: Bank | null;
   readonly apiToken: string | null;
   readonly portRoles = Object.keys(LATTICE_PORTS);
+  /** Whether the user, and not the lab, has started the containers (see ./adopted-cluster.ts). */
   readonly isAdopted: boolean = false;
-  /** the image under test */
+  /** The name of the image under test. */
   readonly image: string;
   readonly #options: LatticeOptions;
-  #localImages: ReadonlySet<string> = new Set();
-  /** a replica as compose made it */
-  #template: ContainerInspection | null = null;
-  readonly #adding = new PQueue({ concurrency: 1 });
-  readonly #detached: LatticeContainer[] = [];
-  #newcomers = 0;
-  #hasLeavers = false;
+  #localImageNames: ReadonlySet<string> = new Set();
+  /** The configuration of a replica as Compose created it. Further nodes are cloned from it. */
+  #replicaTemplate: ContainerInspection | null = null;
+  /** Creates one node at a time, so that each gets the next number. */
+  readonly #creationQueue = new PQueue({ concurrency: 1 });
+  readonly #detachedNodes: LatticeContainer[] = [];
+  /** The number of added nodes that were given a fixed state directory. */
+  #pinnedNewcomerCount = 0;
+  #hasRemovedNodes = false;
   #cpuReader: Promise<CpuReader> | null = null;
-  /** the volume on the disk that all replicas share; null: none */
-  #sharedDisk: string | null = null;
+  /** The volume of the virtual disk that all replicas share, or null if they share no such disk. */
+  #sharedDiskVolume: string | null = null;
 
+  /** @param project The name of an existing Compose project. By default, the lab creates a project of its own. */
   constructor(
     engine: ContainerRuntimeClient,
     options: LatticeOptions,
@@ -115,126 +142,106 @@ export class ContainerCluster extends ComposeCluster<LatticeContainer> implement
   override explainMissingCapability(capability: Capability): string | null {
     if (capability === 'clock' && this.#options.prepare?.clocks !== true)
       return 'the cluster was opened without separate clocks for the nodes';
+
     const needsOwnNodes = capability === 'startCpuHogs' || capability === 'startElsewhere';
-    return needsOwnNodes && this.isAdopted
-      ? 'it needs a lattice that the lab has started'
-      : super.explainMissingCapability(capability);
+    if (needsOwnNodes && this.isAdopted) return 'it needs a lattice that the lab has started';
+
+    return super.explainMissingCapability(capability);
   }
 
   async cpuTimes(): Promise<ClusterCpuTimes> {
-    return (await (this.#cpuReader ??= openCpuReader(this)))(this.nodes);
+    this.#cpuReader ??= openCpuReader(this);
+    const readTimes = await this.#cpuReader;
+    return readTimes(this.nodes);
   }
 
-  /** The node's command line, for the lab's machine. */
+  /** The path of the node's command-line program on the lab's machine, outside the containers. */
   get program(): string {
     return path.join(this.#options.checkout ?? CHECKOUT, 'node/main.ts');
   }
 
-  /** Whether the engine had this image when the cluster started. */
+  /** Returns whether the container engine had this image when the cluster started. */
   hasImage(name: string): boolean {
-    return this.#localImages.has(name);
+    return this.#localImageNames.has(name);
   }
 
+  /** Starts all nodes, and resolves when they serve their API. */
   async open(): Promise<void> {
-    const { nodes: count, checkout = CHECKOUT, prepare, signal, progress } = this.#options;
-    const { bank } = this;
-    const names = ['docker-compose.yml', ...(bank === null ? [] : BANK_OVERLAYS)];
-    const files = names.map((name) => path.join(checkout, name));
+    const { nodes: nodeCount, prepare } = this.#options;
     const images = await this.engine.container.dockerode.listImages();
-    this.#localImages = new Set(images.flatMap(({ RepoTags }) => RepoTags ?? []));
-    if ((prepare?.disks?.nodesMin ?? 0) >= count) this.#sharedDisk = await this.disks.create();
-    // Podman cannot check earlier than the image says, which is after 30 s. `untilServing` waits for the nodes anyway.
-    const waitsForHealth = !(await isPodman(this.engine));
-    await this.up({
-      files,
-      override: this.#createOverride(files, waitsForHealth ? EARLY_CHECKS : undefined),
-      // Every variable of the file is set, so that neither the user's shell nor a .env changes the run.
-      env: {
-        AETHEL_TAG: this.image.split(':')[1] ?? '',
-        AETHEL_PORTS: '0',
-        AETHEL_API_TOKEN: bank === null ? (this.apiToken ?? '') : '',
-        AETHEL_API_READS: '',
-        AETHEL_LOG_LEVEL: '',
-        AETHEL_LOG_FORMAT: '',
-        ...bank?.env,
-      },
-      scale: { [LATTICE_SERVICE]: Math.min(count, AT_ONCE_MAX) },
-      beforeStart: async () => {
-        this.#template = (await this.nodes[0]?.inspect()) ?? null;
-        if (bank !== null) {
-          const script = 'umask 077; printf %s "$0" >"$AETHEL_API_TOKENS_FILE"';
-          await this.#runInit('tokens', { entrypoint: ['sh', '-c', script], command: [bank.tokensFile] });
-        }
-        if (prepare?.clocks === true) await createClockVolume(this.engine, this.runId, this.#clocks);
-        await waitForAll(this.nodes.map((node) => this.#prepare(node)));
-      },
-      ...(waitsForHealth && { waitFor: () => Wait.forHealthCheck() }),
-      signal,
-    }).catch(async (error: unknown) => {
-      const logs = await Promise.all(this.nodes.map((node) => node.logs()));
-      const said = logs.find((log) => log !== '');
-      if (!(error instanceof BadFileError) || said === undefined) throw error;
-      throw new NodeStartError('a node', error.message.split('\n', 1)[0] ?? '', said);
-    });
-    bank?.trust((await this.nodes[0]?.runInside('cat /run/aethel/ca.pem')) ?? '');
-    await waitForAll(this.nodes.map((node) => node.untilServing()));
-    await bank?.admitFirst(this.nodes);
-    while (this.nodes.length < count) {
-      signal?.throwIfAborted();
-      progress?.(`${this.nodes.length} nodes answer`);
-      const length = Math.min(WAVE, count - this.nodes.length);
-      await waitForAll(Array.from({ length }, () => this.grow()));
+    this.#localImageNames = new Set(images.flatMap((image) => image.RepoTags ?? []));
+
+    // The nodes can share one virtual disk only if every disk fault affects all of them.
+    const minAffectedNodeCount = prepare?.disks?.nodesMin ?? 0;
+    if (minAffectedNodeCount >= nodeCount) this.#sharedDiskVolume = await this.disks.create();
+
+    await this.#startComposeProject();
+    if (this.bank !== null) {
+      const certificate = await this.nodes[0]?.runInside('cat /run/aethel/ca.pem');
+      this.bank.trust(certificate ?? '');
     }
+    await waitForAll(this.nodes.map((node) => node.untilServing()));
+    await this.bank?.admitFirst(this.nodes);
+
+    await this.#growInBatches(nodeCount);
   }
 
-  /** Starts one more node, with the next name and an empty state. @param guest default: a normal node */
+  /**
+   * Starts one more node, with the next name and an empty state.
+   *
+   * @param guest A different program or different settings for the node. By default, it is a normal node.
+   */
   async grow(guest?: Guest): Promise<LatticeContainer> {
-    const node = await this.#adding.add(() => this.#add(guest));
+    const node = await this.#creationQueue.add(() => this.#createNextNode(guest));
     await node.start();
     return node;
   }
 
-  /** Starts a normal node that is not among `nodes`. No fault affects it, and it stays until the cluster closes. */
+  /** Starts a normal node that is not listed in `nodes`. No fault affects it, and it stays until the cluster closes. */
   async startDetached(name: string): Promise<LatticeContainer> {
-    assert(this.#template !== null, 'an adopted project gets no further nodes');
-    const { id } = await cloneContainer(this.engine, this.#template, { name: `${this.project}-${name}` });
+    assert(this.#replicaTemplate !== null, 'an adopted project gets no further nodes');
+    const { id } = await cloneContainer(this.engine, this.#replicaTemplate, {
+      name: `${this.project}-${name}`,
+    });
     const node = new LatticeContainer(this, {
       id,
       name,
       serviceName: LATTICE_SERVICE,
       onDeath: () => undefined,
     });
-    this.#detached.push(node);
-    // The node must neither take the slot of a replica, nor use a disk that faults unmount.
-    const ownDisk = this.#sharedDisk === null ? null : await this.disks.create();
-    await node.pin(`${STATE_ROOT}/${name}`, ownDisk === null ? {} : { [STATE_ROOT]: ownDisk });
+    this.#detachedNodes.push(node);
+
+    // The node must neither take over the state directory of a replica, nor use the shared disk, which faults unmount.
+    const ownDiskVolume = this.#sharedDiskVolume === null ? null : await this.disks.create();
+    const volumes = ownDiskVolume === null ? {} : { [STATE_ROOT]: ownDiskVolume };
+    await node.pin(`${STATE_ROOT}/${name}`, volumes);
+
     await node.start();
     return node;
   }
 
   override async close(): Promise<CloseReport> {
-    await Promise.allSettled(this.#detached.map((node) => node.abandon()));
+    await Promise.allSettled(this.#detachedNodes.map((node) => node.abandon()));
     return super.close();
   }
 
-  /** Ends the last node and forgets it. */
+  /** Stops the last node, and removes it from the cluster. */
   async shrink(): Promise<void> {
+    // `members` is the base class's mutable array behind `nodes`.
     await this.members.at(-1)?.remove();
     this.members.pop();
-    this.#hasLeavers = true;
+    this.#hasRemovedNodes = true;
   }
 
-  /** As `docker compose run --rm init WORDS`: a command that changes keys or tokens. @returns what it printed */
-  administer(...words: readonly string[]): Promise<string> {
-    return this.#runInit(words.slice(0, 2).join('-'), { command: [...words] });
-  }
-
-  async #runInit(name: string, changes: ContainerChanges): Promise<string> {
-    const init = await this.engine.container.getById(`${this.project}-init-1`).inspect();
-    const job = await cloneContainer(this.engine, init, { ...changes, name: `${this.project}-${name}` });
-    const { code, output } = await runToEnd(job);
-    if (code !== 0) throw new FaultError(`${name}: ${output}`);
-    return output;
+  /**
+   * Runs an `aethel` command that changes keys or tokens, as `docker compose run --rm init ARGS` would.
+   *
+   * @returns The command's output.
+   */
+  administer(...args: readonly string[]): Promise<string> {
+    // The command and its subcommand name the container, for example `key-add`.
+    const jobName = args.slice(0, 2).join('-');
+    return this.#runInitJob(jobName, { command: [...args] });
   }
 
   protected override createNetworkHooks(): NetworkHooks {
@@ -244,77 +251,207 @@ export class ContainerCluster extends ComposeCluster<LatticeContainer> implement
   protected createNodes(replicas: readonly Replica[]): LatticeContainer[] {
     return replicas
       .filter(({ serviceName }) => serviceName === LATTICE_SERVICE)
-      .map(({ id, number }) => this.#nodeOf(id, number, this.#options.onDeath));
+      .map(({ id, number }) => this.#wrapContainer(id, number, this.#options.onDeath));
   }
 
-  get #clocks(): string {
+  /** The name of the volume with the files through which faults shift the nodes' clocks. */
+  get #clockVolume(): string {
     return `${this.project}-clocks`;
   }
 
-  #nodeOf(id: string, number: number, died: LatticeOptions['onDeath']): LatticeContainer {
-    const onDeath = died ?? (() => undefined);
+  /** Runs `docker compose up` for the first nodes. */
+  async #startComposeProject(): Promise<void> {
+    const { nodes: nodeCount, checkout = CHECKOUT, signal } = this.#options;
+    const extraFileNames = this.bank === null ? [] : BANK_COMPOSE_FILES;
+    const files = ['docker-compose.yml', ...extraFileNames].map((name) => path.join(checkout, name));
+
+    // Podman runs the first health check only after the image's interval of 30 s, so its result is not awaited there.
+    // That is safe because `open` polls the nodes afterwards in any case.
+    const isPodmanEngine = await isPodman(this.engine);
+    const healthCheck = isPodmanEngine ? undefined : EARLY_HEALTH_CHECKS;
+    const waitOptions = isPodmanEngine ? {} : { waitFor: () => Wait.forHealthCheck() };
+
+    await this.up({
+      files,
+      override: this.#createComposeOverride(files, healthCheck),
+      env: this.#createComposeVariables(),
+      scale: { [LATTICE_SERVICE]: Math.min(nodeCount, MAX_INITIAL_NODES) },
+      beforeStart: () => this.#prepareCreatedContainers(),
+      ...waitOptions,
+      signal,
+    }).catch((error: unknown) => this.#throwStartError(error));
+  }
+
+  /** Sets every variable of the Compose files, so that neither the user's shell nor a .env file affects the run. */
+  #createComposeVariables() {
+    const imageTag = this.image.split(':')[1] ?? '';
+    // The hardened set-up uses a file of tokens instead of a single token.
+    const singleToken = this.bank === null ? this.apiToken : null;
+    return {
+      AETHEL_TAG: imageTag,
+      AETHEL_PORTS: '0',
+      AETHEL_API_TOKEN: singleToken ?? '',
+      AETHEL_API_READS: '',
+      AETHEL_LOG_LEVEL: '',
+      AETHEL_LOG_FORMAT: '',
+      ...this.bank?.env,
+    };
+  }
+
+  /** Returns what the lab adds to the Compose files: its labels, the health check, and the caller's options. */
+  #createComposeOverride(files: readonly string[], healthcheck: object | undefined) {
+    const { env: environment = {}, prepare } = this.#options;
+    const labels = getRunLabels(this.runId);
+    const documents = files.map(
+      (file) => parse(readFileSync(file, 'utf8')) as Partial<Record<string, object>>,
+    );
+
+    /** Returns an override that gives the labels to every entry of one section of the Compose files. */
+    const labelEntries = (section: string): object => {
+      const names = documents.flatMap((document) => Object.keys(document[section] ?? {}));
+      return Object.fromEntries(names.map((name) => [name, { labels }]));
+    };
+
+    const nodeService = { labels, environment, image: prepare?.firstImage, healthcheck };
+    const sharedDisk = this.#sharedDiskVolume;
+    const stateVolumeOverride =
+      sharedDisk === null ? {} : { [STATE_VOLUME]: { external: true, name: sharedDisk } };
+    return {
+      services: { ...labelEntries('services'), [LATTICE_SERVICE]: nodeService },
+      networks: labelEntries('networks'),
+      volumes: { ...labelEntries('volumes'), ...stateVolumeOverride },
+    };
+  }
+
+  /** Runs after Compose has created the containers, and before it starts the nodes. */
+  async #prepareCreatedContainers(): Promise<void> {
+    const firstReplica = await this.nodes[0]?.inspect();
+    this.#replicaTemplate = firstReplica ?? null;
+
+    if (this.bank !== null) {
+      // The shell receives the content of the tokens file as `$0`.
+      const script = 'umask 077; printf %s "$0" >"$AETHEL_API_TOKENS_FILE"';
+      await this.#runInitJob('tokens', { entrypoint: ['sh', '-c', script], command: [this.bank.tokensFile] });
+    }
+    if (this.#options.prepare?.clocks === true)
+      await createClockVolume(this.engine, this.runId, this.#clockVolume);
+
+    await waitForAll(this.nodes.map((node) => this.#applyPerNodeSettings(node)));
+  }
+
+  /**
+   * Rethrows an error of `docker compose up`. The base class blames the Compose file for such errors. If a node has
+   * logged something, however, that node is the more likely cause, so its log is reported instead.
+   */
+  async #throwStartError(error: unknown): Promise<never> {
+    const logs = await Promise.all(this.nodes.map((node) => node.logs()));
+    const nodeLog = logs.find((log) => log !== '');
+    if (!(error instanceof BadFileError) || nodeLog === undefined) throw error;
+
+    const firstLine = error.message.split('\n', 1)[0] ?? '';
+    throw new NodeStartError('a node', firstLine, nodeLog);
+  }
+
+  async #growInBatches(nodeCount: number): Promise<void> {
+    const { signal, progress } = this.#options;
+    while (this.nodes.length < nodeCount) {
+      signal?.throwIfAborted();
+      progress?.(`${this.nodes.length} nodes answer`);
+
+      const batchSize = Math.min(GROWTH_BATCH_SIZE, nodeCount - this.nodes.length);
+      await waitForAll(Array.from({ length: batchSize }, () => this.grow()));
+    }
+  }
+
+  /** Runs a clone of the Compose service `init`, which may write the key and token files, and returns its output. */
+  async #runInitJob(name: string, changes: ContainerChanges): Promise<string> {
+    const initContainer = await this.engine.container.getById(`${this.project}-init-1`).inspect();
+    const job = await cloneContainer(this.engine, initContainer, {
+      ...changes,
+      name: `${this.project}-${name}`,
+    });
+    const { code, output } = await runToEnd(job);
+    if (code !== 0) throw new FaultError(`${name}: ${output}`);
+    return output;
+  }
+
+  /** Creates the node object for an existing container. */
+  #wrapContainer(id: string, number: number, deathListener: LatticeOptions['onDeath']): LatticeContainer {
+    const onDeath = deathListener ?? (() => undefined);
     return new LatticeContainer(this, { id, name: `node${number}`, serviceName: LATTICE_SERVICE, onDeath });
   }
 
-  /** All that the lab adds to the compose file: its labels, earlier health checks, and what the caller asked for. */
-  #createOverride(files: readonly string[], healthcheck: object | undefined) {
-    const { env: environment = {}, prepare } = this.#options;
-    const labels = getRunLabels(this.runId);
-    const parts = files.map((file) => parse(readFileSync(file, 'utf8')) as Partial<Record<string, object>>);
-    const labelled = (section: string): object =>
-      Object.fromEntries(
-        parts.flatMap((part) => Object.keys(part[section] ?? {})).map((name) => [name, { labels }]),
-      );
-    const node = { labels, environment, image: prepare?.firstImage, healthcheck };
-    return {
-      services: { ...labelled('services'), [LATTICE_SERVICE]: node },
-      networks: labelled('networks'),
-      volumes: {
-        ...labelled('volumes'),
-        ...(this.#sharedDisk !== null && { [STATE_VOLUME]: { external: true, name: this.#sharedDisk } }),
-      },
-    };
-  }
-
-  /** Gives a node that has not run yet what differs between replicas. Most runs need nothing. */
-  async #prepare(node: LatticeContainer): Promise<void> {
+  /**
+   * Gives a node that has not run yet its own zone, clock and disk. Compose cannot configure replicas differently, so
+   * the container is recreated. Most runs need none of these settings.
+   */
+  async #applyPerNodeSettings(node: LatticeContainer): Promise<void> {
     const { zones, prepare } = this.#options;
+    const env: Record<string, string> = {};
+    const volumes: Record<string, string> = {};
+
     const zone = zones?.[this.nodes.indexOf(node)];
-    const env = {
-      ...(zone !== undefined && { AETHEL_ZONE: zone }),
-      ...(prepare?.clocks === true && getClockEnvironment(node.name)),
-    };
-    // A fault of the shared disk would hit all replicas. So that it can spare some, each gets a disk of its own.
-    const own = prepare?.disks === undefined || this.#sharedDisk !== null ? null : await this.disks.create();
-    node.disk = this.disks.findByVolume(own ?? this.#sharedDisk);
-    const volumes = {
-      ...(prepare?.clocks === true && { [CLOCKS_DIRECTORY]: this.#clocks }),
-      ...(own !== null && { [STATE_ROOT]: own }),
-    };
-    if (Object.keys({ ...env, ...volumes }).length > 0) await node.recreate({ env, volumes });
+    if (zone !== undefined) env.AETHEL_ZONE = zone;
+
+    if (prepare?.clocks === true) {
+      Object.assign(env, getClockEnvironment(node.name));
+      volumes[CLOCKS_DIRECTORY] = this.#clockVolume;
+    }
+
+    // A fault of a shared disk would affect all replicas. If a fault must spare some, each replica gets its own disk.
+    const needsOwnDisk = prepare?.disks !== undefined && this.#sharedDiskVolume === null;
+    const ownDiskVolume = needsOwnDisk ? await this.disks.create() : null;
+    node.disk = this.disks.findByVolume(ownDiskVolume ?? this.#sharedDiskVolume);
+    if (ownDiskVolume !== null) volumes[STATE_ROOT] = ownDiskVolume;
+
+    const hasChanges = Object.keys(env).length > 0 || Object.keys(volumes).length > 0;
+    if (hasChanges) await node.recreate({ env, volumes });
   }
 
-  async #add({ program, env = {} }: Partial<Guest> = {}): Promise<LatticeContainer> {
-    assert(this.#template !== null, 'compose scales the nodes of an adopted project');
-    assert(program === undefined || this.#options.prepare?.guests, 'the cluster was not prepared for guests');
+  /** Creates the container of one more node and adds the node to the cluster, without starting it. */
+  async #createNextNode(guest: Partial<Guest> = {}): Promise<LatticeContainer> {
+    const { program, env = {} } = guest;
+    const isNormalProgram = program === undefined;
+    assert(this.#replicaTemplate !== null, 'compose scales the nodes of an adopted project');
+    assert(isNormalProgram || this.#options.prepare?.guests, 'the cluster was not prepared for guests');
+
     const number = this.nodes.length + 1;
+    const programChanges = isNormalProgram ? {} : this.#createGuestProgramChanges(program);
     const changes: ContainerChanges = {
       name: `${this.project}-${LATTICE_SERVICE}-${number}`,
       labels: { [NUMBER_LABEL]: String(number) },
       env,
-      ...(program !== undefined && {
-        image: guestImageOf(this.#options.checkout),
-        entrypoint: ['node', path.posix.join(GUEST_SOURCE, program)],
-      }),
+      ...programChanges,
     };
-    const { id } = await cloneContainer(this.engine, this.#template, changes);
-    const node = this.#nodeOf(id, number, program === undefined ? this.#options.onDeath : undefined);
+    const { id } = await cloneContainer(this.engine, this.#replicaTemplate, changes);
+
+    // The exit of another program is not a failure of the system under test, so it is not reported.
+    const node = this.#wrapContainer(id, number, isNormalProgram ? this.#options.onDeath : undefined);
     this.members.push(node);
-    await this.#prepare(node);
-    // A free slot may be that of a node that is down, or of an earlier newcomer.
-    const hasFreeSlot =
-      this.#hasLeavers || this.nodes.slice(0, this.#options.nodes).some((one) => one !== node && !one.isUp);
-    if (hasFreeSlot) await node.pin(`${STATE_ROOT}/newcomer-${(this.#newcomers += 1)}`);
+    await this.#applyPerNodeSettings(node);
+
+    if (this.#mayTakeOverExistingState(node)) {
+      this.#pinnedNewcomerCount += 1;
+      await node.pin(`${STATE_ROOT}/newcomer-${this.#pinnedNewcomerCount}`);
+    }
     return node;
+  }
+
+  #createGuestProgramChanges(program: string): ContainerChanges {
+    return {
+      image: guestImageOf(this.#options.checkout),
+      entrypoint: ['node', path.posix.join(GUEST_SOURCE_DIRECTORY, program)],
+    };
+  }
+
+  /**
+   * Returns whether a new node might start with another node's state. A starting node takes any unlocked state
+   * directory on the shared volume, and that could belong to a node that is down or was removed.
+   */
+  #mayTakeOverExistingState(newNode: LatticeContainer): boolean {
+    if (this.#hasRemovedNodes) return true;
+
+    const initialNodes = this.nodes.slice(0, this.#options.nodes);
+    return initialNodes.some((node) => node !== newNode && !node.isUp);
   }
 }

@@ -1,4 +1,7 @@
-/** The labels that Docker Compose gives its containers. */
+/**
+ * The labels that Docker Compose puts on its containers. The gate uses them to find the nodes of a Compose project, and
+ * to number the containers that it adds.
+ */
 
 export const PROJECT_LABEL = 'com.docker.compose.project';
 export const SERVICE_LABEL = 'com.docker.compose.service';

@@ -1,42 +1,61 @@
 /**
- * Reads the processor times of all nodes on the engine's machine, which may be a virtual one. One container without
- * privileges sees the processes there. Its shell stays open and starts no process for a sample.
+ * Reads the CPU times of nodes that run in containers. The container engine may run in a virtual machine, whose /proc
+ * this process cannot read. An unprivileged helper container therefore shares the process namespace of the engine's
+ * machine. The helper keeps one shell open and uses only shell built-ins, so taking a sample starts no process.
  */
 import { FAULTS_IMAGE, getRunLabels, openShell } from 'aethel-chaos/docker';
 import type { ContainerNodeContext } from 'aethel-chaos/docker';
 import { parseCpuTimes } from '../cpu-times.ts';
-import type { ClusterCpuTimes } from '../cpu-times.ts';
+import type { ClusterCpuTimes, CpuTimes } from '../cpu-times.ts';
 import type { LatticeContainer } from './node.ts';
 
-/** Prints one line for each of `$pids`. The node is the first child of its container's init process. */
-const SCRIPT = `for pid in $pids; do
+/**
+ * For each process id in `$pids`, prints one line with the contents of the files `stat` and `schedstat`, or an empty
+ * line if the process has ended. Each id is that of a container's init process, and the node is its first child.
+ */
+const PRINT_CPU_TIMES_SCRIPT = `for pid in $pids; do
   child=; read -r child _ </proc/$pid/task/$pid/children; pid=\${child:-$pid}
   read -r stat </proc/$pid/stat && read -r sched </proc/$pid/schedstat && echo "$stat $sched" || echo
 done 2>/dev/null`;
 
+const NOBODY_USER_ID = '65534';
+
+/** Reads the times of those nodes that are running. Calls must not overlap, because they share one shell. */
 export type CpuReader = (nodes: readonly LatticeContainer[]) => Promise<ClusterCpuTimes>;
 
-/** Its container has the run's labels, and so ends with the cluster. Call the reader once at a time. */
+/**
+ * Starts the helper container. It has the labels of the run, so it is removed together with the cluster.
+ *
+ * @throws Error if the kernel does not collect scheduler statistics.
+ */
 export async function openCpuReader({ engine, runId }: ContainerNodeContext): Promise<CpuReader> {
   const container = await engine.container.dockerode.createContainer({
     Image: FAULTS_IMAGE,
-    User: '65534',
+    User: NOBODY_USER_ID,
     Labels: getRunLabels(runId),
     HostConfig: { PidMode: 'host', NetworkMode: 'none', CapDrop: ['ALL'], ReadonlyRootfs: true },
   });
   await container.start();
   const shell = await openShell(container);
-  const cores = Number((await shell.run(['nproc'])).output);
-  if (parseCpuTimes((await shell.run(['cat', '/proc/1/stat', '/proc/1/schedstat'])).output) === null)
+
+  const nprocResult = await shell.run(['nproc']);
+  const cores = Number(nprocResult.output);
+
+  const initProcessFiles = await shell.run(['cat', '/proc/1/stat', '/proc/1/schedstat']);
+  if (parseCpuTimes(initProcessFiles.output) === null)
     throw new Error('the engine does not show how long processes wait');
-  return async (all) => {
-    const running = all.filter(({ pid }) => pid !== null);
-    const pids = running.map(({ pid }) => pid).join(' ');
-    const lines = (await shell.run(['eval', `pids='${pids}'; ${SCRIPT}`])).output.split('\n');
-    const nodes = running.flatMap(({ name }, i) => {
+
+  return async (nodes) => {
+    const runningNodes = nodes.filter(({ pid }) => pid !== null);
+    const pids = runningNodes.map(({ pid }) => pid).join(' ');
+    const { output } = await shell.run(['eval', `pids='${pids}'; ${PRINT_CPU_TIMES_SCRIPT}`]);
+    const lines = output.split('\n');
+
+    const timesByName = new Map<string, CpuTimes>();
+    for (const [i, node] of runningNodes.entries()) {
       const times = parseCpuTimes(lines[i] ?? '');
-      return times === null ? [] : [[name, times] as const];
-    });
-    return { cores, nodes: new Map(nodes) };
+      if (times !== null) timesByName.set(node.name, times);
+    }
+    return { cores, nodes: timesByName };
   };
 }

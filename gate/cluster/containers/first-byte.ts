@@ -1,40 +1,61 @@
-/** Proves a delay between nodes by the time to the first byte of a new connection. */
+/**
+ * Verifies that an injected network delay between containers is in effect, by measuring the time until the first byte
+ * arrives on a new connection.
+ */
 import type { EvidenceCheck, DelaySpec } from 'aethel-chaos/plugin';
 import type { ContainerNode } from 'aethel-chaos/docker';
 import { lungsOf } from '../lungs.ts';
 import { HTTP_PORT, P2P_PORT } from '../ports.ts';
 
-/** Timers and clocks differ by a millisecond or two. */
-const SLACK_MS = 3;
+/** A measurement may be this much too short, because timers and clocks differ by a millisecond or two. */
+const TOLERANCE_MS = 3;
 
-/** Measures from inside the affected node, because the lab's own connections bypass the proxy. */
+/**
+ * Measures the delay from each running node that the fault affects to one other running node. The measurement runs
+ * inside the node's container, because connections from this process bypass the proxy that adds the delay.
+ */
 export async function firstBytes(
   spec: DelaySpec,
-  running: readonly ContainerNode[],
+  nodes: readonly ContainerNode[],
 ): Promise<readonly EvidenceCheck[]> {
-  const { ms, jitterMs, nodes: slow } = spec;
-  const port = lungsOf(spec) === 'p2p' ? P2P_PORT : HTTP_PORT;
-  const measured = running
-    .filter((node) => slow.includes(node.name) && node.state === 'running')
-    .flatMap((node) => {
-      const to = running.find(({ name, state }) => name !== node.name && state === 'running');
-      return to === undefined ? [] : [{ node, to }];
-    })
-    .map(async ({ node, to }) => {
-      const ends = slow.includes(to.name) ? 2 : 1;
-      // A libp2p listener sends first (one way); an HTTP server waits for the request (two ways).
-      const least = (port === HTTP_PORT ? 2 : 1) * ends * Math.max(0, ms - jitterMs);
-      const quickest = Number((await node.exec(['bash', '-c', firstByteAfter(to.address, port)])).output);
-      return {
-        claim: `${node.name} → ${to.name}:${port}: first byte after ${quickest} ms (${least} at least)`,
-        holds: Number.isFinite(quickest) && quickest >= least - SLACK_MS,
-      };
-    });
-  return Promise.all(measured);
+  const runningNodes = nodes.filter(({ state }) => state === 'running');
+  const delayedNodes = runningNodes.filter(({ name }) => spec.nodes.includes(name));
+
+  const measurements: Promise<EvidenceCheck>[] = [];
+  for (const source of delayedNodes) {
+    const target = runningNodes.find(({ name }) => name !== source.name);
+    if (target !== undefined) measurements.push(measureDelay(spec, source, target));
+  }
+  return Promise.all(measurements);
 }
 
-/** A script that prints the best time to first byte of three attempts, in milliseconds. */
-function firstByteAfter(host: string, port: number): string {
+async function measureDelay(
+  spec: DelaySpec,
+  source: ContainerNode,
+  target: ContainerNode,
+): Promise<EvidenceCheck> {
+  const port = lungsOf(spec) === 'p2p' ? P2P_PORT : HTTP_PORT;
+
+  // A libp2p listener sends first, so its first byte needs one trip. An HTTP server waits for the request, so its first
+  // byte needs two. On each trip, every delayed end of the connection adds the delay.
+  const tripCount = port === HTTP_PORT ? 2 : 1;
+  const delayedEndCount = spec.nodes.includes(target.name) ? 2 : 1;
+  const minDelayMs = Math.max(0, spec.ms - spec.jitterMs);
+  const minExpectedMs = tripCount * delayedEndCount * minDelayMs;
+
+  const { output } = await source.exec(['bash', '-c', createMeasurementScript(target.address, port)]);
+  const fastestMs = Number(output);
+  return {
+    claim: `${source.name} → ${target.name}:${port}: first byte after ${fastestMs} ms (${minExpectedMs} at least)`,
+    holds: Number.isFinite(fastestMs) && fastestMs >= minExpectedMs - TOLERANCE_MS,
+  };
+}
+
+/**
+ * Returns a bash script that prints the shortest time to the first byte out of three attempts, in milliseconds. Each
+ * attempt opens a TCP connection as file descriptor 3, sends a request, reads one byte, and closes the connection.
+ */
+function createMeasurementScript(host: string, port: number): string {
   return `best=999999; for i in 1 2 3; do
 s=$(date +%s%3N); exec 3<>/dev/tcp/${host}/${port} || exit 1; printf 'GET /health HTTP/1.0\\r\\n\\r\\n' >&3
 timeout 20 head -c 1 <&3 >/dev/null; t=$(($(date +%s%3N) - s)); exec 3>&-

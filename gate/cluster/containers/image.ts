@@ -1,4 +1,8 @@
-/** The images of the node and of guests, built from a checkout. */
+/**
+ * Names and builds the Docker images of the container backend (./cluster.ts). The node image is the product under test.
+ * The guest image adds the gate's own source to that image, so that a container can run a test program such as a
+ * malicious member.
+ */
 import { createHash } from 'node:crypto';
 import path from 'node:path';
 import { fileURLToPath } from 'node:url';
@@ -6,10 +10,12 @@ import type { ContainerRuntimeClient } from 'testcontainers';
 import { BackendUnavailableError } from 'aethel-chaos/plugin';
 import { ensureImage, inspectImage } from 'aethel-chaos/docker';
 
+/** The root directory of this repository. */
 export const CHECKOUT = fileURLToPath(new URL('../../../', import.meta.url));
+/** The name of the node image that is built from this repository. */
 export const NODE_IMAGE = nodeImageOf();
 
-/** The files that .dockerignore lets through. */
+/** The files and directories from which the node image is built. They are the ones that .dockerignore includes. */
 export const INGREDIENTS = [
   'Dockerfile',
   '.dockerignore',
@@ -23,9 +29,13 @@ export const INGREDIENTS = [
   'node',
 ];
 
-/** Each checkout has its own tag, so a build replaces neither the user's image nor that of another checkout's lab. */
+/**
+ * Returns the name of the node image for a checkout. Each checkout has its own tag, so a build replaces neither the
+ * user's own image nor the image of another checkout.
+ */
 export function nodeImageOf(checkout = CHECKOUT): string {
-  return `aethel/node:lab-${createHash('sha256').update(path.resolve(checkout)).digest('hex').slice(0, 8)}`;
+  const pathHash = createHash('sha256').update(path.resolve(checkout)).digest('hex');
+  return `aethel/node:lab-${pathHash.slice(0, 8)}`;
 }
 
 export function guestImageOf(checkout = CHECKOUT): string {
@@ -33,7 +43,10 @@ export function guestImageOf(checkout = CHECKOUT): string {
 }
 
 /**
- * @returns the id of the image that `nodeImageOf` names now. Throws BackendUnavailableError where it cannot be built.
+ * Builds the node image of a checkout, unless that image is already up to date.
+ *
+ * @returns The id of the image.
+ * @throws BackendUnavailableError if the image cannot be built.
  */
 export async function ensureNodeImage(
   engine: ContainerRuntimeClient,
@@ -41,38 +54,44 @@ export async function ensureNodeImage(
   signal: AbortSignal | undefined,
   checkout = CHECKOUT,
 ): Promise<string> {
-  const recipe = { name: nodeImageOf(checkout), context: checkout, ingredients: INGREDIENTS, args: [] };
-  return ensureImage(engine, recipe, progress, signal);
+  const buildOptions = { name: nodeImageOf(checkout), context: checkout, ingredients: INGREDIENTS, args: [] };
+  return ensureImage(engine, buildOptions, progress, signal);
 }
 
-/** Builds the image of guests, always from this repository's source. Call `ensureNodeImage` first. */
+/**
+ * Builds the guest image on top of the checkout's node image, so `ensureNodeImage` must be called first. The added
+ * source always comes from this repository, and not from `checkout`.
+ */
 export async function ensureGuestImage(
   engine: ContainerRuntimeClient,
   progress: (line: string) => void,
   signal: AbortSignal | undefined,
   checkout = CHECKOUT,
 ): Promise<void> {
-  const file = fileURLToPath(new URL('guest.Dockerfile', import.meta.url));
-  const args = ['--file', file, '--build-arg', `NODE_IMAGE=${nodeImageOf(checkout)}`];
-  const ingredients = [...INGREDIENTS, 'sim', 'chaos', 'gate'];
-  await ensureImage(
-    engine,
-    { name: guestImageOf(checkout), context: CHECKOUT, ingredients, args },
-    progress,
-    signal,
-  );
+  const dockerfile = fileURLToPath(new URL('guest.Dockerfile', import.meta.url));
+  const buildOptions = {
+    name: guestImageOf(checkout),
+    context: CHECKOUT,
+    ingredients: [...INGREDIENTS, 'sim', 'chaos', 'gate'],
+    args: ['--file', dockerfile, '--build-arg', `NODE_IMAGE=${nodeImageOf(checkout)}`],
+  };
+  await ensureImage(engine, buildOptions, progress, signal);
 }
 
-/** Throws BackendUnavailableError unless the engine has this image, and its id is not `ours`. */
+/**
+ * Checks the image from which an upgrade test starts.
+ *
+ * @throws BackendUnavailableError if the engine lacks the image, or if it is the same as the image under test.
+ */
 export async function requireOtherImage(
   engine: ContainerRuntimeClient,
   name: string,
-  ours: string,
+  imageUnderTestId: string,
 ): Promise<void> {
   const image = await inspectImage(engine, name);
   if (image === null)
     throw new BackendUnavailableError(`the engine has no image ${name}`, 'pull or build it first');
-  if (image.id === ours)
+  if (image.id === imageUnderTestId)
     throw new BackendUnavailableError(
       `${name} is the image under test`,
       'name another one, or run rolling-restart',

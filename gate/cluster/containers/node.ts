@@ -1,4 +1,11 @@
-/** A container in which our node runs: what the lab can ask it and do to it beyond what any container allows. */
+/**
+ * One of our key-value nodes in a Docker container, as ./cluster.ts creates it. The chaos lab's base class can start,
+ * stop and disturb any container. This class adds what is specific to our node, such as waiting for its API and running
+ * its commands.
+ *
+ * All replicas share one volume. At its start, a node locks one of the state directories on that volume, which are
+ * called slots. The slot contains the node's data and its identity.
+ */
 import { cloneContainer, ContainerNode, createFakedClock, runToEnd } from 'aethel-chaos/docker';
 import { FaultError, NodeStartError } from 'aethel-chaos/plugin';
 import type {
@@ -18,187 +25,254 @@ import { HTTP_PORT, IDLE_PORTS, LATTICE_PORTS } from '../ports.ts';
 import { patienceAmong, watchStart } from '../watch-start.ts';
 import type { LatticeNode, StartReport } from '../cluster.ts';
 
-/** The exit code of a container that SIGKILL has ended. */
-const KILLED = 137;
+/** The exit code of a container that was ended by SIGKILL. */
+const SIGKILL_EXIT_CODE = 137;
 
-/** Where docker-compose.yml mounts the volume that the replicas share. */
+/** The path at which docker-compose.yml mounts the volume that the replicas share. */
 export const STATE_ROOT = '/var/lib/aethel';
 
+/** The parts of the cluster that a node needs. */
 export interface LatticeModules extends ContainerNodeContext {
   readonly apiToken: string | null;
+  /** The hardened set-up with TLS and an operator, or null in the default set-up. */
   readonly bank: Bank | null;
   readonly nodes: readonly LatticeContainer[];
-  /** The lab runs in the nodes' network, and their containers are somebody else's. */
+  /** Whether the user, and not the lab, has started the containers. The lab then runs inside their network. */
   readonly isAdopted: boolean;
 }
 
-/** The URL of a node that does not run. Its last one will not do: the engine may give that to another node. */
-const NOWHERE = 'http://127.0.0.1:1';
-const ABANDONED = 'it was given up';
+/**
+ * The URL of a node that is not running. The node's previous URL must not be used, because the container engine may
+ * assign that address to another node.
+ */
+const UNREACHABLE_URL = 'http://127.0.0.1:1';
+
+/** Ends the wait for a starting node when the lab has abandoned the node, for example because the run was aborted. */
+const ABANDONED_REASON = 'it was given up';
 
 export class LatticeContainer extends ContainerNode implements LatticeNode {
   readonly idlePorts = IDLE_PORTS;
-  readonly clock = createFakedClock(this, () => timeOf({ url: this.url, apiToken: this.#lattice.apiToken }));
-  /** It is armed with a failpoint, so an end by SIGKILL is no death. */
+  /** Lets faults shift the node's wall clock, and read the clock back to verify the shift. */
+  readonly clock = createFakedClock(this, () => timeOf({ url: this.url, apiToken: this.#cluster.apiToken }));
+  /** A fault sets this when it makes the node kill itself at a failpoint. An exit by SIGKILL is then not reported. */
   expectsSigkill = false;
-  readonly #lattice: LatticeModules;
+  readonly #cluster: LatticeModules;
   #stateDirectory: string | null = null;
+  /** Whether the node has a fixed state directory instead of a slot. */
   #isPinned = false;
+  /** Whether the node's state has been deleted since its last start. */
   #isWiped = false;
-  /** `failed`: it ended before it served. That is a failed start, and no death. */
-  #phase: 'starting' | 'failed' | 'served' = 'starting';
-  #started: StartReport = { launchedAt: 0 };
-  /** the last one that it had */
-  #url = '';
+  /** The progress of the latest start. `failed` means that the node exited before it served its API. */
+  #startPhase: 'starting' | 'failed' | 'served' = 'starting';
+  #lastStartReport: StartReport = { launchedAt: 0 };
+  /** The URL that the node had when it was last seen running. */
+  #lastUrl = '';
 
-  constructor(lattice: LatticeModules, options: Omit<ContainerNodeOptions, 'ports'>) {
-    super(lattice, { ...options, ports: LATTICE_PORTS });
-    this.#lattice = lattice;
+  constructor(cluster: LatticeModules, options: Omit<ContainerNodeOptions, 'ports'>) {
+    super(cluster, { ...options, ports: LATTICE_PORTS });
+    this.#cluster = cluster;
   }
 
   get url(): string {
-    if (!this.isUp) return NOWHERE;
-    const { host, port } = this.#lattice.isAdopted
+    if (!this.isUp) return UNREACHABLE_URL;
+
+    // Inside the containers' network, a node is reached directly. Otherwise it is reached through its published port.
+    const { host, port } = this.#cluster.isAdopted
       ? { host: this.address, port: HTTP_PORT }
       : this.endpoint('http');
-    return (this.#url = `${this.#lattice.bank === null ? 'http' : 'https'}://${host}:${port}`);
+    const protocol = this.#cluster.bank === null ? 'http' : 'https';
+    this.#lastUrl = `${protocol}://${host}:${port}`;
+    return this.#lastUrl;
   }
 
+  /** The role of the port to which clients connect. */
   override get clientRole(): string {
     return 'http';
   }
 
   override get freezeMethods(): readonly FreezeMethod[] {
-    return this.#lattice.isAdopted ? super.freezeMethods : [...super.freezeMethods, 'sigstop'];
+    return this.#cluster.isAdopted ? super.freezeMethods : [...super.freezeMethods, 'sigstop'];
   }
 
-  /** Its slot is known after its first start. */
+  /** The node's slot is known only after its first start. Until then, this is the root of the shared volume. */
   override get stateDirectory(): string {
     return this.#stateDirectory ?? STATE_ROOT;
   }
 
+  /** Whether the node's ports may refuse connections, which is the case until the node has finished starting. */
   override get mayRefuse(): boolean {
-    return this.#phase !== 'served';
+    return this.#startPhase !== 'served';
   }
 
   override probe(limitMs: number): Promise<PortReaction> {
-    return ask(this.isUp ? this.url : this.#url, limitMs);
+    return ask(this.#currentOrLastUrl, limitMs);
   }
 
-  /** Resolves when it serves. @throws NodeStartError */
-  override async start(before?: () => Promise<void>): Promise<StartReport> {
+  /**
+   * Starts the node if it is stopped, and resolves when it serves its API.
+   *
+   * @throws NodeStartError
+   */
+  override async start(beforeStart?: () => Promise<void>): Promise<StartReport> {
     await this.awaitRestart();
-    if (this.state !== 'stopped') return this.#started;
-    const isAnotherFree = this.#lattice.nodes.some((node) => node !== this && (!node.isUp || node.#isPinned));
-    if (this.#isWiped && isAnotherFree && !this.#isPinned) await this.pin(this.stateDirectory);
+    if (this.state !== 'stopped') return this.#lastStartReport;
+
+    // A wiped node would prefer any unlocked slot with data to its own empty slot. The slots of stopped nodes and of
+    // pinned nodes are unlocked.
+    const isOtherSlotUnlocked = this.#cluster.nodes.some(
+      (node) => node !== this && (!node.isUp || node.#isPinned),
+    );
+    const mayTakeWrongSlot = this.#isWiped && !this.#isPinned && isOtherSlotUnlocked;
+    if (mayTakeWrongSlot) await this.pin(this.stateDirectory);
+
     this.#isWiped = false;
-    this.#phase = 'starting';
-    await super.start(before);
+    this.#startPhase = 'starting';
+    await super.start(beforeStart);
     return this.untilServing();
   }
 
   /**
-   * Gives the stopped node a fixed state directory. A replica whose own slot is empty takes any free one with a state,
-   * and so another node's identity, but the history needs a name to mean one state. A pinned node locks no slot.
+   * Gives the stopped node a fixed state directory, so that it no longer chooses or locks a slot. This keeps the node
+   * from taking over another node's slot and identity. The checkers rely on each node name meaning one state.
+   *
+   * @param volumes Further volumes to mount, by their path in the container.
    */
   async pin(directory: string, volumes: Readonly<Record<string, string>> = {}): Promise<void> {
-    [this.#isPinned, this.#stateDirectory] = [true, directory];
+    this.#isPinned = true;
+    this.#stateDirectory = directory;
     await this.recreate({ env: { AETHEL_STATE_SLOTS: '', AETHEL_STATE_DIR: directory }, volumes });
   }
 
-  /** @throws NodeStartError, FaultError */
+  /**
+   * Waits until the started node serves its API. In the hardened set-up, it also admits the node if necessary.
+   *
+   * @throws NodeStartError if the node exits or does not serve in time.
+   * @throws FaultError if the node has come back with a different slot.
+   */
   async untilServing(): Promise<StartReport> {
-    const { apiToken, bank, nodes, isAdopted } = this.#lattice;
-    const patience = patienceAmong(nodes.length);
-    const url = this.isUp ? this.url : this.#url;
-    const over = async (): Promise<string | null> => {
-      if (this.isAbandoned) return ABANDONED;
-      return this.#phase === 'failed' || !this.isUp ? 'it ended' : null;
+    const { apiToken, bank, nodes, isAdopted } = this.#cluster;
+    const timing = patienceAmong(nodes.length);
+    const url = this.#currentOrLastUrl;
+    const findReasonToStop = async (): Promise<string | null> => {
+      if (this.isAbandoned) return ABANDONED_REASON;
+      const hasExited = this.#startPhase === 'failed' || !this.isUp;
+      return hasExited ? 'it ended' : null;
     };
-    const seen = (await over()) ?? (await watchStart({ url: () => url, apiToken, over, ...patience }));
-    if (seen === ABANDONED) return this.#started;
-    if (seen === null || typeof seen === 'string') {
-      // Its restart policy would keep trying.
+
+    // The outcome is an object if the node serves, a string if there was a reason to stop, and null on a timeout.
+    const earlyReason = await findReasonToStop();
+    const outcome =
+      earlyReason ?? (await watchStart({ url: () => url, apiToken, over: findReasonToStop, ...timing }));
+    if (outcome === ABANDONED_REASON) return this.#lastStartReport;
+    if (outcome === null || typeof outcome === 'string') {
+      // Unless the container is killed, its restart policy would keep starting it.
       if (!isAdopted) await this.kill();
-      const reason = seen ?? `it does not serve within ${patience.budgetMs} ms`;
+      const reason = outcome ?? `it does not serve within ${timing.budgetMs} ms`;
       throw new NodeStartError(this.name, reason, await this.logs());
     }
-    this.#phase = 'served';
-    this.#started = { launchedAt: this.launchedAt };
-    if (!this.#isPinned && !isAdopted) this.#noteSlot(seen.slot);
+
+    this.#startPhase = 'served';
+    this.#lastStartReport = { launchedAt: this.launchedAt };
+    if (!this.#isPinned && !isAdopted) this.#recordSlot(outcome.slot);
     await bank?.admitNewcomers(nodes);
-    return this.#started;
+    return this.#lastStartReport;
   }
 
+  /** Stops the node, and reports it if the node crashes during its shutdown. */
   override async stop(): Promise<StopReport> {
-    const served = this.#phase === 'served' && this.isUp;
+    const wasServing = this.#startPhase === 'served' && this.isUp;
     const report = await super.stop();
-    if (served && isCrash(report.exitCode, null))
-      this.reportDeath({ node: this.name, exitCode: report.exitCode, said: getLogTail(await this.logs()) });
+
+    if (wasServing && isCrash(report.exitCode, null)) {
+      const logTail = getLogTail(await this.logs());
+      this.reportDeath({ node: this.name, exitCode: report.exitCode, said: logTail });
+    }
     return report;
   }
 
-  /** Resolves when it serves again, or when it is clear that nothing restarts it. */
+  /**
+   * Kills the node so that its restart policy applies. Resolves when the node serves again, or when it is clear that it
+   * will not be restarted.
+   *
+   * @returns The time at which the node was killed.
+   */
   override async crash(): Promise<number> {
-    const at = await super.crash();
-    this.#phase = 'starting';
+    const crashedAt = await super.crash();
+    this.#startPhase = 'starting';
     await this.awaitRestart();
     if (this.isUp) await this.untilServing();
-    return at;
+    return crashedAt;
   }
 
   async image(): Promise<string> {
-    return (await this.inspect()).Config.Image;
+    const inspection = await this.inspect();
+    return inspection.Config.Image;
   }
 
-  /** Ends it, and starts it on the same state from another image. */
+  /** Stops the node, and starts it from another image with the same state. */
   async changeImage(image: string): Promise<StartReport> {
     await this.stop();
     await this.recreate({ image });
     return this.start();
   }
 
-  tryWrite(characters: number): ReturnType<typeof tryWriteTo> {
-    return tryWriteTo({ url: this.url, apiToken: this.#lattice.apiToken }, characters);
+  /** Tests whether the node's disk accepts a value with this many characters. */
+  tryWrite(valueLength: number): ReturnType<typeof tryWriteTo> {
+    return tryWriteTo({ url: this.url, apiToken: this.#cluster.apiToken }, valueLength);
   }
 
-  /** Runs `aethel` with the node's settings, as its operator would. @returns what it printed. @throws FaultError */
+  /**
+   * Runs the command `aethel` with the node's settings, as an operator would.
+   *
+   * @returns The command's output.
+   * @throws FaultError if the command fails.
+   */
   async runCommand(args: readonly string[]): Promise<string> {
-    const { code, output } = await (this.isUp ? this.#runInside(args) : this.#runInClone(args));
+    const { code, output } = this.isUp ? await this.#runInContainer(args) : await this.#runInClone(args);
     if (code !== 0) throw new FaultError(`aethel ${args.join(' ')} failed at ${this.name}: ${output}`);
     return output;
   }
 
   override changeState(change: StateChange): Promise<StateChecksums> {
-    this.#isWiped ||= change === 'wipe';
+    if (change === 'wipe') this.#isWiped = true;
     return super.changeState(change);
   }
 
   override runInStateDirectory(script: string): Promise<string> {
-    if (this.#lattice.isAdopted) throw new FaultError("the state of an adopted node is the user's");
+    if (this.#cluster.isAdopted) throw new FaultError("the state of an adopted node is the user's");
     return super.runInStateDirectory(script);
   }
 
+  /** Handles an exit that the lab did not cause. An exit during the start is treated as a failed start instead. */
   protected override reportDeath(death: Death): void {
-    // The engine may have restarted it before the event with its exit code came.
-    if (this.expectsSigkill && (death.exitCode ?? KILLED) === KILLED) return;
-    if (this.#phase === 'served') super.reportDeath(death);
-    else this.#phase = 'failed';
+    // The exit code is null if the engine restarted the container before the event with the code arrived.
+    const mayBeSigkill = death.exitCode === null || death.exitCode === SIGKILL_EXIT_CODE;
+    if (this.expectsSigkill && mayBeSigkill) return;
+
+    if (this.#startPhase === 'served') super.reportDeath(death);
+    else this.#startPhase = 'failed';
   }
 
-  async #runInside(args: readonly string[]): ReturnType<typeof runToEnd> {
-    const { engine, apiToken } = this.#lattice;
+  get #currentOrLastUrl(): string {
+    return this.isUp ? this.url : this.#lastUrl;
+  }
+
+  async #runInContainer(args: readonly string[]): ReturnType<typeof runToEnd> {
+    const { engine, apiToken } = this.#cluster;
+    // The command must use the gate's token, so the container's own token file is hidden from it.
     const env = { AETHEL_API_TOKEN: apiToken ?? '' };
     const command = ['env', '-u', 'AETHEL_API_TOKEN_FILE', 'aethel', ...args];
+
     const container = engine.container.getById(this.id);
     const { exitCode, output } = await engine.container.exec(container, command, { env });
     return { code: exitCode, output };
   }
 
-  /** The clone has no network, or it could take the address of the stopped node. */
+  /** Runs the command for a stopped node, in a temporary copy of its container. */
   async #runInClone(args: readonly string[]): ReturnType<typeof runToEnd> {
     const original = await this.inspect();
-    const offline = {
+    // The copy gets no network, because it could otherwise take the address of the stopped node.
+    const offlineConfiguration = {
       ...original,
       HostConfig: {
         ...original.HostConfig,
@@ -208,17 +282,22 @@ export class LatticeContainer extends ContainerNode implements LatticeNode {
       },
       NetworkSettings: { ...original.NetworkSettings, Networks: {} },
     };
-    const clone = await cloneContainer(this.#lattice.engine, offline, {
-      name: `${original.Name.slice(1)}-command`,
+
+    // Docker reports container names with a leading slash.
+    const containerName = original.Name.slice(1);
+    const clone = await cloneContainer(this.#cluster.engine, offlineConfiguration, {
+      name: `${containerName}-command`,
       command: args,
       env: { AETHEL_STATE_SLOTS: '', AETHEL_STATE_DIR: this.stateDirectory },
     });
     return runToEnd(clone);
   }
 
-  #noteSlot(slot: number | null): void {
+  /** Remembers the node's slot at its first start, and verifies at each later start that the slot is the same. */
+  #recordSlot(slot: number | null): void {
     const directory = slot === null ? STATE_ROOT : `${STATE_ROOT}/slot-${slot}`;
-    if ((this.#stateDirectory ??= directory) !== directory)
+    this.#stateDirectory ??= directory;
+    if (this.#stateDirectory !== directory)
       throw new FaultError(`${this.name} came back on ${directory} instead of ${this.#stateDirectory}`);
   }
 }

@@ -1,8 +1,15 @@
-/** A process that does nothing but keep a core busy. It ends when its time is over, or when whoever started it ends. */
+/**
+ * Starts a process that does nothing but keep one CPU core busy, to simulate an overloaded machine. The process ends
+ * after a given time, or when its parent ends.
+ */
 import { spawn } from 'node:child_process';
 import type { ChildProcess } from 'node:child_process';
 
-const PROGRAM = `
+/**
+ * The program spins for 50 ms at a time. In between, it returns to the event loop, so that it notices when the IPC
+ * channel to its parent closes.
+ */
+const BUSY_LOOP_PROGRAM = `
 process.on('disconnect', () => process.exit());
 const until = performance.now() + Number(process.argv[1]);
 const spin = () => {
@@ -13,9 +20,12 @@ const spin = () => {
 };
 spin();`;
 
-/** @param detached gives it a session of its own */
-export function spawnBusy(ms: number, { detached = false } = {}): ChildProcess {
-  return spawn(process.execPath, ['-e', PROGRAM, String(ms)], {
+/**
+ * Starts a busy process that runs for `durationMs`. With `detached`, the process gets its own session and process
+ * group.
+ */
+export function spawnBusy(durationMs: number, { detached = false } = {}): ChildProcess {
+  return spawn(process.execPath, ['-e', BUSY_LOOP_PROGRAM, String(durationMs)], {
     detached,
     stdio: ['ignore', 'ignore', 'inherit', 'ipc'],
   });

@@ -1,7 +1,12 @@
 /**
- * A cluster of real node processes on loopback, without Docker. Each pair of nodes has one proxy per direction and
- * lung (./proxy.ts), which can cut their traffic. Everything lives in one temporary directory, which
- * `close` removes.
+ * Runs a cluster of our key-value nodes as local processes on the loopback interface, without Docker. All files live in
+ * one temporary directory, which `close` removes.
+ *
+ * To make network faults possible, all traffic between nodes passes through TCP proxies. Each pair of nodes has one
+ * proxy for each direction and each lung. The lungs are a node's two transports, P2P (libp2p) and HTTP.
+ *
+ * This is the main file of the folder. Read ./node.ts next for a single process, ./links.ts for the proxies, and
+ * ./redirect.ts for how the nodes' connections reach the proxies.
  */
 import { execFile } from 'node:child_process';
 import { randomBytes } from 'node:crypto';
@@ -23,48 +28,56 @@ import { Links } from './links.ts';
 import type { Link } from './links.ts';
 import type { Guest, LatticeCluster, LatticeOptions } from '../cluster.ts';
 import { localCpuTimes } from '../cpu-times.ts';
-import type { ClusterCpuTimes } from '../cpu-times.ts';
+import type { ClusterCpuTimes, CpuTimes } from '../cpu-times.ts';
 import { freePorts } from './free-ports.ts';
 import { inherited, ProcessNode } from './node.ts';
 import { LATTICE_PORTS } from '../ports.ts';
 import { networkOf } from './network.ts';
 
 export interface ProcessClusterOptions extends LatticeOptions {
-  /** one per node; default: free ports */
+  /** The HTTP port of each node. By default, free ports are chosen. */
   readonly httpPorts?: readonly number[];
-  /** the Node executable that runs the nodes, and its flags; default: our own, without flags */
+  /** The Node.js executable that runs the nodes, and its flags. The default is this process's executable. */
   readonly command?: readonly [string, ...string[]];
-  /** the program that runs as a node; default: the product's main */
+  /** The path of the program that runs as a node. The default is node/main.ts. */
   readonly main?: string;
-  /** further environment for that program, which guests do not get */
+  /** Further environment variables for that program. Guests and detached nodes do not get them. */
   readonly mainEnv?: Readonly<Record<string, string>>;
 }
 
-const ROOT = fileURLToPath(new URL('../../../', import.meta.url));
-const MAIN = path.join(ROOT, 'node/main.ts');
+/** The ports on which a node listens. They change if a fault moves the node to another address. */
+interface NodePorts {
+  httpPort: number;
+  p2pPort: number;
+}
 
+const REPOSITORY_ROOT = fileURLToPath(new URL('../../../', import.meta.url));
+const DEFAULT_NODE_PROGRAM = path.join(REPOSITORY_ROOT, 'node/main.ts');
+const CLUSTER_KEY_BYTES = 32;
+
+const execFileAsync = promisify(execFile);
+
+/** Starts the cluster, and resolves when all nodes serve their API. If the start fails, it cleans up and rethrows. */
 export async function startProcessCluster(options: ProcessClusterOptions): Promise<ProcessCluster> {
   const cluster = new ProcessCluster(options);
-  const giveUp = (): void => void cluster.close();
-  options.signal?.addEventListener('abort', giveUp);
+  const closeOnAbort = (): void => {
+    void cluster.close();
+  };
+  options.signal?.addEventListener('abort', closeOnAbort);
+
   try {
     options.signal?.throwIfAborted();
     await cluster.open();
   } catch (error) {
     const report = await cluster.close();
     options.onCleanUp?.(report);
+    // If the start was aborted, the reason for that is more useful than the error that it caused.
     options.signal?.throwIfAborted();
     throw error;
   } finally {
-    options.signal?.removeEventListener('abort', giveUp);
+    options.signal?.removeEventListener('abort', closeOnAbort);
   }
   return cluster;
-}
-
-/** Where a node listens now. */
-interface Place {
-  httpPort: number;
-  p2pPort: number;
 }
 
 export class ProcessCluster implements LatticeCluster {
@@ -74,32 +87,38 @@ export class ProcessCluster implements LatticeCluster {
   readonly portRoles = Object.keys(LATTICE_PORTS);
   readonly network: Network;
   readonly runId: string;
-  /** state directories and logs, one sub-directory per node */
+  /** The cluster's temporary directory. Each node has a subdirectory there, with its state and its log. */
   readonly directory: string;
   readonly #options: ProcessClusterOptions;
   readonly #keyFile: string;
   readonly #nodes: ProcessNode[] = [];
-  readonly #detached: ProcessNode[] = [];
-  readonly #places = new Map<string, Place>();
-  readonly #links: Link[] = [];
+  readonly #detachedNodes: ProcessNode[] = [];
+  readonly #portsByNode = new Map<string, NodePorts>();
+  #allLinks: Link[] = [];
+  /** Applies network faults to the links between the nodes. */
   readonly links: Links;
+  /** A separate process that cleans up if this process dies without calling `close`. */
   readonly #reaper: Reaper;
+  /** The nodes' environment variables for the hardened set-up (../bank.ts). It is empty in the default set-up. */
   #bankEnv: Readonly<Record<string, string>> = {};
-  #closed: Promise<CloseReport> | null = null;
+  #closePromise: Promise<CloseReport> | null = null;
 
   constructor(options: ProcessClusterOptions) {
     this.#options = options;
     this.bank = options.setup === 'bank' ? new Bank() : null;
     this.apiToken = this.bank?.apiToken ?? null;
     this.runId = options.runId;
+
     this.directory = path.join(os.tmpdir(), LAB_DIRECTORY_PREFIX + options.runId);
     mkdirSync(this.directory, { recursive: true, mode: 0o700 });
-    // Write it first: `chaos clean` leaves a directory without it alone.
-    this.#writeRunFile();
+    // The run file is written first, because `chaos clean` only removes directories that have such a file.
+    this.#updateRunFile();
+
     this.#keyFile = path.join(this.directory, 'cluster.key');
-    writeFileSync(this.#keyFile, randomBytes(32).toString('hex'), { mode: 0o600 });
+    writeFileSync(this.#keyFile, randomBytes(CLUSTER_KEY_BYTES).toString('hex'), { mode: 0o600 });
+
     this.links = new Links(
-      () => this.#links,
+      () => this.#allLinks,
       (name) => this.#nodes.some((node) => node.name === name && node.state === 'running'),
     );
     this.network = networkOf(this.links);
@@ -110,17 +129,28 @@ export class ProcessCluster implements LatticeCluster {
     return this.#nodes;
   }
 
-  get #allNodes(): readonly ProcessNode[] {
-    return [...this.#nodes, ...this.#detached];
+  /** The path of the node's command-line program. */
+  get program(): string {
+    return this.#options.main ?? DEFAULT_NODE_PROGRAM;
   }
 
+  get #allNodes(): readonly ProcessNode[] {
+    return [...this.#nodes, ...this.#detachedNodes];
+  }
+
+  /** Starts all nodes, and resolves when they serve their API. */
   async open(): Promise<void> {
-    const { nodes: count, httpPorts = [] } = this.#options;
-    if (this.bank !== null) await this.#secure(this.bank);
-    const ports = await freePorts(count * 2);
-    for (let i = 0; i < count; i += 1) {
-      await this.#add({ httpPort: httpPorts[i] ?? at(ports, i), p2pPort: at(ports, count + i) });
+    const { nodes: nodeCount, httpPorts = [] } = this.#options;
+    if (this.bank !== null) await this.#createBankFiles(this.bank);
+
+    // The first half of these ports is for HTTP, and the second half is for P2P.
+    const reservedPorts = await freePorts(nodeCount * 2);
+    for (let i = 0; i < nodeCount; i += 1) {
+      const httpPort = httpPorts[i] ?? getPortAtIndex(reservedPorts, i);
+      const p2pPort = getPortAtIndex(reservedPorts, nodeCount + i);
+      await this.#addNode({ httpPort, p2pPort });
     }
+
     await Promise.all(this.#nodes.map((node) => node.start()));
     await this.bank?.admitFirst(this.#nodes);
   }
@@ -135,26 +165,82 @@ export class ProcessCluster implements LatticeCluster {
   }
 
   async cpuTimes(): Promise<ClusterCpuTimes> {
-    if (localCpuTimes(process.pid) === null) throw new Error('only Linux shows how long processes wait');
-    const nodes = this.#nodes.flatMap(({ name, pid }) => {
+    const isSupported = localCpuTimes(process.pid) !== null;
+    if (!isSupported) throw new Error('only Linux shows how long processes wait');
+
+    const timesByName = new Map<string, CpuTimes>();
+    for (const { name, pid } of this.#nodes) {
       const times = pid === null ? null : localCpuTimes(pid);
-      return times === null ? [] : [[name, times] as const];
-    });
-    return { cores: os.availableParallelism(), nodes: new Map(nodes) };
+      if (times !== null) timesByName.set(name, times);
+    }
+    return { cores: os.availableParallelism(), nodes: timesByName };
   }
 
+  /** Kills all nodes and removes the cluster's directory. Later calls return the result of the first call. */
   close(): Promise<CloseReport> {
-    this.#closed ??= this.#close();
-    return this.#closed;
+    this.#closePromise ??= this.#shutDown();
+    return this.#closePromise;
   }
 
-  async #close(): Promise<CloseReport> {
+  /**
+   * Starts one more node, with the next name.
+   *
+   * @param guest A different program or different settings for the node. By default, it is a normal node.
+   */
+  async grow(guest?: Guest): Promise<ProcessNode> {
+    const ports = await reserveNodePorts();
+    const node = await this.#addNode(ports, guest);
+    await node.start();
+    return node;
+  }
+
+  /** Starts a normal node that is not listed in `nodes`. No fault affects it, and it stays until the cluster closes. */
+  async startDetached(name: string): Promise<ProcessNode> {
+    const ports = await reserveNodePorts();
+    // The node counts as a guest without settings, so it does not get `mainEnv` and its exit is not reported.
+    const node = await this.#addNode(ports, { env: {} }, name);
+    await node.start();
+    return node;
+  }
+
+  /** Stops the last node, and removes it from the cluster together with its links and its files. */
+  async shrink(): Promise<void> {
+    const node = this.#nodes.pop();
+    if (node === undefined) return;
+    await node.stop();
+
+    const involvesNode = ({ from, to }: Link): boolean => from === node.name || to === node.name;
+    await Promise.all(this.#allLinks.filter(involvesNode).map(({ proxy }) => proxy.close()));
+    this.#allLinks = this.#allLinks.filter((link) => !involvesNode(link));
+
+    this.#portsByNode.delete(node.name);
+    this.#writeRedirectFiles();
+    rmSync(node.directory, { recursive: true, force: true, maxRetries: 3 });
+  }
+
+  /**
+   * Runs an `aethel` command that changes keys or tokens.
+   *
+   * @returns The command's standard output.
+   */
+  async administer(...args: readonly string[]): Promise<string> {
+    const env = { ...inherited(), ...this.#bankEnv, AETHEL_CLUSTER_KEY_FILE: this.#keyFile };
+    // The command runs in the cluster's directory, so that a .env file in the user's working directory does not apply.
+    const execOptions = { cwd: this.directory, env };
+    const { stdout } = await execFileAsync(process.execPath, [DEFAULT_NODE_PROGRAM, ...args], execOptions);
+    return stdout;
+  }
+
+  async #shutDown(): Promise<CloseReport> {
     await Promise.allSettled(this.#allNodes.map((node) => node.kill()));
-    await Promise.allSettled(this.#links.map((link) => link.proxy.close()));
-    const leftovers = this.#allNodes
-      .filter((node) => node.pid !== null)
-      .map((node) => `process ${node.pid} (${node.name})`);
-    if (!(await this.#reaper.dismiss())) leftovers.push('the reaper');
+    await Promise.allSettled(this.#allLinks.map((link) => link.proxy.close()));
+
+    const survivingNodes = this.#allNodes.filter((node) => node.pid !== null);
+    const leftovers = survivingNodes.map((node) => `process ${node.pid} (${node.name})`);
+    const hasReaperExited = await this.#reaper.dismiss();
+    if (!hasReaperExited) leftovers.push('the reaper');
+
+    // If any process is left, the directory stays, because `chaos clean` finds the processes through its run file.
     if (leftovers.length === 0) {
       try {
         removeLabDirectory(this.directory);
@@ -165,165 +251,156 @@ export class ProcessCluster implements LatticeCluster {
     return { leftovers, removed: this.#allNodes.length };
   }
 
-  /** Creates and starts one more node, with the next name. @param guest its program; default: a normal node */
-  async grow(guest?: Guest): Promise<ProcessNode> {
-    const node = await this.#add(await findFreePlace(), guest);
-    await node.start();
-    return node;
-  }
+  /** Creates the tokens file and the TLS files, as the section "Without compose" of docs/how-to/secure.md describes. */
+  async #createBankFiles(bank: Bank): Promise<void> {
+    const toPath = (fileName: string): string => path.join(this.directory, fileName);
+    writeFileSync(toPath('api.tokens'), bank.tokensFile, { mode: 0o600 });
 
-  /** Starts a normal node that is not among `nodes`. No fault affects it, and it stays until the cluster closes. */
-  async startDetached(name: string): Promise<ProcessNode> {
-    const node = await this.#add(await findFreePlace(), { env: {} }, name);
-    await node.start();
-    return node;
-  }
+    await this.administer('tls', 'init', '--authority', toPath('authority'), '--out', this.directory);
+    bank.trust(readFileSync(toPath('ca.pem'), 'utf8'));
 
-  /** Ends the last node and forgets it. */
-  async shrink(): Promise<void> {
-    const node = this.#nodes.pop();
-    if (node === undefined) return;
-    await node.stop();
-    const isOf = ({ from, to }: Link): boolean => from === node.name || to === node.name;
-    await Promise.all(this.#links.filter(isOf).map(({ proxy }) => proxy.close()));
-    this.#links.splice(0, this.#links.length, ...this.#links.filter((link) => !isOf(link)));
-    this.#places.delete(node.name);
-    this.#writeRedirects();
-    rmSync(node.directory, { recursive: true, force: true, maxRetries: 3 });
-  }
-
-  /** The node's command line. */
-  get program(): string {
-    return this.#options.main ?? MAIN;
-  }
-
-  /** Runs a command that changes keys or tokens. @returns what it printed */
-  async administer(...words: readonly string[]): Promise<string> {
-    const env = { ...inherited(), ...this.#bankEnv, AETHEL_CLUSTER_KEY_FILE: this.#keyFile };
-    // Run in the cluster's directory, so that a .env in the lab's working directory does not apply.
-    return (await promisify(execFile)(process.execPath, [MAIN, ...words], { cwd: this.directory, env }))
-      .stdout;
-  }
-
-  /** Makes the files and settings of docs/how-to/secure.md, "Without compose". */
-  async #secure(bank: Bank): Promise<void> {
-    const file = (name: string): string => path.join(this.directory, name);
-    writeFileSync(file('api.tokens'), bank.tokensFile, { mode: 0o600 });
-    await this.administer('tls', 'init', '--authority', file('authority'), '--out', this.directory);
-    bank.trust(readFileSync(file('ca.pem'), 'utf8'));
     this.#bankEnv = {
       ...bank.env,
-      AETHEL_API_TOKENS_FILE: file('api.tokens'),
-      AETHEL_TLS_CERT_FILE: file('node.pem'),
-      AETHEL_TLS_KEY_FILE: file('node.pem'),
+      AETHEL_API_TOKENS_FILE: toPath('api.tokens'),
+      AETHEL_TLS_CERT_FILE: toPath('node.pem'),
+      AETHEL_TLS_KEY_FILE: toPath('node.pem'),
     };
   }
 
-  /** Adds a node, without starting it, and its links to all other nodes. */
-  async #add(place: Place, guest?: Guest, detachedName?: string): Promise<ProcessNode> {
+  /**
+   * Adds a node and its links to all other nodes, without starting the node.
+   *
+   * @param detachedName If this is given, the node gets this name and is not listed in `nodes`.
+   */
+  async #addNode(ports: NodePorts, guest?: Guest, detachedName?: string): Promise<ProcessNode> {
     const name = detachedName ?? `node${this.#nodes.length + 1}`;
-    this.#places.set(name, place);
-    const node = new ProcessNode({
-      name,
-      directory: path.join(this.directory, name),
-      command: this.#options.command ?? [process.execPath],
-      main: guest?.program === undefined ? (this.#options.main ?? MAIN) : path.join(ROOT, guest.program),
-      env: () => ({ ...this.#envOf(name), ...(guest?.env ?? this.#options.mainEnv) }),
-      portOf: (role) => (role === 'http' || role === 'p2p' ? this.#placeOf(name)[`${role}Port`] : undefined),
-      move: () => this.#move(name),
-      bank: this.bank,
-      onServing: async () => this.bank?.admitNewcomers(this.#nodes),
-      onChange: () => this.#writeRunFile(),
-      onDeath: (death) => (guest === undefined ? this.#options.onDeath?.(death) : undefined),
-    });
-    const pairs = this.#allNodes.flatMap((other) => [
+    this.#portsByNode.set(name, ports);
+    const node = this.#createNode(name, guest);
+
+    const routes = this.#allNodes.flatMap((other) => [
       { from: name, to: other.name },
       { from: other.name, to: name },
     ]);
-    (detachedName === undefined ? this.#nodes : this.#detached).push(node);
-    for (const { from, to } of pairs) {
-      await this.#link(from, to, 'p2p', () => this.#placeOf(to).p2pPort);
-      await this.#link(from, to, 'http', () => this.#placeOf(to).httpPort);
+    if (detachedName === undefined) this.#nodes.push(node);
+    else this.#detachedNodes.push(node);
+
+    for (const { from, to } of routes) {
+      await this.#createLink(from, to, 'p2p');
+      await this.#createLink(from, to, 'http');
     }
-    this.#writeRedirects();
+    this.#writeRedirectFiles();
     return node;
   }
 
-  async #link(from: string, to: string, lung: Link['lung'], port: () => number): Promise<void> {
-    const proxy = new TcpProxy(() => ({ host: '127.0.0.1', port: port() }));
+  #createNode(name: string, guest: Guest | undefined): ProcessNode {
+    const programEnv = guest?.env ?? this.#options.mainEnv;
+    return new ProcessNode({
+      name,
+      directory: path.join(this.directory, name),
+      command: this.#options.command ?? [process.execPath],
+      main: guest?.program === undefined ? this.program : path.join(REPOSITORY_ROOT, guest.program),
+      env: () => ({ ...this.#createNodeEnv(name), ...programEnv }),
+      portOf: (role) => (role === 'http' || role === 'p2p' ? this.#getLungPort(name, role) : undefined),
+      move: () => this.#assignNewPorts(name),
+      bank: this.bank,
+      onServing: async () => this.bank?.admitNewcomers(this.#nodes),
+      onChange: () => this.#updateRunFile(),
+      onDeath: (death) => {
+        // The exit of a guest is not a failure of the system under test.
+        if (guest === undefined) this.#options.onDeath?.(death);
+      },
+    });
+  }
+
+  /** Starts the proxy through which one node connects to another on one lung. */
+  async #createLink(from: string, to: string, lung: Link['lung']): Promise<void> {
+    // The port is looked up for each connection, because the target node may move.
+    const proxy = new TcpProxy(() => ({ host: '127.0.0.1', port: this.#getLungPort(to, lung) }));
     await proxy.listen();
+
     const link = { from, to, lung, proxy };
-    this.#links.push(link);
+    this.#allLinks.push(link);
     this.links.welcome(link);
   }
 
-  async #move(name: string): Promise<void> {
-    Object.assign(this.#placeOf(name), await findFreePlace());
-    this.#writeRedirects();
+  async #assignNewPorts(name: string): Promise<void> {
+    const ports = this.#getPorts(name);
+    Object.assign(ports, await reserveNodePorts());
+    this.#writeRedirectFiles();
   }
 
-  #placeOf(name: string): Place {
-    const place = this.#places.get(name);
-    if (place === undefined) throw new RangeError(`no ports are known for ${name}`);
-    return place;
+  #getPorts(name: string): NodePorts {
+    const ports = this.#portsByNode.get(name);
+    if (ports === undefined) throw new RangeError(`no ports are known for ${name}`);
+    return ports;
   }
 
-  #envOf(name: string): Readonly<Record<string, string>> {
-    const { httpPort, p2pPort } = this.#placeOf(name);
-    const others = this.#allNodes
-      .filter((node) => node.name !== name)
-      .map((node) => this.#placeOf(node.name));
-    const zone = this.#options.zones?.[this.#nodes.findIndex((node) => node.name === name)];
+  #getLungPort(name: string, lung: Link['lung']): number {
+    const ports = this.#getPorts(name);
+    return ports[`${lung}Port`];
+  }
+
+  #createNodeEnv(name: string): Readonly<Record<string, string>> {
+    const { httpPort, p2pPort } = this.#getPorts(name);
+    const peers = this.#allNodes.filter((node) => node.name !== name);
+    const peerPorts = peers.map((peer) => this.#getPorts(peer.name));
+
+    const nodeIndex = this.#nodes.findIndex((node) => node.name === name);
+    const zone = this.#options.zones?.[nodeIndex];
+    const zoneEnv = zone === undefined ? {} : { AETHEL_ZONE: zone };
+
     return {
       AETHEL_NODE_NAME: name,
-      ...(zone !== undefined && { AETHEL_ZONE: zone }),
+      ...zoneEnv,
       AETHEL_HTTP_HOST: '127.0.0.1',
       AETHEL_HTTP_PORT: String(httpPort),
       AETHEL_P2P_LISTEN: `/ip4/127.0.0.1/tcp/${p2pPort}`,
-      AETHEL_P2P_BOOTSTRAP: others.map((other) => `/ip4/127.0.0.1/tcp/${other.p2pPort}`).join(','),
-      AETHEL_LATTICE_NODES: others.map((other) => `http://127.0.0.1:${other.httpPort}`).join(','),
+      AETHEL_P2P_BOOTSTRAP: peerPorts.map((ports) => `/ip4/127.0.0.1/tcp/${ports.p2pPort}`).join(','),
+      AETHEL_LATTICE_NODES: peerPorts.map((ports) => `http://127.0.0.1:${ports.httpPort}`).join(','),
       AETHEL_STATE_DIR: path.join(this.directory, name, 'state'),
       AETHEL_CLUSTER_KEY_FILE: this.#keyFile,
-      AETHEL_LAB_REDIRECT: this.#redirectFile(name),
+      AETHEL_LAB_REDIRECT: this.#getRedirectFilePath(name),
       ...this.#bankEnv,
       ...this.#options.env,
     };
   }
 
-  #redirectFile(name: string): string {
+  #getRedirectFilePath(name: string): string {
     return path.join(this.directory, name, 'redirect.json');
   }
 
-  /** Writes each node's table from the other nodes' current ports to its proxies. A node reads it at every dial. */
-  #writeRedirects(): void {
+  /**
+   * Writes, for each node, the table that maps the other nodes' real ports to the ports of its proxies. The node reads
+   * its table whenever it opens a connection (see ./redirect.ts).
+   */
+  #writeRedirectFiles(): void {
     for (const { name } of this.#allNodes) {
-      const table = Object.fromEntries(
-        this.#links
-          .filter(({ from }) => from === name)
-          .map(({ to, lung, proxy }) => [this.#placeOf(to)[`${lung}Port`], proxy.port]),
-      );
-      const file = this.#redirectFile(name);
-      // Renamed into place, so that no node reads half a file.
-      writeFileSync(`${file}.draft`, JSON.stringify(table));
-      renameSync(`${file}.draft`, file);
+      const outgoingLinks = this.#allLinks.filter(({ from }) => from === name);
+      const portPairs = outgoingLinks.map(({ to, lung, proxy }) => [this.#getLungPort(to, lung), proxy.port]);
+      const table = Object.fromEntries(portPairs);
+
+      // The file is renamed into place, so that the node never reads a partly written file.
+      const file = this.#getRedirectFilePath(name);
+      const draftFile = `${file}.draft`;
+      writeFileSync(draftFile, JSON.stringify(table));
+      renameSync(draftFile, file);
     }
   }
 
-  #writeRunFile(): void {
-    writeRunFile(
-      this.directory,
-      this.#allNodes.flatMap(({ pid }) => pid ?? []),
-    );
+  /** Records the ids of the running processes in the run file, so that they can be killed if this process dies. */
+  #updateRunFile(): void {
+    const pids = this.#allNodes.map(({ pid }) => pid).filter((pid) => pid !== null);
+    writeRunFile(this.directory, pids);
   }
 }
 
-async function findFreePlace(): Promise<Place> {
+async function reserveNodePorts(): Promise<NodePorts> {
   const ports = await freePorts(2);
-  return { httpPort: at(ports, 0), p2pPort: at(ports, 1) };
+  return { httpPort: getPortAtIndex(ports, 0), p2pPort: getPortAtIndex(ports, 1) };
 }
 
-function at(list: readonly number[], index: number): number {
-  const value = list[index];
-  if (value === undefined) throw new RangeError(`no port number ${index}`);
-  return value;
+function getPortAtIndex(ports: readonly number[], index: number): number {
+  const port = ports[index];
+  if (port === undefined) throw new RangeError(`no port number ${index}`);
+  return port;
 }

@@ -1,52 +1,70 @@
 /**
- * Finds free TCP ports on loopback. They lie below the range for outgoing connections, so that no such connection takes
- * one before a node listens.
+ * Reserves free TCP ports on the loopback interface for nodes that run as local processes. The ports lie below the
+ * range that the kernel uses for outgoing connections, so no such connection can take a port before its node listens.
  *
- * A TCP port cannot be held for another process, so the UDP port of the same number serves as its lock. Other callers,
- * in any process, skip the port while its node starts or restarts. The kernel releases the locks when we exit.
+ * A TCP port cannot be kept open on behalf of another process. The UDP port with the same number therefore serves as a
+ * lock. Other callers of this module, in any process, skip a locked port, even while its node is starting or
+ * restarting. The kernel releases the locks when this process exits.
  */
 import { createSocket, type Socket } from 'node:dgram';
 import net from 'node:net';
 import { once } from 'node:events';
 
-const FIRST = 20_000;
-const LAST = 31_999;
-/** Each lock takes a file descriptor, so only the newest are kept. A cluster of 50 nodes needs 100. */
-const LOCKS_MAX = 500;
+const FIRST_PORT = 20_000;
+const LAST_PORT = 31_999;
+const PORT_COUNT = LAST_PORT - FIRST_PORT + 1;
 
+/** Each lock uses a file descriptor, so only the newest locks are kept. A cluster of 50 nodes needs 100. */
+const MAX_LOCKS = 500;
+
+/** The UDP sockets that serve as locks, with the oldest first. */
 const locks: Socket[] = [];
 
-/** @returns as many different ports as asked for, each free a moment ago and now reserved */
+/**
+ * Finds and locks `count` different ports that are currently free. The search begins at a random port.
+ *
+ * @throws Error if the range does not have that many free ports.
+ */
 export async function freePorts(count: number): Promise<readonly number[]> {
-  const free: number[] = [];
-  const start = Math.floor(Math.random() * (LAST - FIRST));
-  for (let i = 0; free.length < count; i += 1) {
-    if (i > LAST - FIRST) throw new Error(`no ${count} free ports from ${FIRST} to ${LAST}`);
-    const port = FIRST + ((start + i) % (LAST - FIRST + 1));
-    if (await reserve(port)) free.push(port);
+  const reservedPorts: number[] = [];
+  const startOffset = Math.floor(Math.random() * (LAST_PORT - FIRST_PORT));
+
+  for (let attempt = 0; reservedPorts.length < count; attempt += 1) {
+    if (attempt >= PORT_COUNT) throw new Error(`no ${count} free ports from ${FIRST_PORT} to ${LAST_PORT}`);
+
+    const port = FIRST_PORT + ((startOffset + attempt) % PORT_COUNT);
+    if (await tryReserve(port)) reservedPorts.push(port);
   }
-  return free;
+  return reservedPorts;
 }
 
-async function reserve(port: number): Promise<boolean> {
+async function tryReserve(port: number): Promise<boolean> {
+  // The lock is taken first. Testing a TCP port occupies it briefly, which could make another caller's node fail.
   const lock = createSocket('udp4').unref();
-  // The lock comes first: a probe of somebody else's port could make their node fail to listen.
-  const isOurs = await once(lock.bind(port, '127.0.0.1'), 'listening').then(
-    () => isFree(port),
+  lock.bind(port, '127.0.0.1');
+  const isLocked = await once(lock, 'listening').then(
+    () => true,
     () => false,
   );
-  if (isOurs) locks.push(lock);
+  const isReserved = isLocked && (await isTcpPortFree(port));
+
+  if (isReserved) locks.push(lock);
   else lock.close();
-  if (locks.length > LOCKS_MAX) locks.shift()?.close();
-  return isOurs;
+
+  if (locks.length > MAX_LOCKS) {
+    const oldestLock = locks.shift();
+    oldestLock?.close();
+  }
+  return isReserved;
 }
 
-async function isFree(port: number): Promise<boolean> {
+async function isTcpPortFree(port: number): Promise<boolean> {
   const server = net.createServer();
   try {
     server.listen(port, '127.0.0.1');
     await once(server, 'listening');
-    await once(server.close(), 'close');
+    server.close();
+    await once(server, 'close');
     return true;
   } catch {
     return false;

@@ -1,13 +1,14 @@
 /**
- * All links of a process cluster, and the conditions that faults impose on them. The matrix dials through every
- * proxy as a node would, and must find exactly what all faults together intend.
+ * Manages the links between nodes that run as local processes. Each link has a TCP proxy, on which a network fault
+ * imposes a condition such as dropping all data. This file tracks the active faults, and verifies them by connecting
+ * through the proxies as a node would. ./network.ts builds partitions on top of it.
  */
 import net from 'node:net';
 import { checkProbeMatrix } from 'aethel-chaos/plugin';
 import type { EvidenceCheck, LinkCondition, ProbeReach, TcpProxy } from 'aethel-chaos/plugin';
 import type { Lung } from '../lungs.ts';
 
-/** The path that `from` uses to dial `to` over one lung. */
+/** The path over which the node `from` connects to the node `to` on one lung (transport), P2P or HTTP. */
 export interface Link {
   readonly from: string;
   readonly to: string;
@@ -15,122 +16,135 @@ export interface Link {
   readonly proxy: TcpProxy;
 }
 
-/** What a fault demands of a link; null: nothing. Asked once per link and fault. */
+/**
+ * Describes one fault. It returns the condition that the fault imposes on a link, or null if the link is not affected.
+ * The function object also identifies the fault, so the same object must be passed to `impose` and to `lift`.
+ */
 export type Demand = (link: Link) => LinkCondition | null;
 
-/** A node on loopback answers within milliseconds. */
-const PROBE_MS = 700;
+/** A link counts as silent after this time. A node on the loopback interface responds within milliseconds. */
+const PROBE_TIMEOUT_MS = 700;
 
 export class Links {
-  readonly #links: () => readonly Link[];
-  readonly #isRunning: (name: string) => boolean;
-  readonly #active = new Map<Demand, Map<Link, LinkCondition>>();
+  readonly #listLinks: () => readonly Link[];
+  readonly #isNodeRunning: (name: string) => boolean;
+  /** For each active rule, the conditions that it has imposed. A rule is evaluated only once for each link. */
+  readonly #conditionsByRule = new Map<Demand, Map<Link, LinkCondition>>();
 
-  constructor(links: () => readonly Link[], isRunning: (name: string) => boolean) {
-    this.#links = links;
-    this.#isRunning = isRunning;
+  constructor(listLinks: () => readonly Link[], isNodeRunning: (name: string) => boolean) {
+    this.#listLinks = listLinks;
+    this.#isNodeRunning = isNodeRunning;
   }
 
   get all(): readonly Link[] {
-    return this.#links();
+    return this.#listLinks();
   }
 
-  /** The links that a demand concerns, and how. */
-  plan(demand: Demand): readonly { readonly link: Link; readonly condition: LinkCondition }[] {
-    return this.#links().flatMap((link) => {
-      const condition = demand(link);
+  /** Lists the links that a rule would affect, with their conditions, without changing anything. */
+  plan(rule: Demand): readonly { readonly link: Link; readonly condition: LinkCondition }[] {
+    return this.#listLinks().flatMap((link) => {
+      const condition = rule(link);
       return condition === null ? [] : [{ link, condition }];
     });
   }
 
-  impose(demand: Demand): readonly Link[] {
-    const imposed = new Map(this.plan(demand).map(({ link, condition }) => [link, condition] as const));
-    this.#active.set(demand, imposed);
-    for (const [link, condition] of imposed) link.proxy.impose(condition);
-    return [...imposed.keys()];
+  /** Activates a rule, and returns the links that it affects. */
+  impose(rule: Demand): readonly Link[] {
+    const conditionByLink = new Map(this.plan(rule).map(({ link, condition }) => [link, condition] as const));
+    this.#conditionsByRule.set(rule, conditionByLink);
+    for (const [link, condition] of conditionByLink) link.proxy.impose(condition);
+    return [...conditionByLink.keys()];
   }
 
-  /** Applies the active faults to a new link. */
+  /** Applies the active rules to a link that has just been created. */
   welcome(link: Link): void {
-    for (const [demand, imposed] of this.#active) {
-      const condition = demand(link);
+    for (const [rule, conditionByLink] of this.#conditionsByRule) {
+      const condition = rule(link);
       if (condition === null) continue;
-      imposed.set(link, condition);
+
+      conditionByLink.set(link, condition);
       link.proxy.impose(condition);
     }
   }
 
-  lift(demand: Demand): void {
-    for (const [link, condition] of this.#active.get(demand) ?? []) link.proxy.lift(condition);
-    this.#active.delete(demand);
+  /** Deactivates a rule. It does nothing if the rule is not active. */
+  lift(rule: Demand): void {
+    const conditionByLink = this.#conditionsByRule.get(rule) ?? [];
+    for (const [link, condition] of conditionByLink) link.proxy.lift(condition);
+    this.#conditionsByRule.delete(rule);
   }
 
-  isInForce(demand: Demand): boolean {
-    return this.#active.has(demand) && this.#isAsIntended;
+  /** Returns whether the rule is active, and all proxies have the right conditions. */
+  isInForce(rule: Demand): boolean {
+    return this.#conditionsByRule.has(rule) && this.#doProxiesMatchRules();
   }
 
-  isGone(demand: Demand): boolean {
-    return !this.#active.has(demand) && this.#isAsIntended;
+  /** Returns whether the rule is not active, and all proxies have the right conditions. */
+  isGone(rule: Demand): boolean {
+    return !this.#conditionsByRule.has(rule) && this.#doProxiesMatchRules();
   }
 
-  /** Whether both ends run. */
   isAwake({ from, to }: Link): boolean {
-    return this.#isRunning(from) && this.#isRunning(to);
+    return this.#isNodeRunning(from) && this.#isNodeRunning(to);
   }
 
-  /** Every running node is dialled by every other over both lungs, through their proxies. */
+  /** Connects through every link between running nodes, and checks that each behaves as the active rules require. */
   matrix(): Promise<EvidenceCheck> {
+    const checkLink = async (link: Link) => {
+      const expected = predictProbeResult(this.#listActiveConditions(link));
+      const actual = await probeLink(link);
+      const mismatchText = `${link.from}→${link.to} ${link.lung} ${actual}, not ${expected}`;
+      return { isAsWanted: actual === expected, found: mismatchText };
+    };
+
     return checkProbeMatrix(async () => {
-      const links = this.#links().filter((link) => this.isAwake(link));
-      return Promise.all(
-        links.map(async (link) => {
-          const wanted = wantedOf(this.#intendedOf(link));
-          const reach = await probe(link);
-          const found = `${link.from}→${link.to} ${link.lung} ${reach}, not ${wanted}`;
-          return { isAsWanted: reach === wanted, found };
-        }),
-      );
+      const links = this.#listLinks().filter((link) => this.isAwake(link));
+      return Promise.all(links.map(checkLink));
     }, 'every ordered pair, every lung');
   }
 
-  /** Dials through these links, so that a fault on a silent link has something to drop. The outcome does not matter. */
+  /** Connects through these links only to create traffic, so that a fault on an idle link has something to drop. */
   async dial(links: readonly Link[]): Promise<void> {
-    await Promise.all(links.filter((link) => this.isAwake(link)).map((link) => probe(link)));
+    const usableLinks = links.filter((link) => this.isAwake(link));
+    await Promise.all(usableLinks.map((link) => probeLink(link)));
   }
 
-  /** Every proxy holds what the faults in force demand of it, and nothing else. */
-  get #isAsIntended(): boolean {
-    return this.#links().every((link) => {
-      const intended = new Set(this.#intendedOf(link));
-      const { conditions } = link.proxy;
-      return conditions.length === intended.size && conditions.every((one) => intended.has(one));
+  /** Returns whether every proxy has exactly the conditions that the active rules impose on its link. */
+  #doProxiesMatchRules(): boolean {
+    return this.#listLinks().every((link) => {
+      const expected = new Set(this.#listActiveConditions(link));
+      const actual = link.proxy.conditions;
+      return actual.length === expected.size && actual.every((condition) => expected.has(condition));
     });
   }
 
-  #intendedOf(link: Link): readonly LinkCondition[] {
-    return [...this.#active.values()].flatMap((imposed) => imposed.get(link) ?? []);
+  #listActiveConditions(link: Link): readonly LinkCondition[] {
+    return [...this.#conditionsByRule.values()].flatMap((conditionByLink) => conditionByLink.get(link) ?? []);
   }
 }
 
-function wantedOf(conditions: readonly LinkCondition[]): ProbeReach {
+/** Returns what a probe should find on a link with these conditions. */
+function predictProbeResult(conditions: readonly LinkCondition[]): ProbeReach {
   if (conditions.some(({ reset }) => reset)) return 'refused';
   return conditions.some(({ silence }) => silence !== undefined) ? 'silent' : 'open';
 }
 
-/** Dials through the link's proxy. A libp2p listener sends first; an HTTP server needs a request. */
-function probe({ proxy, lung }: Link): Promise<ProbeReach> {
+/** Connects through the link's proxy, and reports whether any data comes back. */
+function probeLink({ proxy, lung }: Link): Promise<ProbeReach> {
   return new Promise((resolve) => {
     const socket = net.connect({ host: '127.0.0.1', port: proxy.port });
-    const settle = (reach: ProbeReach): void => {
+    const finish = (result: ProbeReach): void => {
       socket.destroy();
-      resolve(reach);
+      resolve(result);
     };
-    socket.setTimeout(PROBE_MS, () => settle('silent'));
+
+    socket.setTimeout(PROBE_TIMEOUT_MS, () => finish('silent'));
     socket.once('connect', () => {
+      // A libp2p listener sends data first, but an HTTP server needs a request.
       if (lung === 'http') socket.write('GET /health HTTP/1.0\r\n\r\n');
     });
-    socket.once('data', () => settle('open'));
-    socket.once('error', () => settle('refused'));
-    socket.once('close', () => settle('refused'));
+    socket.once('data', () => finish('open'));
+    socket.once('error', () => finish('refused'));
+    socket.once('close', () => finish('refused'));
   });
 }

@@ -1,6 +1,9 @@
 /**
- * The capability `cut` of the process cluster, applied as conditions on the proxies of its links. The evidence is the
- * proxies' counters, and the matrix of probes before, during and after the fault.
+ * Implements network partitions for nodes that run as local processes, by making the TCP proxies of their links
+ * (./links.ts) drop data or reset connections.
+ *
+ * The chaos lab requires evidence that a fault took effect. Here, the evidence consists of the proxies' counters, and
+ * of test connections ("probes") through all links before, during and after the partition.
  */
 import { coversPort, createEvidence, dropsPacketsFrom, isMutual } from 'aethel-chaos/plugin';
 import type {
@@ -19,128 +22,174 @@ import type { Demand, Link, Links } from './links.ts';
 import { IDLE_PORTS } from '../ports.ts';
 import { lungsOf } from '../lungs.ts';
 
-/** How long to wait for the nodes' own traffic. A node that has given up on a peer dials only every few seconds. */
-const OWN_TRAFFIC = { everyMs: 250, budgetMs: 5_000 };
+/** How to wait for the nodes' own traffic. A node that has given up on a peer reconnects only every few seconds. */
+const NODE_TRAFFIC_POLLING = { everyMs: 250, budgetMs: 5_000 };
 
 export function networkOf(links: Links): Network {
   return {
-    cut: (spec) => new LinkCut(spec, links),
-    findUnsupportedReason: (spec) =>
-      spec['how'] === 'drop' || isMutual(spec.grudges ?? {})
-        ? null
-        : 'a proxy resets a connection for both ends, not for one',
+    cut: (spec) => new PartitionFault(spec, links),
+    findUnsupportedReason: (spec) => {
+      // `grudges` lists, for each node, the nodes whose packets it must not receive.
+      const isSupported = spec['how'] === 'drop' || isMutual(spec.grudges ?? {});
+      return isSupported ? null : 'a proxy resets a connection for both ends, not for one';
+    },
   };
 }
 
-class LinkCut implements Fault {
+class PartitionFault implements Fault {
   readonly name: string;
+  /** Describes the mechanism of the fault, for the report. */
   readonly means: string;
-  readonly #how: CutSpec['how'];
-  readonly #demand: Demand;
+  /** Whether the proxies silently drop data or reset connections. */
+  readonly #method: CutSpec['how'];
+  readonly #rule: Demand;
   readonly #links: Links;
-  #affected: readonly Link[] = [];
-  #before: readonly EvidenceCheck[] = [];
-  /** whether the nodes' own traffic was counted, before any probe of the lab; null: not checked yet */
-  #isOwn: boolean | null = null;
-  #missesTraffic = false;
-  /** each proxy's counts when the fault was injected */
-  #countsBefore: ReadonlyMap<Link, ProxyCounts> = new Map();
+  #affectedLinks: readonly Link[] = [];
+  #checksBeforeInjection: readonly EvidenceCheck[] = [];
+  /** Whether the proxies had blocked the nodes' own traffic before any probe. It is null until that is checked. */
+  #hasBlockedNodeTraffic: boolean | null = null;
+  /** Whether the nodes should have sent traffic over the affected links, but the proxies blocked none. */
+  #isNodeTrafficMissing = false;
+  #countsAtInjection: ReadonlyMap<Link, ProxyCounts> = new Map();
 
   constructor(spec: CutSpec, links: Links) {
+    const effect = spec.how === 'drop' ? 'go silent' : 'are reset';
     this.name = spec.kind;
-    this.means = `userspace proxies: links (${lungsOf(spec)}) ${spec.how === 'drop' ? 'go silent' : 'are reset'}`;
-    this.#how = spec.how;
-    this.#demand = (link) => (coversPort(spec, link.lung) ? selectCondition(spec, link) : null);
+    this.means = `userspace proxies: links (${lungsOf(spec)}) ${effect}`;
+    this.#method = spec.how;
+    this.#rule = (link) => (coversPort(spec, link.lung) ? selectCondition(spec, link) : null);
     this.#links = links;
   }
 
   async inject(options: EvidenceOptions = {}): Promise<InjectionTimes> {
-    this.#before = options.probes === false ? [] : [await this.#look('before')];
-    const planned = this.#links.plan(this.#demand);
-    this.#countsBefore = new Map(planned.map(({ link }) => [link, link.proxy.counts]));
+    this.#checksBeforeInjection = options.probes === false ? [] : [await this.#probeLinks('before')];
+
+    const plannedLinks = this.#links.plan(this.#rule);
+    this.#countsAtInjection = new Map(plannedLinks.map(({ link }) => [link, link.proxy.counts]));
+
     const beganAt = Date.now();
-    this.#affected = this.#links.impose(this.#demand);
+    this.#affectedLinks = this.#links.impose(this.#rule);
     return { beganAt, completeAt: Date.now() };
   }
 
+  /** Collects the evidence that the partition is in effect. It may be called several times. */
   async evidence(options: EvidenceOptions = {}): Promise<Evidence> {
-    // Counted before anything is probed: the proof is the nodes' own traffic.
-    if (this.#isOwn === null) this.#missesTraffic = !(await this.#hasOwnTraffic());
-    const own = this.#seen();
-    const looks = options.probes === false ? [] : [await this.#look('during')];
-    this.#isOwn ??= checkCounts(this.#how, own).holds;
-    // Nodes may send nothing over an idle lung for ten seconds, so the lab dials to create traffic.
-    if (!checkCounts(this.#how, own).holds) await this.#links.dial(this.#affected);
-    const seen = this.#isOwn ? own : this.#seen();
-    const { claim, holds } = checkCounts(this.#how, seen);
-    const checks: EvidenceCheck[] = [
-      ...this.#before,
-      {
-        claim: `${this.#affected.length} links are affected, and no others`,
-        holds: this.#affected.length > 0 && this.#links.isInForce(this.#demand),
-      },
-      { claim: this.#isOwn ? claim : `${claim} (only the lab's probes)`, holds },
-      ...(this.#missesTraffic
-        ? [{ claim: "the fault hit the target's own traffic 0 times", holds: false }]
-        : []),
-      ...looks,
-    ];
-    return createEvidence(checks, { count: seen.chunks + seen.dials + seen.resets, bytes: seen.bytes });
+    const isFirstCall = this.#hasBlockedNodeTraffic === null;
+    if (isFirstCall) {
+      const isTrafficAsExpected = await this.#waitForNodeTraffic();
+      this.#isNodeTrafficMissing = !isTrafficAsExpected;
+    }
+
+    // The counters are read before the probes add to them, because the nodes' own traffic is the real evidence.
+    const countsBeforeProbes = this.#sumCountsSinceInjection();
+    const probeChecks = options.probes === false ? [] : [await this.#probeLinks('during')];
+    const hadBlockedTraffic = checkCounts(this.#method, countsBeforeProbes).holds;
+    this.#hasBlockedNodeTraffic ??= hadBlockedTraffic;
+
+    // Nodes may send nothing over an idle transport for ten seconds, so the lab creates some traffic itself.
+    if (!hadBlockedTraffic) await this.#links.dial(this.#affectedLinks);
+
+    const counts = this.#hasBlockedNodeTraffic ? countsBeforeProbes : this.#sumCountsSinceInjection();
+    const checks = [...this.#checksBeforeInjection, ...this.#checkProxies(counts), ...probeChecks];
+    return createEvidence(checks, toBlockedTotals(counts));
   }
 
+  /** Ends the partition without checking anything, and returns the time at which it ended. */
   async lift(): Promise<number> {
-    this.#links.lift(this.#demand);
+    this.#links.lift(this.#rule);
     return Date.now();
   }
 
+  /** Ends the partition, and collects the evidence that it is gone. */
   async heal(options: EvidenceOptions = {}): Promise<Evidence> {
     await this.lift();
+
     const checks: EvidenceCheck[] = [
-      { claim: 'no link is affected any more', holds: this.#links.isGone(this.#demand) },
+      { claim: 'no link is affected any more', holds: this.#links.isGone(this.#rule) },
     ];
-    if (options.probes !== false) checks.push(await this.#look('after'));
-    const seen = this.#seen();
-    return createEvidence(checks, { count: seen.chunks + seen.dials + seen.resets, bytes: seen.bytes });
+    if (options.probes !== false) checks.push(await this.#probeLinks('after'));
+
+    return createEvidence(checks, toBlockedTotals(this.#sumCountsSinceInjection()));
   }
 
-  /** Also true if none can be expected: only idle lungs are affected, or an end of every other link is down. */
-  async #hasOwnTraffic(): Promise<boolean> {
-    const isDue = (): boolean =>
-      this.#affected.some((link) => !IDLE_PORTS.includes(link.lung) && this.#links.isAwake(link));
-    const isFine = async (): Promise<true | null> =>
-      checkCounts(this.#how, this.#seen()).holds || !isDue() ? true : null;
-    return (await poll(isFine, OWN_TRAFFIC)) !== null;
+  /** Checks that the right proxies have the fault's condition, and that they have blocked traffic. */
+  #checkProxies(counts: ProxyCounts): readonly EvidenceCheck[] {
+    const linkCount = this.#affectedLinks.length;
+    const { claim, holds } = checkCounts(this.#method, counts);
+
+    const checks: EvidenceCheck[] = [
+      {
+        claim: `${linkCount} links are affected, and no others`,
+        holds: linkCount > 0 && this.#links.isInForce(this.#rule),
+      },
+      { claim: this.#hasBlockedNodeTraffic ? claim : `${claim} (only the lab's probes)`, holds },
+    ];
+    if (this.#isNodeTrafficMissing)
+      checks.push({ claim: "the fault hit the target's own traffic 0 times", holds: false });
+    return checks;
   }
 
-  async #look(when: 'before' | 'during' | 'after'): Promise<EvidenceCheck> {
+  /**
+   * Waits until the proxies have blocked some of the nodes' own traffic, or until no such traffic can be expected.
+   * Traffic is expected only on a link that is normally busy and whose two nodes are running.
+   *
+   * @returns False on a timeout, and otherwise true.
+   */
+  async #waitForNodeTraffic(): Promise<boolean> {
+    const expectsTraffic = (link: Link): boolean =>
+      !IDLE_PORTS.includes(link.lung) && this.#links.isAwake(link);
+
+    const result = await poll(async () => {
+      const hasBlockedTraffic = checkCounts(this.#method, this.#sumCountsSinceInjection()).holds;
+      const isDone = hasBlockedTraffic || !this.#affectedLinks.some(expectsTraffic);
+      return isDone ? true : null;
+    }, NODE_TRAFFIC_POLLING);
+    return result !== null;
+  }
+
+  async #probeLinks(phase: 'before' | 'during' | 'after'): Promise<EvidenceCheck> {
     const { claim, holds } = await this.#links.matrix();
-    return { claim: `${when}: ${claim}`, holds };
+    return { claim: `${phase}: ${claim}`, holds };
   }
 
-  /** The counts since the fault was injected, summed over its links. */
-  #seen(): ProxyCounts {
-    const sum = { chunks: 0, bytes: 0, dials: 0, resets: 0 };
-    for (const link of this.#affected) {
-      const { counts } = link.proxy;
-      const before = this.#countsBefore.get(link);
+  /** Returns what the proxies of the affected links have blocked in total since the fault was injected. */
+  #sumCountsSinceInjection(): ProxyCounts {
+    const totals = { chunks: 0, bytes: 0, dials: 0, resets: 0 };
+    for (const link of this.#affectedLinks) {
+      const currentCounts = link.proxy.counts;
+      const initialCounts = this.#countsAtInjection.get(link);
       for (const field of ['chunks', 'bytes', 'dials', 'resets'] as const)
-        sum[field] += counts[field] - (before?.[field] ?? 0);
+        totals[field] += currentCounts[field] - (initialCounts?.[field] ?? 0);
     }
-    return sum;
+    return totals;
   }
 }
 
-/** A node with a grudge receives nothing from the other one, no matter which dialled. A reset affects both. */
-function selectCondition({ grudges: held, how }: CutSpec, { from, to }: Link): LinkCondition | null {
-  const dialler = dropsPacketsFrom(held, from, to);
-  const target = dropsPacketsFrom(held, to, from);
-  if (!dialler && !target) return null;
-  if (how === 'reset') return { reset: true };
-  if (dialler && target) return { silence: 'both' };
-  return { silence: dialler ? 'dialler' : 'target' };
+/**
+ * Returns the condition that the partition imposes on a link, or null if the link is not affected. A node that drops
+ * another node's packets receives nothing from that node, whichever of the two opened the connection. A reset always
+ * affects both ends.
+ */
+function selectCondition(spec: CutSpec, { from, to }: Link): LinkCondition | null {
+  const dropRules = spec.grudges;
+  // The dialler is the node that opens the connection, and the target is the node that accepts it.
+  const diallerDropsPackets = dropsPacketsFrom(dropRules, from, to);
+  const targetDropsPackets = dropsPacketsFrom(dropRules, to, from);
+  if (!diallerDropsPackets && !targetDropsPackets) return null;
+
+  if (spec.how === 'reset') return { reset: true };
+  // `silence` names the end that receives nothing.
+  if (diallerDropsPackets && targetDropsPackets) return { silence: 'both' };
+  return { silence: diallerDropsPackets ? 'dialler' : 'target' };
 }
 
-function checkCounts(how: CutSpec['how'], { chunks, dials, resets }: ProxyCounts): EvidenceCheck {
-  if (how === 'reset') return { claim: `${resets} connections reset`, holds: resets > 0 };
+/** Checks that the counters show at least one effect of the fault. */
+function checkCounts(method: CutSpec['how'], { chunks, dials, resets }: ProxyCounts): EvidenceCheck {
+  if (method === 'reset') return { claim: `${resets} connections reset`, holds: resets > 0 };
   return { claim: `${chunks} chunks and ${dials} connection attempts dropped`, holds: chunks + dials > 0 };
+}
+
+/** Returns the number of blocked events of any kind, and the number of blocked bytes. */
+function toBlockedTotals({ chunks, dials, resets, bytes }: ProxyCounts): { count: number; bytes: number } {
+  return { count: chunks + dials + resets, bytes };
 }

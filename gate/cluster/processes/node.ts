@@ -1,4 +1,8 @@
-/** One node as a process on loopback: the product's own main, in its own directory and process group. */
+/**
+ * One of our key-value nodes as a local process, as ./cluster.ts creates it. The process runs the unmodified node
+ * program, in its own directory and its own process group. This class starts and stops the process, and offers the
+ * operations that the chaos lab's faults need.
+ */
 import { execFile, spawn } from 'node:child_process';
 import type { ChildProcess } from 'node:child_process';
 import { once } from 'node:events';
@@ -28,46 +32,54 @@ import type { Bank } from '../bank.ts';
 import type { LatticeNode, StartReport } from '../cluster.ts';
 import { watchStart } from '../watch-start.ts';
 
-const REDIRECT = new URL('./redirect.ts', import.meta.url).href;
+const REDIRECT_MODULE_URL = new URL('./redirect.ts', import.meta.url).href;
 
-/** A node answers within a second or two; a busy machine may take longer. */
-const START_BUDGET_MS = 30_000;
-/** also the measurement error of a start time */
-const LOOK_EVERY_MS = 10;
-/** The contract is five seconds from SIGTERM. */
-const STOP_BUDGET_MS = 8_000;
+/** A node normally starts within a second or two, but needs longer on a busy machine. */
+const START_LIMIT_MS = 30_000;
+/** The interval at which a starting node is polled. This is also the measurement error of a start time. */
+const START_POLL_INTERVAL_MS = 10;
+/** A node promises to exit within five seconds of SIGTERM. This limit adds a margin. */
+const STOP_LIMIT_MS = 8_000;
+const EXIT_POLL_INTERVAL_MS = 5;
+
+const execFileAsync = promisify(execFile);
 
 interface ProcessNodeOptions {
   readonly name: string;
+  /** The node's working directory, which also contains its log and its state. */
   readonly directory: string;
-  /** the Node executable, and its flags */
+  /** The Node.js executable, and its flags. */
   readonly command: readonly [string, ...string[]];
+  /** The path of the program to run. */
   readonly main: string;
-  /** called at every start, because the addresses in it may have changed */
+  /** Returns the node's environment variables. It is called at every start, because addresses may have changed. */
   readonly env: () => Readonly<Record<string, string>>;
-  /** undefined: it has no such port */
+  /** Returns the node's port with this role (`http` or `p2p`), or undefined if there is no such port. */
   readonly portOf: (role: string) => number | undefined;
-  /** assigns another address, which applies from the next start */
+  /** Assigns other ports to the node, which apply from its next start. */
   readonly move: () => Promise<void>;
+  /** The hardened set-up with TLS and an operator, or null in the default set-up. */
   readonly bank: Bank | null;
-  /** a start ends when this has resolved */
+  /** Called when the node serves its API. `start` waits for the returned promise. */
   readonly onServing: () => Promise<void>;
+  /** Called when the process has been created or has exited. */
   readonly onChange: () => void;
+  /** Called when the node exits unexpectedly, or crashes while it is being stopped. */
   readonly onDeath: (death: Death) => void;
 }
 
 export class ProcessNode implements LatticeNode {
   readonly name: string;
   readonly freezeMethods = process.platform === 'win32' ? [] : (['sigstop'] as const);
-  /** It is armed with a failpoint, so an end by SIGKILL is no death. */
+  /** A fault sets this when it makes the node kill itself at a failpoint. An exit by SIGKILL is then not reported. */
   expectsSigkill = false;
   readonly #options: ProcessNodeOptions;
   readonly #logFile: string;
   #child: ChildProcess | null = null;
   #state: NodeState = 'stopped';
-  /** true from a successful start until the node exits or the lab stops it */
-  #serves = false;
-  #started: StartReport = { launchedAt: 0 };
+  /** This is true from a successful start until the node exits or the lab begins to stop it. */
+  #isServing = false;
+  #lastStartReport: StartReport = { launchedAt: 0 };
 
   constructor(options: ProcessNodeOptions) {
     this.#options = options;
@@ -81,7 +93,21 @@ export class ProcessNode implements LatticeNode {
   }
 
   get url(): string {
-    return `${this.#options.bank === null ? 'http' : 'https'}://127.0.0.1:${this.endpoint().port}`;
+    const protocol = this.#options.bank === null ? 'http' : 'https';
+    return `${protocol}://127.0.0.1:${this.endpoint().port}`;
+  }
+
+  get directory(): string {
+    return this.#options.directory;
+  }
+
+  get stateDirectory(): string {
+    return path.join(this.#options.directory, 'state');
+  }
+
+  /** The process id, or null while no process is running. */
+  get pid(): number | null {
+    return this.#child?.pid ?? null;
   }
 
   endpoint(role = 'http'): Endpoint {
@@ -90,134 +116,142 @@ export class ProcessNode implements LatticeNode {
     return { host: '127.0.0.1', port };
   }
 
-  get directory(): string {
-    return this.#options.directory;
-  }
-
-  /** null when no process runs */
-  get pid(): number | null {
-    return this.#child?.pid ?? null;
-  }
-
   async status(): Promise<ProcessStatus> {
-    return { state: this.#state, life: this.pid?.toString() ?? null };
+    // The process id differs for each start, so it identifies the node's current incarnation.
+    const incarnationId = this.pid?.toString() ?? null;
+    return { state: this.#state, life: incarnationId };
   }
 
   probe(limitMs: number): Promise<PortReaction> {
     return ask(this.url, limitMs);
   }
 
+  /**
+   * Starts the process unless it is already running, and resolves when the node serves its API.
+   *
+   * @throws NodeStartError
+   */
   async start(): Promise<StartReport> {
-    if (this.#child !== null) return this.#started;
+    if (this.#child !== null) return this.#lastStartReport;
+
     const launchedAt = Date.now();
-    const log = openSync(this.#logFile, 'a');
-    const [executable, ...flags] = this.#options.command;
-    const child = spawn(executable, [...flags, '--import', REDIRECT, this.#options.main], {
-      // Run in its own directory, so that no .env overrides the lab's settings.
-      cwd: this.#options.directory,
-      env: { ...inherited(), ...this.#options.env() },
-      // Its own process group, so that a terminal's Ctrl-C reaches the lab only; the IPC channel ends the node if the
-      // lab dies.
-      detached: true,
-      stdio: ['ignore', log, log, 'ipc'],
-    });
-    closeSync(log);
-    child.on('error', () => this.#ended(child));
-    child.on('exit', () => this.#ended(child));
+    const child = this.#spawnProcess();
     this.#child = child;
     this.#state = 'running';
     this.#options.onChange();
 
-    const seen = await watchStart({
+    // The outcome is an object if the node serves, a string if the process has exited, and null on a timeout.
+    const outcome = await watchStart({
       url: () => this.url,
       apiToken: this.#options.bank?.apiToken ?? null,
-      over: async () =>
-        this.#child === child ? null : `it ended with ${child.exitCode ?? child.signalCode}`,
-      everyMs: LOOK_EVERY_MS,
-      budgetMs: START_BUDGET_MS,
+      over: async () => {
+        const hasExited = this.#child !== child;
+        return hasExited ? `it ended with ${child.exitCode ?? child.signalCode}` : null;
+      },
+      everyMs: START_POLL_INTERVAL_MS,
+      budgetMs: START_LIMIT_MS,
     });
-    if (typeof seen === 'object' && seen !== null) {
-      this.#started = { launchedAt };
-      this.#serves = this.#child === child;
-      await this.#options.onServing();
-      return this.#started;
+    if (outcome === null || typeof outcome === 'string') {
+      const reason = outcome ?? `it does not serve within ${START_LIMIT_MS} ms`;
+      await this.kill();
+      throw new NodeStartError(this.name, reason, await this.logs());
     }
-    const reason = seen ?? `it does not serve within ${START_BUDGET_MS} ms`;
-    await this.kill();
-    throw new NodeStartError(this.name, reason, await this.logs());
+
+    this.#lastStartReport = { launchedAt };
+    // The process may have exited since its last response.
+    const isStillRunning = this.#child === child;
+    this.#isServing = isStillRunning;
+    await this.#options.onServing();
+    return this.#lastStartReport;
   }
 
+  /** Sends SIGKILL and waits for the exit. Returns the time at which the signal was sent. */
   async kill(): Promise<number> {
     const sentAt = Date.now();
-    await this.#end('SIGKILL', STOP_BUDGET_MS);
+    await this.#terminate('SIGKILL', STOP_LIMIT_MS);
     return sentAt;
   }
 
+  /** Sends SIGTERM, followed by SIGKILL if the process does not exit in time. */
   async stop(): Promise<StopReport> {
     const child = this.#child;
     const startedAt = performance.now();
-    const graceful = await this.#end('SIGTERM', STOP_BUDGET_MS);
-    if (!graceful) await this.#end('SIGKILL', STOP_BUDGET_MS);
-    if (child !== null && isCrash(child.exitCode, child.signalCode)) await this.#tellDeath(child.exitCode);
-    return { tookMs: performance.now() - startedAt, exitCode: child?.exitCode ?? null, graceful };
+
+    const hasExitedInTime = await this.#terminate('SIGTERM', STOP_LIMIT_MS);
+    if (!hasExitedInTime) await this.#terminate('SIGKILL', STOP_LIMIT_MS);
+
+    if (child !== null && isCrash(child.exitCode, child.signalCode)) await this.#reportDeath(child.exitCode);
+    return {
+      tookMs: performance.now() - startedAt,
+      exitCode: child?.exitCode ?? null,
+      graceful: hasExitedInTime,
+    };
   }
 
+  /** Suspends the process. Returns the time at which the signal was sent. */
   async freeze(): Promise<number> {
     const sentAt = Date.now();
-    if (this.#child?.kill('SIGSTOP') === true) this.#state = 'frozen';
+    const wasSignalSent = this.#child?.kill('SIGSTOP') === true;
+    if (wasSignalSent) this.#state = 'frozen';
     return sentAt;
   }
 
+  /** Resumes a suspended process. Returns the time from which it runs again. */
   async thaw(): Promise<number> {
-    if (this.#child?.kill('SIGCONT') === true) this.#state = 'running';
+    const wasSignalSent = this.#child?.kill('SIGCONT') === true;
+    if (wasSignalSent) this.#state = 'running';
     return Date.now();
   }
 
-  /** Kills it and starts it again at another address. @returns both, as URLs */
+  /** Kills the node and restarts it on other ports. In the result, `from` is the old URL and `to` is the new URL. */
   async startElsewhere(): Promise<{
     readonly launchedAt: number;
     readonly from: string;
     readonly to: string;
   }> {
-    const from = this.url;
+    const previousUrl = this.url;
     await this.kill();
     await this.#options.move();
     const { launchedAt } = await this.start();
-    return { launchedAt, from, to: this.url };
+    return { launchedAt, from: previousUrl, to: this.url };
   }
 
+  /** Starts this many processes that do nothing but compete with the node for CPU time. */
   async startCpuHogs(count: number): Promise<CpuHogs> {
-    const busy = Array.from({ length: count }, () => spawnBusy(HOG_SECONDS_MAX * 1_000));
-    const alive = (): readonly number[] =>
-      busy
-        .filter(({ exitCode, signalCode }) => exitCode === null && signalCode === null)
-        .flatMap(({ pid }) => pid ?? []);
+    const hogs = Array.from({ length: count }, () => spawnBusy(HOG_SECONDS_MAX * 1_000));
+    const listRunningHogs = () => hogs.filter(isRunningProcess);
+
     return {
-      countAlive: async () => alive().length,
+      countAlive: async () => listRunningHogs().length,
       cpuMs: async () => {
-        const used = await Promise.all(alive().map(processorMs));
-        return used.reduce((sum, ms) => sum + ms, 0);
+        const cpuTimesMs = await Promise.all(listRunningHogs().map((hog) => readProcessCpuMs(hog.pid)));
+        return cpuTimesMs.reduce((sum, ms) => sum + ms, 0);
       },
       stop: async () => {
-        const ends = busy
-          .filter(({ pid }) => pid !== undefined && alive().includes(pid))
-          .map((hog) => once(hog, 'exit'));
-        for (const hog of busy) hog.kill('SIGKILL');
-        await Promise.all(ends);
+        const exits = listRunningHogs().map((hog) => once(hog, 'exit'));
+        for (const hog of hogs) hog.kill('SIGKILL');
+        await Promise.all(exits);
       },
     };
   }
 
+  /** Runs a bash script in the node's state directory, and returns its output. */
   async runInStateDirectory(script: string): Promise<string> {
-    const { stdout } = await promisify(execFile)('bash', ['-ec', script], { cwd: this.stateDirectory });
+    const { stdout } = await execFileAsync('bash', ['-ec', script], { cwd: this.stateDirectory });
     return stdout.trim();
   }
 
-  /** Runs `aethel` with the node's settings, as its operator would. @returns what it printed. Rejects if it fails. */
+  /**
+   * Runs the command `aethel` with the node's settings, as an operator would.
+   *
+   * @returns The command's standard output. The promise rejects if the command fails.
+   */
   async runCommand(args: readonly string[]): Promise<string> {
     const { main, directory, bank } = this.#options;
-    const env = { ...inherited(), ...this.#options.env(), ...(bank && { AETHEL_API_TOKEN: bank.apiToken }) };
-    const { stdout } = await promisify(execFile)(process.execPath, [main, ...args], { cwd: directory, env });
+    const tokenEnv = bank === null ? {} : { AETHEL_API_TOKEN: bank.apiToken };
+    const env = { ...inherited(), ...this.#options.env(), ...tokenEnv };
+
+    const { stdout } = await execFileAsync(process.execPath, [main, ...args], { cwd: directory, env });
     return stdout;
   }
 
@@ -225,14 +259,11 @@ export class ProcessNode implements LatticeNode {
     return changeFiles(this, change);
   }
 
-  get stateDirectory(): string {
-    return path.join(this.#options.directory, 'state');
-  }
-
   async cpuMs(): Promise<number> {
-    return this.pid === null ? 0 : processorMs(this.pid);
+    return this.pid === null ? 0 : readProcessCpuMs(this.pid);
   }
 
+  /** Returns the output of all of the node's starts so far, or an empty string if there is no log file. */
   async logs(): Promise<string> {
     try {
       return await readFile(this.#logFile, 'utf8');
@@ -241,42 +272,79 @@ export class ProcessNode implements LatticeNode {
     }
   }
 
-  /** @returns whether the process is gone */
-  async #end(signal: 'SIGTERM' | 'SIGKILL', budgetMs: number): Promise<boolean> {
-    const child = this.#child;
-    if (child === null) return true;
-    this.#serves = false;
-    // A frozen process handles SIGTERM only after it is thawed.
-    if (this.#state === 'frozen') await this.thaw();
-    // On Windows, `kill` would end the node without a shutdown. ./redirect.ts raises the signal inside the node.
-    if (signal === 'SIGTERM' && process.platform === 'win32') child.send(signal, () => undefined);
-    else child.kill(signal);
-    const gone = await poll(async () => (this.#child === child ? null : true), { everyMs: 5, budgetMs });
-    return gone !== null;
+  #spawnProcess(): ChildProcess {
+    const logDescriptor = openSync(this.#logFile, 'a');
+    const [executable, ...flags] = this.#options.command;
+    const child = spawn(executable, [...flags, '--import', REDIRECT_MODULE_URL, this.#options.main], {
+      // The node runs in its own directory, so that no .env file overrides the lab's settings.
+      cwd: this.#options.directory,
+      env: { ...inherited(), ...this.#options.env() },
+      // The node gets its own process group, so that Ctrl-C in the terminal reaches only the lab.
+      detached: true,
+      // If the lab dies, the IPC channel closes, and ./redirect.ts then ends the node.
+      stdio: ['ignore', logDescriptor, logDescriptor, 'ipc'],
+    });
+    closeSync(logDescriptor);
+
+    child.on('error', () => this.#handleExit(child));
+    child.on('exit', () => this.#handleExit(child));
+    return child;
   }
 
-  #ended(child: ChildProcess): void {
+  /** Sends the signal, and returns whether the process has exited within the time limit. */
+  async #terminate(signal: 'SIGTERM' | 'SIGKILL', limitMs: number): Promise<boolean> {
+    const child = this.#child;
+    if (child === null) return true;
+    this.#isServing = false;
+
+    // A suspended process handles SIGTERM only after it has been resumed.
+    if (this.#state === 'frozen') await this.thaw();
+
+    if (signal === 'SIGTERM' && process.platform === 'win32') {
+      // On Windows, `kill` would end the node without a shutdown. Instead, ./redirect.ts receives this message and
+      // raises the signal inside the node. The empty callback ignores a failure to send.
+      child.send(signal, () => undefined);
+    } else {
+      child.kill(signal);
+    }
+
+    // `#handleExit` resets `#child` when the process has exited.
+    const checkExit = async (): Promise<true | null> => (this.#child === child ? null : true);
+    const result = await poll(checkExit, { everyMs: EXIT_POLL_INTERVAL_MS, budgetMs: limitMs });
+    return result !== null;
+  }
+
+  #handleExit(child: ChildProcess): void {
+    // A process may emit both `error` and `exit`, and only the first event counts.
     if (this.#child !== child) return;
     this.#child = null;
     this.#state = 'stopped';
     this.#options.onChange();
+
     const isExpected = this.expectsSigkill && child.signalCode === 'SIGKILL';
-    if (this.#serves && !isExpected) void this.#tellDeath(child.exitCode);
-    this.#serves = false;
+    if (this.#isServing && !isExpected) void this.#reportDeath(child.exitCode);
+    this.#isServing = false;
   }
 
-  async #tellDeath(exitCode: number | null): Promise<void> {
-    this.#options.onDeath({ node: this.name, exitCode, said: getLogTail(await this.logs()) });
+  async #reportDeath(exitCode: number | null): Promise<void> {
+    const logTail = getLogTail(await this.logs());
+    this.#options.onDeath({ node: this.name, exitCode, said: logTail });
   }
 }
 
-/** The environment that a node inherits: ours, without the AETHEL_ settings and NODE_OPTIONS. */
+/** Returns the environment that a node inherits, which is this process's without NODE_OPTIONS and AETHEL_ settings. */
 export function inherited(): NodeJS.ProcessEnv {
+  const entries = Object.entries(process.env);
   return Object.fromEntries(
-    Object.entries(process.env).filter(([name]) => !name.startsWith('AETHEL_') && name !== 'NODE_OPTIONS'),
+    entries.filter(([name]) => !name.startsWith('AETHEL_') && name !== 'NODE_OPTIONS'),
   );
 }
 
-async function processorMs(pid: number): Promise<number> {
-  return parseUsedMs(await readFile(`/proc/${pid}/stat`, 'utf8'));
+function isRunningProcess(child: ChildProcess): child is ChildProcess & { readonly pid: number } {
+  return child.pid !== undefined && child.exitCode === null && child.signalCode === null;
+}
+
+async function readProcessCpuMs(pid: number): Promise<number> {
+  const stat = await readFile(`/proc/${pid}/stat`, 'utf8');
+  return parseUsedMs(stat);
 }

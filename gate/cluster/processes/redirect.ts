@@ -1,52 +1,66 @@
 /**
- * Loaded into a node process before its own code (`node --import`), only by the lab's process cluster. It does three
- * things:
+ * A preload script for nodes that run as local processes in chaos tests. ./node.ts loads it with `node --import`,
+ * before the node's own code. It does three things:
  *
- * - A connection that the node opens to another node's libp2p port goes to the lab's proxy of that link instead.
- *   Without this a node would bypass the proxy: libp2p's identify tells every peer the real listen address.
- *   The node's code is the product's, unchanged; it believes to have dialled the real address.
- * - When the lab dies, by whatever death, the node dies with it: no process outlives its run.
- * - It raises SIGTERM when the lab sends that word, because Windows cannot deliver the signal.
+ * - It redirects each connection to another node to the chaos lab's proxy for that link. Giving the node the proxies'
+ *   addresses would not be enough, because libp2p's identify protocol sends every peer the real address. The node's
+ *   code is unchanged, and does not notice the redirection.
+ * - It kills the node if the lab's process ends for any reason, so that no node outlives its run.
+ * - It raises SIGTERM when the lab sends the IPC message `SIGTERM`, because Windows cannot deliver that signal.
  */
 import { readFileSync } from 'node:fs';
 import net from 'node:net';
 
 /**
- * A JSON map from real ports to proxy ports, all on loopback. The variable holds the JSON itself, or the path of a
- * file with it. The file is read at every dial, because nodes come, go and move.
+ * The source of the table that maps real ports to proxy ports, all on the loopback interface. The variable contains
+ * either the table as JSON, or the path of a JSON file. A file is read again for every connection, because nodes are
+ * added, removed and moved during a run.
  */
-const table = process.env['AETHEL_LAB_REDIRECT'] ?? '{}';
-
-function proxyOf(port: number | string | undefined): number | undefined {
-  if (port === undefined) return undefined;
-  const text = table.startsWith('{') ? table : readFileSync(table, 'utf8');
-  return (JSON.parse(text) as Record<string, number>)[String(port)];
-}
+const redirectSetting = process.env['AETHEL_LAB_REDIRECT'] ?? '{}';
 
 interface ConnectOptions {
   readonly port?: number | string;
 }
 
-function redirected(options: unknown): unknown {
-  if (typeof options !== 'object' || options === null) return options;
-  const port = proxyOf((options as ConnectOptions).port);
-  return port === undefined ? options : { ...options, host: '127.0.0.1', port };
+/** Returns the port of the proxy that stands in for this port, or undefined if the port is not redirected. */
+function findProxyPort(realPort: number | string | undefined): number | undefined {
+  if (realPort === undefined) return undefined;
+
+  const isInlineJson = redirectSetting.startsWith('{');
+  const json = isInlineJson ? redirectSetting : readFileSync(redirectSetting, 'utf8');
+  const proxyPortByRealPort = JSON.parse(json) as Record<string, number>;
+  return proxyPortByRealPort[String(realPort)];
 }
 
-const prototype = net.Socket.prototype as unknown as { connect: (...args: unknown[]) => unknown };
-const connect = prototype.connect;
-prototype.connect = function (this: net.Socket, ...args: unknown[]): unknown {
-  const [first] = args;
-  // net.connect() hands over its already normalised arguments as one marked array: change it in place.
-  if (Array.isArray(first)) first[0] = redirected(first[0]);
-  else args[0] = redirected(first);
-  return connect.apply(this, args);
+/** Returns connection options that point to the proxy, or the unchanged argument if there is no proxy for it. */
+function applyRedirect(options: unknown): unknown {
+  if (typeof options !== 'object' || options === null) return options;
+
+  const proxyPort = findProxyPort((options as ConnectOptions).port);
+  return proxyPort === undefined ? options : { ...options, host: '127.0.0.1', port: proxyPort };
+}
+
+const socketPrototype = net.Socket.prototype as unknown as { connect: (...args: unknown[]) => unknown };
+const originalConnect = socketPrototype.connect;
+
+socketPrototype.connect = function (this: net.Socket, ...args: unknown[]): unknown {
+  const [firstArgument] = args;
+  if (Array.isArray(firstArgument)) {
+    // `net.connect` passes its normalised arguments as one array. Node.js marks that array with an internal symbol,
+    // which a copy would lack, so the array must be changed in place.
+    firstArgument[0] = applyRedirect(firstArgument[0]);
+  } else {
+    args[0] = applyRedirect(firstArgument);
+  }
+  return originalConnect.apply(this, args);
 };
 
 if (process.channel !== undefined) {
   process.on('disconnect', () => process.kill(process.pid, 'SIGKILL'));
   process.on('message', (message) => {
+    // Signal handlers receive the name of the signal as their argument.
     if (message === 'SIGTERM') process.emit('SIGTERM', 'SIGTERM');
   });
+  // The IPC channel must not keep the node's process alive after its shutdown.
   process.channel.unref();
 }
