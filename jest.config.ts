@@ -12,7 +12,7 @@
 import { existsSync, globSync, readFileSync } from 'node:fs';
 import path from 'node:path';
 import type { Config } from 'jest';
-import { TYPESCRIPT_MODULES } from './chaos/jest.config.ts';
+import { TYPESCRIPT_ESM_OPTIONS } from './chaos/jest.config.ts';
 
 const ROOT = import.meta.dirname;
 const SOURCE_FOLDERS = [
@@ -41,7 +41,7 @@ const args = process.argv.slice(2);
 const sharedConfig = {
   testEnvironment: '<rootDir>/test/support/environment.ts',
   globalSetup: '<rootDir>/test/support/build-node.ts',
-  ...TYPESCRIPT_MODULES,
+  ...TYPESCRIPT_ESM_OPTIONS,
   // The folders are listed here so that the `testMatch` patterns need not contain <rootDir>. On Windows, a backslash
   // in that path would escape a following brace or dot in a pattern.
   roots: [...SOURCE_FOLDERS, GENERATED_TESTS_FOLDER]

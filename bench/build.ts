@@ -9,7 +9,7 @@ import { globSync, readFileSync } from 'node:fs';
 import { basename, join, resolve } from 'node:path';
 import { fileURLToPath } from 'node:url';
 import { promisify } from 'node:util';
-import { startNodes, type Build } from './nodes.ts';
+import { startNodes, type NodeBuild } from './nodes.ts';
 import { stopProcess, type Sandbox } from './sandbox.ts';
 
 const execFileAsync = promisify(execFile);
@@ -32,8 +32,8 @@ const ENV_ASSIGNMENT = /(\w+)=(?:"([^"]*)"|(\S*))/g;
  *
  * @param checkout A directory in which `npm ci` has run.
  */
-export async function buildNode(sandbox: Sandbox, checkout = THIS_CHECKOUT): Promise<Build> {
-  const outputDirectory = sandbox.newDirectory('dist');
+export async function buildNode(sandbox: Sandbox, checkout = THIS_CHECKOUT): Promise<NodeBuild> {
+  const outputDirectory = sandbox.createDirectory('dist');
   await execFileAsync('npm', ['run', 'build', '--', outputDirectory], {
     cwd: checkout,
     signal: sandbox.signal,
@@ -41,10 +41,10 @@ export async function buildNode(sandbox: Sandbox, checkout = THIS_CHECKOUT): Pro
 
   const dockerfile = readFileSync(join(checkout, 'Dockerfile'), 'utf8');
   const { flags, program, env } = parseDockerfile(dockerfile);
-  const build: Build = {
+  const build: NodeBuild = {
     command: [resolveNodeExecutable(checkout), ...flags],
     program: join(outputDirectory, program),
-    env: { ...env, NODE_COMPILE_CACHE: sandbox.newDirectory('compiled') },
+    env: { ...env, NODE_COMPILE_CACHE: sandbox.createDirectory('compiled') },
   };
 
   const warmUpNodes = await startNodes(build, 1, sandbox);
@@ -61,7 +61,7 @@ export async function buildNode(sandbox: Sandbox, checkout = THIS_CHECKOUT): Pro
  */
 export function parseDockerfile(
   text: string,
-): Pick<Build, 'program' | 'env'> & { readonly flags: readonly string[] } {
+): Pick<NodeBuild, 'program' | 'env'> & { readonly flags: readonly string[] } {
   // A backslash at the end of a line continues the instruction on the next line.
   const lines = text.replaceAll(/\\\r?\n/g, ' ').split('\n');
 

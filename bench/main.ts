@@ -11,18 +11,18 @@ import { endProcess } from '../chaos/core/util/end-process.ts';
 import { BackendUnavailableError } from '../chaos/core/cluster.ts';
 import { listenForInterrupts } from '../chaos/core/util/interrupt.ts';
 import { UsageError } from '../chaos/core/util/usage-error.ts';
-import { cluster } from './cluster/suite.ts';
-import { compare } from './compare/suite.ts';
-import { failover } from './failover/suite.ts';
-import { ledger } from './ledger/suite.ts';
+import { clusterSuite } from './cluster/suite.ts';
+import { compareSuite } from './compare/suite.ts';
+import { failoverSuite } from './failover/suite.ts';
+import { ledgerSuite } from './ledger/suite.ts';
 import { plotRatios } from './plot.ts';
-import { proxy } from './proxy/suite.ts';
-import { describeMachine, renderTable, verdictOf } from './report.ts';
-import { withSandbox } from './sandbox.ts';
-import { scale } from './scale/suite.ts';
-import { start } from './start/suite.ts';
-import { isMet, type Row, type Suite } from './suite.ts';
-import { sync } from './sync/suite.ts';
+import { proxySuite } from './proxy/suite.ts';
+import { describeMachine, renderTable, formatVerdict } from './report.ts';
+import { runInSandbox } from './sandbox.ts';
+import { scaleSuite } from './scale/suite.ts';
+import { startSuite } from './start/suite.ts';
+import { isThresholdMet, type ResultRow, type Suite } from './suite.ts';
+import { syncSuite } from './sync/suite.ts';
 
 const EXIT_OK = 0;
 const EXIT_THRESHOLD_MISSED = 1;
@@ -45,14 +45,14 @@ program
   .addHelpText('afterAll', EXIT_CODE_HELP)
   .exitOverride(({ exitCode }) => endProcess(exitCode === 0 ? EXIT_OK : EXIT_NOT_MEASURED));
 
-registerSuite(failover);
-registerSuite(cluster);
-registerSuite(ledger);
-registerSuite(sync);
-registerSuite(start);
-registerSuite(scale);
-registerSuite(proxy);
-registerSuite(compare);
+registerSuite(failoverSuite);
+registerSuite(clusterSuite);
+registerSuite(ledgerSuite);
+registerSuite(syncSuite);
+registerSuite(startSuite);
+registerSuite(scaleSuite);
+registerSuite(proxySuite);
+registerSuite(compareSuite);
 
 await program.parseAsync();
 
@@ -74,17 +74,19 @@ function registerSuite<Options>(suite: Suite<Options>): void {
 
 /** Runs the suite, reports its results, and returns the exit code for the process. */
 async function runSuite<Options>(suite: Suite<Options>, options: Options & CommonOptions): Promise<number> {
-  const { signal, exitCode: getInterruptExitCode } = listenForInterrupts();
-  const progress = (line: string): void => console.error(`… ${line}`);
+  const { signal, getExitCode: getInterruptExitCode } = listenForInterrupts();
+  const reportProgress = (line: string): void => console.error(`… ${line}`);
   const machine = describeMachine();
   console.log(machine);
 
   try {
-    const rows = await withSandbox(signal, (sandbox) => suite.run(options, { sandbox, signal, progress }));
-    console.log(`\n${renderTable(rows)}\n\n${verdictOf(suite.name, rows)}`);
+    const rows = await runInSandbox(signal, (sandbox) =>
+      suite.run(options, { sandbox, signal, reportProgress }),
+    );
+    console.log(`\n${renderTable(rows)}\n\n${formatVerdict(suite.name, rows)}`);
     writeResultFiles(suite.name, options, machine, rows);
 
-    const shouldFail = options.gate === true && !rows.every(isMet);
+    const shouldFail = options.gate === true && !rows.every(isThresholdMet);
     return shouldFail ? EXIT_THRESHOLD_MISSED : EXIT_OK;
   } catch (error) {
     if (signal.aborted) return getInterruptExitCode();
@@ -101,7 +103,7 @@ function writeResultFiles(
   suiteName: string,
   options: CommonOptions,
   machine: string,
-  rows: readonly Row[],
+  rows: readonly ResultRow[],
 ): void {
   if (options.plot !== undefined) writeFileSync(options.plot, plotRatios(rows));
 

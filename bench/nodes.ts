@@ -10,16 +10,16 @@ import { spawn, type ChildProcess } from 'node:child_process';
 import { randomBytes } from 'node:crypto';
 import { closeSync, openSync, readFileSync } from 'node:fs';
 import { join } from 'node:path';
-import { LatticeClient } from '../gate/cluster/client.ts';
-import { isLinkedWithAll } from '../gate/cluster/linked.ts';
+import { HttpNodeClient } from '../gate/cluster/client.ts';
+import { hasAllP2pLinks } from '../gate/cluster/p2p-links.ts';
 import type { ProcessClusterOptions } from '../gate/cluster/processes/cluster.ts';
-import { freePorts } from '../gate/cluster/processes/free-ports.ts';
-import { endOfLog } from '../chaos/core/cluster.ts';
+import { reserveFreePorts } from '../gate/cluster/processes/free-ports.ts';
+import { getLogTail } from '../chaos/core/cluster.ts';
 import { poll } from '../chaos/core/util/poll.ts';
 import type { Sandbox } from './sandbox.ts';
 
 /** A bundled node program, together with the command and the environment that start it. */
-export interface Build {
+export interface NodeBuild {
   /** The Node.js executable, followed by its flags. */
   readonly command: readonly [string, ...string[]];
   /** The path of the bundled program. */
@@ -28,15 +28,15 @@ export interface Build {
 }
 
 /** The ports on which a node listens on 127.0.0.1. */
-export interface Ports {
+export interface NodePorts {
   readonly http: number;
   readonly p2p: number;
 }
 
 interface NodeOptions {
-  readonly ports: Ports;
+  readonly ports: NodePorts;
   /** The ports of the other nodes that this node contacts to join the cluster. */
-  readonly seeds: readonly Ports[];
+  readonly seeds: readonly NodePorts[];
   /** An existing directory for the node's state and log. */
   readonly directory: string;
   /** Additional environment variables, which override the defaults. */
@@ -73,33 +73,33 @@ const MAX_RECORDS_PER_BATCH = 1_000;
 
 /** Starts a cluster, and waits until every node is connected to its peers. */
 export async function startNodes(
-  build: Build,
+  build: NodeBuild,
   nodeCount: number,
   sandbox: Sandbox,
   { lung = 'P2P', detached = false }: ClusterOptions = {},
-): Promise<readonly { readonly ports: Ports; readonly child: ChildProcess }[]> {
+): Promise<readonly { readonly ports: NodePorts; readonly child: ChildProcess }[]> {
   const allPorts = await reservePorts(nodeCount);
   const nodes = allPorts.map((ports) => {
     const options = {
       ports,
       seeds: allPorts.filter((otherPorts) => otherPorts !== ports),
-      directory: sandbox.newDirectory('node'),
+      directory: sandbox.createDirectory('node'),
       env: { AETHEL_P2P_ENABLED: String(lung === 'P2P') },
       detached,
     };
     const child = spawnNode(build, options, sandbox);
-    const client = clientOf(urlOf(ports));
+    const client = createNodeClient(getNodeUrl(ports));
     return { ...options, child, client };
   });
 
   const isConnected = async ({ client, child, directory }: (typeof nodes)[number]): Promise<boolean> => {
     assertRunning(child, directory);
-    const status = await client.status().catch(() => null);
+    const status = await client.fetchStatus().catch(() => null);
     if (status === null) return false;
 
     // A single node has no peers, so it never uses a lung.
     if (nodeCount > 1 && status.sync_mode !== lung) return false;
-    if (lung === 'P2P') return status.started && isLinkedWithAll(status, nodeCount);
+    if (lung === 'P2P') return status.started && hasAllP2pLinks(status, nodeCount);
 
     const alivePeers = status.peers.filter((peer) => peer.http.state === 'alive');
     return alivePeers.length === nodeCount - 1;
@@ -122,8 +122,8 @@ export async function startNodes(
 }
 
 /** Finds a free HTTP port and a free P2P port for each node. */
-export async function reservePorts(nodeCount: number): Promise<readonly Ports[]> {
-  const ports = await freePorts(2 * nodeCount);
+export async function reservePorts(nodeCount: number): Promise<readonly NodePorts[]> {
+  const ports = await reserveFreePorts(2 * nodeCount);
   return Array.from({ length: nodeCount }, (_, i) => ({
     http: ports[2 * i] ?? 0,
     p2p: ports[2 * i + 1] ?? 0,
@@ -131,7 +131,7 @@ export async function reservePorts(nodeCount: number): Promise<readonly Ports[]>
 }
 
 /** Starts the process of one node, and returns without waiting until the node is ready. */
-export function spawnNode(build: Build, options: NodeOptions, sandbox: Sandbox): ChildProcess {
+export function spawnNode(build: NodeBuild, options: NodeOptions, sandbox: Sandbox): ChildProcess {
   const { ports, seeds, directory, env, gid, detached } = options;
   const [executable, ...flags] = build.command;
 
@@ -147,7 +147,7 @@ export function spawnNode(build: Build, options: NodeOptions, sandbox: Sandbox):
       AETHEL_HTTP_PORT: String(ports.http),
       AETHEL_P2P_LISTEN: `/ip4/127.0.0.1/tcp/${ports.p2p}`,
       AETHEL_STATE_DIR: join(directory, 'state'),
-      AETHEL_LATTICE_NODES: seeds.map(urlOf).join(','),
+      AETHEL_LATTICE_NODES: seeds.map(getNodeUrl).join(','),
       AETHEL_P2P_BOOTSTRAP: seeds.map(({ p2p }) => `/ip4/127.0.0.1/tcp/${p2p}`).join(','),
       ...env,
     },
@@ -155,7 +155,7 @@ export function spawnNode(build: Build, options: NodeOptions, sandbox: Sandbox):
   });
   closeSync(logDescriptor);
 
-  return sandbox.adopt(child);
+  return sandbox.registerProcess(child);
 }
 
 /** Throws an error that includes the end of the node's log if the node's process has exited. */
@@ -164,31 +164,33 @@ export function assertRunning(child: ChildProcess, directory: string): void {
   if (exitStatus === null) return;
 
   const log = readFileSync(join(directory, LOG_FILE), 'utf8');
-  throw new Error(`a node exited with ${exitStatus}:\n${endOfLog(log)}`);
+  throw new Error(`a node exited with ${exitStatus}:\n${getLogTail(log)}`);
 }
 
 /** Converts a build into the options that make the chaos lab's cluster of processes run that build. */
-export function labOptionsOf(build: Build): Pick<ProcessClusterOptions, 'command' | 'main' | 'mainEnv'> {
+export function toProcessClusterOptions(
+  build: NodeBuild,
+): Pick<ProcessClusterOptions, 'command' | 'main' | 'mainEnv'> {
   return { command: build.command, main: build.program, mainEnv: build.env };
 }
 
 /** Creates a unique id for a run of the chaos lab. */
-export function newRunId(suiteName: string): string {
+export function createRunId(suiteName: string): string {
   return `${suiteName}-${randomBytes(4).toString('hex')}`;
 }
 
-export function urlOf(ports: Ports): string {
+export function getNodeUrl(ports: NodePorts): string {
   return `http://127.0.0.1:${ports.http}`;
 }
 
 /** Creates a client for the HTTP API of the node at this URL. The caller must close the client. */
-export function clientOf(url: string): LatticeClient {
+export function createNodeClient(url: string): HttpNodeClient {
   const apiToken = null;
-  return new LatticeClient(() => url, apiToken, { timeoutMs: REQUEST_TIMEOUT_MS });
+  return new HttpNodeClient(() => url, apiToken, { timeoutMs: REQUEST_TIMEOUT_MS });
 }
 
 /** Writes new records with random keys and values, in batches. */
-export async function writeRecords(client: LatticeClient, recordCount: number): Promise<void> {
+export async function writeRecords(client: HttpNodeClient, recordCount: number): Promise<void> {
   for (let remainingCount = recordCount; remainingCount > 0; remainingCount -= MAX_RECORDS_PER_BATCH) {
     const batchSize = Math.min(remainingCount, MAX_RECORDS_PER_BATCH);
     const entries = Array.from({ length: batchSize }, () => ({

@@ -3,7 +3,7 @@
  * a reference system, such as etcd. The axis is logarithmic, so the ratios 0.5 and 2 have bars of equal length.
  */
 import { formatNumber } from './report.ts';
-import type { Row } from './suite.ts';
+import type { ResultRow } from './suite.ts';
 
 // All positions and lengths are in pixels.
 const WIDTH = 860;
@@ -36,7 +36,7 @@ interface Bar {
 }
 
 /** Returns an SVG document with one bar for each row that has a finite, positive ratio. */
-export function plotRatios(rows: readonly Row[]): string {
+export function plotRatios(rows: readonly ResultRow[]): string {
   const bars = listBars(rows);
   const maxLogRatio = Math.max(1, ...bars.map((bar) => Math.abs(bar.logRatio)));
   const pixelsPerDoubling = MAX_BAR_LENGTH / maxLogRatio;
@@ -55,7 +55,7 @@ ${elements.join('\n')}
 `;
 }
 
-function listBars(rows: readonly Row[]): readonly Bar[] {
+function listBars(rows: readonly ResultRow[]): readonly Bar[] {
   const bars: Bar[] = [];
   for (const { name, unit, reference } of rows) {
     if (reference === undefined) continue;

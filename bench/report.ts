@@ -3,7 +3,7 @@
  * line with the verdict, which reports whether the results met their thresholds.
  */
 import os from 'node:os';
-import { isMet, type Row } from './suite.ts';
+import { isThresholdMet, type ResultRow } from './suite.ts';
 
 const BYTES_PER_GIB = 2 ** 30;
 /** The first two columns hold a row's name and unit. They are aligned left, and all other columns right. */
@@ -22,7 +22,7 @@ export function describeMachine(): string {
 }
 
 /** Formats the results as a text table. A row's reference is the same measurement of another system or build. */
-export function renderTable(rows: readonly Row[]): string {
+export function renderTable(rows: readonly ResultRow[]): string {
   const firstRowWithReference = rows.find((row) => row.reference !== undefined);
   const referenceName = firstRowWithReference?.reference?.name;
   const referenceHeadings = referenceName === undefined ? ['', ''] : [referenceName, 'ratio'];
@@ -38,9 +38,9 @@ export function renderTable(rows: readonly Row[]): string {
   return alignColumns([headings, ...bodyLines]);
 }
 
-export function verdictOf(suiteName: string, rows: readonly Row[]): string {
+export function formatVerdict(suiteName: string, rows: readonly ResultRow[]): string {
   const thresholdCount = rows.filter((row) => row.threshold !== undefined).length;
-  const missedNames = rows.filter((row) => !isMet(row)).map((row) => row.name);
+  const missedNames = rows.filter((row) => !isThresholdMet(row)).map((row) => row.name);
 
   if (thresholdCount === 0) return `bench ${suiteName}: no thresholds`;
   if (missedNames.length === 0)
@@ -54,17 +54,17 @@ export function formatNumber(value: number): string {
   return Math.abs(value) >= 100 ? Math.round(value).toLocaleString('en') : value.toPrecision(3);
 }
 
-function formatReferenceCells({ reference }: Row): readonly string[] {
+function formatReferenceCells({ reference }: ResultRow): readonly string[] {
   if (reference === undefined) return ['', ''];
   return [formatNumber(reference.value), formatNumber(reference.ratio)];
 }
 
-function formatThresholdCells(row: Row): readonly string[] {
+function formatThresholdCells(row: ResultRow): readonly string[] {
   const { threshold } = row;
   if (threshold === undefined) return [];
 
   const limit = 'atLeast' in threshold ? `≥ ${threshold.atLeast}` : `≤ ${threshold.atMost}`;
-  return [limit, isMet(row) ? 'met' : 'MISSED'];
+  return [limit, isThresholdMet(row) ? 'met' : 'MISSED'];
 }
 
 /** Pads each cell to the width of its column, and joins the cells into lines of text. */

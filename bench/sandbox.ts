@@ -15,9 +15,9 @@ export interface Sandbox {
   /** Aborts when the user interrupts the benchmark. */
   readonly signal: AbortSignal;
   /** Creates an empty directory inside the sandbox, and returns its path. */
-  newDirectory(prefix: string): string;
+  createDirectory(prefix: string): string;
   /** Registers a process that the sandbox must kill at the end, and returns the same process. */
-  adopt(child: ChildProcess): ChildProcess;
+  registerProcess(child: ChildProcess): ChildProcess;
 }
 
 /**
@@ -25,7 +25,7 @@ export interface Sandbox {
  *
  * @param signal Aborting this signal kills all registered processes, so that code that waits for them fails.
  */
-export async function withSandbox<T>(
+export async function runInSandbox<T>(
   signal: AbortSignal,
   work: (sandbox: Sandbox) => Promise<T>,
 ): Promise<T> {
@@ -46,8 +46,8 @@ export async function withSandbox<T>(
   try {
     return await work({
       signal,
-      newDirectory: (prefix) => mkdtempSync(join(directory, `${prefix}-`)),
-      adopt: (child) => {
+      createDirectory: (prefix) => mkdtempSync(join(directory, `${prefix}-`)),
+      registerProcess: (child) => {
         children.push(child);
         return child;
       },

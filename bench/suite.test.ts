@@ -1,8 +1,8 @@
-import { renderTable, verdictOf } from './report.ts';
-import { isMet, median, type Row } from './suite.ts';
+import { renderTable, formatVerdict } from './report.ts';
+import { isThresholdMet, computeMedian, type ResultRow } from './suite.ts';
 
-const failover: Row = { name: 'failover', unit: 'ms', value: 1_000 };
-const writes: Row = {
+const failover: ResultRow = { name: 'failover', unit: 'ms', value: 1_000 };
+const writes: ResultRow = {
   name: 'writes',
   unit: '1/s',
   value: 600,
@@ -10,22 +10,22 @@ const writes: Row = {
 };
 
 describe('a threshold', () => {
-  it.each<readonly [Row, boolean]>([
+  it.each<readonly [ResultRow, boolean]>([
     [{ ...failover, threshold: { atMost: 1_000 } }, true],
     [{ ...failover, threshold: { atMost: 999 } }, false],
     [{ ...failover, value: NaN, threshold: { atMost: 1_000 } }, false],
     [{ ...writes, threshold: { atLeast: 0.6 } }, true],
     [{ ...writes, threshold: { atLeast: 0.8 } }, false],
   ])('applies to the ratio if there is one, else to the value: %j', (row, wanted) => {
-    expect(isMet(row)).toBe(wanted);
+    expect(isThresholdMet(row)).toBe(wanted);
     expect(renderTable([row])).toMatch(wanted ? / met$/ : / MISSED$/);
-    expect(verdictOf('s', [row, failover])).toBe(
+    expect(formatVerdict('s', [row, failover])).toBe(
       wanted ? 'bench s: 1 of 1 thresholds met' : `bench s: 1 of 1 thresholds missed: ${row.name}`,
     );
   });
 
   it('is not called met where there is none', () => {
-    expect(verdictOf('s', [failover])).toBe('bench s: no thresholds');
+    expect(formatVerdict('s', [failover])).toBe('bench s: no thresholds');
   });
 });
 
@@ -38,5 +38,5 @@ it('prints the reference and the ratio beside the value', () => {
 });
 
 it('takes the middle value as the median, or the mean of the two', () => {
-  expect([median([30, 1, 4]), median([4, 1, 3, 2])]).toEqual([4, 2.5]);
+  expect([computeMedian([30, 1, 4]), computeMedian([4, 1, 3, 2])]).toEqual([4, 2.5]);
 });

@@ -18,20 +18,20 @@ export interface Suite<Options> {
    * @throws If a measurement could not be taken. The suite must first stop everything that it has started outside
    *   the sandbox.
    */
-  run(options: Options, context: Context): Promise<readonly Row[]>;
+  run(options: Options, context: SuiteContext): Promise<readonly ResultRow[]>;
 }
 
-export interface Context {
+export interface SuiteContext {
   /** Holds temporary files and child processes, which are removed after the run. */
   readonly sandbox: Sandbox;
   /** Aborts when the user presses Ctrl-C. */
   readonly signal: AbortSignal;
   /** Shows the user a line about what the suite is doing. */
-  readonly progress: (line: string) => void;
+  readonly reportProgress: (line: string) => void;
 }
 
 /** One measured value, which becomes one row of the printed table. */
-export interface Row {
+export interface ResultRow {
   readonly name: string;
   readonly unit: string;
   readonly value: number;
@@ -50,7 +50,7 @@ type Threshold = { readonly atLeast: number } | { readonly atMost: number };
  * Returns whether a row meets its threshold, and true if the row has no threshold. A value that could not be measured
  * (NaN) never meets a threshold.
  */
-export function isMet({ value, reference, threshold }: Row): boolean {
+export function isThresholdMet({ value, reference, threshold }: ResultRow): boolean {
   if (threshold === undefined) return true;
 
   const checkedValue = reference?.ratio ?? value;
@@ -58,7 +58,7 @@ export function isMet({ value, reference, threshold }: Row): boolean {
 }
 
 /** Creates the option `--only`, which selects some of a suite's measurements. By default, all are selected. */
-export function onlyOption(measurementNames: readonly string[]): Option {
+export function createOnlyOption(measurementNames: readonly string[]): Option {
   return new Option('--only <measures...>', 'run only these')
     .choices(measurementNames)
     .default(measurementNames, 'all');
@@ -69,7 +69,7 @@ export function onlyOption(measurementNames: readonly string[]): Option {
  *
  * @throws RangeError if the list is empty.
  */
-export function median(values: readonly number[]): number {
+export function computeMedian(values: readonly number[]): number {
   const sortedValues = values.toSorted((a, b) => a - b);
   const upperMiddle = sortedValues[Math.floor(sortedValues.length / 2)];
   const lowerMiddle = sortedValues[Math.floor((sortedValues.length - 1) / 2)];

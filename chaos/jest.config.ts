@@ -1,11 +1,11 @@
 /**
  * Configures jest to run only the tests of the package in this folder, which do not need Docker. The configuration in
- * the repository's root also runs these tests, and imports `TYPESCRIPT_MODULES` from this file.
+ * the repository's root also runs these tests, and imports `TYPESCRIPT_ESM_OPTIONS` from this file.
  */
 import type { Config } from 'jest';
 
 /** The jest options that compile TypeScript with swc and run it as ES modules. */
-export const TYPESCRIPT_MODULES = {
+export const TYPESCRIPT_ESM_OPTIONS = {
   extensionsToTreatAsEsm: ['.ts'],
   transform: {
     '^.+\\.ts$': [
@@ -23,7 +23,7 @@ export const TYPESCRIPT_MODULES = {
 } satisfies Config;
 
 export default {
-  ...TYPESCRIPT_MODULES,
+  ...TYPESCRIPT_ESM_OPTIONS,
   globalSetup: '<rootDir>/test/support/set-up.ts',
   reporters: ['default', '<rootDir>/test/support/skip-reporter.ts'],
   testMatch: ['**/*.test.ts'],

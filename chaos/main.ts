@@ -6,19 +6,19 @@
  * would fail to load that code and exit with code 1, which would wrongly mean that the system under test has failed a
  * check.
  */
-import { addToJson, chooseOutput } from './core/util/json-output.ts';
-import { whyNodeIsTooOld } from './core/util/program.ts';
+import { addToJson, setUpJsonOutput } from './core/util/json-output.ts';
+import { findNodeVersionProblem } from './core/util/program.ts';
 
 /** The exit code for a problem with the setup, as opposed to a failure of the system under test. */
 const EXIT_SETUP_ERROR = 3;
 
-const versionProblem = whyNodeIsTooOld();
+const versionProblem = findNodeVersionProblem();
 if (versionProblem === null) {
   const { main } = await import('./cli/main.ts');
   await main(process.argv.slice(2));
 } else {
   // If the command line contains `--json`, the problem must also appear in the JSON output.
-  chooseOutput(process.argv);
+  setUpJsonOutput(process.argv);
   addToJson({ error: versionProblem });
 
   console.error(versionProblem);

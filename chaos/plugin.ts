@@ -9,7 +9,12 @@
 // Targets. A target describes a system under test. This group also contains the functions that run a target, among them
 // `main`, which implements the lab's whole command line.
 export { main } from './cli/main.ts';
-export { LimitExceededError, NotSteadyError, ScenarioUnsupportedError, type RunContext } from './core/lab.ts';
+export {
+  LimitExceededError,
+  NotSteadyError,
+  ScenarioUnsupportedError,
+  type RunContext,
+} from './core/run-context.ts';
 export type { Run } from './core/run/results.ts';
 export type { RunOptions } from './core/run/run.ts';
 export type {
@@ -26,7 +31,7 @@ export { UsageError } from './core/util/usage-error.ts';
 export { packEvidence } from './pack/commands.ts';
 export { SIGNING_KEY_FILE } from './pack/key.ts';
 export type { Translations } from './report/translation.ts';
-export { runAndReport } from './report/write.ts';
+export { runAndReport } from './report/reporting.ts';
 export type { PluginModule } from './session/subject.ts';
 
 // Workloads. A workload consists of clients that use the system and record their operations in the run's history.
@@ -34,7 +39,7 @@ export { CallTracker, defineCall } from './core/history/call.ts';
 export type { Call, InferCall, CallType } from './core/history/call.ts';
 export { FAULT_EVENT, LAB_EVENTS } from './core/history/events.ts';
 export { History } from './core/history/history.ts';
-export { getSeriesName } from './core/history/measures.ts';
+export { getSeriesName } from './core/history/measurement-names.ts';
 export { defineEvent, defineNodeEvent } from './core/history/op.ts';
 export type { Op, InferOp } from './core/history/op.ts';
 export { findBudgetMs, type RunClaims } from './core/history/properties.ts';
@@ -44,7 +49,7 @@ export type { WorkloadClients, FaultWatch, FaultHold, Injection, TargetWorkload 
 // Checkers. A checker reads the history and decides whether a claim, such as "no write is lost", is true.
 export { CheckerSet, createFinding, requireCoverage, createUnknownFinding } from './core/checker.ts';
 export type { Checker, CheckerState, CoverageCondition, Finding, Violation } from './core/checker.ts';
-export { listCheckers } from './core/run/judgement.ts';
+export { listCheckers } from './core/run/history-evaluator.ts';
 
 // Scenarios. A scenario describes which fault affects which nodes, and when. The nemesis injects and heals the faults.
 export { Nemesis } from './core/nemesis/nemesis.ts';
@@ -62,34 +67,28 @@ export {
   type PlanContext,
   type PlannedStep,
   type StepBody,
-} from './core/scenario/scheduled.ts';
+} from './core/scenario/definition.ts';
 export type { ExploreVariant, SweepVariant } from './core/search/variants.ts';
 export type { TargetSchema } from './core/scenario/target-schema.ts';
-export { drawRandomSteps } from './core/search/random-steps.ts';
+export { generateRandomSteps } from './core/search/random-steps.ts';
 
 // Faults. A fault is implemented once for all clusters that offer the capabilities that it needs, such as killing a
 // node. Each fault collects evidence that it took effect.
 export { createInjector, findFaultsNeeding } from './core/fault-kind.ts';
 export type { FaultFacts, FaultKind, Injector } from './core/fault-kind.ts';
-export {
-  FaultEffect,
-  NODES_MAX,
-  coversPort,
-  getNamedNodes,
-  nodes as nodesSchema,
-} from './core/fault-spec.ts';
+export { FaultEffect, MAX_NODES, coversPort, getNamedNodes, nodesSchema } from './core/fault-spec.ts';
 export type { FaultSpec, NodesSpec, InferSpec } from './core/fault-spec.ts';
 export { FaultError, createEvidence } from './core/fault.ts';
 export type { EvidenceCheck, Evidence, EvidenceOptions, Fault, InjectionTimes } from './core/fault.ts';
-export { dropsPacketsFrom, isCut, isMutual, splitNodes } from './core/grudges.ts';
+export { dropsPacketsFrom, isCut, isMutual, splitNodes } from './core/partitions.ts';
 export { BUILT_IN_FAULTS } from './faults/index.ts';
 export { kill as killFault } from './faults/kill.ts';
-export { extendFault } from './faults/parts/on-top.ts';
-export { StepFault } from './faults/parts/steps.ts';
-export { createFaultPerNode } from './faults/parts/together.ts';
+export { extendFault } from './faults/parts/fault-extension.ts';
+export { StepFault } from './faults/parts/step-fault.ts';
+export { createFaultPerNode } from './faults/parts/composite-fault.ts';
 
 // Clusters. A cluster is a set of nodes, together with the capabilities that faults can use.
-export { BackendUnavailableError, HOG_SECONDS_MAX, NodeStartError } from './core/cluster.ts';
+export { BackendUnavailableError, MAX_HOG_SECONDS, NodeStartError } from './core/cluster.ts';
 export type { PortReaction, Backend, Capability, CloseReport, Cluster, ClusterNode } from './core/cluster.ts';
 export type {
   ClusterOptions,
@@ -105,7 +104,7 @@ export type { ProcessStatus, StateChange, StateChecksums, StopReport } from './c
 
 // Helpers for any cluster of real nodes. They verify and inject network faults, change a node's stored state, and clean
 // up after the lab's process has been killed.
-export { checkProbeMatrix, type ProbeReach } from './backends/matrix.ts';
+export { checkProbeMatrix, type ProbeReach } from './backends/probe-matrix.ts';
 export {
   LAB_DIRECTORY_PREFIX,
   makeScratchDirectory,

@@ -4,14 +4,14 @@
  * writes on whichever node responds.
  */
 import { LatticeError, UnknownOutcomeError } from './errors.ts';
-import { PROBLEM } from './failures.ts';
+import { PROBLEM_TYPE_PREFIX } from './failures.ts';
 import { parseResponse, stringify } from './json.ts';
-import { Nodes, type Request } from './nodes.ts';
+import { EndpointPool, type CallRequest } from './endpoint-pool.ts';
 import type { ClientOptions, PutOptions, Range, WriteOptions } from './options.ts';
-import { queryOf } from './query.ts';
+import { formatQuery } from './query.ts';
 import { Session } from './session.ts';
-import type { BatchEntry, Change, Entry, Json, Sibling, Written, WrittenBatch } from './types.ts';
-import { watch } from './watch.ts';
+import type { BatchEntry, Change, Entry, Json, Sibling, WriteResult, BatchWriteResult } from './types.ts';
+import { watchChanges } from './watch.ts';
 
 const STATE_PATH = '/api/lattice/state';
 /** A key is sent in the query or the body instead of the path, because proxies decode and normalise paths. */
@@ -35,16 +35,16 @@ interface ListingPage {
 }
 
 /** The response to one request of `deletePrefix`. `next_after` is the key after which to continue, if any. */
-type DeletePrefixPage = WrittenBatch & { readonly next_after: string | null };
+type DeletePrefixPage = BatchWriteResult & { readonly next_after: string | null };
 
 export class LatticeClient {
   readonly #options: ClientOptions;
-  readonly #endpointPool: Nodes;
+  readonly #endpointPool: EndpointPool;
   readonly #session: Session;
 
   constructor(options: ClientOptions) {
     this.#options = options;
-    this.#endpointPool = new Nodes(options);
+    this.#endpointPool = new EndpointPool(options);
     this.#session = new Session(options.sessionMs);
   }
 
@@ -60,7 +60,11 @@ export class LatticeClient {
     options: { readonly signal?: AbortSignal } = {},
   ): Promise<EntryWithSiblings<T> | null> {
     try {
-      return await this.#read(ENTRY_PATH + queryOf({ key }), this.#session.ofKeys([key]), options.signal);
+      return await this.#read(
+        ENTRY_PATH + formatQuery({ key }),
+        this.#session.getTokenForKeys([key]),
+        options.signal,
+      );
     } catch (error) {
       if (isKeyNotFoundError(error)) return null;
       throw error;
@@ -75,7 +79,7 @@ export class LatticeClient {
    * await client.put('user/ada', { name: 'Ada' }, { w: 'majority' });
    * await client.put('session/ada', 'open', { ttlMs: 900_000 });
    */
-  async put(key: string, value: Json, options: PutOptions = {}): Promise<Written> {
+  async put(key: string, value: Json, options: PutOptions = {}): Promise<WriteResult> {
     const body = serializeEntry({ key, value, ttl_ms: options.ttlMs }, 'entry');
     return this.#writeKeys([key], { kind: 'put', path: ENTRY_PATH, body }, options);
   }
@@ -88,7 +92,7 @@ export class LatticeClient {
    * @example
    * await client.delete('user/ada', { w: 'majority' });
    */
-  async delete(key: string, options: WriteOptions = {}): Promise<Written | null> {
+  async delete(key: string, options: WriteOptions = {}): Promise<WriteResult | null> {
     const body = serializeEntry({ key, delete: true }, 'entry');
     try {
       return await this.#writeKeys([key], { kind: 'delete', path: ENTRY_PATH, body }, options);
@@ -114,7 +118,7 @@ export class LatticeClient {
    *   { key: 'cart/ada', delete: true },
    * ]);
    */
-  async batch(entries: readonly BatchEntry[], options: BatchOptions = {}): Promise<WrittenBatch> {
+  async batch(entries: readonly BatchEntry[], options: BatchOptions = {}): Promise<BatchWriteResult> {
     const serializedEntries = entries.map((entry, index) => serializeEntry(entry, `entries[${index}]`));
     const body = `{"entries":[${serializedEntries.join()}]}`;
     const kind = entries.some((entry) => 'delete' in entry) ? 'delete' : 'put';
@@ -132,7 +136,7 @@ export class LatticeClient {
    */
   async deletePrefix(prefix: string, options: Omit<BatchOptions, 'signatures'> = {}): Promise<number> {
     const sentAt = performance.now();
-    const session = this.#session.ofRange({ prefix });
+    const session = this.#session.getTokenForRange({ prefix });
     let deletedCount = 0;
     let continueAfterKey: string | null = null;
 
@@ -144,12 +148,12 @@ export class LatticeClient {
       };
       const body = JSON.stringify({ prefix, after: continueAfterKey });
       const page: DeletePrefixPage = await this.#write(
-        { kind: 'delete', path: DELETE_PREFIX_PATH, body, session, onSession: onSessionToken },
+        { kind: 'delete', path: DELETE_PREFIX_PATH, body, session, onSessionToken },
         options,
       );
 
       const deletedKeys = page.entries.map((entry) => entry.key);
-      for (const token of sessionTokens) this.#session.note(deletedKeys, token, sentAt);
+      for (const token of sessionTokens) this.#session.recordWrite(deletedKeys, token, sentAt);
       deletedCount += deletedKeys.length;
       continueAfterKey = page.next_after;
     } while (continueAfterKey !== null);
@@ -207,7 +211,7 @@ export class LatticeClient {
   watch<T = Json>(
     options: { readonly prefix?: string; readonly from?: string; readonly signal?: AbortSignal } = {},
   ): AsyncGenerator<Change<T>, void, undefined> {
-    return watch<T>(this.#endpointPool, options, this.#options);
+    return watchChanges<T>(this.#endpointPool, options, this.#options);
   }
 
   /** Sends a read, and marks its result as `stale` if the node cannot reach any other member of its cluster. */
@@ -221,20 +225,17 @@ export class LatticeClient {
   /** Sends a write of known keys, and stores the response's session token for these keys. */
   #writeKeys<T>(
     keys: readonly string[],
-    request: Omit<Request, 'session'>,
+    request: Omit<CallRequest, 'session'>,
     options: WriteOptions,
   ): Promise<T> {
     const sentAt = performance.now();
-    const onSessionToken = (token: string): void => this.#session.note(keys, token, sentAt);
-    return this.#write(
-      { ...request, session: this.#session.ofKeys(keys), onSession: onSessionToken },
-      options,
-    );
+    const onSessionToken = (token: string): void => this.#session.recordWrite(keys, token, sentAt);
+    return this.#write({ ...request, session: this.#session.getTokenForKeys(keys), onSessionToken }, options);
   }
 
-  async #write<T>(request: Request, options: WriteOptions): Promise<T> {
+  async #write<T>(request: CallRequest, options: WriteOptions): Promise<T> {
     const { timeoutMs, signatures, ifMatch, ifNoneMatch } = options;
-    const query = queryOf({
+    const query = formatQuery({
       w: options.w?.toString(),
       timeout_ms: timeoutMs?.toString(),
       signatures: signatures === true ? '1' : undefined,
@@ -262,11 +263,11 @@ export class LatticeClient {
   ): AsyncGenerator<ListingPage, void, undefined> {
     const { prefix, start, end } = range;
     const reverse = range.reverse === true ? '1' : undefined;
-    const session = this.#session.ofRange(range);
+    const session = this.#session.getTokenForRange(range);
 
     let cursor: string | undefined;
     do {
-      const query = queryOf({ entries: '1', prefix, start, end, reverse, cursor, ...extraParameters });
+      const query = formatQuery({ entries: '1', prefix, start, end, reverse, cursor, ...extraParameters });
       const page: ListingPage = await this.#read(STATE_PATH + query, session);
       yield page;
       cursor = page.next_cursor ?? undefined;
@@ -302,5 +303,5 @@ function generateIdempotencyKey(): string {
 
 /** Checks the problem type instead of the status, because a wrong endpoint or a proxy may also respond with 404. */
 function isKeyNotFoundError(error: unknown): boolean {
-  return error instanceof LatticeError && error.type === `${PROBLEM}not-found`;
+  return error instanceof LatticeError && error.type === `${PROBLEM_TYPE_PREFIX}not-found`;
 }

@@ -3,10 +3,16 @@
  * chooses the endpoints and retries failed attempts.
  */
 import { LatticeError } from './errors.ts';
-import { failureOfAnswer, failureOfError, objectIn, PROBLEM, type Failed } from './failures.ts';
+import {
+  classifyErrorResponse,
+  classifyFetchError,
+  parseJsonObject,
+  PROBLEM_TYPE_PREFIX,
+  type FailedAttempt,
+} from './failures.ts';
 import type { ClientOptions } from './options.ts';
 
-export interface Try {
+export interface EndpointRequest {
   /** The path of the URL, including its query. */
   readonly path: string;
   readonly headers?: Readonly<Record<string, string>>;
@@ -15,12 +21,12 @@ export interface Try {
   /** Whether the response is a stream of events, which the caller reads itself. */
   readonly isStream?: boolean;
   /** Called with the session token of a response (see ./session.ts), even if the response is an error. */
-  readonly onSession?: (token: string) => void;
+  readonly onSessionToken?: (token: string) => void;
   readonly signal?: AbortSignal | undefined;
 }
 
 /** A node's successful response. */
-export interface Answer {
+export interface NodeResponse {
   /** The JSON body, or an empty string if the response is a stream. */
   readonly text: string;
   /** Null unless the response is a stream. */
@@ -56,7 +62,11 @@ export class Endpoint {
    * @param writeDeadlineMs How long the node has to begin a write. It must refuse a write that arrives later.
    * @throws The error of the option `token` if that is a function, or the reason of the request's signal.
    */
-  async ask(request: Try, timeoutMs: number, writeDeadlineMs: number): Promise<Answer | Failed> {
+  async send(
+    request: EndpointRequest,
+    timeoutMs: number,
+    writeDeadlineMs: number,
+  ): Promise<NodeResponse | FailedAttempt> {
     const timeoutController = new AbortController();
     const hint = request.isStream === true ? '; a proxy may be buffering the stream' : '';
     const timer = setTimeout(() => {
@@ -75,9 +85,9 @@ export class Endpoint {
 
     // A node that refuses a write as too late includes its current time, which corrects the next deadlines.
     const { type, problem } = result.error;
-    if (type === `${PROBLEM}too-late`) this.#clockOffsetMs = Number(problem['now']) - Date.now();
+    if (type === `${PROBLEM_TYPE_PREFIX}too-late`) this.#clockOffsetMs = Number(problem['now']) - Date.now();
 
-    return { ...result, isSilent: timeoutSignal.aborted };
+    return { ...result, hasTimedOut: timeoutSignal.aborted };
   }
 
   /**
@@ -85,13 +95,17 @@ export class Endpoint {
    *
    * @returns A failure if the test times out. Returns null for any other result, including an error.
    */
-  async probe(timeoutMs: number, signal?: AbortSignal): Promise<Failed | null> {
-    const result = await this.ask({ path: '/health', signal }, timeoutMs, timeoutMs);
-    const hasTimedOut = 'failure' in result && result.isSilent === true;
+  async probe(timeoutMs: number, signal?: AbortSignal): Promise<FailedAttempt | null> {
+    const result = await this.send({ path: '/health', signal }, timeoutMs, timeoutMs);
+    const hasTimedOut = 'failure' in result && result.hasTimedOut === true;
     return hasTimedOut ? { ...result, failure: 'not done' } : null;
   }
 
-  async #fetchResponse(request: Try, deadline: number, signal: AbortSignal): Promise<Answer | Failed> {
+  async #fetchResponse(
+    request: EndpointRequest,
+    deadline: number,
+    signal: AbortSignal,
+  ): Promise<NodeResponse | FailedAttempt> {
     const { token, fetch = globalThis.fetch } = this.#options;
 
     const bearerToken = typeof token === 'function' ? await waitUnlessAborted(token(), signal) : token;
@@ -111,12 +125,12 @@ export class Endpoint {
       });
       return await this.#readResponse(request, response);
     } catch (error) {
-      return failureOfError(this.#baseUrl, error);
+      return classifyFetchError(this.#baseUrl, error);
     }
   }
 
-  async #readResponse(request: Try, response: Response): Promise<Answer | Failed> {
-    const { isStream = false, onSession: onSessionToken } = request;
+  async #readResponse(request: EndpointRequest, response: Response): Promise<NodeResponse | FailedAttempt> {
+    const { isStream = false, onSessionToken } = request;
     const { headers } = response;
     const isCutOff = headers.has('Aethel-Cut-Off');
 
@@ -130,16 +144,16 @@ export class Endpoint {
 
     // A successful status is not enough, because the response might come from something other than a node.
     const text = await response.text();
-    const isSuccess = response.ok && !isStream && objectIn(text)['success'] === true;
+    const isSuccess = response.ok && !isStream && parseJsonObject(text)['success'] === true;
     if (isSuccess) return { text, stream: null, isCutOff };
 
-    return { ...failureOfAnswer(this.#baseUrl, response, text), isCutOff };
+    return { ...classifyErrorResponse(this.#baseUrl, response, text), isCutOff };
   }
 }
 
 /** @throws TypeError if the value of a header is invalid. */
 function createHeaders(
-  request: Try,
+  request: EndpointRequest,
   deadline: number,
   bearerToken: string | undefined,
 ): Record<string, string> {

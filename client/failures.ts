@@ -4,7 +4,7 @@
  */
 import { LatticeError } from './errors.ts';
 
-export interface Failed {
+export interface FailedAttempt {
   /**
    * The class of the failure.
    *
@@ -17,17 +17,17 @@ export interface Failed {
   readonly failure: 'refused' | 'not done' | 'unusable' | 'unknown';
   readonly error: LatticeError;
   /** Whether the client's timeout expired before the response arrived. */
-  readonly isSilent?: boolean;
+  readonly hasTimedOut?: boolean;
   /** Whether the node cannot reach any other member of its cluster. */
   readonly isCutOff?: boolean;
 }
 
 /** The field `type` of every error response from a node begins with this prefix. */
-export const PROBLEM = 'urn:aethel:problem:';
+export const PROBLEM_TYPE_PREFIX = 'urn:aethel:problem:';
 /** The problem types which mean that the node did nothing, although their responses lack `"accepted": false`. */
 const NOT_DONE_PROBLEM_TYPES: ReadonlySet<string> = new Set(
   ['starting', 'catching-up', 'unavailable', 'healing', 'unknown-host', 'request-timeout'].map(
-    (name) => PROBLEM + name,
+    (name) => PROBLEM_TYPE_PREFIX + name,
   ),
 );
 /** The error codes which mean that no connection was made, unless they come from reading or writing a socket. */
@@ -45,11 +45,15 @@ const MAX_EXCERPT_LENGTH = 100;
 const HTML_TAGS_AND_SPACES = /(<[^<>]*>|\s)+/g;
 
 /** Classifies any response other than a node's success. The response may come from a node or from a proxy. */
-export function failureOfAnswer(endpointUrl: string, { status }: Response, bodyText: string): Failed {
-  const body = objectIn(bodyText);
+export function classifyErrorResponse(
+  endpointUrl: string,
+  { status }: Response,
+  bodyText: string,
+): FailedAttempt {
+  const body = parseJsonObject(bodyText);
   const error = new LatticeError(String(body['detail']), status, body);
 
-  const isFromNode = error.type.startsWith(PROBLEM);
+  const isFromNode = error.type.startsWith(PROBLEM_TYPE_PREFIX);
   if (!isFromNode) {
     const message = `The answer of ${endpointUrl} is not from a node: HTTP ${status} ${createExcerpt(bodyText)}`;
     return { failure: classifyProxyStatus(status), error: new LatticeError(message.trim(), status) };
@@ -64,7 +68,7 @@ export function failureOfAnswer(endpointUrl: string, { status }: Response, bodyT
 }
 
 /** Parses a response's body so that its fields can be read. Invalid JSON results in an empty object. */
-export function objectIn(text: string): Readonly<Record<string, unknown>> {
+export function parseJsonObject(text: string): Readonly<Record<string, unknown>> {
   try {
     // `Object()` converts null and primitive values into objects.
     return Object(JSON.parse(text)) as Record<string, unknown>;
@@ -74,7 +78,7 @@ export function objectIn(text: string): Readonly<Record<string, unknown>> {
 }
 
 /** Classifies an error that `fetch` has thrown. Browsers do not reveal the cause, so the result there is `unknown`. */
-export function failureOfError(endpointUrl: string, fetchError: unknown): Failed {
+export function classifyFetchError(endpointUrl: string, fetchError: unknown): FailedAttempt {
   const cause = getProperty(fetchError, 'cause') ?? fetchError;
   const code = getStringProperty(cause, 'code');
   const message = getStringProperty(cause, 'message');
@@ -112,10 +116,10 @@ export function failureOfError(endpointUrl: string, fetchError: unknown): Failed
  */
 export function isConnectError(error: unknown): boolean {
   // The endpoint's URL is needed only for the message, which is not used here.
-  return failureOfError('', error).failure === 'not done';
+  return classifyFetchError('', error).failure === 'not done';
 }
 
-function classifyProxyStatus(status: number): Failed['failure'] {
+function classifyProxyStatus(status: number): FailedAttempt['failure'] {
   const isRateLimited = status === 429;
   if (isRateLimited) return 'not done';
 

@@ -16,6 +16,6 @@ export type {
   Entry,
   Json,
   Sibling,
-  Written,
-  WrittenBatch,
+  WriteResult,
+  BatchWriteResult,
 } from './types.ts';

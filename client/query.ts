@@ -9,7 +9,7 @@ const LONE_SURROGATE = /\p{Surrogate}/u;
  *
  * @throws TypeError if a value is not valid Unicode.
  */
-export function queryOf(parameters: Readonly<Record<string, string | undefined>>): string {
+export function formatQuery(parameters: Readonly<Record<string, string | undefined>>): string {
   const encodedParameters: string[] = [];
   for (const [name, value] of Object.entries(parameters)) {
     if (value === undefined) continue;

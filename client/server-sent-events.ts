@@ -23,7 +23,7 @@ const FIELD_LINE = /^(\w+): ?(.*)$/s;
  * @param applyTimeout Wraps each read from the stream, so that the caller can detect an idle connection. A heartbeat
  *   also completes a read.
  */
-export async function* eventsOf(
+export async function* readServerSentEvents(
   body: ReadableStream<Uint8Array> | null,
   applyTimeout: <T>(read: Promise<T>) => Promise<T>,
 ): AsyncGenerator<ServerSentEvent, void, undefined> {

@@ -37,7 +37,7 @@ export class Session {
    *
    * @param sentAt When the write began, on the clock of `performance.now()`.
    */
-  note(keys: readonly string[], token: string, sentAt: number): void {
+  recordWrite(keys: readonly string[], token: string, sentAt: number): void {
     const completedAt = performance.now();
     for (const key of keys) {
       // This write may not have replaced a write that completed after this write began, so both tokens are kept.
@@ -53,7 +53,7 @@ export class Session {
   }
 
   /** Returns the header `Aethel-Session` for a call about these keys. It is `new` if they have no recent write. */
-  ofKeys(keys: readonly string[]): string {
+  getTokenForKeys(keys: readonly string[]): string {
     this.#evictOldWrites();
 
     const tokens = keys.flatMap((key) => this.#writesByKey.get(key)?.token ?? []);
@@ -62,11 +62,11 @@ export class Session {
   }
 
   /** Returns the header `Aethel-Session` for a call about all keys in a range. */
-  ofRange({ prefix = '', start = '', end }: Range): string {
+  getTokenForRange({ prefix = '', start = '', end }: Range): string {
     const isInRange = (key: string): boolean =>
       key.startsWith(prefix) && !isKeyBefore(key, start) && (end === undefined || isKeyBefore(key, end));
     const writtenKeys = [...this.#writesByKey.keys()];
-    return this.ofKeys(writtenKeys.filter(isInRange));
+    return this.getTokenForKeys(writtenKeys.filter(isInRange));
   }
 
   /** Removes the oldest writes for as long as they have expired, or as there are too many. */

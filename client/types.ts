@@ -51,7 +51,7 @@ export interface Acknowledgement {
 }
 
 /** The result of `put` and `delete`. */
-export interface Written {
+export interface WriteResult {
   readonly key: string;
   readonly version: string;
   /** The hash of the node's whole state after the write. */
@@ -68,7 +68,7 @@ export type BatchEntry =
   | { readonly key: string; readonly delete: true };
 
 /** The result of `batch`. */
-export interface WrittenBatch {
+export interface BatchWriteResult {
   /** The written keys. `created` is true if a key had no value before. */
   readonly entries: readonly { readonly key: string; readonly version: string; readonly created: boolean }[];
   /** The hash of the node's whole state after the write. */

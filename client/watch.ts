@@ -1,15 +1,15 @@
 /**
- * Implements `LatticeClient.watch`, which streams the changes of keys from a node. The watch reconnects when its
+ * Implements `LatticeClient.watchChanges`, which streams the changes of keys from a node. The watch reconnects when its
  * connection is lost, or when its node is cut off (cannot reach any other member of its cluster). If reconnecting does
  * not help, the watch yields a `stale` event, and later a `resumed` event when changes arrive again.
  */
 import { LatticeError } from './errors.ts';
-import { PROBLEM } from './failures.ts';
+import { PROBLEM_TYPE_PREFIX } from './failures.ts';
 import { parseResponse } from './json.ts';
-import { CALL_MS, pause, pauseAfter, type Nodes } from './nodes.ts';
+import { DEFAULT_CALL_TIMEOUT_MS, sleep, computeRetryDelayMs, type EndpointPool } from './endpoint-pool.ts';
 import type { ClientOptions } from './options.ts';
-import { queryOf } from './query.ts';
-import { eventsOf, type ServerSentEvent } from './server-sent-events.ts';
+import { formatQuery } from './query.ts';
+import { readServerSentEvents, type ServerSentEvent } from './server-sent-events.ts';
 import type { Change, Json } from './types.ts';
 
 export interface WatchOptions {
@@ -18,7 +18,7 @@ export interface WatchOptions {
   readonly signal?: AbortSignal;
 }
 
-const CUT_OFF_PROBLEM_TYPE = `${PROBLEM}cut-off`;
+const CUT_OFF_PROBLEM_TYPE = `${PROBLEM_TYPE_PREFIX}cut-off`;
 /** Three times the interval of a node's heartbeats. */
 const DEFAULT_IDLE_TIMEOUT_MS = 45_000;
 
@@ -36,13 +36,15 @@ class ConnectionStatus {
  * Yields changes until the signal aborts. If no node can be reached within the client's call timeout, it throws. Once a
  * node has been reached, however, the watch keeps reconnecting without a time limit.
  */
-export async function* watch<T = Json>(
-  endpointPool: Nodes,
+export async function* watchChanges<T = Json>(
+  endpointPool: EndpointPool,
   { prefix, from, signal }: WatchOptions,
   clientOptions: ClientOptions,
 ): AsyncGenerator<Change<T>, void, undefined> {
-  const { silenceMs: idleTimeoutMs = DEFAULT_IDLE_TIMEOUT_MS, callMs: callTimeoutMs = CALL_MS } =
-    clientOptions;
+  const {
+    silenceMs: idleTimeoutMs = DEFAULT_IDLE_TIMEOUT_MS,
+    callMs: callTimeoutMs = DEFAULT_CALL_TIMEOUT_MS,
+  } = clientOptions;
   const isAborted = (): boolean => signal?.aborted === true;
 
   // An empty cursor means that the watch begins with a snapshot.
@@ -52,7 +54,7 @@ export async function* watch<T = Json>(
   let reconnectsSinceLastEvent = 0;
 
   while (!isAborted()) {
-    const query = queryOf({ prefix, from: cursor === '' ? undefined : cursor });
+    const query = formatQuery({ prefix, from: cursor === '' ? undefined : cursor });
     const path = `/api/lattice/watch${query}`;
 
     for await (const update of readConnection(endpointPool, path, idleTimeoutMs, signal)) {
@@ -80,7 +82,7 @@ export async function* watch<T = Json>(
     }
 
     // The delay rejects if the signal aborts, which the loop's condition then handles.
-    await pause(pauseAfter(reconnectsSinceLastEvent), signal).catch(() => undefined);
+    await sleep(computeRetryDelayMs(reconnectsSinceLastEvent), signal).catch(() => undefined);
     reconnectsSinceLastEvent += 1;
   }
 }
@@ -92,7 +94,7 @@ export async function* watch<T = Json>(
  * @throws If a node refuses the watch, or if the option `token` is a function that throws.
  */
 async function* readConnection(
-  endpointPool: Nodes,
+  endpointPool: EndpointPool,
   path: string,
   idleTimeoutMs: number,
   signal?: AbortSignal,
@@ -119,12 +121,12 @@ async function* readConnection(
     yield new ConnectionStatus(isCutOff ? createCutOffError() : null);
 
     // The node sends `cut-off` when it loses contact with the other members, and `contact` when it regains contact.
-    for await (const event of eventsOf(stream, disconnectIfIdle)) {
+    for await (const event of readServerSentEvents(stream, disconnectIfIdle)) {
       if (event.event === 'contact') {
         yield new ConnectionStatus(null);
       } else if (event.event === 'cut-off') {
         // Reconnecting searches for a connected node, which is pointless if a recent search has found none.
-        if (!endpointPool.acceptsCutOff) return;
+        if (!endpointPool.acceptsCutOffNodes) return;
         yield new ConnectionStatus(createCutOffError());
       } else {
         yield event;
@@ -136,7 +138,7 @@ async function* readConnection(
     // The caller has not aborted the connection, so an abort can come only from the idle timer.
     const hasIdleTimeoutExpired = connectionController.signal.aborted;
     if (hasIdleTimeoutExpired) {
-      endpointPool.skip();
+      endpointPool.preferNextEndpoint();
       const message = `The watch got nothing for ${idleTimeoutMs} ms. The node is frozen, or a proxy is buffering.`;
       yield new ConnectionStatus(new LatticeError(message, 0));
       return;

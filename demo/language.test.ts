@@ -1,4 +1,4 @@
-import { languageOf } from './language.ts';
+import { getLanguageForLocale } from './language.ts';
 
 it.each([
   ['pt_BR.UTF-8', 'pt'],
@@ -9,5 +9,5 @@ it.each([
   ['C', 'en'],
   [undefined, 'en'],
 ])('the language of the locale %s is %s', (locale, language) => {
-  expect(languageOf(locale)).toBe(language);
+  expect(getLanguageForLocale(locale)).toBe(language);
 });

@@ -6,6 +6,6 @@ export type Language = 'en' | 'pt';
 const PORTUGUESE_LOCALE = /^pt([_.@-]|$)/i;
 
 /** Returns the language for a locale name such as `pt_BR.UTF-8`. English is the default. */
-export function languageOf(locale: string | undefined): Language {
+export function getLanguageForLocale(locale: string | undefined): Language {
   return PORTUGUESE_LOCALE.test(locale ?? '') ? 'pt' : 'en';
 }

@@ -11,7 +11,7 @@ export interface SseMessage {
 }
 
 /** The largest number of characters that the reader buffers for a message that is not complete yet. */
-export const SSE_CHARACTERS_MAX = 4_194_304;
+export const MAX_SSE_MESSAGE_LENGTH = 4_194_304;
 
 /**
  * Parses the bytes of a stream, and yields each message as soon as it is complete.
@@ -22,7 +22,7 @@ export async function* readSse(chunks: AsyncIterable<Uint8Array>): AsyncGenerato
   const decoder = new TextDecoder();
   const pendingMessages: SseMessage[] = [];
   const parser = createParser({
-    maxBufferSize: SSE_CHARACTERS_MAX,
+    maxBufferSize: MAX_SSE_MESSAGE_LENGTH,
     onEvent: ({ event = 'message', data }) => pendingMessages.push({ name: event, data }),
     onError: (error) => {
       // The SSE standard requires a reader to ignore all other errors, such as an unknown field.

@@ -8,14 +8,14 @@
 import { z } from 'zod';
 import { getNamedNodes } from 'aethel-chaos/plugin';
 import type { ScheduledAction, FaultHold, ScheduledStep, TargetWorkload } from 'aethel-chaos/plugin';
-import { type Context, contextOf } from './context.ts';
-import { eventually } from './eventually.ts';
+import { type GateContext, getOrCreateContext } from './context.ts';
+import { tryWaitUntil } from './best-effort-wait.ts';
 import { whyNotOwn } from './faults/own-cluster.ts';
 import { intrude } from './lungs/probes/intruder.ts';
 import { settle } from './lungs/settle.ts';
 import { measureTraffic } from './lungs/traffic.ts';
 import type { Member } from './member.ts';
-import { OBSERVED } from './observations.ts';
+import { LATTICE_EVENTS } from './observations.ts';
 import { revokeToken } from './requests/revoked-token.ts';
 import { rollBack } from './store/rollback.ts';
 
@@ -25,7 +25,7 @@ interface ActionDefinition {
   readonly fields: z.ZodRawShape;
 
   /** Returns the reason why this cluster cannot run the action, or null if it can. */
-  findUnsupportedReason?(cluster: Context['cluster']): string | null;
+  findUnsupportedReason?(cluster: GateContext['cluster']): string | null;
 
   /**
    * Performs the action on one node. If the step names several nodes, the calls for them run concurrently.
@@ -33,7 +33,7 @@ interface ActionDefinition {
    * @param hold Resolves when the step's duration has passed and the steps nested in it have ended.
    */
   perform(
-    context: Context,
+    context: GateContext,
     member: Member,
     fields: ScheduledAction['fields'],
     hold: FaultHold,
@@ -58,17 +58,17 @@ const ACTIONS: Readonly<Record<string, ActionDefinition>> = {
       const nodeName = member.node.name;
       const mode = ForcedMode.parse(fields['mode']);
 
-      context.progress(`forcing ${mode} on ${nodeName}`);
-      await client.force(mode);
-      context.history.add(OBSERVED.force.op(mode, nodeName));
+      context.reportProgress(`forcing ${mode} on ${nodeName}`);
+      await client.forceMode(mode);
+      context.history.add(LATTICE_EVENTS.force.createOp(mode, nodeName));
 
       try {
         await hold();
         await settle(context);
         await measureTraffic(context, member);
       } finally {
-        await client.force(null);
-        context.history.add(OBSERVED.force.op(null, nodeName));
+        await client.forceMode(null);
+        context.history.add(LATTICE_EVENTS.force.createOp(null, nodeName));
       }
     },
   },
@@ -80,7 +80,7 @@ const ACTIONS: Readonly<Record<string, ActionDefinition>> = {
       const stepEnded = hold();
       const durationMs = UnstarvedMs.parse(fields['unstarvedMs']);
       // The condition is never true, so this wait always lasts until its time limit.
-      const durationPassed = eventually(context, () => false, durationMs);
+      const durationPassed = tryWaitUntil(context, () => false, durationMs);
       await Promise.all([stepEnded, durationPassed]);
     },
   },
@@ -90,7 +90,7 @@ const ACTIONS: Readonly<Record<string, ActionDefinition>> = {
     fields: {},
     findUnsupportedReason: findMissingPortsReason,
     perform: (context, member) => {
-      context.progress(`an intruder at ${member.node.name}`);
+      context.reportProgress(`an intruder at ${member.node.name}`);
       return intrude(context, member);
     },
   },
@@ -125,7 +125,7 @@ export const actionsWorkload: TargetWorkload = {
       const definition = Object.hasOwn(ACTIONS, action) ? ACTIONS[action] : undefined;
       if (definition === undefined) return null;
 
-      const context = contextOf(lab, schedule);
+      const context = getOrCreateContext(lab, schedule);
       const selectedMembers = context.members.filter(({ node }) => nodes.includes(node.name));
       return {
         unsupportedReason: findUnsupportedStepReason(definition, nodes, context.cluster),
@@ -145,7 +145,7 @@ export const actionsWorkload: TargetWorkload = {
  *
  * @returns A message for the scenario's author, or null if the schedule is valid.
  */
-export function problemOfActions(steps: readonly ScheduledStep[]): string | null {
+export function findForceOverlapProblem(steps: readonly ScheduledStep[]): string | null {
   const forceSteps = steps.filter(isForceStep);
   const hasConflict = forceSteps.some((forceStep) => steps.some((step) => canInterrupt(step, forceStep)));
   return hasConflict ? '`force` may overlap only with a partition, or with steps on other nodes' : null;
@@ -155,7 +155,7 @@ export function problemOfActions(steps: readonly ScheduledStep[]): string | null
 function findUnsupportedStepReason(
   definition: ActionDefinition,
   requestedNodes: readonly string[],
-  cluster: Context['cluster'],
+  cluster: GateContext['cluster'],
 ): string | null {
   const existingNodes = cluster.nodes.map(({ name }) => name);
   const missingNames = requestedNodes.filter((name) => !existingNodes.includes(name)).join(', ');
@@ -164,9 +164,9 @@ function findUnsupportedStepReason(
   return definition.findUnsupportedReason?.(cluster) ?? null;
 }
 
-function findMissingPortsReason(cluster: Context['cluster']): string | null {
+function findMissingPortsReason(cluster: GateContext['cluster']): string | null {
   // A cluster creates clients itself only if its nodes are simulated, and so have no network ports.
-  const hasPorts = cluster.clientOf === undefined;
+  const hasPorts = cluster.createClient === undefined;
   return hasPorts ? null : 'these nodes have no ports to connect to';
 }
 

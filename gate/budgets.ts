@@ -15,13 +15,13 @@ export const BUDGETS_MS = {
   /** The time from a cut of one lung until the node reports the change and uses the other lung. */
   failover: 1_500,
   /** The time until a new write is readable on the other nodes, whatever happens to one of the two lungs. */
-  unseen: 1_000,
+  writeVisibility: 1_000,
   /** The time from the end of a cut until all nodes use P2P, and a new write of each node is readable on all. */
   recovery: 2_000,
   /** The time from the killing of a node until all other nodes consider it gone. */
-  noticed: 300,
+  failureDetection: 300,
   /** The time in which a running node responds to a client. Only the chaos lab has this budget. */
-  answer: 2_000,
+  response: 2_000,
 } as const;
 
 /** Real nodes may take this multiple of a budget, not counting CPU starvation (see ./unstarved-clock.ts). */
@@ -31,7 +31,7 @@ const TOLERANCE_FACTOR = 3;
 const REFERENCE_NODE_COUNT = 5;
 
 /** Returns the longest time that a checker accepts for a budget. Simulated time is exact, so it gets no tolerance. */
-export function limitMs(budgetMs: number, backend: string, nodeCount: number): number {
+export function computeBudgetLimitMs(budgetMs: number, backend: string, nodeCount: number): number {
   if (backend === 'simulated') return budgetMs;
 
   const clusterSizeFactor = Math.max(1, nodeCount / REFERENCE_NODE_COUNT);
@@ -39,9 +39,9 @@ export function limitMs(budgetMs: number, backend: string, nodeCount: number): n
 }
 
 /** The name under which reports show the measured recovery time. */
-export const RECOVERY = 'healed → all on P2P, new writes everywhere';
+export const RECOVERY_MEASUREMENT = 'healed → all on P2P, new writes everywhere';
 
 /** Returns the name under which reports show the time from a cut until the node reported this mode. */
-export function modeAfterCut(node: string, mode: string): string {
+export function formatFailoverMeasurementName(node: string, mode: string): string {
   return `${node} cut off → sync_mode ${mode}`;
 }

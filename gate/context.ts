@@ -5,22 +5,22 @@
 import PQueue from 'p-queue';
 import type { RunContext, Schedule } from 'aethel-chaos/plugin';
 import { smallLimitsOf } from '../node/protocol/small-limits.ts';
-import { LatticeClient } from './cluster/client.ts';
+import { HttpNodeClient } from './cluster/client.ts';
 import type { OpenedCluster } from './cluster/open.ts';
-import { type LocalProcess, sampleCpu } from './cpu-sampler.ts';
+import { type LocalProcess, startCpuSampling } from './cpu-sampler.ts';
 import { UnstarvedClock } from './unstarved-clock.ts';
 import { Reachability } from './reachability.ts';
 import type { Member, OtherCaller } from './member.ts';
-import { OBSERVED } from './observations.ts';
-import { Observer } from './observer.ts';
+import { LATTICE_EVENTS } from './observations.ts';
+import { StatusObserver } from './observer.ts';
 import { Pacer } from './pacer.ts';
 import { callersOf } from './requests/callers.ts';
-import { Settings } from './settings.ts';
+import { ScenarioSettings } from './settings.ts';
 import { UniqueFacts } from './store/unique-facts.ts';
 import { Recorder } from './store/recorder.ts';
 
 /** The lab's own context of a run, extended by everything that is specific to our key-value nodes. */
-export interface Context extends RunContext {
+export interface GateContext extends RunContext {
   readonly cluster: OpenedCluster;
   /** Each node, with a client that has full rights. */
   readonly members: readonly Member[];
@@ -29,7 +29,7 @@ export interface Context extends RunContext {
   /** Performs reads and writes, and records them in the run's history. */
   readonly recorder: Recorder;
   /** Has the latest status of each node. */
-  readonly observer: Observer;
+  readonly observer: StatusObserver;
   /** Computes which nodes can reach each other under the active faults. */
   readonly reachability: Reachability;
   /** The clock for every wait with a time limit. It does not count time in which the nodes lacked CPU time. */
@@ -37,10 +37,10 @@ export interface Context extends RunContext {
   /** Slows the clients down while the nodes are overloaded. */
   readonly pacer: Pacer;
   /** Further processes under test, whose CPU time is sampled like that of the nodes. Workloads add to this set. */
-  readonly sampled: Set<LocalProcess>;
-  readonly stopSampling: () => Promise<void>;
+  readonly sampledProcesses: Set<LocalProcess>;
+  readonly stopCpuSampling: () => Promise<void>;
   /** Runs one traffic capture at a time. Nodes relay each other's writes, so two captures would disturb each other. */
-  readonly captures: PQueue;
+  readonly captureQueue: PQueue;
   /** Writes keys that are never overwritten. Every run does so, because they show when the cluster has recovered. */
   readonly facts: UniqueFacts;
 }
@@ -48,36 +48,36 @@ export interface Context extends RunContext {
 /** This is longer than the time limit for a response, so that a slow node is not mistaken for an unresponsive one. */
 const REQUEST_TIMEOUT_MS = 10_000;
 
-const contextsByRun = new WeakMap<RunContext, Context>();
+const contextsByRun = new WeakMap<RunContext, GateContext>();
 
 /**
  * Returns the shared context of this run. The first call creates the context and starts polling the nodes' status. The
  * polling continues until `closeContext` is called.
  */
-export function contextOf(lab: RunContext, schedule: Schedule): Context {
+export function getOrCreateContext(lab: RunContext, schedule: Schedule): GateContext {
   const context = contextsByRun.get(lab) ?? createContext(lab, schedule);
   contextsByRun.set(lab, context);
   return context;
 }
 
 /** Stops the context's background work and closes its clients. */
-export async function closeContext(context: Context): Promise<void> {
-  const { facts, observer, members, otherCallers, stopSampling } = context;
+export async function closeContext(context: GateContext): Promise<void> {
+  const { facts, observer, members, otherCallers, stopCpuSampling } = context;
   await facts.stop();
   await observer.stop();
-  await stopSampling();
+  await stopCpuSampling();
   for (const { client } of [...members, ...otherCallers]) client.close();
 }
 
-function createContext(lab: RunContext, schedule: Schedule): Context {
+function createContext(lab: RunContext, schedule: Schedule): GateContext {
   const { history, time } = lab;
-  const settings = Settings.parse(schedule.settings);
+  const settings = ScenarioSettings.parse(schedule.settings);
 
   // Checkers see only the history, so the settings that affect them are recorded there.
   const { stoppedMs, absenceMs } = smallLimitsOf(schedule.seed);
-  if (settings.limits === 'small') history.add(OBSERVED.limits.op({ stoppedMs, absenceMs }));
+  if (settings.limits === 'small') history.add(LATTICE_EVENTS.limits.createOp({ stoppedMs, absenceMs }));
   const timeLimitFactor = settings['time-limit-factor'];
-  if (timeLimitFactor !== 1) history.add(OBSERVED.timeLimitFactor.op(timeLimitFactor));
+  if (timeLimitFactor !== 1) history.add(LATTICE_EVENTS.timeLimitFactor.createOp(timeLimitFactor));
 
   const cluster = lab.cluster as OpenedCluster;
   const members = cluster.nodes.map((node) => ({
@@ -86,30 +86,30 @@ function createContext(lab: RunContext, schedule: Schedule): Context {
   }));
   const otherCallers = createOtherCallers(cluster);
 
-  const observer = new Observer(members, history, { everyMs: settings['status-every'], time });
+  const observer = new StatusObserver(members, history, { everyMs: settings['status-every'], time });
   observer.start();
 
   const nodeNames = cluster.nodes.map(({ name }) => name);
   const reachability = new Reachability(nodeNames, cluster.backend);
-  history.listen((op) => reachability.add(op));
+  history.addListener((op) => reachability.add(op));
 
   const clock = new UnstarvedClock();
-  history.listen((op) => clock.add(op));
+  history.addListener((op) => clock.add(op));
 
   const pacer = new Pacer(settings.clients);
-  history.listen((op) => pacer.add(op));
+  history.addListener((op) => pacer.add(op));
 
-  const sampled = new Set<LocalProcess>();
+  const sampledProcesses = new Set<LocalProcess>();
   const recorder = new Recorder(history);
   const clientDependencies = { ...lab, cluster, members, otherCallers, pacer, recorder };
   return {
     ...clientDependencies,
     reachability,
     clock,
-    sampled,
-    stopSampling: sampleCpu(lab, cluster, () => sampled),
+    sampledProcesses,
+    stopCpuSampling: startCpuSampling(lab, cluster, () => sampledProcesses),
     observer,
-    captures: new PQueue({ concurrency: 1 }),
+    captureQueue: new PQueue({ concurrency: 1 }),
     facts: new UniqueFacts(clientDependencies),
   };
 }
@@ -131,6 +131,7 @@ function createNodeClient(
   token: string | null,
 ): Member['client'] {
   return (
-    cluster.clientOf?.(node) ?? new LatticeClient(() => node.url, token, { timeoutMs: REQUEST_TIMEOUT_MS })
+    cluster.createClient?.(node) ??
+    new HttpNodeClient(() => node.url, token, { timeoutMs: REQUEST_TIMEOUT_MS })
   );
 }

@@ -5,9 +5,9 @@
  */
 import type { RunContext } from 'aethel-chaos/plugin';
 import type { LatticeCluster } from './cluster/cluster.ts';
-import { localCpuTimes } from './cluster/cpu-times.ts';
+import { readLocalCpuTimes } from './cluster/cpu-times.ts';
 import type { ClusterCpuTimes, CpuTimes } from './cluster/cpu-times.ts';
-import { OBSERVED } from './observations.ts';
+import { LATTICE_EVENTS } from './observations.ts';
 import type { CpuSample } from './observations.ts';
 
 /** This is well below the shortest time limit. Taking a sample costs about a millisecond of CPU time. */
@@ -35,7 +35,7 @@ interface CpuReading {
  * @param listExtraProcesses Returns further processes, which are sampled like nodes.
  * @returns A function that stops the sampling.
  */
-export function sampleCpu(
+export function startCpuSampling(
   lab: RunContext,
   cluster: LatticeCluster,
   listExtraProcesses: () => Iterable<LocalProcess>,
@@ -44,13 +44,13 @@ export function sampleCpu(
   const stopController = new AbortController();
 
   const takeReading = async (): Promise<CpuReading> => {
-    const clusterTimes = await cluster.cpuTimes?.().then(
+    const clusterTimes = await cluster.readCpuTimes?.().then(
       (nodeTimes) => addProcessTimes(nodeTimes, listExtraProcesses()),
       () => null,
     );
     return {
       clusterTimes: clusterTimes ?? null,
-      labTimes: localCpuTimes(process.pid),
+      labTimes: readLocalCpuTimes(process.pid),
       takenAt: history.now(),
     };
   };
@@ -58,7 +58,7 @@ export function sampleCpu(
   const sampleUntilStopped = async (): Promise<void> => {
     let previous = await takeReading();
     if (previous.clusterTimes === null)
-      lab.progress('waiting for a processor cannot be measured: time limits double');
+      lab.reportProgress('waiting for a processor cannot be measured: time limits double');
 
     while (!stopController.signal.aborted) {
       await time.wait(SAMPLE_INTERVAL_MS, stopController.signal);
@@ -67,12 +67,12 @@ export function sampleCpu(
 
       const current = await takeReading();
       const sample = createSample(previous, current, timerDelayMs);
-      history.add(OBSERVED.cpu.op(sample), current.takenAt);
+      history.add(LATTICE_EVENTS.cpu.createOp(sample), current.takenAt);
       previous = current;
     }
   };
 
-  const samplingLoop = cluster.cpuTimes === undefined ? Promise.resolve() : sampleUntilStopped();
+  const samplingLoop = cluster.readCpuTimes === undefined ? Promise.resolve() : sampleUntilStopped();
   return () => {
     stopController.abort();
     return samplingLoop;
@@ -83,7 +83,7 @@ export function sampleCpu(
 function addProcessTimes(nodeTimes: ClusterCpuTimes, processes: Iterable<LocalProcess>): ClusterCpuTimes {
   const timesByName = new Map(nodeTimes.nodes);
   for (const { name, pid } of processes) {
-    const times = pid === null ? null : localCpuTimes(pid);
+    const times = pid === null ? null : readLocalCpuTimes(pid);
     if (times !== null) timesByName.set(name, times);
   }
   return { cores: nodeTimes.cores, nodes: timesByName };

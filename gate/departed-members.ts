@@ -2,7 +2,7 @@
  * Does what an operator must do after a member has left the cluster permanently: it makes the other nodes forget that
  * member. The audit after a recovery uses this when a write to all members fails (./audit/writes.ts).
  */
-import type { Context } from './context.ts';
+import type { GateContext } from './context.ts';
 import { getExclusions, listKnownMembers } from './faults/exclusions.ts';
 import { ask } from './lungs/probes/probe.ts';
 import type { Member } from './member.ts';
@@ -14,11 +14,11 @@ import type { Member } from './member.ts';
  * Until they are forgotten, writes with `w=all` (stored on all members) and the purge of tombstones wait for them.
  * Revoked members are deliberately not forgotten, because the revocation alone must be enough to end that wait.
  */
-export async function forgetDeparted(context: Context): Promise<void> {
+export async function forgetDepartedMembers(context: GateContext): Promise<void> {
   const { cluster, members } = context;
   if (cluster.backend === 'simulated') return;
 
-  const responses = await Promise.all(members.map(({ client }) => client.status().catch(() => null)));
+  const responses = await Promise.all(members.map(({ client }) => client.fetchStatus().catch(() => null)));
   const statuses = responses.filter((status) => status !== null);
   if (statuses.length < members.length) return;
 
@@ -35,7 +35,7 @@ export async function forgetDeparted(context: Context): Promise<void> {
 }
 
 async function sendForgetRequest(
-  context: Context,
+  context: GateContext,
   member: Member,
   departedIds: readonly string[],
 ): Promise<void> {
@@ -44,7 +44,7 @@ async function sendForgetRequest(
   // In the hardened set-up (./cluster/bank.ts), a change of membership must be signed with the operator's key.
   const { bank } = context.cluster;
   if (bank) {
-    await bank.tell('forget', departedIds, [member.node]);
+    await bank.sendMembershipChange('forget', departedIds, [member.node]);
     return;
   }
 

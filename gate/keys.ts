@@ -18,11 +18,11 @@ export const LEDGER_PREFIX = 'ledger/';
 export const PAGE_SIZE = 3;
 
 /** A label with this suffix stands for a large value. */
-export const LARGE = '+';
+export const LARGE_VALUE_SUFFIX = '+';
 /** A label with this suffix stands for a value of exactly the maximum size that a node accepts. */
-export const LARGEST = '#';
+export const MAX_SIZE_VALUE_SUFFIX = '#';
 /** In a label, this separator is followed by the JSON text of a number that the value contains. */
-export const NUMBER = '=';
+export const NUMBER_SEPARATOR = '=';
 
 const MAX_VALUE_BYTES = 65_536;
 const MAX_LABEL_LENGTH = 80;
@@ -30,16 +30,16 @@ const MAX_LABEL_LENGTH = 80;
 const LARGE_TEXT_REPETITIONS = 400;
 
 /** Returns the value that a label stands for. A label without a special suffix or separator is its own value. */
-export function valueOf(label: string): Json {
-  const numberText = label.split(NUMBER)[1];
+export function createValueFromLabel(label: string): Json {
+  const numberText = label.split(NUMBER_SEPARATOR)[1];
   if (numberText !== undefined) return { label, number: Number(numberText) };
 
-  if (label.endsWith(LARGEST)) {
+  if (label.endsWith(MAX_SIZE_VALUE_SUFFIX)) {
     const overheadBytes = JSON.stringify({ label, text: '' }).length;
     return { label, text: '.'.repeat(MAX_VALUE_BYTES - overheadBytes) };
   }
 
-  if (label.endsWith(LARGE)) {
+  if (label.endsWith(LARGE_VALUE_SUFFIX)) {
     // Multi-byte characters, escaped characters and various JSON types test that the node preserves any value.
     const text = `${label} é😀"\\`.repeat(LARGE_TEXT_REPETITIONS);
     return { label, text, others: [-1.5e-7, null, true, {}] };
@@ -54,10 +54,10 @@ export function valueOf(label: string): Json {
  * If no label stands for exactly this value, the result is a question mark followed by the start of the value's JSON.
  * That text matches no write, so the checkers notice the corrupted value.
  */
-export function labelOf(value: unknown): string {
+export function extractLabel(value: unknown): string {
   const label: unknown = typeof value === 'string' ? value : Reflect.get(Object(value), 'label');
   const hasLabel = typeof label === 'string' && label.length <= MAX_LABEL_LENGTH;
-  if (hasLabel && isDeepStrictEqual(value, valueOf(label))) return label;
+  if (hasLabel && isDeepStrictEqual(value, createValueFromLabel(label))) return label;
 
   // `JSON.stringify` returns undefined if the value is undefined.
   const json = String(JSON.stringify(value));

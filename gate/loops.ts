@@ -5,7 +5,7 @@ import type { Pacer } from './pacer.ts';
 import type { Recorder } from './store/recorder.ts';
 
 /** The parts of a run's context (./context.ts) that the test clients use. */
-export interface ClientModules {
+export interface ClientDependencies {
   readonly members: readonly Member[];
   readonly otherCallers: readonly OtherCaller[];
   readonly history: History;
@@ -19,7 +19,7 @@ export interface ClientModules {
 }
 
 /** A group of loops that stop together. Each loop repeats one action, and its iterations never overlap. */
-export class Loops {
+export class LoopGroup {
   readonly #time: Time;
   /** `stop` increments this number. A loop ends when the number differs from its value at the loop's start. */
   #generation = 0;
@@ -35,7 +35,7 @@ export class Loops {
    * @param intervalMs The time between the starts of two iterations, or a function that returns the current interval.
    * @param initialDelayMs The delay before the first iteration, with which callers stagger similar loops.
    */
-  every(intervalMs: number | (() => number), initialDelayMs: number, action: () => Promise<void>): void {
+  startLoop(intervalMs: number | (() => number), initialDelayMs: number, action: () => Promise<void>): void {
     // The error is not lost. A failed iteration stays in `#runningIterations`, so `stop` rejects with its error.
     this.#runLoop(this.#generation, intervalMs, initialDelayMs, action).catch(() => undefined);
   }
@@ -44,14 +44,14 @@ export class Loops {
    * Starts one loop for each member, and spreads their starts evenly over one interval. A loop skips its action while
    * the member's node is not running.
    */
-  everyMember(
+  startLoopPerMember(
     members: readonly Member[],
     getIntervalMs: () => number,
     action: (member: Member) => Promise<unknown>,
   ): void {
     members.forEach((member, i) => {
       const initialDelayMs = (i / members.length) * getIntervalMs();
-      this.every(getIntervalMs, initialDelayMs, async () => {
+      this.startLoop(getIntervalMs, initialDelayMs, async () => {
         if (member.node.state === 'running') await action(member);
       });
     });

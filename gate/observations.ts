@@ -48,7 +48,7 @@ const Probe = z.strictObject({
 export type Probe = z.infer<typeof Probe>;
 
 /** A capture of the network traffic that a node sent while it replicated one large value. */
-const Traffic = z.strictObject({
+const TrafficCapture = z.strictObject({
   mode: LungName,
   valueBytes: z.int().min(1),
   /** This is null if the capture is incomplete, the value did not arrive, or the mode changed during the capture. */
@@ -65,7 +65,7 @@ const Traffic = z.strictObject({
     })
     .nullable(),
 });
-export type Traffic = z.infer<typeof Traffic>;
+export type TrafficCapture = z.infer<typeof TrafficCapture>;
 
 /** How much the CPU times of one process grew during a sample. ./cluster/cpu-times.ts explains the fields. */
 const CpuUsage = z.strictObject({ ranMs: NonNegativeInt, waitedMs: NonNegativeInt, usedMs: NonNegativeInt });
@@ -84,7 +84,7 @@ const CpuSample = z.strictObject({
 export type CpuSample = z.infer<typeof CpuSample>;
 
 /** All event types. Each has `op`, which creates an entry for the history, and `is`, which recognises such an entry. */
-export const OBSERVED = {
+export const LATTICE_EVENTS = {
   /**
    * The nodes run with small internal limits. They stop counting a cleanly stopped peer as a member after `stoppedMs`,
    * and an unresponsive peer after `absenceMs`.
@@ -163,7 +163,7 @@ export const OBSERVED = {
     }),
   ),
 
-  traffic: definePerNodeEvent('traffic', Traffic),
+  traffic: definePerNodeEvent('traffic', TrafficCapture),
 
   /** One page of the node's final state. The event `final` follows the last page. */
   entries: definePerNodeEvent('entries', listOf(FinalEntry)),

@@ -7,12 +7,12 @@ import { getErrorMessage } from './util/errors.ts';
 import type { StatusResponse } from '../node/http/schemas.ts';
 import type { NodeClient } from './cluster/client.ts';
 import type { Member } from './member.ts';
-import { OBSERVED } from './observations.ts';
+import { LATTICE_EVENTS } from './observations.ts';
 
 /** A node's status at one moment, with some figures that are derived from it. */
 export interface Observation {
   /** The time at which the status arrived, on the history's clock. */
-  readonly at: number;
+  readonly observedAt: number;
   readonly status: StatusResponse;
   /** The number of peers that the node considers alive or suspect on P2P. */
   readonly p2pUp: number;
@@ -33,9 +33,9 @@ interface ObserverOptions {
 /** The result of one poll: an observation, or a text that explains why the node's status could not be read. */
 type PollResult = Observation | string;
 
-export class Observer {
+export class StatusObserver {
   /** The interval between two polls of a node. A workload may change it while the observer runs. */
-  everyMs: number;
+  pollIntervalMs: number;
   readonly #members: readonly Member[];
   readonly #history: History;
   readonly #options: ObserverOptions;
@@ -47,7 +47,7 @@ export class Observer {
     this.#members = members;
     this.#history = history;
     this.#options = options;
-    this.everyMs = options.everyMs;
+    this.pollIntervalMs = options.everyMs;
   }
 
   start(): void {
@@ -61,7 +61,7 @@ export class Observer {
   }
 
   /** Returns the node's latest status, or null if the node has not responded yet or its latest poll failed. */
-  latest(nodeName: string): Observation | null {
+  findLatest(nodeName: string): Observation | null {
     return this.#latestByNode.get(nodeName) ?? null;
   }
 
@@ -69,7 +69,7 @@ export class Observer {
     let recordedFingerprint = '';
 
     while (this.#isRunning) {
-      const intervalElapsed = this.#options.time.wait(this.everyMs);
+      const intervalElapsed = this.#options.time.wait(this.pollIntervalMs);
 
       const result = node.state === 'stopped' ? 'it is stopped' : await this.#fetchStatus(node.name, client);
       if (typeof result === 'string') this.#latestByNode.delete(node.name);
@@ -87,13 +87,13 @@ export class Observer {
   /** Fetches the node's status and, on success, stores it as the node's latest observation. */
   async #fetchStatus(nodeName: string, client: NodeClient): Promise<PollResult> {
     try {
-      const status = await client.status();
+      const status = await client.fetchStatus();
       const receivedAt = this.#history.now();
       const previous = this.#latestByNode.get(nodeName);
       const isSameMode = previous?.status.sync_mode === status.sync_mode;
 
       const observation: Observation = {
-        at: receivedAt,
+        observedAt: receivedAt,
         status,
         modeSince: isSameMode ? previous.modeSince : receivedAt,
         p2pUp: status.peers.filter((peer) => isUp(peer.p2p.state)).length,
@@ -109,13 +109,13 @@ export class Observer {
 
   #recordChange(nodeName: string, result: PollResult): void {
     if (typeof result === 'string') {
-      this.#history.add(OBSERVED.unreachable.op(result, nodeName));
+      this.#history.add(LATTICE_EVENTS.unreachable.createOp(result, nodeName));
       return;
     }
 
     const { status, p2pUp, httpUp } = result;
     const change = { mode: status.sync_mode, forced: status.forced_mode, p2pUp, httpUp };
-    this.#history.add(OBSERVED.status.op(change, nodeName), result.at);
+    this.#history.add(LATTICE_EVENTS.status.createOp(change, nodeName), result.observedAt);
   }
 }
 

@@ -6,8 +6,8 @@
  * busy.
  */
 import type { Op } from 'aethel-chaos/plugin';
-import { OBSERVED } from './observations.ts';
-import type { Pace } from './settings.ts';
+import { LATTICE_EVENTS } from './observations.ts';
+import type { ClientPace } from './settings.ts';
 
 /** A node is saturated if it runs or waits for a CPU during at least this share of a sample. */
 const SATURATED_SHARE = 0.9;
@@ -23,17 +23,17 @@ const MAX_SLOWDOWN = 3;
 
 export class Pacer {
   /** The intervals that the current scenario has configured. They change if several scenarios share one run. */
-  pace: Pace;
+  pace: ClientPace;
   /** The factor by which the configured intervals are currently multiplied. */
   #slowdown = 1;
 
-  constructor(pace: Pace) {
+  constructor(pace: ClientPace) {
     this.pace = pace;
   }
 
   /** Takes the next entry of the run's history, and adjusts the slowdown if the entry is a CPU sample. */
   add(op: Op): void {
-    if (!OBSERVED.cpu.is(op)) return;
+    if (!LATTICE_EVENTS.cpu.is(op)) return;
 
     const { ms: sampleMs, cluster } = op.value;
     const nodeUsages = Object.values(cluster?.nodes ?? {});
@@ -51,7 +51,7 @@ export class Pacer {
    *
    * @param selectIntervalMs Picks the loop's configured interval from the settings.
    */
-  interval(selectIntervalMs: (pace: Pace) => number): () => number {
+  createIntervalGetter(selectIntervalMs: (pace: ClientPace) => number): () => number {
     return () => this.#slowdown * selectIntervalMs(this.pace);
   }
 }

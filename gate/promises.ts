@@ -7,31 +7,31 @@ const UNTESTED_STORAGE_CASES =
   'no upgrade, full memory, restore into an empty node, start on a full disk, or copy older than a tombstone purge';
 
 /**
- * The promises by their ids. `says` is the short title that reports show. `gap` describes what the gate does not test
+ * The promises by their ids. `statement` is the short title that reports show. `gap` describes what the gate does not test
  * of that promise.
  */
 export const PROMISES = {
-  P1: { says: 'acknowledged writes survive' },
-  P2: { says: 'the nodes converge' },
+  P1: { statement: 'acknowledged writes survive' },
+  P2: { statement: 'the nodes converge' },
   /** The `sync_mode` that a node reports names the transport that really carries its data. */
-  P3: { says: 'the mode is honest' },
+  P3: { statement: 'the mode is honest' },
   /** Writes replicate as long as either of the two transports ("lungs"), libp2p and HTTP, works. */
-  P4: { says: 'one lung is enough' },
+  P4: { statement: 'one lung is enough' },
   /** Concurrent writes to one key are both kept, and readers are informed of the conflict. */
-  P5: { says: 'no conflict is swallowed' },
+  P5: { statement: 'no conflict is swallowed' },
   P6: {
-    says: 'only members take part',
+    statement: 'only members take part',
     gap: 'only one member lies',
   },
-  P7: { says: 'bad input changes nothing' },
+  P7: { statement: 'bad input changes nothing' },
   /** Two nodes have equal Merkle roots exactly if they have equal data, and every key has a proof against the root. */
-  P8: { says: 'a root means something' },
+  P8: { statement: 'a root means something' },
   P9: {
-    says: 'stored data stays',
+    statement: 'stored data stays',
     gap: UNTESTED_STORAGE_CASES,
   },
   P10: {
-    says: 'traffic and reads are private',
+    statement: 'traffic and reads are private',
     gap: 'client certificates, and the refusal of clients without TLS, are not checked',
   },
 };

@@ -1,6 +1,6 @@
 import { faultFacts } from './test/support/fault-facts.ts';
 import type { FaultSpec } from '../chaos/core/fault-spec.ts';
-import { splitNodes } from '../chaos/core/grudges.ts';
+import { splitNodes } from '../chaos/core/partitions.ts';
 import { FAULT_EVENT } from '../chaos/core/history/events.ts';
 import { History } from '../chaos/core/history/history.ts';
 import { Reachability } from './reachability.ts';
@@ -40,12 +40,12 @@ function createCut(side: readonly string[]): TimedFault {
 function computeModes(faults: readonly TimedFault[]) {
   const history = new History(null);
   const reachability = new Reachability(NODES);
-  history.listen((op) => reachability.add(op));
+  history.addListener((op) => reachability.add(op));
   for (const [id, [spec, fromMs, toMs]] of faults.entries()) {
     for (const phase of ['begun', 'complete'] as const)
-      history.add(FAULT_EVENT.op({ id, phase, ...faultFacts(spec) }), fromMs);
+      history.add(FAULT_EVENT.createOp({ id, phase, ...faultFacts(spec) }), fromMs);
     for (const phase of ['lifted', 'gone'] as const)
-      history.add(FAULT_EVENT.op({ id, phase, ...faultFacts(spec) }), toMs);
+      history.add(FAULT_EVENT.createOp({ id, phase, ...faultFacts(spec) }), toMs);
   }
-  return NODES.map((node) => reachability.at(NOW).modeOf(node));
+  return NODES.map((node) => reachability.computeSnapshot(NOW).findExpectedMode(node));
 }

@@ -11,28 +11,28 @@ import type { Op, InferOp } from 'aethel-chaos/plugin';
 import type { SyncMode } from '../node/protocol/events.ts';
 import {
   cutsLink,
-  excuses,
+  listExcusingFaults,
   FaultWindows,
-  isAnythingUnproven,
-  isBlurred,
-  isFetching,
+  hasUnprovenFault,
+  isReachabilityUncertain,
+  isRefillingStore,
   isReachable,
-  mayBeStrangers,
-} from './windows.ts';
-import type { FaultWindow } from './windows.ts';
-import { BUDGETS_MS, limitMs } from './budgets.ts';
+  mayLackAdmission,
+} from './fault-windows.ts';
+import type { FaultWindow } from './fault-windows.ts';
+import { BUDGETS_MS, computeBudgetLimitMs } from './budgets.ts';
 import type { Lung } from './cluster/lungs.ts';
-import { OBSERVED } from './observations.ts';
+import { LATTICE_EVENTS } from './observations.ts';
 
 /** The expected connectivity of the cluster at one moment. */
-export interface Situation {
+export interface ConnectivitySnapshot {
   /**
    * Returns the mode that the node should report. That is P2P if the node reaches any other node over P2P, otherwise
    * HTTP if it reaches any over HTTP, and otherwise NONE. Returns null if the faults make the mode unpredictable.
    */
-  modeOf(node: string): SyncMode | null;
+  findExpectedMode(node: string): SyncMode | null;
   /** Lists the other nodes that this node's writes must reach, either directly or relayed by other nodes. */
-  readersOf(node: string): readonly string[];
+  listExpectedReaders(node: string): readonly string[];
   /** Returns whether at least one lung between the two nodes is cut. */
   isCut(a: string, b: string): boolean;
   /** Returns whether both lungs are cut between this node and every other node. */
@@ -44,7 +44,7 @@ export interface Situation {
 }
 
 /** An interval in which no fault begins or ends, so that the expected connectivity stays the same. */
-export interface Period extends Situation {
+export interface ConnectivityPeriod extends ConnectivitySnapshot {
   readonly from: number;
   readonly to: number;
 }
@@ -84,7 +84,7 @@ export class Reachability {
   readonly faults = new FaultWindows();
   readonly #nodes: readonly string[];
   /** The events in which an operator forced a node to use one lung, or ended that. */
-  readonly #forceEvents: InferOp<typeof OBSERVED.force>[] = [];
+  readonly #forceEvents: InferOp<typeof LATTICE_EVENTS.force>[] = [];
   readonly #modeChangesByNode = new Map<string, ModeChange[]>();
   #backend = '';
 
@@ -97,8 +97,8 @@ export class Reachability {
   /** Takes the next entry of the history. */
   add(op: Op): void {
     this.faults.add(op);
-    if (OBSERVED.force.is(op)) this.#forceEvents.push(op);
-    if (OBSERVED.status.is(op)) this.#recordModeChange(op);
+    if (LATTICE_EVENTS.force.is(op)) this.#forceEvents.push(op);
+    if (LATTICE_EVENTS.status.is(op)) this.#recordModeChange(op);
     if (LAB_EVENTS.run.is(op)) this.#backend = op.value.backend;
   }
 
@@ -107,41 +107,41 @@ export class Reachability {
   }
 
   /** Returns the longest time that a checker accepts for this budget, given the cluster's backend and size. */
-  limitMs(budgetMs: number): number {
-    return limitMs(budgetMs, this.#backend, this.#nodes.length);
+  computeLimitMs(budgetMs: number): number {
+    return computeBudgetLimitMs(budgetMs, this.#backend, this.#nodes.length);
   }
 
   /** Returns how long the node may take to report a mode that is expected from `time` on. */
-  modeLimitMs(node: string, mode: SyncMode, time: number): number {
-    if (mode === 'P2P') return this.recoveryLimitMs + this.dampingMs(node, time);
-    return Math.max(this.limitMs(BUDGETS_MS.failover), MIN_FAILOVER_LIMIT_MS);
+  computeModeLimitMs(node: string, mode: SyncMode, time: number): number {
+    if (mode === 'P2P') return this.recoveryLimitMs + this.computeExtraFailbackDelayMs(node, time);
+    return Math.max(this.computeLimitMs(BUDGETS_MS.failover), MIN_FAILOVER_LIMIT_MS);
   }
 
   /** How long a write may take to arrive over a direct link. */
   get arrivalLimitMs(): number {
-    return Math.max(this.limitMs(BUDGETS_MS.unseen), MIN_ARRIVAL_LIMIT_MS);
+    return Math.max(this.computeLimitMs(BUDGETS_MS.writeVisibility), MIN_ARRIVAL_LIMIT_MS);
   }
 
   /** How long a write may take to arrive if other nodes must relay it, or while the cluster recovers from a fault. */
   get recoveryLimitMs(): number {
-    return Math.max(this.limitMs(BUDGETS_MS.recovery), MIN_RECOVERY_LIMIT_MS);
+    return Math.max(this.computeLimitMs(BUDGETS_MS.recovery), MIN_RECOVERY_LIMIT_MS);
   }
 
   /** Returns whether a fault allows the node to refuse writes at this time. */
-  mayRefuse(node: string, time: number): boolean {
-    const excusingFaults = excuses(this.#listWindows(), node, 'writes');
+  mayRefuseWrites(node: string, time: number): boolean {
+    const excusingFaults = listExcusingFaults(this.#listWindows(), node, 'writes');
     return excusingFaults.some(({ begunAt, goneAt }) => begunAt <= time && time <= goneAt);
   }
 
   /** Returns the last moment up to `until` at which a fault was still being healed, or -Infinity if there is none. */
-  healedAt(until: number): number {
+  findLastHealTime(until: number): number {
     const healingFaults = this.#listWindows().filter(({ liftingAt }) => liftingAt <= until);
     const lastGoneAt = Math.max(...healingFaults.map(({ goneAt }) => goneAt));
     return Math.min(until, lastGoneAt);
   }
 
   /** Returns how much longer than usual the node waits before it returns to P2P, because of its flaps up to `time`. */
-  dampingMs(node: string, time: number): number {
+  computeExtraFailbackDelayMs(node: string, time: number): number {
     const latestChange = this.#modeChangesByNode.get(node)?.findLast(({ changedAt }) => changedAt <= time);
     const flapCount = latestChange?.flapCount ?? 0;
     const delayMs = Math.min(FAILBACK_DELAY.maxMs, FAILBACK_DELAY.initialMs * 2 ** flapCount);
@@ -153,7 +153,7 @@ export class Reachability {
    * `from` or came later. The result lies before `from` if the node was already in that mode, and is Infinity if there
    * is no such report.
    */
-  reportedAt(node: string, mode: SyncMode, from: number): number {
+  findModeReportTime(node: string, mode: SyncMode, from: number): number {
     const changes = this.#modeChangesByNode.get(node) ?? [];
     const matchingChange = changes.find((change, i) => {
       const replacedAt = changes[i + 1]?.changedAt ?? Infinity;
@@ -163,7 +163,7 @@ export class Reachability {
   }
 
   /** Splits an interval at every moment at which a fault or a forced lung changes the expected connectivity. */
-  periods(from: number, to: number): readonly Period[] {
+  listPeriods(from: number, to: number): readonly ConnectivityPeriod[] {
     const windows = this.#listWindows();
     const faultTimes = windows.flatMap((window) => [
       window.begunAt,
@@ -179,7 +179,7 @@ export class Reachability {
     return startTimes.map((start, i) => {
       const end = startTimes[i + 1] ?? to;
       const midpoint = (start + end) / 2;
-      return { from: start, to: end, ...this.at(midpoint, windows) };
+      return { from: start, to: end, ...this.computeSnapshot(midpoint, windows) };
     });
   }
 
@@ -188,9 +188,9 @@ export class Reachability {
    *
    * @param allWindows All faults of the run so far. `listPeriods` passes them in, so that they are listed only once.
    */
-  at(time: number, allWindows = this.#listWindows()): Situation {
+  computeSnapshot(time: number, allWindows = this.#listWindows()): ConnectivitySnapshot {
     const activeWindows = allWindows.filter(({ begunAt, goneAt }) => begunAt <= time && goneAt >= time);
-    const isUnpredictable = isAnythingUnproven(activeWindows, time);
+    const isUnpredictable = hasUnprovenFault(activeWindows, time);
 
     const canReach = (from: string, to: string, lung: Lung): boolean =>
       isReachable(activeWindows, from, to, lung, time) === true;
@@ -201,7 +201,7 @@ export class Reachability {
 
     // Only nodes that no fault excuses are required to receive and relay writes.
     const healthyNodes = this.#nodes.filter(
-      (node) => !isUnpredictable && excuses(activeWindows, node, 'writes').length === 0,
+      (node) => !isUnpredictable && listExcusingFaults(activeWindows, node, 'writes').length === 0,
     );
     const readersByNode = new Map(
       healthyNodes.map((node) => [node, listConnectedNodes(node, healthyNodes, isLinked)]),
@@ -215,9 +215,10 @@ export class Reachability {
     const areBothLungsCut = (a: string, b: string): boolean => LUNGS.every((lung) => isLungCut(a, b, lung));
 
     return {
-      modeOf: (node) => (isUnpredictable ? null : this.#predictMode(node, time, activeWindows, allWindows)),
+      findExpectedMode: (node) =>
+        isUnpredictable ? null : this.#predictMode(node, time, activeWindows, allWindows),
       isLinked,
-      readersOf: (node) => readersByNode.get(node) ?? [],
+      listExpectedReaders: (node) => readersByNode.get(node) ?? [],
       isCut: (a, b) => LUNGS.some((lung) => isLungCut(a, b, lung)),
       isIsolated: (node) => this.#nodes.every((other) => other === node || areBothLungsCut(node, other)),
       isReachable: canReach,
@@ -231,21 +232,21 @@ export class Reachability {
     activeWindows: readonly FaultWindow[],
     allWindows: readonly FaultWindow[],
   ): SyncMode | null {
-    if (isBlurred(activeWindows, node, time, time)) return null;
+    if (isReachabilityUncertain(activeWindows, node, time, time)) return null;
 
     // A node that has lost its store lacks the member list, and so cannot know that a member was revoked. Partitions
     // do not apply to a revoked member, so the node may be in contact with that member on either lung.
     const hasRevocation = allWindows.some(
       ({ spec, begunAt }) => spec.kind === 'revocation' && begunAt <= time,
     );
-    const mayReachRevokedMember = isFetching(allWindows, node, time) && hasRevocation;
+    const mayReachRevokedMember = isRefillingStore(allWindows, node, time) && hasRevocation;
 
     const otherNodes = this.#nodes.filter((other) => other !== node);
     for (const lung of this.#listAllowedLungs(node, time)) {
       // For each other node, the result is true (reachable), false (unreachable) or null (unknown).
       const results = otherNodes.map((other) => {
         const hasRoute = isReachable(activeWindows, node, other, lung, time);
-        const mayBeRejected = hasRoute === true && mayBeStrangers(allWindows, node, other, time);
+        const mayBeRejected = hasRoute === true && mayLackAdmission(allWindows, node, other, time);
         return mayBeRejected ? null : hasRoute;
       });
       if (results.includes(true)) return lung === 'p2p' ? 'P2P' : 'HTTP';
@@ -261,7 +262,7 @@ export class Reachability {
     return LUNGS.filter((lung) => forcedMode === null || forcedMode.toLowerCase() === lung);
   }
 
-  #recordModeChange(statusEvent: InferOp<typeof OBSERVED.status>): void {
+  #recordModeChange(statusEvent: InferOp<typeof LATTICE_EVENTS.status>): void {
     const { node, time } = statusEvent;
     const { mode } = statusEvent.value;
     const changes = this.#modeChangesByNode.get(node) ?? [];

@@ -1,6 +1,6 @@
 import { FAULT_EVENT, LAB_EVENTS } from 'aethel-chaos/plugin';
 import type { FaultEffect, FaultSpec, Op } from 'aethel-chaos/plugin';
-import { OBSERVED } from './observations.ts';
+import { LATTICE_EVENTS } from './observations.ts';
 import { LatticeSummarizer } from './scenario-summary.ts';
 
 const NODES = ['node1', 'node2', 'node3'];
@@ -74,18 +74,18 @@ function createFault(
 ): readonly Op[] {
   const facts = { id: 0, spec, label: '', effect, destroysState: false, nodes: spec.nodes ?? [] } as const;
   return [
-    { ...FAULT_EVENT.op({ ...facts, phase: 'begun' }), time: begunAt },
-    { ...FAULT_EVENT.op({ ...facts, phase: 'complete' }), time: begunAt + 100 },
-    { ...FAULT_EVENT.op({ ...facts, phase: 'lifted' }), time: healedAt },
-    { ...FAULT_EVENT.op({ ...facts, phase: 'gone' }), time: healedAt },
-    { ...LAB_EVENTS.mark.op('healed'), time: healedAt },
+    { ...FAULT_EVENT.createOp({ ...facts, phase: 'begun' }), time: begunAt },
+    { ...FAULT_EVENT.createOp({ ...facts, phase: 'complete' }), time: begunAt + 100 },
+    { ...FAULT_EVENT.createOp({ ...facts, phase: 'lifted' }), time: healedAt },
+    { ...FAULT_EVENT.createOp({ ...facts, phase: 'gone' }), time: healedAt },
+    { ...LAB_EVENTS.mark.createOp('healed'), time: healedAt },
   ];
 }
 
 function createStatus(mode: 'P2P' | 'HTTP', time: number): Op {
-  return { ...OBSERVED.status.op({ mode, forced: null, p2pUp: 0, httpUp: 0 }, 'node1'), time };
+  return { ...LATTICE_EVENTS.status.createOp({ mode, forced: null, p2pUp: 0, httpUp: 0 }, 'node1'), time };
 }
 
 function createEqualRoots(time: number): Op {
-  return { ...OBSERVED.rootsMet.op('root'), time };
+  return { ...LATTICE_EVENTS.rootsMet.createOp('root'), time };
 }

@@ -11,10 +11,10 @@
 import { LAB_EVENTS } from 'aethel-chaos/plugin';
 import type { Op, ScenarioSummarizer, ScenarioSummary } from 'aethel-chaos/plugin';
 import type { SyncMode } from '../node/protocol/events.ts';
-import { OBSERVED } from './observations.ts';
+import { LATTICE_EVENTS } from './observations.ts';
 import { Reachability } from './reachability.ts';
-import type { Period } from './reachability.ts';
-import { isBlurred } from './windows.ts';
+import type { ConnectivityPeriod } from './reachability.ts';
+import { isReachabilityUncertain } from './fault-windows.ts';
 
 /** An interval in which faults leave a node without P2P. All times are on the history's clock. */
 interface ExpectedFlip {
@@ -51,12 +51,12 @@ export class LatticeSummarizer implements ScenarioSummarizer {
 
     const mark = LAB_EVENTS.mark.is(op) ? op.value : null;
     if (mark === 'healed') this.#healTimes.push(op.time);
-    if (mark === 'converged' || OBSERVED.rootsMet.is(op)) this.#equalRootsTimes.push(op.time);
+    if (mark === 'converged' || LATTICE_EVENTS.rootsMet.is(op)) this.#equalRootsTimes.push(op.time);
   }
 
   /** Summarizes the scenario that ran between these two times. */
   summarize(from: number, to: number): ScenarioSummary {
-    const periods = this.#reachability.periods(from, Math.min(to, this.#lastOperationAt));
+    const periods = this.#reachability.listPeriods(from, Math.min(to, this.#lastOperationAt));
     const expectedFlips = this.#nodes.flatMap((node) => findExpectedFlips(node, periods));
 
     const modeSummary = this.#summarizeModes(expectedFlips);
@@ -101,7 +101,7 @@ export class LatticeSummarizer implements ScenarioSummarizer {
     const durationsMs: number[] = [];
     for (const flip of flips) {
       const leftP2pAt = this.#getReportedAt(flip);
-      const returnedAt = this.#reachability.reportedAt(flip.node, 'P2P', leftP2pAt);
+      const returnedAt = this.#reachability.findModeReportTime(flip.node, 'P2P', leftP2pAt);
       if (returnedAt === Infinity) return { text: `${flip.node} not back`, isAsExpected: false };
 
       const healedAt = this.#healTimes.findLast((time) => time >= leftP2pAt && time <= returnedAt);
@@ -127,7 +127,7 @@ export class LatticeSummarizer implements ScenarioSummarizer {
 
   /** Returns whether the node failed to flip. A node need not react to a fault that is shorter than its time limit. */
   #isMissed(flip: ExpectedFlip): boolean {
-    const limitMs = this.#reachability.modeLimitMs(flip.node, flip.mode, flip.from);
+    const limitMs = this.#reachability.computeModeLimitMs(flip.node, flip.mode, flip.from);
     const hadEnoughTime = flip.to - flip.from > limitMs;
     return hadEnoughTime && this.#getReportedAt(flip) > flip.to;
   }
@@ -144,12 +144,12 @@ export class LatticeSummarizer implements ScenarioSummarizer {
    */
   #includesRestart(flip: ExpectedFlip): boolean {
     const restarts = this.#reachability.faults.all.filter(({ effect }) => effect === 'restarted');
-    return isBlurred(restarts, flip.node, flip.causedAt, this.#getReportedAt(flip));
+    return isReachabilityUncertain(restarts, flip.node, flip.causedAt, this.#getReportedAt(flip));
   }
 
   /** Returns the time at which the node began to report the expected mode, or Infinity if it never did. */
   #getReportedAt({ node, mode, causedAt }: ExpectedFlip): number {
-    return this.#reachability.reportedAt(node, mode, causedAt);
+    return this.#reachability.findModeReportTime(node, mode, causedAt);
   }
 }
 
@@ -157,13 +157,13 @@ export class LatticeSummarizer implements ScenarioSummarizer {
  * Finds each change of the node's expected mode from P2P to another mode. While a fault is being injected or healed,
  * the expected mode is unknown (null), and such periods are skipped.
  */
-function findExpectedFlips(node: string, periods: readonly Period[]): readonly ExpectedFlip[] {
+function findExpectedFlips(node: string, periods: readonly ConnectivityPeriod[]): readonly ExpectedFlip[] {
   const flips: ExpectedFlip[] = [];
   // This is null from a flip until P2P is expected again.
   let p2pExpectedUntil: number | null = periods[0]?.from ?? null;
 
   for (const period of periods) {
-    const mode = period.modeOf(node);
+    const mode = period.findExpectedMode(node);
     const lastFlip = flips.at(-1);
     const continuesLastFlip = lastFlip?.mode === mode && lastFlip.to === period.from;
 

@@ -3,26 +3,26 @@
  * nodes, the workloads, the faults and the settings. The lab validates scenario files against this description.
  */
 import type { TargetSchema, TargetWorkload } from 'aethel-chaos/plugin';
-import { actionsWorkload, problemOfActions } from './actions.ts';
+import { actionsWorkload, findForceOverlapProblem } from './actions.ts';
 import { auditWorkload } from './audit/workload.ts';
 import { LATTICE_FAULTS } from './faults/index.ts';
 import { ledgerWorkload } from './ledger/workload.ts';
 import { lungsWorkload } from './lungs/workload.ts';
-import { OBSERVED } from './observations.ts';
+import { LATTICE_EVENTS } from './observations.ts';
 import { requestsWorkload } from './requests/workload.ts';
 import { storeWorkload } from './store/workload.ts';
 import { swarmWorkload } from './swarm.ts';
-import { Settings } from './settings.ts';
+import { ScenarioSettings } from './settings.ts';
 
 const DEFAULT_NODE_COUNT = 5;
 
 /** These events only monitor the nodes and the machine. They are not requests of a workload. */
 const MONITORING_EVENTS = [
-  OBSERVED.status,
-  OBSERVED.unreachable,
-  OBSERVED.limits,
-  OBSERVED.timeLimitFactor,
-  OBSERVED.cpu,
+  LATTICE_EVENTS.status,
+  LATTICE_EVENTS.unreachable,
+  LATTICE_EVENTS.limits,
+  LATTICE_EVENTS.timeLimitFactor,
+  LATTICE_EVENTS.cpu,
 ];
 
 export const LATTICE_SCHEMA: TargetSchema = {
@@ -31,10 +31,10 @@ export const LATTICE_SCHEMA: TargetSchema = {
     return { nodes, servers: nodes, services: new Map(), ports: ['p2p', 'http'] };
   },
   faults: LATTICE_FAULTS,
-  workloads: workloadsOf(),
-  settings: Settings.shape,
+  workloads: createLatticeWorkloads(),
+  settings: ScenarioSettings.shape,
   isMonitoring: (op) => MONITORING_EVENTS.some((event) => event.is(op)),
-  findProblem: problemOfActions,
+  findProblem: findForceOverlapProblem,
 };
 
 /**
@@ -43,7 +43,7 @@ export const LATTICE_SCHEMA: TargetSchema = {
  * @param ledgerProgram The path of a program to run instead of the ledger (our sample payment application) of this
  *   checkout.
  */
-export function workloadsOf(ledgerProgram?: string): readonly TargetWorkload[] {
+export function createLatticeWorkloads(ledgerProgram?: string): readonly TargetWorkload[] {
   return [
     storeWorkload,
     requestsWorkload,

@@ -13,7 +13,7 @@ const ReadWriteIntervals = z.strictObject({ writeEveryMs: IntervalMs, readEveryM
  * How often the test clients send requests. With the defaults, five nodes get about 20 writes a second in total, which
  * is a third of what two slow cores can handle.
  */
-const Pace = z.strictObject({
+const ClientPace = z.strictObject({
   /**
    * How often each node gets a write of a new key (a "fact"), and how often the other nodes are polled for that key.
    * The read interval is therefore the measurement error of short replication times.
@@ -31,16 +31,16 @@ const Pace = z.strictObject({
     .readonly()
     .optional(),
 });
-export type Pace = z.infer<typeof Pace>;
+export type ClientPace = z.infer<typeof ClientPace>;
 
-export const Settings = z.strictObject({
+export const ScenarioSettings = z.strictObject({
   /**
    * `bank` selects the hardened set-up (./cluster/bank.ts). An operator admits the members, the API uses TLS, and every
    * read and write needs a token with the right role.
    */
   setup: z.enum(['default', 'bank']).default('default'),
   /** `prefault` parses its default like any input, so that the defaults of the inner fields apply. */
-  clients: Pace.prefault({}),
+  clients: ClientPace.prefault({}),
   /**
    * The interval at which each node's status is polled. With five nodes, an interval of 40 ms cost 0.7 of a slow core.
    * A longer interval only makes the measured times longer.
@@ -59,4 +59,4 @@ export const Settings = z.strictObject({
  * The schema of a scenario's claim that turns on an optional checker. A checker is optional if it needs something that
  * only some scenarios do.
  */
-export const Claim = z.literal(true, 'must be true; only `except` switches a checker off').optional();
+export const OptInClaim = z.literal(true, 'must be true; only `except` switches a checker off').optional();

@@ -9,14 +9,14 @@
  * write of a key that is never overwritten.
  */
 import { LAB_EVENTS, LimitExceededError, NotSteadyError } from 'aethel-chaos/plugin';
-import { isLinkedWithAll } from './cluster/linked.ts';
+import { hasAllP2pLinks } from './cluster/p2p-links.ts';
 import { poll } from './util/poll.ts';
-import { TOO_STARVED } from './unstarved-clock.ts';
+import { TOO_STARVED_MESSAGE } from './unstarved-clock.ts';
 import { readFinal, untilExpired } from './store/final-reads.ts';
 import type { Fact } from './store/unique-facts.ts';
-import { OBSERVED } from './observations.ts';
+import { LATTICE_EVENTS } from './observations.ts';
 import type { Member } from './member.ts';
-import type { Context } from './context.ts';
+import type { GateContext } from './context.ts';
 import type { Observation } from './observer.ts';
 
 const STEADY_STATE_LIMIT_MS = 60_000;
@@ -38,8 +38,8 @@ const FINAL_READ_RETRY_INTERVAL_MS = 250;
  * converge in time, because all faults are healed by now, so a write that is still missing is lost. Nodes that do not
  * respond are skipped.
  */
-export async function readLast(context: Context): Promise<void> {
-  context.progress('last reads');
+export async function readStatesAfterEarlyEnd(context: GateContext): Promise<void> {
+  context.reportProgress('last reads');
   await waitForConvergence(context, EARLY_END_LIMIT_MS).catch((error: unknown) => {
     const isTimeout = error instanceof LimitExceededError || error instanceof NotSteadyError;
     if (!isTimeout) throw error;
@@ -58,8 +58,8 @@ export async function readLast(context: Context): Promise<void> {
  * @returns The time at which the condition was true, on the clock of the run's history.
  * @throws LimitExceededError on a timeout, or NotSteadyError if an overloaded machine caused the timeout.
  */
-export async function until(
-  context: Context,
+export async function waitUntilOrThrow(
+  context: GateContext,
   description: string,
   limitMs: number,
   isConditionMet: () => boolean,
@@ -70,37 +70,37 @@ export async function until(
 }
 
 /** Waits until all nodes use P2P, have P2P links to all other nodes, and have equal roots. */
-export async function reachSteadyState(context: Context): Promise<void> {
-  context.progress('steady state');
-  await until(context, 'P2P between all nodes', STEADY_STATE_LIMIT_MS, () => {
+export async function waitForSteadyState(context: GateContext): Promise<void> {
+  context.reportProgress('steady state');
+  await waitUntilOrThrow(context, 'P2P between all nodes', STEADY_STATE_LIMIT_MS, () => {
     const observations = listLatestObservations(context);
     const nodeCount = context.members.length;
     const isFullyLinked = (observation: Observation | null): boolean =>
-      observation?.status.sync_mode === 'P2P' && isLinkedWithAll(observation.status, nodeCount);
+      observation?.status.sync_mode === 'P2P' && hasAllP2pLinks(observation.status, nodeCount);
 
     return haveEqualRoots(observations) && observations.every(isFullyLinked);
   });
 }
 
 /** Waits until each of these nodes has acknowledged a few more writes, and every running node has those writes. */
-export async function keepWriting(context: Context, writers: readonly Member[]): Promise<void> {
+export async function waitForMoreWrites(context: GateContext, writers: readonly Member[]): Promise<void> {
   const { facts } = context;
   const goals = writers.map(({ node }) => {
     const initialCount = facts.factsOf(node.name).length;
     return { nodeName: node.name, initialCount, targetCount: initialCount + STEADY_WRITE_COUNT };
   });
-  await until(context, 'new acknowledged writes', WRITE_LIMIT_MS, () =>
+  await waitUntilOrThrow(context, 'new acknowledged writes', WRITE_LIMIT_MS, () =>
     goals.every(({ nodeName, targetCount }) => facts.factsOf(nodeName).length >= targetCount),
   );
 
   const newFacts = goals.flatMap(({ nodeName, initialCount, targetCount }) =>
     facts.factsOf(nodeName).slice(initialCount, targetCount),
   );
-  await until(context, 'every write on every node', WRITE_LIMIT_MS, () => facts.areSeen(newFacts));
+  await waitUntilOrThrow(context, 'every write on every node', WRITE_LIMIT_MS, () => facts.areSeen(newFacts));
 }
 
 /** Writes one new fact to each of these nodes concurrently, and retries until each node has acknowledged one. */
-export function writeFresh(context: Context, writers: readonly Member[]): Promise<readonly Fact[]> {
+export function writeNewFacts(context: GateContext, writers: readonly Member[]): Promise<readonly Fact[]> {
   const timing = { everyMs: WRITE_RETRY_INTERVAL_MS, budgetMs: WRITE_LIMIT_MS };
   const writes = writers.map((writer) => {
     const description = `an acknowledged write on ${writer.node.name}`;
@@ -114,8 +114,8 @@ export function writeFresh(context: Context, writers: readonly Member[]): Promis
  *
  * @returns The time at which that was the case.
  */
-export function untilSeen(context: Context, facts: readonly Fact[]): Promise<number> {
-  return until(context, 'the new writes on every node', CONVERGENCE_LIMIT_MS, () =>
+export function waitForFactsOnAllNodes(context: GateContext, facts: readonly Fact[]): Promise<number> {
+  return waitUntilOrThrow(context, 'the new writes on every node', CONVERGENCE_LIMIT_MS, () =>
     context.facts.areSeen(facts),
   );
 }
@@ -124,19 +124,19 @@ export function untilSeen(context: Context, facts: readonly Fact[]): Promise<num
  * Waits until all roots are equal, and records that in the history. The clients are paused meanwhile, because under
  * steady writes the roots are never equal for long.
  */
-export async function compareRoots(context: Context): Promise<void> {
-  const root = await context.recorder.pausedFor(untilEqual(context));
-  context.history.add(OBSERVED.rootsMet.op(root));
+export async function pauseUntilRootsAreEqual(context: GateContext): Promise<void> {
+  const root = await context.recorder.pausedFor(waitForEqualRoots(context));
+  context.history.add(LATTICE_EVENTS.rootsMet.createOp(root));
 }
 
 /** Waits until all writes have arrived everywhere, and reads every node's final state. The clients must be stopped. */
-export async function readFinals(context: Context): Promise<void> {
+export async function readAllFinalStates(context: GateContext): Promise<void> {
   const { facts, members } = context;
-  context.progress('final reads');
+  context.reportProgress('final reads');
 
   const newestFacts = members.flatMap(({ node }) => facts.factsOf(node.name).slice(-1));
-  await untilSeen(context, newestFacts);
-  await untilEqual(context);
+  await waitForFactsOnAllNodes(context, newestFacts);
+  await waitForEqualRoots(context);
 
   // The expiry of a value changes the roots, so the nodes must converge once more afterwards.
   await untilExpired(context);
@@ -156,24 +156,27 @@ export async function readFinals(context: Context): Promise<void> {
  * Waits until all nodes report the same root, and returns that root. Only statuses that arrive after this call count,
  * because older statuses may not include the latest writes.
  */
-export async function untilEqual(context: Context, limitMs = CONVERGENCE_LIMIT_MS): Promise<string> {
+export async function waitForEqualRoots(
+  context: GateContext,
+  limitMs = CONVERGENCE_LIMIT_MS,
+): Promise<string> {
   const startedAt = context.history.now();
   const isFresh = (observation: Observation | null): boolean =>
-    observation !== null && observation.at >= startedAt;
+    observation !== null && observation.observedAt >= startedAt;
 
-  await until(context, 'equal roots', limitMs, () => {
+  await waitUntilOrThrow(context, 'equal roots', limitMs, () => {
     const observations = listLatestObservations(context);
     return haveEqualRoots(observations) && observations.every(isFresh);
   });
 
   const firstNodeName = context.members[0]?.node.name ?? '';
-  return context.observer.latest(firstNodeName)?.status.merkle_root ?? '';
+  return context.observer.findLatest(firstNodeName)?.status.merkle_root ?? '';
 }
 
 /** Waits for equal roots, and marks that moment in the history. */
-async function waitForConvergence(context: Context, limitMs: number): Promise<void> {
-  await untilEqual(context, limitMs);
-  context.history.add(LAB_EVENTS.mark.op('converged'));
+async function waitForConvergence(context: GateContext, limitMs: number): Promise<void> {
+  await waitForEqualRoots(context, limitMs);
+  context.history.add(LAB_EVENTS.mark.createOp('converged'));
 }
 
 /**
@@ -182,24 +185,24 @@ async function waitForConvergence(context: Context, limitMs: number): Promise<vo
  * @throws LimitExceededError after `budgetMs`, or NotSteadyError if an overloaded machine caused the timeout.
  */
 async function pollOrThrow<T>(
-  context: Context,
+  context: GateContext,
   description: string,
   timing: { readonly everyMs: number; readonly budgetMs: number },
   attempt: () => Promise<T | null>,
 ): Promise<T> {
   const { clock, history, signal } = context;
   const startedAt = history.now();
-  const result = await poll(attempt, { ...timing, signal, time: clock.stopwatch(context) });
+  const result = await poll(attempt, { ...timing, signal, time: clock.createStopwatch(context) });
   if (result !== null) return result;
 
   if (clock.isTooStarved(startedAt, history.now()))
-    throw new NotSteadyError(`${TOO_STARVED}: the lab gave up waiting for ${description}`);
+    throw new NotSteadyError(`${TOO_STARVED_MESSAGE}: the lab gave up waiting for ${description}`);
   throw new LimitExceededError(description, timing.budgetMs, describeNodes(context));
 }
 
 /** Lists the latest status of each node, with null for a node that does not respond. */
-function listLatestObservations({ members, observer }: Context): readonly (Observation | null)[] {
-  return members.map(({ node }) => observer.latest(node.name));
+function listLatestObservations({ members, observer }: GateContext): readonly (Observation | null)[] {
+  return members.map(({ node }) => observer.findLatest(node.name));
 }
 
 function haveEqualRoots(observations: readonly (Observation | null)[]): boolean {
@@ -208,9 +211,9 @@ function haveEqualRoots(observations: readonly (Observation | null)[]): boolean 
 }
 
 /** Describes the latest status of each node, for the message of a timeout. */
-function describeNodes({ members, observer }: Context): string {
+function describeNodes({ members, observer }: GateContext): string {
   const descriptions = members.map(({ node }) => {
-    const observation = observer.latest(node.name);
+    const observation = observer.findLatest(node.name);
     if (observation === null) return `${node.name} does not answer`;
 
     const { sync_mode: mode, merkle_root: root } = observation.status;

@@ -5,7 +5,7 @@
 import path from 'node:path';
 import type { PluginModule } from 'aethel-chaos/plugin';
 import { LATTICE_SERVICE } from './cluster/ports.ts';
-import { lattice } from './target.ts';
+import { createLatticeTarget } from './target.ts';
 
 /** Validates the test's compose files and replica counts, and returns the target with its number of nodes. */
 export const createSubject: PluginModule['createSubject'] = ({ compose: composeFiles, scale }) => {
@@ -19,5 +19,5 @@ export const createSubject: PluginModule['createSubject'] = ({ compose: composeF
   const checkout = path.dirname(path.resolve(composeFile));
   // Null selects the target's default number of nodes.
   const nodeCount = scale[LATTICE_SERVICE] ?? null;
-  return { target: lattice({ checkout }), nodes: nodeCount };
+  return { target: createLatticeTarget({ checkout }), nodes: nodeCount };
 };

@@ -17,10 +17,10 @@ import type {
 import { NO_WISHES } from '../sim/draw.ts';
 import { swarm } from '../sim/swarm.ts';
 import { VirtualTime } from './cluster/simulated/time.ts';
-import { OBSERVED } from './observations.ts';
-import { Claim } from './settings.ts';
+import { LATTICE_EVENTS } from './observations.ts';
+import { OptInClaim } from './settings.ts';
 
-type SwarmResult = InferOp<typeof OBSERVED.swarm>['value'];
+type SwarmResult = InferOp<typeof LATTICE_EVENTS.swarm>['value'];
 
 const SeedCount = z.int().min(1).max(1_000_000);
 
@@ -37,7 +37,7 @@ const swarmChecker: Checker = {
     const results: SwarmResult[] = [];
     return {
       add: (op) => {
-        if (OBSERVED.swarm.is(op)) results.push(op.value);
+        if (LATTICE_EVENTS.swarm.is(op)) results.push(op.value);
       },
       evaluate: () => evaluateResults(results),
     };
@@ -46,7 +46,7 @@ const swarmChecker: Checker = {
 
 export const swarmWorkload: TargetWorkload = {
   name: 'swarm',
-  claims: { swarm: Claim },
+  claims: { swarm: OptInClaim },
   actions: { swarm: { fields: { seeds: SeedCount } } },
   createCheckers: (claims) => ('swarm' in claims ? [swarmChecker] : []),
   open: (lab, schedule) => ({
@@ -67,7 +67,7 @@ async function runSimulations(
   runSeed: number,
   fields: ScheduledAction['fields'],
 ): Promise<void> {
-  const { time, history, progress, signal } = lab;
+  const { time, history, reportProgress, signal } = lab;
   const seedCount = SeedCount.parse(fields['seeds']);
   const options = {
     // Different seeds of the run get ranges that do not overlap.
@@ -79,7 +79,8 @@ async function runSimulations(
     signal,
   };
   const simulations = swarm(options, (_result, finishedCount) => {
-    if (finishedCount % SEEDS_PER_PROGRESS_MESSAGE === 0) progress(`${finishedCount} of ${seedCount} seeds`);
+    if (finishedCount % SEEDS_PER_PROGRESS_MESSAGE === 0)
+      reportProgress(`${finishedCount} of ${seedCount} seeds`);
   });
 
   // The worker threads need real time, so the run's own virtual clock must stand still meanwhile.
@@ -90,7 +91,7 @@ async function runSimulations(
     promise,
     text: (text ?? '').slice(0, MAX_FAILURE_TEXT_LENGTH),
   }));
-  history.add(OBSERVED.swarm.op({ seeds: report.results.length, failed: failures }));
+  history.add(LATTICE_EVENTS.swarm.createOp({ seeds: report.results.length, failed: failures }));
 }
 
 function evaluateResults(results: readonly SwarmResult[]): Finding {

@@ -9,20 +9,20 @@
 import { listCheckers } from 'aethel-chaos/plugin';
 import { describeEnvironment } from 'aethel-chaos/docker';
 import type { LabBackend, Scenario, Target } from 'aethel-chaos/plugin';
-import { CHECKOUT, nodeImageOf } from './cluster/containers/image.ts';
+import { CHECKOUT, getNodeImageName } from './cluster/containers/image.ts';
 import { openCluster } from './cluster/open.ts';
 import type { OpenOptions } from './cluster/open.ts';
 import { PROMISES } from './promises.ts';
 import { budgets, STRICT_SAMPLES } from './lungs/checkers/budgets.ts';
-import { LATTICE_SCHEMA, workloadsOf } from './schema.ts';
+import { LATTICE_SCHEMA, createLatticeWorkloads } from './schema.ts';
 import { LatticeSummarizer } from './scenario-summary.ts';
-import { Settings } from './settings.ts';
+import { ScenarioSettings } from './settings.ts';
 import { latticePreparationFor } from './faults/index.ts';
 import { TRANSLATIONS } from './portuguese.ts';
 import { GATE, readOwnScenario, SCENARIOS } from './scenarios/index.ts';
 
 /** Options that apply to every cluster of the target. Tests use them to run a modified node program, for example. */
-export type Build = Partial<OpenOptions> & {
+export type LatticeTargetOptions = Partial<OpenOptions> & {
   /** The path of a program to run instead of the ledger, our sample payment application. */
   readonly ledger?: string;
 };
@@ -30,11 +30,11 @@ export type Build = Partial<OpenOptions> & {
 /** The options with which the lab opens the target for one run. */
 type RunOptions = Parameters<Target['open']>[0];
 
-export function lattice(options: Build = {}): Target {
+export function createLatticeTarget(options: LatticeTargetOptions = {}): Target {
   const { ledger: ledgerProgram, ...clusterOptions } = options;
   return {
     ...LATTICE_SCHEMA,
-    workloads: workloadsOf(ledgerProgram),
+    workloads: createLatticeWorkloads(ledgerProgram),
     name: 'aethel-lattice',
     hasFixedGate: true,
     // The lab need not search the logs for a cause, because the gate's own checkers and timelines explain a failure.
@@ -48,7 +48,7 @@ export function lattice(options: Build = {}): Target {
     gate: GATE,
     scenarios: SCENARIOS,
     backends: ['containers', 'processes', 'simulated'],
-    nodesMin: 3,
+    minNodes: 3,
     peerPorts: LATTICE_SCHEMA.createLayout(null).ports,
     countStrictRounds,
     createSummarizer: (nodes) => new LatticeSummarizer(nodes),
@@ -61,7 +61,7 @@ export function lattice(options: Build = {}): Target {
 }
 
 /** The target with its default options. */
-export const LATTICE = lattice();
+export const LATTICE = createLatticeTarget();
 
 /**
  * Returns how often a scenario must be repeated to get enough time measurements for `--strict-timing`. Each round gives
@@ -92,7 +92,7 @@ async function openTarget(
   const latticePreparation = latticePreparationFor(preparation.faults);
   const nodeCount = LATTICE_SCHEMA.createLayout(requestedNodeCount).nodes.length;
   const { seed } = schedule;
-  const { setup, limits } = Settings.parse(schedule.settings);
+  const { setup, limits } = ScenarioSettings.parse(schedule.settings);
 
   const cluster = await openCluster(backend, {
     setup,
@@ -101,9 +101,9 @@ async function openTarget(
     ...otherRunOptions,
     nodes: nodeCount,
     seed,
-    prepare: latticePreparation,
+    preparation: latticePreparation,
   });
 
-  const images = [nodeImageOf(clusterOptions.checkout), latticePreparation.firstImage];
+  const images = [getNodeImageName(clusterOptions.checkout), latticePreparation.firstImage];
   return { cluster, images: images.filter((image) => image !== undefined) };
 }

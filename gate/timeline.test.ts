@@ -1,8 +1,8 @@
 import { LATTICE } from './target.ts';
 import { TimelineBuilder } from '../chaos/report/timeline.ts';
 import { Story, NODES } from './test/support/story.ts';
-import { isolate } from '../chaos/core/grudges.ts';
-import { OBSERVED } from './observations.ts';
+import { isolateNode } from '../chaos/core/partitions.ts';
+import { LATTICE_EVENTS } from './observations.ts';
 
 function timelineOf(story: Story) {
   const drawn = new TimelineBuilder(NODES, LATTICE.workloads);
@@ -26,7 +26,7 @@ describe('a timeline', () => {
   it('has a band for a fault, over the node that it holds apart, until it is lifted', () => {
     const story = new Story();
     story.fault(
-      { kind: 'partition', grudges: isolate(NODES, 'b'), ports: ['p2p'], how: 'drop' },
+      { kind: 'partition', grudges: isolateNode(NODES, 'b'), ports: ['p2p'], how: 'drop' },
       1_000,
       5_000,
     );
@@ -39,7 +39,8 @@ describe('a timeline', () => {
 
   it('keeps what a lane says now, however often it has changed, and has no empty strips', () => {
     const drawn = new TimelineBuilder(NODES, LATTICE.workloads);
-    for (let at = 0; at < 50_000; at += 1) drawn.add({ ...OBSERVED.behind.op(at, 'a'), time: at });
+    for (let at = 0; at < 50_000; at += 1)
+      drawn.add({ ...LATTICE_EVENTS.behind.createOp(at, 'a'), time: at });
     const [strip, ...others] = drawn.build().strips;
     expect(others).toEqual([]);
     expect(strip?.changes.length).toBeLessThanOrEqual(20_001);

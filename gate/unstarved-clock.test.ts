@@ -3,7 +3,7 @@ import type { Op } from 'aethel-chaos/plugin';
 import { starved } from './test/support/story.ts';
 import { MACHINE_TIME } from '../chaos/core/util/time.ts';
 import { parseCpuTimes } from './cluster/cpu-times.ts';
-import { OBSERVED } from './observations.ts';
+import { LATTICE_EVENTS } from './observations.ts';
 import type { CpuSample } from './observations.ts';
 import { UnstarvedClock } from './unstarved-clock.ts';
 
@@ -15,36 +15,38 @@ it.each<[string, Partial<CpuSample>, number]>([
   ['a lab that was stopped', { ...five(0, 0), lateMs: 750 }, 750],
   ['a machine that does not tell', { cluster: null }, 500],
 ])('finds the starved part of a second with %s', (_, sample, ms) => {
-  expect(clockOf(second(sample)).starvedMs(0, 1_000)).toBe(ms);
+  expect(clockOf(second(sample)).computeStarvedMs(0, 1_000)).toBe(ms);
 });
 
 it('adds up the samples, and parts of them', () => {
   const clock = clockOf(starved(1_000, 2_000), starved(2_000, 3_000, 0), starved(3_000, 4_000, 0.5));
-  expect(clock.starvedMs(0, 9_000)).toBe(1_500);
-  expect(clock.elapsedMs(1_500, 3_500)).toBe(1_250);
+  expect(clock.computeStarvedMs(0, 9_000)).toBe(1_500);
+  expect(clock.computeElapsedMs(1_500, 3_500)).toBe(1_250);
 });
 
 it('says when it had to guess', () => {
-  expect(clockOf(second({ cluster: null })).qualify(createFinding([], 'fine')).detail).toContain(
+  expect(clockOf(second({ cluster: null })).annotateFinding(createFinding([], 'fine')).detail).toContain(
     'not measured',
   );
 });
 
 it('makes a pass inconclusive if the machine was too starved, but not a failure', () => {
   const clock = clockOf(starved(0, 9_000));
-  expect(clock.isLate(0, 9_000, 3_000)).toBe(false);
-  expect(clock.qualify(createFinding([], ''))).toMatchObject({
+  expect(clock.exceedsLimit(0, 9_000, 3_000)).toBe(false);
+  expect(clock.annotateFinding(createFinding([], ''))).toMatchObject({
     verdict: 'unknown',
     detail: expect.stringContaining('too starved'),
   });
-  expect(clock.qualify(createFinding([{ what: 'lost', at: null, node: null }], '')).verdict).toBe('fail');
+  expect(clock.annotateFinding(createFinding([{ what: 'lost', at: null, node: null }], '')).verdict).toBe(
+    'fail',
+  );
 });
 
 it("multiplies time limits by the scenario's factor, and reports that", () => {
-  const clock = clockOf({ ...OBSERVED.timeLimitFactor.op(3), time: 0 }, starved(0, 10_000, 0));
-  expect(clock.isLate(0, 8_900, 3_000)).toBe(false);
-  expect(clock.isLate(0, 9_100, 3_000)).toBe(true);
-  expect(clock.qualify(createFinding([], 'fine')).detail).toBe(
+  const clock = clockOf({ ...LATTICE_EVENTS.timeLimitFactor.createOp(3), time: 0 }, starved(0, 10_000, 0));
+  expect(clock.exceedsLimit(0, 8_900, 3_000)).toBe(false);
+  expect(clock.exceedsLimit(0, 9_100, 3_000)).toBe(true);
+  expect(clock.annotateFinding(createFinding([], 'fine')).detail).toBe(
     'fine; the scenario multiplies time limits by 3',
   );
 });
@@ -55,7 +57,7 @@ it('lets a wait count only sampled time, and end on a machine that stays starved
   const history = new History(null);
   history.useClock(time);
   const clock = clockOf(starved(0, 2_000, 0.5));
-  const stopwatch = clock.stopwatch({ history, time });
+  const stopwatch = clock.createStopwatch({ history, time });
   now = 3_000;
   expect(stopwatch.now()).toBe(1_000);
   now = 20_000;
@@ -79,7 +81,10 @@ function five(ranMs: number, waitedMs: number): Partial<CpuSample> {
 }
 
 function second(sample: Partial<CpuSample>): Op {
-  return { ...OBSERVED.cpu.op({ ms: 1_000, lateMs: 0, lab: null, cluster: null, ...sample }), time: 1_000 };
+  return {
+    ...LATTICE_EVENTS.cpu.createOp({ ms: 1_000, lateMs: 0, lab: null, cluster: null, ...sample }),
+    time: 1_000,
+  };
 }
 
 function clockOf(...samples: Op[]): UnstarvedClock {

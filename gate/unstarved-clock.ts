@@ -7,7 +7,7 @@
  * and the checkers afterwards agree. Checkers of safety properties do not use it.
  */
 import type { Finding, History, Op, Time } from 'aethel-chaos/plugin';
-import { OBSERVED } from './observations.ts';
+import { LATTICE_EVENTS } from './observations.ts';
 import type { CpuSample } from './observations.ts';
 
 /**
@@ -16,7 +16,7 @@ import type { CpuSample } from './observations.ts';
  */
 const MIN_CLOCK_SPEED = 1 / 5;
 
-export const TOO_STARVED = 'the machine was too starved of processor time to tell';
+export const TOO_STARVED_MESSAGE = 'the machine was too starved of processor time to tell';
 
 /**
  * The kind of activity that a limit applies to, which decides how much starved time is excused.
@@ -47,8 +47,8 @@ export class UnstarvedClock {
 
   /** Takes the next entry of the history. */
   add(op: Op): void {
-    if (OBSERVED.timeLimitFactor.is(op)) this.#limitFactor = op.value;
-    if (OBSERVED.cpu.is(op)) this.#addSample(op.value, op.time);
+    if (LATTICE_EVENTS.timeLimitFactor.is(op)) this.#limitFactor = op.value;
+    if (LATTICE_EVENTS.cpu.is(op)) this.#addSample(op.value, op.time);
   }
 
   /** Whether the scenario has a `time-limit-factor`, which means that it expects to leave the machine no idle time. */
@@ -57,18 +57,18 @@ export class UnstarvedClock {
   }
 
   /** Returns how much of the interval is excused because of CPU starvation. */
-  starvedMs(from: number, to: number, activity: ActivityKind = 'work'): number {
+  computeStarvedMs(from: number, to: number, activity: ActivityKind = 'work'): number {
     return this.#computeStarvedMsUntil(to, activity) - this.#computeStarvedMsUntil(from, activity);
   }
 
   /** Returns the length of the interval without its starved time. */
-  elapsedMs(from: number, to: number): number {
-    return to - from - this.starvedMs(from, to);
+  computeElapsedMs(from: number, to: number): number {
+    return to - from - this.computeStarvedMs(from, to);
   }
 
   /** Returns whether so much of the interval was starved that a missed limit proves nothing. */
   isTooStarved(from: number, to: number): boolean {
-    return this.elapsedMs(from, to) < MIN_CLOCK_SPEED * (to - from);
+    return this.computeElapsedMs(from, to) < MIN_CLOCK_SPEED * (to - from);
   }
 
   /**
@@ -78,18 +78,18 @@ export class UnstarvedClock {
    * If the machine was too starved for a decision, the result is false, and `annotateFinding` later makes the checker's
    * finding inconclusive. Each call also updates the highest usage of a limit, which `annotateFinding` reports.
    */
-  isLate(from: number, to: number, baseLimitMs: number, activity: ActivityKind = 'work'): boolean {
+  exceedsLimit(from: number, to: number, baseLimitMs: number, activity: ActivityKind = 'work'): boolean {
     const limitMs = this.#limitFactor * baseLimitMs;
     const realMs = to - from;
-    const countedMs = realMs - this.starvedMs(from, to, activity);
+    const countedMs = realMs - this.computeStarvedMs(from, to, activity);
     this.#maxLimitUsage = Math.max(this.#maxLimitUsage, countedMs / limitMs);
 
     const isDecidable = realMs <= limitMs || !this.isTooStarved(from, to);
     if (isDecidable) return countedMs > limitMs;
 
     this.#inconclusiveReason ??=
-      `${TOO_STARVED}: from ${Math.round(from)} ms on, something took ${Math.round(realMs)} ms, ` +
-      `and a node or the lab waited for a processor for ${Math.round(this.starvedMs(from, to))} ms of them`;
+      `${TOO_STARVED_MESSAGE}: from ${Math.round(from)} ms on, something took ${Math.round(realMs)} ms, ` +
+      `and a node or the lab waited for a processor for ${Math.round(this.computeStarvedMs(from, to))} ms of them`;
     return false;
   }
 
@@ -97,7 +97,7 @@ export class UnstarvedClock {
    * Adds to a checker's finding what the calls of `exceedsLimit` have learned about the machine. A pass becomes
    * inconclusive if a limit could not be checked. A failure remains a failure.
    */
-  qualify(finding: Finding): Finding {
+  annotateFinding(finding: Finding): Finding {
     if (this.#totals.length === 0) return finding;
 
     const numbers = { ...finding.numbers, limit_used_percent_max: Math.round(100 * this.#maxLimitUsage) };
@@ -115,16 +115,16 @@ export class UnstarvedClock {
    * Creates a time source for one wait that begins now. Its `now` returns the unstarved time since this call, up to the
    * latest sample. It never runs slower than `MIN_CLOCK_SPEED`, so that the wait ends even on a starved machine.
    */
-  stopwatch({ history, time }: { readonly history: History; readonly time: Time }): Time {
+  createStopwatch({ history, time }: { readonly history: History; readonly time: Time }): Time {
     const startedAt = history.now();
     return {
       now: () => {
         const sampledUntil = this.#totals.at(-1)?.sampledAt ?? history.now();
-        const unstarvedMs = this.elapsedMs(startedAt, sampledUntil);
+        const unstarvedMs = this.computeElapsedMs(startedAt, sampledUntil);
         const minElapsedMs = MIN_CLOCK_SPEED * (history.now() - startedAt);
         return Math.max(unstarvedMs, minElapsedMs);
       },
-      epochMs: () => time.epochMs(),
+      getEpochMs: () => time.getEpochMs(),
       wait: (ms, signal) => time.wait(ms, signal),
     };
   }

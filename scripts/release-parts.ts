@@ -14,7 +14,7 @@ import { pipeline } from 'node:stream/promises';
 import { createGzip } from 'node:zlib';
 import { create } from 'tar';
 import { connectEngine } from '../chaos/backends/docker/engine.ts';
-import { baseImage, buildOnBase, inspectImage } from '../chaos/backends/docker/image.ts';
+import { chooseBaseImage, buildOnBaseImage, inspectImage } from '../chaos/backends/docker/image.ts';
 import client from '../client/package.json' with { type: 'json' };
 import nodeManifest from '../node/package.json' with { type: 'json' };
 import project from '../package.json' with { type: 'json' };
@@ -131,13 +131,13 @@ async function saveImage({ file, directory, signal }: Job): Promise<void> {
   const engine = await connectEngine();
   const hasTag = async (): Promise<boolean> => (await inspectImage(engine, tag)) !== null;
   const hadTag = await hasTag();
-  const base = await baseImage(engine);
+  const base = await chooseBaseImage(engine);
   const revision = await run('git', 'describe', '--always', '--dirty', '--abbrev=40', '--exclude=*');
   const labels = [`--build-arg=AETHEL_VERSION=${version}`, `--build-arg=AETHEL_REVISION=${revision}`];
   const archive = path.join(directory, 'image.tar');
   try {
     console.log(`      building ${tag} on ${base.name}; the first build takes minutes`);
-    await buildOnBase(base, ['--tag', tag, ...labels, ROOT], signal);
+    await buildOnBaseImage(base, ['--tag', tag, ...labels, ROOT], signal);
     console.log('      saving it');
     await run('docker', 'save', '--output', archive, tag);
   } finally {

@@ -17,7 +17,7 @@ import path from 'node:path';
 import { setImmediate } from 'node:timers/promises';
 import { Command, Option } from 'commander';
 import { connectEngine } from '../chaos/backends/docker/engine.ts';
-import { errorMessage } from '../chaos/core/util/error-message.ts';
+import { getErrorMessage } from '../chaos/core/util/error-message.ts';
 import { listenForInterrupts } from '../chaos/core/util/interrupt.ts';
 import project from '../package.json' with { type: 'json' };
 import { ROOT, run, writeJson } from './packing.ts';
@@ -46,7 +46,7 @@ const { only, out, draft } = new Command('npm run release --')
   .parse()
   .opts<{ only?: readonly string[]; out: string; draft?: true }>();
 const parts = PARTS.filter(({ name }) => only?.includes(name) ?? true);
-const { signal, exitCode } = listenForInterrupts();
+const { signal, getExitCode } = listenForInterrupts();
 
 try {
   await checkPreconditions();
@@ -54,8 +54,8 @@ try {
 } catch (error) {
   // Ctrl-C also ends the child processes, and their failure can arrive before this process has handled the signal.
   await setImmediate();
-  console.error(signal.aborted ? 'Interrupted. No file was written.' : errorMessage(error));
-  process.exitCode = signal.aborted ? exitCode() : 1;
+  console.error(signal.aborted ? 'Interrupted. No file was written.' : getErrorMessage(error));
+  process.exitCode = signal.aborted ? getExitCode() : 1;
 }
 
 async function checkPreconditions(): Promise<void> {
@@ -69,7 +69,7 @@ async function checkPreconditions(): Promise<void> {
   if (!parts.some(({ name }) => name === 'image')) return;
   await connectEngine().catch((error: unknown) => {
     throw new Error(
-      `The image needs Docker; --only builds the other parts without it.\n${errorMessage(error)}`,
+      `The image needs Docker; --only builds the other parts without it.\n${getErrorMessage(error)}`,
     );
   });
 }

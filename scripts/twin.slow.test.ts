@@ -3,7 +3,7 @@ import { once } from 'node:events';
 import { readFileSync, writeFileSync } from 'node:fs';
 import net from 'node:net';
 import path from 'node:path';
-import { freePorts } from '../gate/cluster/processes/free-ports.ts';
+import { reserveFreePorts } from '../gate/cluster/processes/free-ports.ts';
 import { newDirectory } from '../chaos/test/support/directory.ts';
 
 /** Starting two nodes and meeting take a second or two; the rest is for a busy machine. */
@@ -18,7 +18,7 @@ describe('the twin', () => {
   it(
     'meets: both P2P, equal roots after a write, their stories in their logs, and nothing left running',
     async () => {
-      const ports = await freePorts(4);
+      const ports = await reserveFreePorts(4);
       const args = envFiles(directory, ports);
       const { code, output } = await twin(['--once', ...args]);
       expect({ code, output }).toMatchObject({
@@ -38,7 +38,7 @@ describe('the twin', () => {
   it(
     'says which port is taken and whose setting that is, and starts nothing',
     async () => {
-      const ports = await freePorts(4);
+      const ports = await reserveFreePorts(4);
       const args = envFiles(directory, ports);
       const squatter = net.createServer().listen(ports[1], '127.0.0.1');
       await once(squatter, 'listening');

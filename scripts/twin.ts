@@ -8,11 +8,11 @@ import path from 'node:path';
 import { once } from 'node:events';
 import { setTimeout as sleep } from 'node:timers/promises';
 import { fileURLToPath } from 'node:url';
-import { LatticeClient } from '../gate/cluster/client.ts';
+import { HttpNodeClient } from '../gate/cluster/client.ts';
 import { poll } from '../chaos/core/util/poll.ts';
 import { listenForInterrupts } from '../chaos/core/util/interrupt.ts';
-import { emptyView, reduce, rootsOf } from '../demo/view.ts';
-import type { ClusterView } from '../demo/view.ts';
+import { createEmptyClusterView, reduceClusterView, listDistinctRoots } from '../demo/cluster-view.ts';
+import type { ClusterView } from '../demo/cluster-view.ts';
 import { IdentityResponse } from '../node/http/schemas.ts';
 import { NodeChild, NodeEndedError } from './twin/child.ts';
 import { meet } from './twin/meeting.ts';
@@ -63,7 +63,7 @@ async function run(args: Extract<TwinArgs, { kind: 'run' }>): Promise<number> {
     );
     return meeting.ok ? 0 : EXIT_FAILED;
   } catch (error) {
-    if (interrupt.signal.aborted) return interrupt.exitCode();
+    if (interrupt.signal.aborted) return interrupt.getExitCode();
     console.error(error instanceof Error ? error.message : String(error));
     return error instanceof NodeEndedError ? EXIT_FAILED : EXIT_NOT_STARTED;
   } finally {
@@ -120,13 +120,13 @@ async function startBoth(settings: TwinSettings, children: NodeChild[], signal: 
 
 /** Polls for the node's P2P address, which is known shortly after HTTP is up. Returns null if P2P cannot start. */
 async function addressOf(node: NodeSettings, signal: AbortSignal): Promise<string | null> {
-  const client = new LatticeClient(() => urlOf(node), null, { timeoutMs: 1000 });
+  const client = new HttpNodeClient(() => urlOf(node), null, { timeoutMs: 1000 });
   const ask = async (): Promise<{ readonly address: string | null } | null> => {
     const answer = await fetch(`${urlOf(node)}/api/lattice/p2p/identity`, { signal });
     const identity = IdentityResponse.parse(await answer.json());
     const address = bootstrapAddress(identity.peer_id, identity.listen_addrs);
     if (address !== null) return { address };
-    const { enabled, error } = await client.status();
+    const { enabled, error } = await client.fetchStatus();
     return enabled && error === null ? null : { address: null };
   };
   try {
@@ -156,12 +156,15 @@ async function startNode(
   });
   children.push(child);
   console.log(`${node.name} starts: process ${child.pid}, ${urlOf(node)}, log ${node.logFile ?? 'not kept'}`);
-  const client = new LatticeClient(() => urlOf(node), null, { timeoutMs: 1000 });
-  const answers = await poll(async () => (child.isGone || (await client.serving()) !== null ? true : null), {
-    everyMs: 50,
-    budgetMs: START_BUDGET_MS,
-    signal,
-  });
+  const client = new HttpNodeClient(() => urlOf(node), null, { timeoutMs: 1000 });
+  const answers = await poll(
+    async () => (child.isGone || (await client.fetchStatusIfServing()) !== null ? true : null),
+    {
+      everyMs: 50,
+      budgetMs: START_BUDGET_MS,
+      signal,
+    },
+  );
   client.close();
   if (child.isGone)
     throw new NodeEndedError(`${node.name} ended with ${await child.ended}:\n${lastLines.join('\n')}`);
@@ -174,10 +177,10 @@ async function stay(
   signal: AbortSignal,
 ): Promise<never> {
   const nodes = [settings.a, settings.b];
-  const clients = nodes.map((node) => new LatticeClient(() => urlOf(node), null, { timeoutMs: 1000 }));
-  let view = emptyView(Date.now());
+  const clients = nodes.map((node) => new HttpNodeClient(() => urlOf(node), null, { timeoutMs: 1000 }));
+  let view = createEmptyClusterView(Date.now());
   for (const node of nodes)
-    view = reduce(view, { type: 'node', at: Date.now(), node: node.name, url: urlOf(node) });
+    view = reduceClusterView(view, { type: 'node', at: Date.now(), node: node.name, url: urlOf(node) });
   for (;;) {
     signal.throwIfAborted();
     for (const [index, node] of nodes.entries()) {
@@ -185,9 +188,9 @@ async function stay(
         throw new NodeEndedError(
           `${node.name} ended with ${await children[index].ended}; see ${node.logFile ?? 'its log'}`,
         );
-      const status = await clients[index]?.status().catch(() => null);
+      const status = await clients[index]?.fetchStatus().catch(() => null);
       const about = { at: Date.now(), node: node.name };
-      view = reduce(
+      view = reduceClusterView(
         view,
         status ? { type: 'status', ...about, status } : { type: 'reach', ...about, reach: 'down' },
       );
@@ -200,7 +203,7 @@ async function stay(
 /** `12.5 s · one root | a P2P 01234567 | b down` */
 function lineOf(view: ClusterView): string {
   const age = `${((view.now - view.startedAt) / 1000).toFixed(1)} s`;
-  const roots = rootsOf(view).length;
+  const roots = listDistinctRoots(view).length;
   const nodes = view.nodes.map(({ name, reach, said }) => {
     if (reach === 'down') return `${name} down`;
     return said === null ? `${name} starting` : `${name} ${said.mode} ${said.root.slice(0, 8)}`;

@@ -3,7 +3,7 @@ import { availableParallelism } from 'node:os';
 import { CommanderError, Option, Command as Program } from 'commander';
 import type { DrawOptions } from './draw.ts';
 import { PART_NAMES } from './scale.ts';
-import { whole, wholeParser } from '../chaos/core/util/whole-number.ts';
+import { createWholeNumberOption, createWholeNumberParser } from '../chaos/core/util/whole-number.ts';
 
 const DESCRIPTION =
   'Runs real protocol cores in virtual time, and checks the promises P1 to P6 and P8. The seed draws the cluster, ' +
@@ -43,7 +43,7 @@ export function parseCommand(args: readonly string[]): Command | string {
     return command.setOptionValue('do', name).action(() => void (parsed = command.opts<Command>()));
   };
   add('run', 'play one seed and print a report (default command)', [
-    whole('--seed <n>', 'draws the schedule', 0, SEED_MAX).default(1).conflicts('schedule'),
+    createWholeNumberOption('--seed <n>', 'draws the schedule', 0, SEED_MAX).default(1).conflicts('schedule'),
     ...drawingOptions(),
     new Option('--schedule <file>', 'play this schedule instead of drawing one'),
     new Option('--save <file>', 'write the schedule as JSON'),
@@ -53,15 +53,15 @@ export function parseCommand(args: readonly string[]): Command | string {
   add('swarm', 'play many seeds, on all cores', [
     ...seedOptions(1_000),
     ...drawingOptions(),
-    whole('--jobs <n>', 'threads', 1, 64).default(availableParallelism()),
-    whole('--failures <n>', 'stop after so many failed seeds', 1, 1_000_000).default(10),
+    createWholeNumberOption('--jobs <n>', 'threads', 1, 64).default(availableParallelism()),
+    createWholeNumberOption('--failures <n>', 'stop after so many failed seeds', 1, 1_000_000).default(10),
   ]);
   const shrink = add('shrink', 'find the smallest schedule that still fails like this seed', [
     ...drawingOptions(),
     new Option('--schedule <file>', 'shrink this schedule instead of drawing one'),
     new Option('--save <file>', 'where to write the result; default: in the temporary directory'),
-    whole('--runs <n>', 'maximum number of runs', 1, 1_000_000).default(2_000),
-  ]).argument('[seed]', 'a seed that fails', wholeParser(0, SEED_MAX));
+    createWholeNumberOption('--runs <n>', 'maximum number of runs', 1, 1_000_000).default(2_000),
+  ]).argument('[seed]', 'a seed that fails', createWholeNumberParser(0, SEED_MAX));
   shrink.hook('preAction', () => {
     if ((shrink.args.length === 0) === (shrink.getOptionValue('schedule') === undefined))
       shrink.error('shrink needs either a seed or --schedule FILE');
@@ -70,7 +70,7 @@ export function parseCommand(args: readonly string[]): Command | string {
   add('liars', 'let some members lie; the others must lose nothing, and converge', seedOptions(200));
   add('scale', 'count messages and bytes of large clusters; each part takes minutes or more', [
     new Option('--only <parts...>', 'measure only these').choices(PART_NAMES).default(PART_NAMES, 'all'),
-    whole('--most <n>', 'the largest number of nodes', 30, 10_000).default(10_000),
+    createWholeNumberOption('--most <n>', 'the largest number of nodes', 30, 10_000).default(10_000),
   ]);
   try {
     program.parse(args, { from: 'user' });
@@ -85,19 +85,34 @@ export function parseCommand(args: readonly string[]): Command | string {
 
 function drawingOptions(): readonly Option[] {
   return [
-    whole('--nodes <n>', 'default 5 to 9, by seed; above 32, gossip is a partial mesh', 2, 10_000),
-    whole('--seconds <n>', 'virtual seconds with faults; default 60', 5, 3_600),
-    whole('--writes <n>', 'writes per virtual second; default by seed', 1, 1_000),
-    whole('--beat <ms>', 'heartbeat of every link; default 250, above 500 nodes 1000', 50, 10_000),
-    whole('--full-mesh-max <n>', 'a larger cluster keeps bounded views; default never', 9, 31),
+    createWholeNumberOption(
+      '--nodes <n>',
+      'default 5 to 9, by seed; above 32, gossip is a partial mesh',
+      2,
+      10_000,
+    ),
+    createWholeNumberOption('--seconds <n>', 'virtual seconds with faults; default 60', 5, 3_600),
+    createWholeNumberOption('--writes <n>', 'writes per virtual second; default by seed', 1, 1_000),
+    createWholeNumberOption(
+      '--beat <ms>',
+      'heartbeat of every link; default 250, above 500 nodes 1000',
+      50,
+      10_000,
+    ),
+    createWholeNumberOption(
+      '--full-mesh-max <n>',
+      'a larger cluster keeps bounded views; default never',
+      9,
+      31,
+    ),
     new Option('--wire', 'encode, decode and verify every message; by default, one small run in five does'),
   ].map((option) => option.conflicts('schedule'));
 }
 
 function seedOptions(seeds: number): readonly Option[] {
   return [
-    whole('--seeds <n>', 'how many seeds', 1, 100_000_000).default(seeds),
-    whole('--from <n>', 'the first seed', 0, SEED_MAX).default(1),
+    createWholeNumberOption('--seeds <n>', 'how many seeds', 1, 100_000_000).default(seeds),
+    createWholeNumberOption('--from <n>', 'the first seed', 0, SEED_MAX).default(1),
   ];
 }
 

@@ -5,7 +5,7 @@
  *
  * @see Zeller, Hildebrandt: Simplifying and Isolating Failure-Inducing Input, IEEE TSE 2002
  */
-import { ddmin } from '../chaos/core/util/ddmin.ts';
+import { generateShrinkCandidates } from '../chaos/core/util/ddmin.ts';
 import type { Paths } from './faults.ts';
 import type { RunReport } from './run.ts';
 import { endOf, type Schedule, type Step } from './schedule.ts';
@@ -69,7 +69,7 @@ function signatureOf({ verdict, violations }: RunReport): string {
 }
 
 function dropSteps(current: () => Schedule, accept: Accept): void {
-  const candidates = ddmin(() => current().steps);
+  const candidates = generateShrinkCandidates(() => current().steps);
   let next = candidates.next();
   while (next.done !== true) next = candidates.next(accept({ ...current(), steps: next.value }));
 }

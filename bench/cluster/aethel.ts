@@ -5,10 +5,15 @@
  * write a moment later. With the query parameter `w=majority`, the write must first be on three disks, which is the
  * guarantee that etcd gives.
  */
-import { startNodes, type Build, type ClusterOptions } from '../nodes.ts';
+import { startNodes, type NodeBuild, type ClusterOptions } from '../nodes.ts';
 import type { Sandbox } from '../sandbox.ts';
-import { memberOf, SERVERS, VALUE, type Contender } from './contender.ts';
-import { assertSuccess, bodyOf, HttpPool } from './http-pool.ts';
+import {
+  getElementAt,
+  SERVER_COUNT,
+  SAMPLE_VALUE_JSON,
+  type ClusterUnderTest,
+} from './cluster-under-test.ts';
+import { assertSuccess, getSuccessBody, HttpPool } from './http-pool.ts';
 
 const STATE_PATH = '/api/lattice/state';
 
@@ -19,24 +24,28 @@ const STATE_PATH = '/api/lattice/state';
  *   and the second sends writes with `w=majority`.
  */
 export async function startAethel(
-  build: Build,
+  build: NodeBuild,
   sandbox: Sandbox,
   options?: ClusterOptions,
-): Promise<readonly [Contender, Contender]> {
-  const nodes = await startNodes(build, SERVERS, sandbox, options);
+): Promise<readonly [ClusterUnderTest, ClusterUnderTest]> {
+  const nodes = await startNodes(build, SERVER_COUNT, sandbox, options);
 
-  const createHandle = (writeQuery: string): Contender => {
+  const createHandle = (writeQuery: string): ClusterUnderTest => {
     const pools = nodes.map(({ ports }) => new HttpPool(ports.http));
     return {
       name: `aethel${writeQuery}`,
       servers: nodes.map(({ child }) => child),
       put: async (serverIndex, key) => {
-        const pool = memberOf(pools, serverIndex);
-        const response = await pool.request('PUT', `${STATE_PATH}/${key}${writeQuery}`, `{"value":${VALUE}}`);
+        const pool = getElementAt(pools, serverIndex);
+        const response = await pool.request(
+          'PUT',
+          `${STATE_PATH}/${key}${writeQuery}`,
+          `{"value":${SAMPLE_VALUE_JSON}}`,
+        );
         assertSuccess(response);
       },
-      has: async (serverIndex, key) => {
-        const pool = memberOf(pools, serverIndex);
+      hasKey: async (serverIndex, key) => {
+        const pool = getElementAt(pools, serverIndex);
         const response = await pool.request('GET', `${STATE_PATH}/${key}`);
         return response.status === 200;
       },
@@ -45,7 +54,7 @@ export async function startAethel(
         return new Set(roots).size === 1;
       },
       // Aethel has no leader, so the first node stands in for one.
-      leader: async () => 0,
+      findLeader: async () => 0,
       close: () => pools.forEach((pool) => pool.close()),
     };
   };
@@ -56,6 +65,6 @@ export async function startAethel(
 /** Fetches the hash of all data that a node holds. Nodes with equal data have equal hashes. */
 async function fetchMerkleRoot(pool: HttpPool): Promise<string> {
   const response = await pool.request('GET', STATE_PATH);
-  const state = JSON.parse(bodyOf(response)) as { readonly merkle_root: string };
+  const state = JSON.parse(getSuccessBody(response)) as { readonly merkle_root: string };
   return state.merkle_root;
 }

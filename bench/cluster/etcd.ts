@@ -6,15 +6,20 @@
  */
 import { spawn, spawnSync, type ChildProcess } from 'node:child_process';
 import { poll } from '../../chaos/core/util/poll.ts';
-import { freePorts } from '../../gate/cluster/processes/free-ports.ts';
+import { reserveFreePorts } from '../../gate/cluster/processes/free-ports.ts';
 import type { Sandbox } from '../sandbox.ts';
-import { memberOf, SERVERS, VALUE, type Contender } from './contender.ts';
-import { bodyOf, HttpPool } from './http-pool.ts';
+import {
+  getElementAt,
+  SERVER_COUNT,
+  SAMPLE_VALUE_JSON,
+  type ClusterUnderTest,
+} from './cluster-under-test.ts';
+import { getSuccessBody, HttpPool } from './http-pool.ts';
 
 const START_TIMEOUT_MS = 20_000;
 const POLL_INTERVAL_MS = 50;
 const NO_LEADER = -1;
-const VALUE_BASE64 = base64(VALUE);
+const VALUE_BASE64 = toBase64(SAMPLE_VALUE_JSON);
 
 /** The fields that we use of the response from `/v3/maintenance/status`. etcd sends 64-bit numbers as strings. */
 interface MemberStatus {
@@ -24,7 +29,7 @@ interface MemberStatus {
   readonly raftAppliedIndex: string;
 }
 
-export interface Etcd extends Contender {
+export interface EtcdCluster extends ClusterUnderTest {
   /** The URLs at which the members serve clients. */
   readonly urls: readonly string[];
   /**
@@ -34,7 +39,7 @@ export interface Etcd extends Contender {
    */
   post(serverIndex: number, path: string, body: string): Promise<string>;
   /** Fetches the status of every member. */
-  statuses(): Promise<readonly MemberStatus[]>;
+  fetchStatuses(): Promise<readonly MemberStatus[]>;
 }
 
 interface EtcdOptions {
@@ -42,38 +47,41 @@ interface EtcdOptions {
    * Puts a proxy in front of a member's peer port, and returns the port to which the other members must connect
    * instead. It is called once for each member, in order. By default, the members connect directly.
    */
-  readonly proxy?: (peerPort: number) => Promise<number>;
+  readonly startPeerProxy?: (peerPort: number) => Promise<number>;
   /** Whether each member's process runs in its own Unix session. */
   readonly detached?: boolean;
 }
 
 /** Starts the five members, and waits until they have elected a leader. */
-export async function startEtcd(sandbox: Sandbox, { proxy, detached }: EtcdOptions = {}): Promise<Etcd> {
-  const ports = await freePorts(2 * SERVERS);
-  const clientPorts = ports.slice(0, SERVERS);
-  const peerPorts = ports.slice(SERVERS);
+export async function startEtcd(
+  sandbox: Sandbox,
+  { startPeerProxy, detached }: EtcdOptions = {},
+): Promise<EtcdCluster> {
+  const ports = await reserveFreePorts(2 * SERVER_COUNT);
+  const clientPorts = ports.slice(0, SERVER_COUNT);
+  const peerPorts = ports.slice(SERVER_COUNT);
 
   const advertisedPorts: number[] = [];
   for (const peerPort of peerPorts) {
-    const proxyPort = await proxy?.(peerPort);
+    const proxyPort = await startPeerProxy?.(peerPort);
     advertisedPorts.push(proxyPort ?? peerPort);
   }
 
   const servers = clientPorts.map((clientPort, memberIndex) => {
     const flags = {
       name: `m${memberIndex}`,
-      'data-dir': sandbox.newDirectory('etcd'),
+      'data-dir': sandbox.createDirectory('etcd'),
       'listen-client-urls': toLoopbackUrl(clientPort),
       'advertise-client-urls': toLoopbackUrl(clientPort),
-      'listen-peer-urls': toLoopbackUrl(memberOf(peerPorts, memberIndex)),
-      'initial-advertise-peer-urls': toLoopbackUrl(memberOf(advertisedPorts, memberIndex)),
+      'listen-peer-urls': toLoopbackUrl(getElementAt(peerPorts, memberIndex)),
+      'initial-advertise-peer-urls': toLoopbackUrl(getElementAt(advertisedPorts, memberIndex)),
       'initial-cluster': advertisedPorts.map((port, i) => `m${i}=${toLoopbackUrl(port)}`).join(','),
       logger: 'zap',
       // The ledger benchmark sends up to 1,000 transfers in one transaction, and each transfer writes three keys.
       'max-txn-ops': '3000',
     };
     const args = Object.entries(flags).flatMap(([flag, value]) => [`--${flag}`, value]);
-    return sandbox.adopt(spawn('etcd', args, { stdio: 'ignore', detached }));
+    return sandbox.registerProcess(spawn('etcd', args, { stdio: 'ignore', detached }));
   });
 
   const etcd = createHandle(servers, clientPorts);
@@ -82,27 +90,27 @@ export async function startEtcd(sandbox: Sandbox, { proxy, detached }: EtcdOptio
 }
 
 /** Returns the first line that `etcd --version` prints, or null if etcd is not installed. */
-export function etcdVersion(): string | null {
+export function readEtcdVersion(): string | null {
   const { stdout, error } = spawnSync('etcd', ['--version'], { encoding: 'utf8' });
   if (error !== undefined) return null;
   return stdout.split('\n')[0] ?? 'etcd';
 }
 
 /** Encodes a key or a value as etcd's JSON gateway expects it. */
-export function base64(text: string): string {
+export function toBase64(text: string): string {
   return Buffer.from(text).toString('base64');
 }
 
 /** Creates the object through which a benchmark sends requests to the started members. */
-function createHandle(servers: readonly ChildProcess[], clientPorts: readonly number[]): Etcd {
+function createHandle(servers: readonly ChildProcess[], clientPorts: readonly number[]): EtcdCluster {
   const pools = clientPorts.map((port) => new HttpPool(port));
 
   const post = async (serverIndex: number, path: string, body: string): Promise<string> => {
-    const response = await memberOf(pools, serverIndex).request('POST', path, body);
-    return bodyOf(response);
+    const response = await getElementAt(pools, serverIndex).request('POST', path, body);
+    return getSuccessBody(response);
   };
 
-  const statuses = async (): Promise<readonly MemberStatus[]> => {
+  const fetchStatuses = async (): Promise<readonly MemberStatus[]> => {
     const requests = pools.map((_, serverIndex) => post(serverIndex, '/v3/maintenance/status', '{}'));
     const responseBodies = await Promise.all(requests);
     return responseBodies.map((body) => JSON.parse(body) as MemberStatus);
@@ -113,33 +121,33 @@ function createHandle(servers: readonly ChildProcess[], clientPorts: readonly nu
     servers,
     urls: clientPorts.map(toLoopbackUrl),
     post,
-    statuses,
+    fetchStatuses,
     put: async (serverIndex, key) => {
-      await post(serverIndex, '/v3/kv/put', `{"key":"${base64(key)}","value":"${VALUE_BASE64}"}`);
+      await post(serverIndex, '/v3/kv/put', `{"key":"${toBase64(key)}","value":"${VALUE_BASE64}"}`);
     },
-    has: async (serverIndex, key) => {
-      const countRequest = `{"key":"${base64(key)}","serializable":true,"count_only":true}`;
+    hasKey: async (serverIndex, key) => {
+      const countRequest = `{"key":"${toBase64(key)}","serializable":true,"count_only":true}`;
       const responseBody = await post(serverIndex, '/v3/kv/range', countRequest);
       // etcd omits the field `count` if it is zero.
       return responseBody.includes('"count"');
     },
     isConverged: async () => {
-      const memberStatuses = await statuses();
+      const memberStatuses = await fetchStatuses();
       const appliedIndexes = new Set(memberStatuses.map((status) => status.raftAppliedIndex));
       return appliedIndexes.size === 1;
     },
-    leader: async () => {
-      const memberStatuses = await statuses();
+    findLeader: async () => {
+      const memberStatuses = await fetchStatuses();
       return memberStatuses.findIndex((status) => status.header.member_id === status.leader);
     },
     close: () => pools.forEach((pool) => pool.close()),
   };
 }
 
-async function waitForLeader(etcd: Etcd, signal: AbortSignal): Promise<void> {
+async function waitForLeader(etcd: EtcdCluster, signal: AbortSignal): Promise<void> {
   // `poll` repeats this check for as long as it returns null.
   const checkForLeader = async (): Promise<true | null> => {
-    const leaderIndex = await etcd.leader().catch(() => NO_LEADER);
+    const leaderIndex = await etcd.findLeader().catch(() => NO_LEADER);
     return leaderIndex === NO_LEADER ? null : true;
   };
 

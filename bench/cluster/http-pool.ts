@@ -91,7 +91,7 @@ export class HttpPool {
 }
 
 /** Returns the body of a response, and throws if the response does not have a success status. */
-export function bodyOf(response: HttpResponse): string {
+export function getSuccessBody(response: HttpResponse): string {
   assertSuccess(response);
   return response.body;
 }

@@ -3,10 +3,10 @@
  * before it sends its next write. In an open loop, writes are sent at a fixed rate without waiting for responses.
  */
 import { setTimeout as sleep } from 'node:timers/promises';
-import { quantile } from '../../chaos/core/util/quantile.ts';
+import { computeQuantile } from '../../chaos/core/util/quantile.ts';
 import { poll } from '../../chaos/core/util/poll.ts';
-import { cpuMsOf } from '../proc.ts';
-import type { Contender } from './contender.ts';
+import { readProcessCpuMs } from '../process-stats.ts';
+import type { ClusterUnderTest } from './cluster-under-test.ts';
 
 const CONVERGENCE_TIMEOUT_MS = 30_000;
 const POLL_INTERVAL_MS = 20;
@@ -21,16 +21,16 @@ const READ_DELAY_FRACTION = 0.1;
 let createdKeyCount = 0;
 
 /** Creates a key that has not been used before, so that a write does not replace an earlier write. */
-export function newKey(): string {
+export function createUniqueKey(): string {
   createdKeyCount += 1;
   return `bench-${createdKeyCount}`;
 }
 
 interface LoadResult {
   /** The number of acknowledged writes. */
-  readonly writes: number;
+  readonly writeCount: number;
   /** The time from the first write until the last acknowledgement. */
-  readonly seconds: number;
+  readonly writingSeconds: number;
   /** The time from the first write until all servers held the same data. */
   readonly convergedSeconds: number;
   /** The latency of each acknowledged write. */
@@ -45,13 +45,13 @@ interface LoadResult {
  * @param serverIndexByClient Has one element for each client, which is the index of the server that it writes to.
  * @param chooseKey Returns the key for the next write.
  */
-export async function drive(
-  cluster: Contender,
+export async function runClosedLoop(
+  cluster: ClusterUnderTest,
   serverIndexByClient: readonly number[],
   durationMs: number,
-  chooseKey: () => string = newKey,
+  chooseKey: () => string = createUniqueKey,
 ): Promise<LoadResult> {
-  const cpuMsBefore = cpuOf(cluster);
+  const cpuMsBefore = readClusterCpuMs(cluster);
   const startedAt = performance.now();
   const endsAt = startedAt + durationMs;
   const latenciesMs: number[] = [];
@@ -66,20 +66,24 @@ export async function drive(
     }
   };
   await Promise.all(serverIndexByClient.map(runClient));
-  const seconds = (performance.now() - startedAt) / 1_000;
+  const writingSeconds = (performance.now() - startedAt) / 1_000;
 
-  await untilConverged(cluster);
+  await waitForConvergence(cluster);
   return {
-    writes: latenciesMs.length,
-    seconds,
+    writeCount: latenciesMs.length,
+    writingSeconds,
     convergedSeconds: (performance.now() - startedAt) / 1_000,
     latenciesMs,
-    cpuMs: cpuOf(cluster) - cpuMsBefore,
+    cpuMs: readClusterCpuMs(cluster) - cpuMsBefore,
   };
 }
 
 /** Calls `action` at a fixed interval for the given duration, without waiting for any work that it starts. */
-export async function pace(action: () => void, intervalMs: number, durationMs: number): Promise<void> {
+export async function repeatAtInterval(
+  action: () => void,
+  intervalMs: number,
+  durationMs: number,
+): Promise<void> {
   const startedAt = performance.now();
   for (let dueAt = startedAt; dueAt < startedAt + durationMs; dueAt += intervalMs) {
     await sleep(Math.max(0, dueAt - performance.now()));
@@ -93,7 +97,7 @@ export async function pace(action: () => void, intervalMs: number, durationMs: n
  * @param write Performs one write. The first write has the index 0.
  * @throws If a write has failed.
  */
-export async function openLoop(
+export async function runOpenLoop(
   write: (writeIndex: number) => Promise<void>,
   intervalMs: number,
   durationMs: number,
@@ -106,7 +110,7 @@ export async function openLoop(
     writePromises.push(writePromise);
   };
 
-  await pace(startWrite, intervalMs, durationMs);
+  await repeatAtInterval(startWrite, intervalMs, durationMs);
   await Promise.all(writePromises);
 }
 
@@ -116,15 +120,15 @@ export async function openLoop(
  *
  * @param chooseServer Returns the index of the server that receives a write.
  */
-export async function readableMs(
-  cluster: Contender,
+export async function measureReplicationMs(
+  cluster: ClusterUnderTest,
   chooseServer: (writeIndex: number) => number,
   intervalMs: number,
   durationMs: number,
 ): Promise<number> {
   const replicationTimesMs: number[] = [];
   const write = async (writeIndex: number): Promise<void> => {
-    const key = newKey();
+    const key = createUniqueKey();
     const sentAt = performance.now();
     await cluster.put(chooseServer(writeIndex), key);
 
@@ -135,12 +139,12 @@ export async function readableMs(
     replicationTimesMs.push(performance.now() - sentAt);
   };
 
-  await openLoop(write, intervalMs, durationMs);
-  return quantile(replicationTimesMs, 0.5);
+  await runOpenLoop(write, intervalMs, durationMs);
+  return computeQuantile(replicationTimesMs, 0.5);
 }
 
 /** Waits until all servers hold the same data, and throws if that takes too long. */
-export async function untilConverged(cluster: Contender): Promise<void> {
+export async function waitForConvergence(cluster: ClusterUnderTest): Promise<void> {
   // `poll` repeats this check for as long as it returns null.
   const checkConvergence = async (): Promise<true | null> => {
     const isConverged = await cluster.isConverged();
@@ -153,18 +157,18 @@ export async function untilConverged(cluster: Contender): Promise<void> {
 }
 
 /** Reads the total CPU time that the cluster's servers have used since they started. */
-export function cpuOf({ servers }: Contender): number {
-  return servers.reduce((totalMs, { pid }) => totalMs + cpuMsOf(pid), 0);
+export function readClusterCpuMs({ servers }: ClusterUnderTest): number {
+  return servers.reduce((totalMs, { pid }) => totalMs + readProcessCpuMs(pid), 0);
 }
 
 /** Polls a server until it has the key, whose write was sent at the time `sentAt`. */
 async function waitForKey(
-  cluster: Contender,
+  cluster: ClusterUnderTest,
   serverIndex: number,
   key: string,
   sentAt: number,
 ): Promise<void> {
-  while (!(await cluster.has(serverIndex, key))) {
+  while (!(await cluster.hasKey(serverIndex, key))) {
     const ageMs = performance.now() - sentAt;
     if (ageMs > CONVERGENCE_TIMEOUT_MS) throw new Error(`${cluster.name}: a write did not reach all servers`);
     await sleep(READ_DELAY_FRACTION * ageMs);

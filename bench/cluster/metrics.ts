@@ -2,8 +2,8 @@
  * Defines the metrics of the cluster benchmark, collects their measured values, and converts the values into the rows
  * of the result table.
  */
-import { median, type Row } from '../suite.ts';
-import type { Contender } from './contender.ts';
+import { computeMedian, type ResultRow } from '../suite.ts';
+import type { ClusterUnderTest } from './cluster-under-test.ts';
 
 /**
  * The name and the unit of each metric's row, in the order of the table. A name that starts with "…" continues the row
@@ -29,7 +29,7 @@ export const METRICS = {
   frozenGap: { name: 'no write acknowledged, one node frozen', unit: 'ms' },
   frozenBusyGap: { name: '… with 64 more clients', unit: 'ms' },
   killedGap: { name: 'no write acknowledged, one node killed', unit: 'ms' },
-} as const satisfies Readonly<Record<string, Pick<Row, 'name' | 'unit'>>>;
+} as const satisfies Readonly<Record<string, Pick<ResultRow, 'name' | 'unit'>>>;
 
 type MetricKey = keyof typeof METRICS;
 
@@ -37,10 +37,10 @@ type MetricKey = keyof typeof METRICS;
 export type Sample = Readonly<Partial<Record<MetricKey, number>>>;
 
 /** Collects the samples of all clusters from all rounds of the benchmark. */
-export class Samples {
-  readonly #samplesByCluster = new Map<Contender, readonly Sample[]>();
+export class SampleCollector {
+  readonly #samplesByCluster = new Map<ClusterUnderTest, readonly Sample[]>();
 
-  add(cluster: Contender, sample: Sample): void {
+  add(cluster: ClusterUnderTest, sample: Sample): void {
     const earlierSamples = this.#samplesByCluster.get(cluster) ?? [];
     this.#samplesByCluster.set(cluster, [...earlierSamples, sample]);
   }
@@ -50,20 +50,20 @@ export class Samples {
    *
    * @param referenceCluster The cluster whose medians are shown for comparison, or null for no comparison.
    */
-  rows(cluster: Contender, referenceCluster: Contender | null): readonly Row[] {
-    const resultRows: Row[] = [];
+  createRows(cluster: ClusterUnderTest, referenceCluster: ClusterUnderTest | null): readonly ResultRow[] {
+    const resultRows: ResultRow[] = [];
     for (const metricKey of Object.keys(METRICS) as MetricKey[]) {
       const value = this.#findMedian(cluster, metricKey);
       if (value === null) continue;
 
       const reference = this.#findReference(referenceCluster, metricKey);
-      resultRows.push(rowOf(METRICS[metricKey], value, reference));
+      resultRows.push(createMetricRow(METRICS[metricKey], value, reference));
     }
     return resultRows;
   }
 
   /** Returns null if there is no reference cluster, or if the metric was not measured for it. */
-  #findReference(referenceCluster: Contender | null, metricKey: MetricKey): ReferenceValue | null {
+  #findReference(referenceCluster: ClusterUnderTest | null, metricKey: MetricKey): ReferenceValue | null {
     if (referenceCluster === null) return null;
 
     const value = this.#findMedian(referenceCluster, metricKey);
@@ -71,10 +71,10 @@ export class Samples {
   }
 
   /** Returns null if the metric was not measured for the cluster. */
-  #findMedian(cluster: Contender, metricKey: MetricKey): number | null {
+  #findMedian(cluster: ClusterUnderTest, metricKey: MetricKey): number | null {
     const samples = this.#samplesByCluster.get(cluster) ?? [];
     const values = samples.map((sample) => sample[metricKey]).filter((value) => value !== undefined);
-    return values.length === 0 ? null : median(values);
+    return values.length === 0 ? null : computeMedian(values);
   }
 }
 
@@ -85,11 +85,11 @@ interface ReferenceValue {
 }
 
 /** Creates the row for a metric. Unless `reference` is null, the row includes the ratio of the two values. */
-export function rowOf(
-  metric: Pick<Row, 'name' | 'unit'>,
+export function createMetricRow(
+  metric: Pick<ResultRow, 'name' | 'unit'>,
   value: number,
   reference: ReferenceValue | null,
-): Row {
+): ResultRow {
   if (reference === null) return { ...metric, value };
 
   const ratio = value / reference.value;

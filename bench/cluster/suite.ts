@@ -6,27 +6,35 @@
  * In this folder, measurements.ts contains the individual measurements, load.ts generates their load, and metrics.ts
  * converts their results into table rows.
  */
-import { whole } from '../../chaos/core/util/whole-number.ts';
+import { createWholeNumberOption } from '../../chaos/core/util/whole-number.ts';
 import { buildNode } from '../build.ts';
-import type { Build } from '../nodes.ts';
-import { onlyOption, type Context, type Row, type Suite } from '../suite.ts';
+import type { NodeBuild } from '../nodes.ts';
+import { createOnlyOption, type SuiteContext, type ResultRow, type Suite } from '../suite.ts';
 import { startAethel } from './aethel.ts';
-import type { Contender } from './contender.ts';
-import { etcdVersion, startEtcd } from './etcd.ts';
-import { light } from './light.ts';
-import { idle, oneClient, oneNode, outage, overwrite, readable, spread } from './measures.ts';
-import { Samples } from './metrics.ts';
+import type { ClusterUnderTest } from './cluster-under-test.ts';
+import { readEtcdVersion, startEtcd } from './etcd.ts';
+import { measureLightLoad } from './light-load.ts';
+import {
+  measureIdleCost,
+  measureOneClientLatency,
+  measureOneNodeWrites,
+  measureOutage,
+  measureOverwrites,
+  measureReplicationDelay,
+  measureSpreadWrites,
+} from './measurements.ts';
+import { SampleCollector } from './metrics.ts';
 import { warmUp } from './warm-up.ts';
 
 /** The measurements that are repeated in every round, by their names in `--only`. */
 const REPEATED_MEASUREMENTS = {
-  'one-node': oneNode,
-  spread: spread,
-  'one-client': oneClient,
-  readable: readable,
+  'one-node': measureOneNodeWrites,
+  spread: measureSpreadWrites,
+  'one-client': measureOneClientLatency,
+  readable: measureReplicationDelay,
 } as const;
 /** The measurements that run once after the rounds. The outage comes last, because it kills a server. */
-const FINAL_MEASUREMENTS = { overwrite: overwrite, outage: outage } as const;
+const FINAL_MEASUREMENTS = { overwrite: measureOverwrites, outage: measureOutage } as const;
 const MEASUREMENT_NAMES = ['light', 'idle', ...Object.keys(REPEATED_MEASUREMENTS), 'overwrite', 'outage'];
 /**
  * The measurements that also run with `w=majority`, which makes our nodes acknowledge a write only when a majority
@@ -40,26 +48,26 @@ interface Options {
   readonly only: readonly string[];
 }
 
-export const cluster: Suite<Options> = {
+export const clusterSuite: Suite<Options> = {
   name: 'cluster',
   description: 'what a replicated write costs: five nodes beside five members of etcd',
   options: [
-    whole('--rounds <n>', 'turns of each cluster; the median counts', 1, 100).default(2),
-    onlyOption(MEASUREMENT_NAMES),
+    createWholeNumberOption('--rounds <n>', 'turns of each cluster; the median counts', 1, 100).default(2),
+    createOnlyOption(MEASUREMENT_NAMES),
   ],
   run,
 };
 
-async function run(options: Options, context: Context): Promise<readonly Row[]> {
-  const installedEtcdVersion = etcdVersion();
+async function run(options: Options, context: SuiteContext): Promise<readonly ResultRow[]> {
+  const installedEtcdVersion = readEtcdVersion();
   const hasEtcd = installedEtcdVersion !== null;
   console.log(installedEtcdVersion ?? 'etcd is not installed and is left out');
 
-  context.progress('building the node');
+  context.reportProgress('building the node');
   const build = await buildNode(context.sandbox);
 
   // The light load is measured first, while no other cluster is running.
-  const lightLoadRows = options.only.includes('light') ? await light(build, hasEtcd, context) : [];
+  const lightLoadRows = options.only.includes('light') ? await measureLightLoad(build, hasEtcd, context) : [];
   const isOnlyLightLoadSelected = options.only.every((name) => name === 'light');
   if (isOnlyLightLoadSelected) return lightLoadRows;
 
@@ -69,21 +77,21 @@ async function run(options: Options, context: Context): Promise<readonly Row[]> 
 
 /** Starts both clusters, and takes all selected measurements except the light load. */
 async function measureSideBySide(
-  build: Build,
+  build: NodeBuild,
   hasEtcd: boolean,
   options: Options,
-  { sandbox, progress }: Context,
-): Promise<readonly Row[]> {
-  progress('starting the clusters');
+  { sandbox, reportProgress }: SuiteContext,
+): Promise<readonly ResultRow[]> {
+  reportProgress('starting the clusters');
   const [aethel, aethelWithMajority] = await startAethel(build, sandbox);
   const etcd = hasEtcd ? await startEtcd(sandbox) : null;
   const clusters = etcd === null ? [aethel] : [aethel, etcd];
 
   try {
-    const samples = await collectSamples(clusters, aethelWithMajority, options, progress);
+    const samples = await collectSamples(clusters, aethelWithMajority, options, reportProgress);
 
-    const defaultRows = samples.rows(aethel, etcd);
-    const majorityRows = samples.rows(aethelWithMajority, etcd);
+    const defaultRows = samples.createRows(aethel, etcd);
+    const majorityRows = samples.createRows(aethelWithMajority, etcd);
     const labelledMajorityRows = majorityRows.map((row) => ({ ...row, name: `${row.name}, w=majority` }));
     return [...defaultRows, ...labelledMajorityRows];
   } finally {
@@ -98,16 +106,16 @@ async function measureSideBySide(
  * @param aethelWithMajority A second handle to our cluster, which writes with `w=majority`.
  */
 async function collectSamples(
-  clusters: readonly Contender[],
-  aethelWithMajority: Contender,
+  clusters: readonly ClusterUnderTest[],
+  aethelWithMajority: ClusterUnderTest,
   { rounds, only: selectedNames }: Options,
   reportProgress: (line: string) => void,
-): Promise<Samples> {
-  const samples = new Samples();
+): Promise<SampleCollector> {
+  const samples = new SampleCollector();
 
   if (selectedNames.includes('idle')) {
     reportProgress('idle');
-    const idleSamples = await idle(clusters);
+    const idleSamples = await measureIdleCost(clusters);
     clusters.forEach((cluster, index) => samples.add(cluster, idleSamples[index] ?? {}));
   }
 

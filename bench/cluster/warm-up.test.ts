@@ -1,4 +1,4 @@
-import { warmthOf } from './warm-up.ts';
+import { computeWarmUpState } from './warm-up.ts';
 
 const flat = (): number => 1_000;
 /** Doubles within 22 turns, as our nodes do. */
@@ -33,6 +33,6 @@ it('gives up on a rate that never stops rising', () => {
 
 function endOf(rateOf: (turn: number) => number): { readonly turns: number; readonly warmth: string } {
   const rates: number[] = [];
-  while (warmthOf(rates) === 'rising' && rates.length < 1_000) rates.push(rateOf(rates.length));
-  return { turns: rates.length, warmth: warmthOf(rates) };
+  while (computeWarmUpState(rates) === 'rising' && rates.length < 1_000) rates.push(rateOf(rates.length));
+  return { turns: rates.length, warmth: computeWarmUpState(rates) };
 }

@@ -5,9 +5,9 @@
  * Our nodes need a warm-up because V8 compiles their code while it runs. For the first minute or more, a write costs
  * them up to twice as much as it does later.
  */
-import { median } from '../suite.ts';
-import type { Contender } from './contender.ts';
-import { oneNode, spread } from './measures.ts';
+import { computeMedian } from '../suite.ts';
+import type { ClusterUnderTest } from './cluster-under-test.ts';
+import { measureOneNodeWrites, measureSpreadWrites } from './measurements.ts';
 import type { Sample } from './metrics.ts';
 
 // Each round applies 4 s of load, so the warm-up takes between 48 s and 3 min.
@@ -19,13 +19,16 @@ const MIN_RISE_FACTOR = 1.05;
 type WarmUpState = 'rising' | 'steady' | 'out of time';
 
 /** Warms up the cluster, and returns the write rates of the first round, in which the cluster was still cold. */
-export async function warmUp(cluster: Contender, reportProgress: (line: string) => void): Promise<Sample> {
+export async function warmUp(
+  cluster: ClusterUnderTest,
+  reportProgress: (line: string) => void,
+): Promise<Sample> {
   const writeRates: number[] = [];
   let coldSample: Sample | undefined;
 
-  while (warmthOf(writeRates) === 'rising') {
-    const { oneNode: oneNodeRate } = await oneNode(cluster);
-    const { spread: spreadRate } = await spread(cluster);
+  while (computeWarmUpState(writeRates) === 'rising') {
+    const { oneNode: oneNodeRate } = await measureOneNodeWrites(cluster);
+    const { spread: spreadRate } = await measureSpreadWrites(cluster);
     coldSample ??= { oneNodeCold: oneNodeRate, spreadCold: spreadRate };
 
     const meanRate = (oneNodeRate + spreadRate) / 2;
@@ -33,7 +36,7 @@ export async function warmUp(cluster: Contender, reportProgress: (line: string) 
     reportProgress(`warming up ${cluster.name}, turn ${writeRates.length}: ${Math.round(meanRate)} writes/s`);
   }
 
-  console.log(`${cluster.name}: warm-up ${warmthOf(writeRates)} after ${writeRates.length} turns`);
+  console.log(`${cluster.name}: warm-up ${computeWarmUpState(writeRates)} after ${writeRates.length} turns`);
   return coldSample ?? {};
 }
 
@@ -44,13 +47,13 @@ export async function warmUp(cluster: Contender, reportProgress: (line: string) 
  *
  * @param writeRates The write rate of each round so far, oldest first.
  */
-export function warmthOf(writeRates: readonly number[]): WarmUpState {
+export function computeWarmUpState(writeRates: readonly number[]): WarmUpState {
   if (writeRates.length < MIN_ROUNDS) return 'rising';
 
   const roundsPerThird = Math.floor(writeRates.length / 3);
   const lastThird = writeRates.slice(-roundsPerThird);
   const previousThird = writeRates.slice(-2 * roundsPerThird, -roundsPerThird);
-  if (median(lastThird) < MIN_RISE_FACTOR * median(previousThird)) return 'steady';
+  if (computeMedian(lastThird) < MIN_RISE_FACTOR * computeMedian(previousThird)) return 'steady';
 
   return writeRates.length < MAX_ROUNDS ? 'rising' : 'out of time';
 }

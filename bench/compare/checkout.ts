@@ -5,7 +5,7 @@ import { join, resolve } from 'node:path';
 import { promisify } from 'node:util';
 import { UsageError } from '../../chaos/core/util/usage-error.ts';
 import { THIS_CHECKOUT } from '../build.ts';
-import type { Context } from '../suite.ts';
+import type { SuiteContext } from '../suite.ts';
 
 const execFileAsync = promisify(execFile);
 
@@ -16,7 +16,7 @@ const execFileAsync = promisify(execFile);
  * @param directoryOrRevision A directory that contains a package.json, or a git revision of this repository.
  * @throws UsageError if the argument is neither, or if the directory's packages are not installed.
  */
-export async function prepareCheckout(directoryOrRevision: string, context: Context): Promise<string> {
+export async function prepareCheckout(directoryOrRevision: string, context: SuiteContext): Promise<string> {
   const isDirectory = existsSync(join(directoryOrRevision, 'package.json'));
   if (!isDirectory) return exportRevision(directoryOrRevision, context);
 
@@ -26,7 +26,10 @@ export async function prepareCheckout(directoryOrRevision: string, context: Cont
 }
 
 /** Exports a git revision into a new temporary directory, installs its packages, and returns the directory. */
-async function exportRevision(revision: string, { sandbox, signal, progress }: Context): Promise<string> {
+async function exportRevision(
+  revision: string,
+  { sandbox, signal, reportProgress }: SuiteContext,
+): Promise<string> {
   const runProgram = async (cwd: string, program: string, args: readonly string[]): Promise<string> => {
     const { stdout } = await execFileAsync(program, args, { cwd, signal });
     return stdout.trim();
@@ -37,8 +40,8 @@ async function exportRevision(revision: string, { sandbox, signal, progress }: C
     throw new UsageError(`${revision} is neither a checkout nor a git revision.`, { cause });
   });
 
-  progress(`installing the packages of ${commit}`);
-  const directory = sandbox.newDirectory('checkout');
+  reportProgress(`installing the packages of ${commit}`);
+  const directory = sandbox.createDirectory('checkout');
   const archive = join(directory, 'source.tar');
   await runProgram(THIS_CHECKOUT, 'git', ['archive', '--output', archive, commit]);
   await runProgram(directory, 'tar', ['-xf', archive]);

@@ -1,5 +1,5 @@
-import { isMet } from '../suite.ts';
-import { byTurns, rowsOf } from './pairs.ts';
+import { isThresholdMet } from '../suite.ts';
+import { runForBothBuilds, createComparisonRows } from './pairs.ts';
 
 const COMPARED = {
   rate: { name: 'rate', unit: '1/s', threshold: { atLeast: 0.8 } },
@@ -12,7 +12,7 @@ const rates = (...pairs: readonly (readonly [number, number])[]) =>
 it('lets the builds alternate in going first, and keeps their results apart', async () => {
   const order: string[] = [];
   const turn = async (side: string): Promise<number> => order.push(side);
-  expect([await byTurns(0, turn), await byTurns(1, turn)]).toEqual([
+  expect([await runForBothBuilds(0, turn), await runForBothBuilds(1, turn)]).toEqual([
     { old: 1, new: 2 },
     { new: 3, old: 4 },
   ]);
@@ -20,15 +20,19 @@ it('lets the builds alternate in going first, and keeps their results apart', as
 });
 
 it('judges the median of the ratios new / old, although the medians of the sides are close', () => {
-  const rows = rowsOf(COMPARED, rates([70, 100], [140, 200], [95, 50]));
+  const rows = createComparisonRows(COMPARED, rates([70, 100], [140, 200], [95, 50]));
   expect(rows).toEqual([{ ...COMPARED.rate, value: 95, reference: { name: 'old', value: 100, ratio: 0.7 } }]);
-  expect(rows.map(isMet)).toEqual([false]);
+  expect(rows.map(isThresholdMet)).toEqual([false]);
 });
 
 it('passes a build that was slow in a minority of the pairs', () => {
-  expect(rowsOf(COMPARED, rates([10, 100], [90, 100], [100, 100])).map(isMet)).toEqual([true]);
+  expect(createComparisonRows(COMPARED, rates([10, 100], [90, 100], [100, 100])).map(isThresholdMet)).toEqual(
+    [true],
+  );
 });
 
 it('fails if a turn could not be measured', () => {
-  expect(rowsOf(COMPARED, rates([100, NaN], [100, 100], [100, 100])).map(isMet)).toEqual([false]);
+  expect(
+    createComparisonRows(COMPARED, rates([100, NaN], [100, 100], [100, 100])).map(isThresholdMet),
+  ).toEqual([false]);
 });

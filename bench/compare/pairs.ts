@@ -5,7 +5,7 @@
  * other, which gives a pair of values and their ratio. The result is the median of the ratios of all pairs.
  */
 import { formatNumber } from '../report.ts';
-import { median, type Row } from '../suite.ts';
+import { computeMedian, type ResultRow } from '../suite.ts';
 
 type BuildVersion = 'new' | 'old';
 /** One value for the new build and one for the old build. */
@@ -14,13 +14,13 @@ export type Pair<T> = Readonly<Record<BuildVersion, T>>;
 /** The result of measuring one build once: the value of each metric, by the metric's key. */
 type Sample = Readonly<Record<string, number>>;
 /** The name, unit and threshold of each compared metric, by the metric's key. */
-export type Compared = Readonly<Record<string, Pick<Row, 'name' | 'unit' | 'threshold'>>>;
+export type ComparedMetrics = Readonly<Record<string, Pick<ResultRow, 'name' | 'unit' | 'threshold'>>>;
 
 /**
  * Calls `action` for one build and then for the other. The build that goes first alternates with `pairIndex`, so that
  * a steady drift of the machine's speed favours neither build.
  */
-export async function byTurns<T>(
+export async function runForBothBuilds<T>(
   pairIndex: number,
   action: (version: BuildVersion) => Promise<T>,
 ): Promise<Pair<T>> {
@@ -30,8 +30,11 @@ export async function byTurns<T>(
 }
 
 /** Creates a row for each measured metric, with the median of each build and the median of the pairs' ratios. */
-export function rowsOf(metrics: Compared, pairs: readonly Pair<Sample>[]): readonly Row[] {
-  const rows: Row[] = [];
+export function createComparisonRows(
+  metrics: ComparedMetrics,
+  pairs: readonly Pair<Sample>[],
+): readonly ResultRow[] {
+  const rows: ResultRow[] = [];
   for (const [metricKey, metric] of Object.entries(metrics)) {
     const wasMeasured = pairs.some((pair) => metricKey in pair.new);
     if (!wasMeasured) continue;
@@ -42,15 +45,15 @@ export function rowsOf(metrics: Compared, pairs: readonly Pair<Sample>[]): reado
     const ratios = valuePairs.map((values) => values.new / values.old);
 
     // If any measurement has failed, the ratio is NaN, which misses every threshold.
-    const ratio = ratios.some(Number.isNaN) ? NaN : median(ratios);
-    const reference = { name: 'old', value: median(oldValues), ratio };
-    rows.push({ ...metric, value: median(newValues), reference });
+    const ratio = ratios.some(Number.isNaN) ? NaN : computeMedian(ratios);
+    const reference = { name: 'old', value: computeMedian(oldValues), ratio };
+    rows.push({ ...metric, value: computeMedian(newValues), reference });
   }
   return rows;
 }
 
 /** Formats the new and the old value of each measured metric that has a threshold, on one line. */
-export function describePair(metrics: Compared, pair: Pair<Sample>): string {
+export function describePair(metrics: ComparedMetrics, pair: Pair<Sample>): string {
   const descriptions: string[] = [];
   for (const [metricKey, { threshold }] of Object.entries(metrics)) {
     const wasMeasured = metricKey in pair.new;

@@ -1,5 +1,5 @@
 /**
- * The benchmark suite `compare`, which shows whether a change has made the node (this project's server program) slower
+ * The benchmark suite `compareSuite`, which shows whether a change has made the node (this project's server program) slower
  * or larger. It builds this checkout ("new") and another checkout ("old"), and compares clusters of five nodes.
  *
  * The suite measures the write rate, the memory of an idle node, and the times of failover (switching from the P2P
@@ -9,18 +9,24 @@
  * In this folder, checkout.ts prepares the other checkout, and pairs.ts computes the ratios.
  */
 import { Option } from 'commander';
-import { whole } from '../../chaos/core/util/whole-number.ts';
-import { modeAfterCut, RECOVERY } from '../../gate/budgets.ts';
+import { createWholeNumberOption } from '../../chaos/core/util/whole-number.ts';
+import { formatFailoverMeasurementName, RECOVERY_MEASUREMENT } from '../../gate/budgets.ts';
 import { buildNode } from '../build.ts';
 import { startAethel } from '../cluster/aethel.ts';
-import { idle, oneNode, spread } from '../cluster/measures.ts';
+import { measureIdleCost, measureOneNodeWrites, measureSpreadWrites } from '../cluster/measurements.ts';
 import { METRICS } from '../cluster/metrics.ts';
-import { BLACK_HOLE, groupMeasurements, reportUnlessPassed, runSteps } from '../failover/lab-run.ts';
-import { labOptionsOf, type Build } from '../nodes.ts';
-import { withSandbox, type Sandbox } from '../sandbox.ts';
-import { median, onlyOption, type Context, type Row, type Suite } from '../suite.ts';
+import { P2P_BLACK_HOLE_STEP, groupMeasurements, checkRunPassed, runSteps } from '../failover/lab-run.ts';
+import { toProcessClusterOptions, type NodeBuild } from '../nodes.ts';
+import { runInSandbox, type Sandbox } from '../sandbox.ts';
+import { computeMedian, createOnlyOption, type SuiteContext, type ResultRow, type Suite } from '../suite.ts';
 import { prepareCheckout } from './checkout.ts';
-import { byTurns, describePair, rowsOf, type Compared, type Pair } from './pairs.ts';
+import {
+  runForBothBuilds,
+  describePair,
+  createComparisonRows,
+  type ComparedMetrics,
+  type Pair,
+} from './pairs.ts';
 
 /** A change may lower the write rate by 20 %. */
 const RATE_THRESHOLD = { atLeast: 0.8 };
@@ -39,7 +45,7 @@ const COMPARED_METRICS = {
     unit: 'ms',
     threshold: COST_THRESHOLD,
   },
-} satisfies Compared;
+} satisfies ComparedMetrics;
 
 const MEASUREMENT_NAMES = ['writes', 'memory', 'failover'] as const;
 /** The length of the warm-up, as a multiple of `--seconds`. */
@@ -63,7 +69,7 @@ interface Options {
   readonly only: readonly (typeof MEASUREMENT_NAMES)[number][];
 }
 
-export const compare: Suite<Options> = {
+export const compareSuite: Suite<Options> = {
   name: 'compare',
   description: 'this checkout beside another: write rate, idle memory, failover and failback',
   options: [
@@ -71,18 +77,23 @@ export const compare: Suite<Options> = {
       '--against <checkout>',
       'a git revision, or a directory in which npm ci has run',
     ).makeOptionMandatory(),
-    whole('--pairs <n>', 'turns of each build; the median ratio counts', 1, 100).default(5),
-    whole('--seconds <n>', 'length of a load; warm-up and idle time grow with it', 1, 10).default(2),
-    whole('--rounds <n>', 'failovers in one turn', 1, 100).default(10),
-    onlyOption(MEASUREMENT_NAMES),
+    createWholeNumberOption('--pairs <n>', 'turns of each build; the median ratio counts', 1, 100).default(5),
+    createWholeNumberOption(
+      '--seconds <n>',
+      'length of a load; warm-up and idle time grow with it',
+      1,
+      10,
+    ).default(2),
+    createWholeNumberOption('--rounds <n>', 'failovers in one turn', 1, 100).default(10),
+    createOnlyOption(MEASUREMENT_NAMES),
   ],
   run,
 };
 
-async function run(options: Options, context: Context): Promise<readonly Row[]> {
-  const { sandbox, progress } = context;
+async function run(options: Options, context: SuiteContext): Promise<readonly ResultRow[]> {
+  const { sandbox, reportProgress } = context;
   const oldCheckout = await prepareCheckout(options.against, context);
-  progress('building both');
+  reportProgress('building both');
   const builds = { new: await buildNode(sandbox), old: await buildNode(sandbox, oldCheckout) };
 
   for (const [version, { command, env }] of Object.entries(builds))
@@ -102,41 +113,41 @@ async function run(options: Options, context: Context): Promise<readonly Row[]> 
  * same build differently in each process.
  */
 async function compareWritesAndMemory(
-  builds: Pair<Build>,
+  builds: Pair<NodeBuild>,
   options: Options,
-  { signal, progress }: Context,
-): Promise<readonly Row[]> {
-  return comparePairs(options.pairs, progress, (pairIndex) =>
-    withSandbox(signal, (sandbox) => measureNewClusters(builds, pairIndex, options, sandbox)),
+  { signal, reportProgress }: SuiteContext,
+): Promise<readonly ResultRow[]> {
+  return comparePairs(options.pairs, reportProgress, (pairIndex) =>
+    runInSandbox(signal, (sandbox) => measureNewClusters(builds, pairIndex, options, sandbox)),
   );
 }
 
 /** Starts a cluster of each build, and takes one pair of measurements of the idle memory and the write rates. */
 async function measureNewClusters(
-  builds: Pair<Build>,
+  builds: Pair<NodeBuild>,
   pairIndex: number,
   options: Options,
   sandbox: Sandbox,
 ): Promise<Pair<MetricValues>> {
   const loadMs = 1_000 * options.seconds;
-  const clusters = await byTurns(pairIndex, async (version) => {
+  const clusters = await runForBothBuilds(pairIndex, async (version) => {
     const [cluster] = await startAethel(builds[version], sandbox);
     return cluster;
   });
 
   try {
     const [newIdleValues, oldIdleValues] = options.only.includes('memory')
-      ? await idle([clusters.new, clusters.old], IDLE_FACTOR * loadMs)
+      ? await measureIdleCost([clusters.new, clusters.old], IDLE_FACTOR * loadMs)
       : [];
 
-    const writeValues = await byTurns(pairIndex, async (version) => {
+    const writeValues = await runForBothBuilds(pairIndex, async (version) => {
       if (!options.only.includes('writes')) return {};
 
       const cluster = clusters[version];
       // This first load is the warm-up, so its result is discarded.
-      await spread(cluster, WARM_UP_FACTOR * loadMs);
-      const oneNodeValues = await oneNode(cluster, loadMs);
-      const spreadValues = await spread(cluster, loadMs);
+      await measureSpreadWrites(cluster, WARM_UP_FACTOR * loadMs);
+      const oneNodeValues = await measureOneNodeWrites(cluster, loadMs);
+      const spreadValues = await measureSpreadWrites(cluster, loadMs);
       return { ...oneNodeValues, ...spreadValues };
     });
 
@@ -155,27 +166,33 @@ async function measureNewClusters(
  * package) on a new cluster.
  */
 async function compareFailover(
-  builds: Pair<Build>,
+  builds: Pair<NodeBuild>,
   { pairs: pairCount, rounds }: Options,
-  context: Context,
-): Promise<readonly Row[]> {
+  context: SuiteContext,
+): Promise<readonly ResultRow[]> {
   let notPassedRunCount = 0;
   const measureBuild = async (version: keyof typeof builds): Promise<MetricValues> => {
-    const build = labOptionsOf(builds[version]);
-    const results = await runSteps({ backend: 'processes', build, steps: [BLACK_HOLE], rounds }, context);
-    const hasPassed = reportUnlessPassed(`${version} build`, results);
+    const build = toProcessClusterOptions(builds[version]);
+    const results = await runSteps(
+      { backend: 'processes', build, steps: [P2P_BLACK_HOLE_STEP], rounds },
+      context,
+    );
+    const hasPassed = checkRunPassed(`${version} build`, results);
     if (!hasPassed) notPassedRunCount += 1;
 
     const seriesByName = groupMeasurements(results);
     const computeMedianMs = (seriesName: string): number => {
       const timesMs = seriesByName.get(seriesName)?.times ?? [NaN];
-      return median(timesMs);
+      return computeMedian(timesMs);
     };
-    return { failover: computeMedianMs(modeAfterCut('a node', 'HTTP')), failback: computeMedianMs(RECOVERY) };
+    return {
+      failover: computeMedianMs(formatFailoverMeasurementName('a node', 'HTTP')),
+      failback: computeMedianMs(RECOVERY_MEASUREMENT),
+    };
   };
 
-  const rows = await comparePairs(pairCount, context.progress, (pairIndex) =>
-    byTurns(pairIndex, measureBuild),
+  const rows = await comparePairs(pairCount, context.reportProgress, (pairIndex) =>
+    runForBothBuilds(pairIndex, measureBuild),
   );
 
   // The runs that did not pass have their own row, because the medians would hide them.
@@ -188,9 +205,9 @@ async function compareFailover(
 /** Takes the given number of paired measurements, and creates the result rows from them. */
 async function comparePairs(
   pairCount: number,
-  reportProgress: Context['progress'],
+  reportProgress: SuiteContext['reportProgress'],
   measurePair: (pairIndex: number) => Promise<Pair<MetricValues>>,
-): Promise<readonly Row[]> {
+): Promise<readonly ResultRow[]> {
   const pairs = [];
   for (let pairIndex = 0; pairIndex < pairCount; pairIndex += 1) {
     const pair = await measurePair(pairIndex);
@@ -199,5 +216,5 @@ async function comparePairs(
     );
     pairs.push(pair);
   }
-  return rowsOf(COMPARED_METRICS, pairs);
+  return createComparisonRows(COMPARED_METRICS, pairs);
 }

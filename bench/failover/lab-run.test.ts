@@ -1,17 +1,17 @@
-import { modeAfterCut, RECOVERY } from '../../gate/budgets.ts';
-import { withSandbox } from '../sandbox.ts';
-import { BLACK_HOLE, groupMeasurements, runSteps } from './lab-run.ts';
+import { formatFailoverMeasurementName, RECOVERY_MEASUREMENT } from '../../gate/budgets.ts';
+import { runInSandbox } from '../sandbox.ts';
+import { P2P_BLACK_HOLE_STEP, groupMeasurements, runSteps } from './lab-run.ts';
 
 it('gets one time of the failover and of the failback from each round', async () => {
   const { signal } = new AbortController();
-  const options = { backend: 'simulated', build: {}, steps: [BLACK_HOLE], rounds: 2 } as const;
+  const options = { backend: 'simulated', build: {}, steps: [P2P_BLACK_HOLE_STEP], rounds: 2 } as const;
 
-  const results = await withSandbox(signal, (sandbox) => runSteps(options, { sandbox, signal }));
+  const results = await runInSandbox(signal, (sandbox) => runSteps(options, { sandbox, signal }));
 
   const series = groupMeasurements(results);
   expect(results.verdict).toBe('pass');
-  expect(series.get(modeAfterCut('a node', 'HTTP'))?.times).toHaveLength(2);
-  expect(series.get(RECOVERY)?.times).toHaveLength(2);
+  expect(series.get(formatFailoverMeasurementName('a node', 'HTTP'))?.times).toHaveLength(2);
+  expect(series.get(RECOVERY_MEASUREMENT)?.times).toHaveLength(2);
 });
 
 it('counts an event that never happened as infinitely late', () => {

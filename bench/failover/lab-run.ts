@@ -5,16 +5,16 @@
  * status observer of the gate, which is the lab's plug-in for our cluster. The gate's code calls that cluster the
  * "lattice".
  */
-import { getSeriesName } from '../../chaos/core/history/measures.ts';
-import type { Results } from '../../chaos/core/run/results.ts';
+import { getSeriesName } from '../../chaos/core/history/measurement-names.ts';
+import type { RunResults } from '../../chaos/core/run/results.ts';
 import { run } from '../../chaos/core/run/run.ts';
 import type { RunOptions } from '../../chaos/core/run/run.ts';
-import { lattice } from '../../gate/target.ts';
-import type { Build } from '../../gate/target.ts';
-import type { Context } from '../suite.ts';
+import { createLatticeTarget } from '../../gate/target.ts';
+import type { LatticeTargetOptions } from '../../gate/target.ts';
+import type { SuiteContext } from '../suite.ts';
 
-export interface LabRunOptions extends Pick<RunOptions, 'backend' | 'listener' | 'act'> {
-  readonly build: Build;
+export interface LabRunOptions extends Pick<RunOptions, 'backend' | 'onOperation' | 'runCustomSteps'> {
+  readonly build: LatticeTargetOptions;
   /** The faults to inject, in the format of the steps in a scenario file. */
   readonly steps: readonly object[];
   /** How often the steps are repeated. Each round picks a random node, so a node may be picked twice in a row. */
@@ -31,7 +31,7 @@ export interface MeasuredSeries {
 
 export const NODE_COUNT = 5;
 /** A step that silently drops the packets to and from the libp2p port of one random node. */
-export const BLACK_HOLE = { isolate: 'one', ports: ['p2p'], after: '1s', for: '3s' };
+export const P2P_BLACK_HOLE_STEP = { isolate: 'one', ports: ['p2p'], after: '1s', for: '3s' };
 
 const MAX_PRINTED_REASONS = 3;
 
@@ -53,9 +53,9 @@ const REQUEST_INTERVALS = {
  */
 export async function runSteps(
   { build, steps, ...runOptions }: LabRunOptions,
-  { sandbox, signal }: Pick<Context, 'sandbox' | 'signal'>,
-): Promise<Results> {
-  const target = lattice(build);
+  { sandbox, signal }: Pick<SuiteContext, 'sandbox' | 'signal'>,
+): Promise<RunResults> {
+  const target = createLatticeTarget(build);
   const scenarioFields = { name: 'bench', steps, claims: { recovery: 'budget' }, ...REQUEST_INTERVALS };
 
   const { results } = await run({
@@ -65,9 +65,9 @@ export async function runSteps(
     nodes: NODE_COUNT,
     durationMs: null,
     seed: 1,
-    resultsIn: sandbox.newDirectory('lab'),
+    resultsDirectory: sandbox.createDirectory('lab'),
     signal,
-    progress: () => undefined,
+    reportProgress: () => undefined,
   });
   signal.throwIfAborted();
   return results;
@@ -75,7 +75,7 @@ export async function runSteps(
 
 /** Groups the measured times of a run by what they measure, regardless of which node they concern. */
 export function groupMeasurements(
-  results: Pick<Results, 'measurements'>,
+  results: Pick<RunResults, 'measurements'>,
 ): ReadonlyMap<string, MeasuredSeries> {
   const measurementsByName = Map.groupBy(results.measurements, (measurement) =>
     getSeriesName(measurement.what),
@@ -91,7 +91,7 @@ export function groupMeasurements(
 }
 
 /** Returns whether a run has passed. If it has not, the reasons are printed, because its times cannot be trusted. */
-export function reportUnlessPassed(label: string, { verdict, reasons }: Results): boolean {
+export function checkRunPassed(label: string, { verdict, reasons }: RunResults): boolean {
   if (verdict === 'pass') return true;
 
   const firstReasons = reasons.slice(0, MAX_PRINTED_REASONS);

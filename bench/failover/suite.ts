@@ -1,5 +1,5 @@
 /**
- * The benchmark suite `failover`, which measures how five real nodes react to faults. A node normally exchanges data
+ * The benchmark suite `failoverSuite`, which measures how five real nodes react to faults. A node normally exchanges data
  * over its P2P transport. Switching to its HTTP transport is a failover, and switching back is a failback.
  *
  * The suite measures three things: quantiles of the failover and failback times over many rounds of each fault, the
@@ -10,16 +10,16 @@ import { Option } from 'commander';
 import type { Backend } from '../../chaos/core/cluster.ts';
 import { FAULT_EVENT } from '../../chaos/core/history/events.ts';
 import type { Op } from '../../chaos/core/history/op.ts';
-import { quantile } from '../../chaos/core/util/quantile.ts';
-import { whole } from '../../chaos/core/util/whole-number.ts';
+import { computeQuantile } from '../../chaos/core/util/quantile.ts';
+import { createWholeNumberOption } from '../../chaos/core/util/whole-number.ts';
 import { TimelineBuilder } from '../../chaos/report/timeline.ts';
 import { BUDGETS_MS } from '../../gate/budgets.ts';
-import { OBSERVED } from '../../gate/observations.ts';
+import { LATTICE_EVENTS } from '../../gate/observations.ts';
 import { LATTICE } from '../../gate/target.ts';
 import { buildNode } from '../build.ts';
-import { labOptionsOf } from '../nodes.ts';
-import type { Context, Row, Suite } from '../suite.ts';
-import { BLACK_HOLE, groupMeasurements, NODE_COUNT, reportUnlessPassed, runSteps } from './lab-run.ts';
+import { toProcessClusterOptions } from '../nodes.ts';
+import type { SuiteContext, ResultRow, Suite } from '../suite.ts';
+import { P2P_BLACK_HOLE_STEP, groupMeasurements, NODE_COUNT, checkRunPassed, runSteps } from './lab-run.ts';
 import type { LabRunOptions } from './lab-run.ts';
 
 interface Options {
@@ -36,8 +36,8 @@ type ClusterSetup = Pick<LabRunOptions, 'backend' | 'build'>;
 
 /** The scenario step of each measured fault, by the fault's name in the result table. */
 const FAULT_STEPS = {
-  'black-hole': BLACK_HOLE,
-  'one-way': { ...BLACK_HOLE, direction: 'in' },
+  'black-hole': P2P_BLACK_HOLE_STEP,
+  'one-way': { ...P2P_BLACK_HOLE_STEP, direction: 'in' },
   'both-cut': { isolate: 'one', after: '1s', for: '3s' },
   kill: { kill: 'one', after: '1s', for: '1s' },
   freeze: { freeze: 'one', after: '1s', for: '3s' },
@@ -46,23 +46,25 @@ const FAULT_STEPS = {
 const WARM_UP_MS = 10_000;
 const GOSSIP_MEASUREMENT_MS = 10_000;
 
-export const failover: Suite<Options> = {
+export const failoverSuite: Suite<Options> = {
   name: 'failover',
   description: 'times of failover and failback under faults, against the budgets of the design',
   options: [
     new Option('--cluster <backend>', 'processes need no Docker')
       .choices(['containers', 'processes'])
       .default('containers'),
-    whole('--rounds <n>', 'rounds of each fault', 1, 1_000).default(20),
-    whole('--saturated-seconds <n>', 'how long the cores are kept busy', 1, 600).default(60),
+    createWholeNumberOption('--rounds <n>', 'rounds of each fault', 1, 1_000).default(20),
+    createWholeNumberOption('--saturated-seconds <n>', 'how long the cores are kept busy', 1, 600).default(
+      60,
+    ),
   ],
   run,
 };
 
-async function run(options: Options, context: Context): Promise<readonly Row[]> {
+async function run(options: Options, context: SuiteContext): Promise<readonly ResultRow[]> {
   const backend = options.cluster;
   // Only local processes need a build from the benchmark. Containers run the node's image.
-  const build = backend === 'processes' ? labOptionsOf(await buildNode(context.sandbox)) : {};
+  const build = backend === 'processes' ? toProcessClusterOptions(await buildNode(context.sandbox)) : {};
   const setup = { backend, build };
 
   const faultRows = await measureFaults(setup, options.rounds, context);
@@ -72,14 +74,18 @@ async function run(options: Options, context: Context): Promise<readonly Row[]> 
 }
 
 /** Injects each fault repeatedly into a new cluster, and reports the 99th percentile of each measured time. */
-async function measureFaults(setup: ClusterSetup, rounds: number, context: Context): Promise<readonly Row[]> {
-  const rows: Row[] = [];
+async function measureFaults(
+  setup: ClusterSetup,
+  rounds: number,
+  context: SuiteContext,
+): Promise<readonly ResultRow[]> {
+  const rows: ResultRow[] = [];
   let notPassedRunCount = 0;
 
   for (const [faultName, step] of Object.entries(FAULT_STEPS)) {
-    context.progress(`${rounds} rounds of ${faultName}`);
+    context.reportProgress(`${rounds} rounds of ${faultName}`);
     const results = await runSteps({ ...setup, steps: [step], rounds }, context);
-    const hasPassed = reportUnlessPassed(faultName, results);
+    const hasPassed = checkRunPassed(faultName, results);
     if (!hasPassed) notPassedRunCount += 1;
 
     for (const [seriesName, series] of groupMeasurements(results))
@@ -93,20 +99,23 @@ async function measureFaults(setup: ClusterSetup, rounds: number, context: Conte
 }
 
 /** Measures the time from the acknowledgement of a write until it is readable on all nodes, without any fault. */
-async function measureGossip(setup: ClusterSetup, context: Context): Promise<readonly Row[]> {
-  context.progress('writes without a fault');
+async function measureGossip(setup: ClusterSetup, context: SuiteContext): Promise<readonly ResultRow[]> {
+  context.reportProgress('writes without a fault');
   // The timeline receives every operation of the run, and computes when each write became readable.
   const timeline = new TimelineBuilder(LATTICE.createLayout(NODE_COUNT).nodes, LATTICE.workloads);
   const addToTimeline = (operation: Op): void => timeline.add(operation);
 
   // The lab calls this function instead of injecting faults, and its clients keep writing in the meantime.
   let measurementStart = Infinity;
-  const waitForWrites: LabRunOptions['act'] = async (nemesis) => {
+  const waitForWrites: LabRunOptions['runCustomSteps'] = async (nemesis) => {
     const { history, time, signal } = nemesis.lab;
     measurementStart = history.now() + WARM_UP_MS;
     await time.wait(WARM_UP_MS + GOSSIP_MEASUREMENT_MS, signal);
   };
-  await runSteps({ ...setup, steps: [], rounds: 1, act: waitForWrites, listener: addToTimeline }, context);
+  await runSteps(
+    { ...setup, steps: [], rounds: 1, runCustomSteps: waitForWrites, onOperation: addToTimeline },
+    context,
+  );
 
   const measurementEnd = measurementStart + GOSSIP_MEASUREMENT_MS;
   const { writes } = timeline.build();
@@ -125,15 +134,19 @@ async function measureGossip(setup: ClusterSetup, context: Context): Promise<rea
  * Saturates the CPUs, and counts how often a node switches its mode (the transport that carries its data) away from
  * P2P. The network has no fault, so every such switch is a false alarm.
  */
-async function countFalseSwitches(setup: ClusterSetup, seconds: number, context: Context): Promise<Row> {
-  context.progress(`a busy process beside each node for ${seconds} s`);
+async function countFalseSwitches(
+  setup: ClusterSetup,
+  seconds: number,
+  context: SuiteContext,
+): Promise<ResultRow> {
+  context.reportProgress(`a busy process beside each node for ${seconds} s`);
 
   const lastModeByNode = new Map<string, string>();
   let hasSaturationBegun = false;
   let switchCount = 0;
   const handleOperation = (operation: Op): void => {
     if (FAULT_EVENT.is(operation) && operation.value.phase === 'begun') hasSaturationBegun = true;
-    if (!OBSERVED.status.is(operation)) return;
+    if (!LATTICE_EVENTS.status.is(operation)) return;
 
     const { mode } = operation.value;
     const hasLeftP2p = mode !== 'P2P' && lastModeByNode.get(operation.node) === 'P2P';
@@ -142,9 +155,9 @@ async function countFalseSwitches(setup: ClusterSetup, seconds: number, context:
   };
 
   const steps = [{ 'cpu-hog': 'all', hogs: 1, after: WARM_UP_MS, for: `${seconds}s` }];
-  const results = await runSteps({ ...setup, steps, rounds: 1, listener: handleOperation }, context);
+  const results = await runSteps({ ...setup, steps, rounds: 1, onOperation: handleOperation }, context);
   // This call only prints a note if the run has not passed.
-  reportUnlessPassed('cores saturated', results);
+  checkRunPassed('cores saturated', results);
 
   // The count is meaningful only if the lab has verified that the fault took effect.
   const isFaultVerified = hasSaturationBegun && results.unproven === null;
@@ -163,8 +176,8 @@ function createQuantileRow(
   timesMs: readonly number[],
   fraction: number,
   budgetMs: number | null,
-): Row {
-  const value = timesMs.length === 0 ? NaN : quantile(timesMs, fraction);
+): ResultRow {
+  const value = timesMs.length === 0 ? NaN : computeQuantile(timesMs, fraction);
   const row = { name, unit: 'ms', value };
   return budgetMs === null ? row : { ...row, threshold: { atMost: budgetMs } };
 }

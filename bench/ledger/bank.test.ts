@@ -1,4 +1,4 @@
-import { ACCOUNTS, OPENING_BALANCE, Payers, SIDES } from './bank.ts';
+import { ACCOUNTS, OPENING_BALANCE, PaymentClients, SIDES } from './bank.ts';
 
 it.each([
   ['accepts the balances of a sound bank', 0, SIDES, true],
@@ -7,10 +7,10 @@ it.each([
 ] as const)('%s', async (_claim, lost, sides, matches) => {
   const balances = new Map(ACCOUNTS.map((account) => [account, OPENING_BALANCE]));
   let count = 0;
-  const payers = new Payers({
+  const payers = new PaymentClients({
     name: 'fake',
     pids: [],
-    balances: async () => balances,
+    fetchBalances: async () => balances,
     pay: async (_side, batch) =>
       batch.map(({ from, to, amount }) => {
         count += 1;
@@ -20,6 +20,6 @@ it.each([
         return true;
       }),
   });
-  await payers.drive(SIDES, () => count < 100);
-  expect(await payers.matches('north', sides)).toBe(matches);
+  await payers.runLoad(SIDES, () => count < 100);
+  expect(await payers.hasExpectedBalances('north', sides)).toBe(matches);
 });

@@ -1,12 +1,12 @@
 /**
  * Defines the interface `Bank` for a system that settles money transfers, and the clients with which the ledger
  * benchmark loads such a system and verifies its balances. sites.ts implements the interface for our ledger (the
- * payment system in ledger/), and etcd.ts implements it for etcd.
+ * payment system in ledger/), and etcd-bank.ts implements it for etcd.
  *
  * The benchmark divides its five servers into two sides, north and south, which a network partition can separate.
  */
 import { randomInt } from 'node:crypto';
-import { quantile } from '../../chaos/core/util/quantile.ts';
+import { computeQuantile } from '../../chaos/core/util/quantile.ts';
 import { poll } from '../../chaos/core/util/poll.ts';
 
 /**
@@ -45,18 +45,18 @@ export interface Bank {
    */
   pay(side: Side, batch: readonly Transfer[]): Promise<readonly boolean[]>;
   /** Fetches the balance of each account, as one side currently sees it. */
-  balances(side: Side): Promise<ReadonlyMap<string, number>>;
+  fetchBalances(side: Side): Promise<ReadonlyMap<string, number>>;
 }
 
 /** The rate and the latencies of the settled transfers. The latencies are NaN if no transfer has settled. */
-export interface Figures {
+export interface TransferStatistics {
   readonly perSecond: number;
   readonly p50Ms: number;
   readonly p99Ms: number;
 }
 
 /** Returns the side of a server. The first two servers are in the north, and the other three in the south. */
-export function sideOf(serverIndex: number): Side {
+export function getServerSide(serverIndex: number): Side {
   return serverIndex < NORTH_SERVER_COUNT ? 'north' : 'south';
 }
 
@@ -64,7 +64,7 @@ export function sideOf(serverIndex: number): Side {
  * A group of clients that send transfers between random accounts. Each client waits for a response before it sends its
  * next request. The settled transfers are recorded, so that the bank's balances can be verified afterwards.
  */
-export class Payers {
+export class PaymentClients {
   readonly bank: Bank;
   readonly #settledTransfers: Record<Side, Transfer[]> = { north: [], south: [] };
   /** The number of transfers in each request. */
@@ -83,7 +83,7 @@ export class Payers {
    *
    * @param shouldContinue Each client calls this function before each request, and stops if it returns false.
    */
-  async drive(sides: readonly Side[], shouldContinue: () => boolean): Promise<Figures> {
+  async runLoad(sides: readonly Side[], shouldContinue: () => boolean): Promise<TransferStatistics> {
     const startedAt = performance.now();
     const latenciesMs: number[] = [];
 
@@ -108,11 +108,11 @@ export class Payers {
     const elapsedMs = performance.now() - startedAt;
     const perSecond = (1_000 * latenciesMs.length) / elapsedMs;
     if (perSecond === 0) return { perSecond, p50Ms: NaN, p99Ms: NaN };
-    return { perSecond, p50Ms: quantile(latenciesMs, 0.5), p99Ms: quantile(latenciesMs, 0.99) };
+    return { perSecond, p50Ms: computeQuantile(latenciesMs, 0.5), p99Ms: computeQuantile(latenciesMs, 0.99) };
   }
 
   /** Returns whether the balances on `side` reflect exactly the transfers that have settled on `connectedSides`. */
-  async matches(side: Side, connectedSides: readonly Side[]): Promise<boolean> {
+  async hasExpectedBalances(side: Side, connectedSides: readonly Side[]): Promise<boolean> {
     const transfers = connectedSides.flatMap((connectedSide) => this.#settledTransfers[connectedSide]);
     const expectedBalances = new Map(ACCOUNTS.map((account) => [account, OPENING_BALANCE]));
     for (const { from, to, amount } of transfers) {
@@ -120,7 +120,7 @@ export class Payers {
       expectedBalances.set(to, (expectedBalances.get(to) ?? 0) + amount);
     }
 
-    const actualBalances = await this.bank.balances(side);
+    const actualBalances = await this.bank.fetchBalances(side);
     return ACCOUNTS.every((account) => actualBalances.get(account) === expectedBalances.get(account));
   }
 
@@ -130,10 +130,10 @@ export class Payers {
    * @param connectedSides Sides that can reach each other, and must therefore see each other's transfers.
    * @throws If the balances do not match in time.
    */
-  async verify(connectedSides: readonly Side[], signal: AbortSignal): Promise<void> {
+  async verifyBalances(connectedSides: readonly Side[], signal: AbortSignal): Promise<void> {
     for (const side of connectedSides) {
       const description = `the balances of ${this.bank.name} in the ${side} match the settled transfers`;
-      await until(description, () => this.matches(side, connectedSides), signal);
+      await waitForCondition(description, () => this.hasExpectedBalances(side, connectedSides), signal);
     }
   }
 
@@ -168,7 +168,7 @@ export class Payers {
  *
  * @param description Describes the condition in the error message.
  */
-export async function until(
+export async function waitForCondition(
   description: string,
   isSatisfied: () => Promise<boolean>,
   signal: AbortSignal,

@@ -5,7 +5,7 @@
  * that share. This measurement compares payments that the site's own share covers with payments for which the site must
  * first get money from the other site.
  */
-import type { Row } from '../suite.ts';
+import type { ResultRow } from '../suite.ts';
 import { ACCOUNTS, OPENING_BALANCE, type Bank } from './bank.ts';
 
 /**
@@ -24,7 +24,7 @@ const DEADLINE_SECONDS = 50;
  * @param batchSize The number of transfers in each request.
  * @throws If a payment does not settle.
  */
-export async function measureShares(bank: Bank, batchSize: number): Promise<readonly Row[]> {
+export async function measureShares(bank: Bank, batchSize: number): Promise<readonly ResultRow[]> {
   await measureRate(bank, 'warm-up', batchSize);
   const coveredRate = await measureRate(bank, 'covered', batchSize);
   const uncoveredRate = await measureRate(bank, 'uncovered', batchSize);

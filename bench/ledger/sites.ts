@@ -9,13 +9,21 @@ import { execFile, spawn, type ChildProcess } from 'node:child_process';
 import { readFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { promisify } from 'node:util';
-import { freePorts } from '../../gate/cluster/processes/free-ports.ts';
+import { reserveFreePorts } from '../../gate/cluster/processes/free-ports.ts';
 import { poll } from '../../chaos/core/util/poll.ts';
 import type { Report } from '../../gate/ledger/process.ts';
 import { THIS_CHECKOUT } from '../build.ts';
-import { bodyOf, HttpPool } from '../cluster/http-pool.ts';
+import { getSuccessBody, HttpPool } from '../cluster/http-pool.ts';
 import { stopProcess, type Sandbox } from '../sandbox.ts';
-import { ACCOUNTS, OPENING_BALANCE, sideOf, SIDES, type Bank, type Side, type Transfer } from './bank.ts';
+import {
+  ACCOUNTS,
+  OPENING_BALANCE,
+  getServerSide,
+  SIDES,
+  type Bank,
+  type Side,
+  type Transfer,
+} from './bank.ts';
 
 const execFileAsync = promisify(execFile);
 
@@ -26,7 +34,7 @@ const SHARED_WITNESS_INDEX = 4;
 /** This port number lets the operating system choose a free port. */
 const ANY_PORT = 0;
 
-export interface Sites extends Bank {
+export interface LedgerSites extends Bank {
   /**
    * Kills the primary process of a site, and starts a new one.
    *
@@ -45,13 +53,13 @@ export async function startSites(
   nodeUrls: readonly string[],
   sandbox: Sandbox,
   isPartitioned = false,
-): Promise<Sites> {
-  const directory = sandbox.newDirectory('ledger');
+): Promise<LedgerSites> {
+  const directory = sandbox.createDirectory('ledger');
   await initializeLedger(directory, nodeUrls, sandbox.signal);
 
   const apiToken = readFileSync(join(directory, 'north', 'token'), 'utf8').trim();
   const headers = { authorization: `Bearer ${apiToken}` };
-  const [northPort = 0, southPort = 0] = await freePorts(2);
+  const [northPort = 0, southPort = 0] = await reserveFreePorts(2);
   const primaryPorts = { north: northPort, south: southPort };
   const pools = { north: new HttpPool(northPort, headers), south: new HttpPool(southPort, headers) };
 
@@ -65,7 +73,7 @@ export async function startSites(
     const child = spawn(process.execPath, [LEDGER_PROGRAM, 'serve', ...siteArgs, ...networkArgs], {
       stdio: ['ignore', 'ignore', 'inherit'],
     });
-    return sandbox.adopt(child);
+    return sandbox.registerProcess(child);
   };
 
   const startPrimary = async (side: Side): Promise<ChildProcess> => {
@@ -83,7 +91,7 @@ export async function startSites(
       return [...Object.values(primaries), ...standbys].map(({ pid }) => pid);
     },
     pay: (side, batch) => sendTransfers(pools[side], batch),
-    balances: (side) => fetchAccountBalances(pools[side]),
+    fetchBalances: (side) => fetchAccountBalances(pools[side]),
     restart: async (side) => {
       await stopProcess(primaries[side], 'SIGKILL');
 
@@ -107,7 +115,9 @@ async function initializeLedger(
 }
 
 function listWitnessUrls(side: Side, nodeUrls: readonly string[]): readonly string[] {
-  return nodeUrls.filter((_, nodeIndex) => sideOf(nodeIndex) === side || nodeIndex === SHARED_WITNESS_INDEX);
+  return nodeUrls.filter(
+    (_, nodeIndex) => getServerSide(nodeIndex) === side || nodeIndex === SHARED_WITNESS_INDEX,
+  );
 }
 
 /** Waits until a site's process serves requests, and throws if the process exits or takes too long. */
@@ -136,13 +146,13 @@ async function sendTransfers(pool: HttpPool, batch: readonly Transfer[]): Promis
   // Retrying is safe, because the ledger performs each transfer id only once.
   const response = await sendRequest().catch(() => sendRequest());
 
-  const { transfers } = JSON.parse(bodyOf(response)) as { transfers: { outcome: string }[] };
+  const { transfers } = JSON.parse(getSuccessBody(response)) as { transfers: { outcome: string }[] };
   if (transfers.some(({ outcome }) => outcome === 'pending')) throw new Error('a transfer is still pending');
   return transfers.map(({ outcome }) => outcome === 'settled');
 }
 
 async function fetchAccountBalances(pool: HttpPool): Promise<ReadonlyMap<string, number>> {
   const response = await pool.request('GET', '/accounts');
-  const { accounts } = JSON.parse(bodyOf(response)) as Report;
+  const { accounts } = JSON.parse(getSuccessBody(response)) as Report;
   return new Map(accounts.map((account) => [account.name, account.balance]));
 }

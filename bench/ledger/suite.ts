@@ -1,5 +1,5 @@
 /**
- * The benchmark suite `ledger`, which compares our ledger (the payment system in ledger/) with transfers that are
+ * The benchmark suite `ledgerSuite`, which compares our ledger (the payment system in ledger/) with transfers that are
  * implemented as transactions on etcd. It measures both systems with an intact network and during a partition into two
  * sides, north and south. It also measures the restart of a ledger process. Each measurement starts new servers, and
  * ../README.md describes the method.
@@ -7,22 +7,37 @@
  * In this folder, bank.ts contains the clients, sites.ts starts our ledger at its two sites, and etcd-bank.ts
  * implements the transfers on etcd.
  */
-import { isLinkedWithAll } from '../../gate/cluster/linked.ts';
+import { hasAllP2pLinks } from '../../gate/cluster/p2p-links.ts';
 import { startProcessCluster, type ProcessCluster } from '../../gate/cluster/processes/cluster.ts';
 import { UsageError } from '../../chaos/core/util/usage-error.ts';
-import { whole } from '../../chaos/core/util/whole-number.ts';
+import { createWholeNumberOption } from '../../chaos/core/util/whole-number.ts';
 import { buildNode } from '../build.ts';
-import { SERVERS } from '../cluster/contender.ts';
-import { etcdVersion, startEtcd } from '../cluster/etcd.ts';
-import { clientOf, labOptionsOf, newRunId, startNodes, urlOf, type Build } from '../nodes.ts';
-import { peakResidentBytesOf, residentBytesOf } from '../proc.ts';
-import { withSandbox, type Sandbox } from '../sandbox.ts';
-import { median, onlyOption, type Context, type Row, type Suite } from '../suite.ts';
-import { Payers, sideOf, SIDES, until, type Bank, type Figures, type Side } from './bank.ts';
-import { EtcdLinks } from './etcd-links.ts';
-import { openEtcdBank } from './etcd.ts';
+import { SERVER_COUNT } from '../cluster/cluster-under-test.ts';
+import { readEtcdVersion, startEtcd } from '../cluster/etcd.ts';
+import {
+  createNodeClient,
+  toProcessClusterOptions,
+  createRunId,
+  startNodes,
+  getNodeUrl,
+  type NodeBuild,
+} from '../nodes.ts';
+import { readPeakResidentMemoryBytes, readResidentMemoryBytes } from '../process-stats.ts';
+import { runInSandbox, type Sandbox } from '../sandbox.ts';
+import { computeMedian, createOnlyOption, type SuiteContext, type ResultRow, type Suite } from '../suite.ts';
+import {
+  PaymentClients,
+  getServerSide,
+  SIDES,
+  waitForCondition,
+  type Bank,
+  type TransferStatistics,
+  type Side,
+} from './bank.ts';
+import { EtcdProxies } from './etcd-proxies.ts';
+import { openEtcdBank } from './etcd-bank.ts';
 import { measureShares } from './shares.ts';
-import { startSites, type Sites } from './sites.ts';
+import { startSites, type LedgerSites } from './sites.ts';
 
 /** All measurements, by their names in `--only`. */
 const MEASUREMENTS = {
@@ -57,24 +72,32 @@ type SideGroups = Readonly<Record<string, readonly Side[]>>;
 interface RoundResult {
   readonly bank: Bank;
   readonly groupName: string;
-  readonly statistics: Figures;
+  readonly statistics: TransferStatistics;
 }
 
-export const ledger: Suite<Options> = {
+export const ledgerSuite: Suite<Options> = {
   name: 'ledger',
   description: 'settled transfers beside transactions on etcd, connected and in a partition',
   options: [
-    whole('--rounds <n>', 'turns of each system; the median counts', 1, 100).default(3),
-    whole('--seconds <n>', 'of one turn', 1, 600).default(4),
-    whole('--batch <n>', 'transfers in a request of the measures batches and shares', 2, 1_000).default(100),
-    whole('--transfers <n>', 'settled before the restart', 1, 1e7).default(100_000),
-    onlyOption(Object.keys(MEASUREMENTS)),
+    createWholeNumberOption('--rounds <n>', 'turns of each system; the median counts', 1, 100).default(3),
+    createWholeNumberOption('--seconds <n>', 'of one turn', 1, 600).default(4),
+    createWholeNumberOption(
+      '--batch <n>',
+      'transfers in a request of the measures batches and shares',
+      2,
+      1_000,
+    ).default(100),
+    createWholeNumberOption('--transfers <n>', 'settled before the restart', 1, 1e7).default(100_000),
+    createOnlyOption(Object.keys(MEASUREMENTS)),
   ],
   run,
 };
 
-async function run(options: Options, { sandbox, signal, progress }: Context): Promise<readonly Row[]> {
-  const installedEtcdVersion = etcdVersion();
+async function run(
+  options: Options,
+  { sandbox, signal, reportProgress }: SuiteContext,
+): Promise<readonly ResultRow[]> {
+  const installedEtcdVersion = readEtcdVersion();
   const needsEtcd = options.only.some((name) => !MEASUREMENTS_WITHOUT_ETCD.includes(name));
   if (needsEtcd && installedEtcdVersion === null)
     throw new UsageError(
@@ -83,13 +106,13 @@ async function run(options: Options, { sandbox, signal, progress }: Context): Pr
   if (installedEtcdVersion !== null) console.log(installedEtcdVersion);
 
   const build = await buildNode(sandbox);
-  const rows: Row[] = [];
+  const rows: ResultRow[] = [];
   for (const [name, measure] of Object.entries(MEASUREMENTS)) {
     if (!options.only.includes(name)) continue;
 
-    progress(name);
+    reportProgress(name);
     // Each measurement has its own sandbox, so its servers are stopped before the next measurement starts.
-    const newRows = await withSandbox(signal, (measurementSandbox) =>
+    const newRows = await runInSandbox(signal, (measurementSandbox) =>
       measure(build, measurementSandbox, options),
     );
     rows.push(...newRows);
@@ -98,19 +121,19 @@ async function run(options: Options, { sandbox, signal, progress }: Context): Pr
 }
 
 /** Compares both systems with an intact network, and with a batch of transfers in each request. */
-function measureBatches(build: Build, sandbox: Sandbox, options: Options): Promise<readonly Row[]> {
+function measureBatches(build: NodeBuild, sandbox: Sandbox, options: Options): Promise<readonly ResultRow[]> {
   return measureConnected(build, sandbox, options, options.batch);
 }
 
 /** Compares both systems with an intact network. */
 async function measureConnected(
-  build: Build,
+  build: NodeBuild,
   sandbox: Sandbox,
   options: Options,
   batchSize = 1,
-): Promise<readonly Row[]> {
-  const nodes = await startNodes(build, SERVERS, sandbox);
-  const nodeUrls = nodes.map(({ ports }) => urlOf(ports));
+): Promise<readonly ResultRow[]> {
+  const nodes = await startNodes(build, SERVER_COUNT, sandbox);
+  const nodeUrls = nodes.map(({ ports }) => getNodeUrl(ports));
   const sites = await startSites(nodeUrls, sandbox);
   const etcd = await startEtcd(sandbox);
   const etcdBank = await openEtcdBank(etcd, sandbox.signal);
@@ -131,32 +154,42 @@ async function measureConnected(
 }
 
 /** Compares both systems while the network between the north and the south is cut. */
-async function measurePartition(build: Build, sandbox: Sandbox, options: Options): Promise<readonly Row[]> {
+async function measurePartition(
+  build: NodeBuild,
+  sandbox: Sandbox,
+  options: Options,
+): Promise<readonly ResultRow[]> {
   const { signal } = sandbox;
-  const runId = newRunId('ledger');
+  const runId = createRunId('ledger');
   // The nodes of this cluster are connected through proxies, which can drop their traffic.
-  const cluster = await startProcessCluster({ ...labOptionsOf(build), nodes: SERVERS, runId, signal });
+  const cluster = await startProcessCluster({
+    ...toProcessClusterOptions(build),
+    nodes: SERVER_COUNT,
+    runId,
+    signal,
+  });
   const nodeUrls = cluster.nodes.map(({ url }) => url);
-  const nodeClients = nodeUrls.map(clientOf);
-  const etcdProxies = new EtcdLinks();
+  const nodeClients = nodeUrls.map(createNodeClient);
+  const etcdProxies = new EtcdProxies();
 
   try {
     const isPartitioned = true;
     const sites = await startSites(nodeUrls, sandbox, isPartitioned);
-    const etcd = await startEtcd(sandbox, { proxy: (port) => etcdProxies.add(port) });
+    const etcd = await startEtcd(sandbox, { startPeerProxy: (port) => etcdProxies.startProxy(port) });
     const etcdBank = await openEtcdBank(etcd, signal);
 
     const areNodesLinked = async (): Promise<boolean> => {
-      const nodeStatuses = await Promise.all(nodeClients.map((client) => client.status()));
-      return nodeStatuses.every((status) => isLinkedWithAll(status, SERVERS));
+      const nodeStatuses = await Promise.all(nodeClients.map((client) => client.fetchStatus()));
+      return nodeStatuses.every((status) => hasAllP2pLinks(status, SERVER_COUNT));
     };
-    await until('the nodes are linked', areNodesLinked, signal);
+    await waitForCondition('the nodes are linked', areNodesLinked, signal);
 
     // Only the partition of etcd needs its own check. For our ledger, `compareBanks` verifies that the balances of
     // each side lack the transfers of the other side.
-    const waitForEtcdPartition = (): Promise<void> => until('etcd is cut', () => etcdBank.isCut(), signal);
+    const waitForEtcdPartition = (): Promise<void> =>
+      waitForCondition('etcd is cut', () => etcdBank.detectPartition(), signal);
     partitionNodes(cluster);
-    etcdProxies.cut();
+    etcdProxies.startPartition();
     await waitForEtcdPartition();
 
     const groups = { 'cut, side of two': ['north'], 'cut, side of three': ['south'] } as const;
@@ -176,7 +209,9 @@ async function measurePartition(build: Build, sandbox: Sandbox, options: Options
 
 /** Silently drops all traffic between the nodes in the north and the nodes in the south. */
 function partitionNodes(cluster: ProcessCluster): void {
-  const sideByNodeName = new Map(cluster.nodes.map(({ name }, nodeIndex) => [name, sideOf(nodeIndex)]));
+  const sideByNodeName = new Map(
+    cluster.nodes.map(({ name }, nodeIndex) => [name, getServerSide(nodeIndex)]),
+  );
   cluster.links.impose(({ from, to }) => {
     const isWithinOneSide = sideByNodeName.get(from) === sideByNodeName.get(to);
     return isWithinOneSide ? null : { silence: 'both' };
@@ -185,46 +220,46 @@ function partitionNodes(cluster: ProcessCluster): void {
 
 /** Lets our ledger settle many transfers, and then measures the time and the memory that a restart takes. */
 async function measureRestart(
-  build: Build,
+  build: NodeBuild,
   sandbox: Sandbox,
   { transfers: transferCount, batch: batchSize }: Options,
-): Promise<readonly Row[]> {
+): Promise<readonly ResultRow[]> {
   const sites = await startNodesAndSites(build, sandbox);
-  const clients = new Payers(sites, batchSize);
+  const clients = new PaymentClients(sites, batchSize);
 
   let remainingTransferCount = transferCount;
   const tryReserveBatch = (): boolean => {
     remainingTransferCount -= batchSize;
     return remainingTransferCount >= 0;
   };
-  await clients.drive(SIDES, tryReserveBatch);
-  await clients.verify(SIDES, sandbox.signal);
+  await clients.runLoad(SIDES, tryReserveBatch);
+  await clients.verifyBalances(SIDES, sandbox.signal);
 
   const { ms: restartMs, pid } = await sites.restart('north');
   const rows = [
     { name: `restart on ${transferCount.toLocaleString('en')} transfers`, unit: 'ms', value: restartMs },
-    { name: '… resident memory', unit: 'MB', value: residentBytesOf(pid) / BYTES_PER_MB },
-    { name: '… at its peak', unit: 'MB', value: peakResidentBytesOf(pid) / BYTES_PER_MB },
+    { name: '… resident memory', unit: 'MB', value: readResidentMemoryBytes(pid) / BYTES_PER_MB },
+    { name: '… at its peak', unit: 'MB', value: readPeakResidentMemoryBytes(pid) / BYTES_PER_MB },
   ];
 
-  const areBalancesCorrect = await clients.matches('north', SIDES);
+  const areBalancesCorrect = await clients.hasExpectedBalances('north', SIDES);
   if (!areBalancesCorrect) throw new Error('the restarted site serves wrong balances');
   return rows;
 }
 
 /** Starts our ledger, and takes the measurement that shares.ts describes. */
 async function measureSharePayments(
-  build: Build,
+  build: NodeBuild,
   sandbox: Sandbox,
   options: Options,
-): Promise<readonly Row[]> {
+): Promise<readonly ResultRow[]> {
   const sites = await startNodesAndSites(build, sandbox);
   return measureShares(sites, options.batch);
 }
 
-async function startNodesAndSites(build: Build, sandbox: Sandbox): Promise<Sites> {
-  const nodes = await startNodes(build, SERVERS, sandbox);
-  const nodeUrls = nodes.map(({ ports }) => urlOf(ports));
+async function startNodesAndSites(build: NodeBuild, sandbox: Sandbox): Promise<LedgerSites> {
+  const nodes = await startNodes(build, SERVER_COUNT, sandbox);
+  const nodeUrls = nodes.map(({ ports }) => getNodeUrl(ports));
   return startSites(nodeUrls, sandbox);
 }
 
@@ -238,8 +273,8 @@ async function compareBanks(
   groups: SideGroups,
   { rounds, seconds, batch: batchSize }: Options,
   signal: AbortSignal,
-): Promise<readonly Row[]> {
-  const clientsByBank = [new Payers(ourBank, batchSize), new Payers(etcdBank, batchSize)];
+): Promise<readonly ResultRow[]> {
+  const clientsByBank = [new PaymentClients(ourBank, batchSize), new PaymentClients(etcdBank, batchSize)];
   const roundMs = 1_000 * seconds;
 
   // This first load is the warm-up, so its results are discarded.
@@ -254,7 +289,7 @@ async function compareBanks(
   }
 
   for (const clients of clientsByBank) {
-    for (const sides of Object.values(groups)) await clients.verify(sides, signal);
+    for (const sides of Object.values(groups)) await clients.verifyBalances(sides, signal);
   }
 
   return Object.keys(groups).flatMap((groupName) => createGroupRows(groupName, results, ourBank, etcdBank));
@@ -262,7 +297,7 @@ async function compareBanks(
 
 /** Loads all groups of sides of one system at the same time, and returns one result for each group. */
 function loadGroups(
-  clients: Payers,
+  clients: PaymentClients,
   groups: SideGroups,
   durationMs: number,
   signal: AbortSignal,
@@ -271,7 +306,7 @@ function loadGroups(
   const shouldContinue = (): boolean => performance.now() < endsAt && !signal.aborted;
 
   const resultPromises = Object.entries(groups).map(async ([groupName, sides]) => {
-    const statistics = await clients.drive(sides, shouldContinue);
+    const statistics = await clients.runLoad(sides, shouldContinue);
     return { bank: clients.bank, groupName, statistics };
   });
   return Promise.all(resultPromises);
@@ -283,14 +318,14 @@ function createGroupRows(
   results: readonly RoundResult[],
   ourBank: Bank,
   etcdBank: Bank,
-): readonly Row[] {
-  const computeBankMedian = (bank: Bank, field: keyof Figures): number => {
+): readonly ResultRow[] {
+  const computeBankMedian = (bank: Bank, field: keyof TransferStatistics): number => {
     const matchingResults = results.filter(
       (result) => result.bank === bank && result.groupName === groupName,
     );
-    return median(matchingResults.map((result) => result.statistics[field]));
+    return computeMedian(matchingResults.map((result) => result.statistics[field]));
   };
-  const createRow = (name: string, unit: string, field: keyof Figures): Row =>
+  const createRow = (name: string, unit: string, field: keyof TransferStatistics): ResultRow =>
     createComparisonRow(name, unit, computeBankMedian(ourBank, field), computeBankMedian(etcdBank, field));
 
   return [
@@ -301,13 +336,18 @@ function createGroupRows(
 }
 
 /** Measures the resident memory of both systems. Our total includes the ledger's processes and the five nodes. */
-function measureMemory(label: string, nodePids: Bank['pids'], sites: Bank, etcdBank: Bank): readonly Row[] {
+function measureMemory(
+  label: string,
+  nodePids: Bank['pids'],
+  sites: Bank,
+  etcdBank: Bank,
+): readonly ResultRow[] {
   const readTotalMb = (pids: Bank['pids']): number =>
-    pids.reduce((totalMb: number, pid) => totalMb + residentBytesOf(pid) / BYTES_PER_MB, 0);
+    pids.reduce((totalMb: number, pid) => totalMb + readResidentMemoryBytes(pid) / BYTES_PER_MB, 0);
 
   const ourTotalMb = readTotalMb([...sites.pids, ...nodePids]);
   const etcdTotalMb = readTotalMb(etcdBank.pids);
-  const largestLedgerProcessMb = Math.max(...sites.pids.map(residentBytesOf)) / BYTES_PER_MB;
+  const largestLedgerProcessMb = Math.max(...sites.pids.map(readResidentMemoryBytes)) / BYTES_PER_MB;
   return [
     createComparisonRow(`${label}: memory of all processes`, 'MB', ourTotalMb, etcdTotalMb),
     { name: '… of the larger ledger process', unit: 'MB', value: largestLedgerProcessMb },
@@ -315,7 +355,7 @@ function measureMemory(label: string, nodePids: Bank['pids'], sites: Bank, etcdB
 }
 
 /** Creates a row that compares our value with etcd's. The ratio is NaN if etcd's value is 0. */
-function createComparisonRow(name: string, unit: string, ourValue: number, etcdValue: number): Row {
+function createComparisonRow(name: string, unit: string, ourValue: number, etcdValue: number): ResultRow {
   const ratio = etcdValue === 0 ? NaN : ourValue / etcdValue;
   return { name, unit, value: ourValue, reference: { name: 'etcd', value: etcdValue, ratio } };
 }

@@ -1,5 +1,5 @@
 /**
- * The benchmark suite `proxy`, which measures the TCP proxy that the chaos lab (the fault-injection package) puts
+ * The benchmark suite `proxySuite`, which measures the TCP proxy that the chaos lab (the fault-injection package) puts
  * between services. It shows how much time the proxy adds to a round trip, and how much memory the proxy needs.
  *
  * The suite connects to an echo server in three ways: directly, through the lab's proxy and through HAProxy. It uses
@@ -12,12 +12,12 @@ import { readFileSync, writeFileSync } from 'node:fs';
 import net from 'node:net';
 import path from 'node:path';
 import { fileURLToPath } from 'node:url';
-import { NODE_FLAGS, RemoteProxy } from '../../chaos/backends/proxy/remote-proxy.ts';
+import { PROXY_NODE_FLAGS, RemoteProxy } from '../../chaos/backends/proxy/remote-proxy.ts';
 import { poll } from '../../chaos/core/util/poll.ts';
 import { UsageError } from '../../chaos/core/util/usage-error.ts';
-import { freePorts } from '../../gate/cluster/processes/free-ports.ts';
-import { median } from '../suite.ts';
-import type { Context, Row, Suite } from '../suite.ts';
+import { reserveFreePorts } from '../../gate/cluster/processes/free-ports.ts';
+import { computeMedian } from '../suite.ts';
+import type { SuiteContext, ResultRow, Suite } from '../suite.ts';
 
 const LAB_PROXY_PROGRAM = fileURLToPath(
   new URL('../../chaos/backends/proxy/proxy-program.ts', import.meta.url),
@@ -39,20 +39,20 @@ interface ProxyCost {
   readonly peakMemoryMb: number;
 }
 
-export const proxy: Suite<object> = {
+export const proxySuite: Suite<object> = {
   name: 'proxy',
   description: "the lab's proxy of links, beside a direct connection and HAProxy",
   options: [],
   run,
 };
 
-async function run(_options: object, context: Context): Promise<readonly Row[]> {
-  const [echoPort = 0, labProxyPort = 0, haproxyPort = 0] = await freePorts(3);
+async function run(_options: object, context: SuiteContext): Promise<readonly ResultRow[]> {
+  const [echoPort = 0, labProxyPort = 0, haproxyPort = 0] = await reserveFreePorts(3);
   const haproxyConfig = `listen echo\n bind 127.0.0.1:${haproxyPort}\n server echo 127.0.0.1:${echoPort}\n`;
-  const haproxyConfigFile = path.join(context.sandbox.newDirectory('haproxy'), 'haproxy.cfg');
+  const haproxyConfigFile = path.join(context.sandbox.createDirectory('haproxy'), 'haproxy.cfg');
   writeFileSync(haproxyConfigFile, haproxyConfig);
 
-  const labProxy = spawn(process.execPath, [...NODE_FLAGS, LAB_PROXY_PROGRAM]);
+  const labProxy = spawn(process.execPath, [...PROXY_NODE_FLAGS, LAB_PROXY_PROGRAM]);
   const echoServer = spawn(process.execPath, ['-e', ECHO_SERVER_SCRIPT, String(echoPort)]);
   const haproxy = spawn('haproxy', ['-f', haproxyConfigFile]);
   const children: readonly ChildProcess[] = [labProxy, echoServer, haproxy];
@@ -63,7 +63,7 @@ async function run(_options: object, context: Context): Promise<readonly Row[]> 
     // The lab's proxy is configured through its standard input. This route forwards all data without any fault.
     const route = { id: '', port: echoPort, listen: labProxyPort, sources: [], condition: {} };
     const routeOwner = '';
-    await new RemoteProxy(labProxy.stdin, labProxy.stdout).set(routeOwner, [route]);
+    await new RemoteProxy(labProxy.stdin, labProxy.stdout).setRoutes(routeOwner, [route]);
 
     const ports = [echoPort, labProxyPort, haproxyPort];
     const [directMs = 0, labProxyMs = 0, haproxyMs = 0] = await measureConnections(ports, context);
@@ -83,7 +83,7 @@ async function run(_options: object, context: Context): Promise<readonly Row[]> 
  */
 async function measureConnections(
   ports: readonly number[],
-  { signal, progress }: Context,
+  { signal, reportProgress }: SuiteContext,
 ): Promise<readonly number[]> {
   const connections: { readonly socket: net.Socket; readonly timesMs: number[] }[] = [];
   for (const port of ports) {
@@ -91,7 +91,7 @@ async function measureConnections(
     connections.push({ socket, timesMs: [] });
   }
 
-  progress(`${ROUND_TRIP_COUNT} round trips each`);
+  reportProgress(`${ROUND_TRIP_COUNT} round trips each`);
   for (let roundTrip = 0; roundTrip < ROUND_TRIP_COUNT; roundTrip += 1) {
     for (const { socket, timesMs } of connections)
       timesMs.push(await measureRoundTripMs(socket, ROUND_TRIP_BYTES, signal));
@@ -101,10 +101,10 @@ async function measureConnections(
     for (const { socket } of connections) await measureRoundTripMs(socket, BYTES_PER_MB, signal);
   }
 
-  return connections.map(({ timesMs }) => median(timesMs));
+  return connections.map(({ timesMs }) => computeMedian(timesMs));
 }
 
-function createRows(directMs: number, labProxy: ProxyCost, haproxy: ProxyCost): readonly Row[] {
+function createRows(directMs: number, labProxy: ProxyCost, haproxy: ProxyCost): readonly ResultRow[] {
   const compareWithHaproxy = (value: number, haproxyValue: number) => ({
     value,
     reference: { name: 'HAProxy', value: haproxyValue, ratio: value / haproxyValue },

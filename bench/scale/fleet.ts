@@ -2,20 +2,20 @@
  * Defines a fleet, which is the interface through which the scale benchmark controls many real nodes on this machine.
  * processes.ts implements it with local processes, and containers.ts implements it with containers.
  */
-import type { LatticeClient } from '../../gate/cluster/client.ts';
+import type { HttpNodeClient } from '../../gate/cluster/client.ts';
 import type { Sandbox } from '../sandbox.ts';
 
 export interface FleetNode {
   /** A client for the node's HTTP API. */
-  readonly client: LatticeClient;
+  readonly client: HttpNodeClient;
   /** Sends SIGKILL to the node, and resolves when its process has exited. */
   kill(): Promise<unknown>;
   /** Starts the node. A node that was killed starts with the state that it had stored. */
   start(): Promise<unknown>;
   /** Reads the CPU time that the node has used since it started. */
-  cpuMs(): Promise<number>;
+  readCpuMs(): Promise<number>;
   /** Reads the text of /proc/PID/status for the node's process. */
-  procStatus(): Promise<string>;
+  readProcStatus(): Promise<string>;
 }
 
 /** Ends a network partition, and returns the number of packets that the partition has dropped. */
@@ -25,16 +25,16 @@ export interface Fleet {
   /** All nodes, including those that have not been started yet. The nodes of the minority come first. */
   readonly nodes: readonly FleetNode[];
   /** Starts to drop all packets between the minority and the other nodes. The returned function ends the partition. */
-  cut(): Promise<PartitionHealer>;
+  startPartition(): Promise<PartitionHealer>;
   /** Removes everything that the fleet has created outside the benchmark's sandbox (its temporary directory). */
   close(): Promise<void>;
 }
 
 export interface FleetOptions {
   /** The total number of nodes. */
-  readonly nodes: number;
+  readonly nodeCount: number;
   /** The number of nodes that a partition separates from the others. */
-  readonly minority: number;
+  readonly minoritySize: number;
   /** Additional environment variables for every node. */
   readonly env: Readonly<Record<string, string>>;
   readonly sandbox: Sandbox;

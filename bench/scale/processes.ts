@@ -10,10 +10,10 @@ import { once } from 'node:events';
 import { readFileSync } from 'node:fs';
 import { BackendUnavailableError } from '../../chaos/core/cluster.ts';
 import { poll } from '../../chaos/core/util/poll.ts';
-import { LatticeClient } from '../../gate/cluster/client.ts';
+import { HttpNodeClient } from '../../gate/cluster/client.ts';
 import { buildNode } from '../build.ts';
-import { reservePorts, spawnNode, urlOf, type Ports } from '../nodes.ts';
-import { cpuMsOf } from '../proc.ts';
+import { reservePorts, spawnNode, getNodeUrl, type NodePorts } from '../nodes.ts';
+import { readProcessCpuMs } from '../process-stats.ts';
 import { stopProcess } from '../sandbox.ts';
 import {
   CLIENT_OPTIONS,
@@ -30,8 +30,8 @@ const NFT_TABLE = `inet aethel_scale_${process.pid}`;
 const MIN_STARTED_NODES = 2;
 
 /** Builds the node and reserves ports. A node's process is spawned only when the node is started. */
-export async function startProcesses(options: FleetOptions): Promise<Fleet> {
-  const { nodes: nodeCount, minority: minoritySize, env, sandbox } = options;
+export async function createProcessFleet(options: FleetOptions): Promise<Fleet> {
+  const { nodeCount, minoritySize, env, sandbox } = options;
   const canUseNftables = spawnSync('nft', ['list', 'tables']).status === 0;
   if (!canUseNftables)
     throw new BackendUnavailableError(
@@ -41,15 +41,15 @@ export async function startProcesses(options: FleetOptions): Promise<Fleet> {
 
   const build = await buildNode(sandbox);
   const allPorts = await reservePorts(nodeCount);
-  const childByPorts = new Map<Ports, ChildProcess>();
+  const childByPorts = new Map<NodePorts, ChildProcess>();
 
-  const createFleetNode = (ports: Ports, nodeIndex: number): FleetNode => {
+  const createFleetNode = (ports: NodePorts, nodeIndex: number): FleetNode => {
     const gid = nodeIndex < minoritySize ? GROUP_IDS.minority : GROUP_IDS.majority;
-    const directory = sandbox.newDirectory('node');
+    const directory = sandbox.createDirectory('node');
     const getPid = (): number | undefined => childByPorts.get(ports)?.pid;
 
     return {
-      client: new LatticeClient(() => urlOf(ports), null, CLIENT_OPTIONS),
+      client: new HttpNodeClient(() => getNodeUrl(ports), null, CLIENT_OPTIONS),
       start: async () => {
         // A node joins the cluster by contacting its seeds. The seeds are limited to the nodes that have been started,
         // because the DNS name that a node uses in a container also lists only those nodes.
@@ -64,15 +64,15 @@ export async function startProcesses(options: FleetOptions): Promise<Fleet> {
         const child = childByPorts.get(ports);
         if (child !== undefined) await stopProcess(child, 'SIGKILL');
       },
-      cpuMs: async () => cpuMsOf(getPid()),
-      procStatus: async () => readFileSync(`/proc/${getPid()}/status`, 'utf8'),
+      readCpuMs: async () => readProcessCpuMs(getPid()),
+      readProcStatus: async () => readFileSync(`/proc/${getPid()}/status`, 'utf8'),
     };
   };
 
   const partitionHealers: PartitionHealer[] = [];
   return {
     nodes: allPorts.map(createFleetNode),
-    cut: async () => {
+    startPartition: async () => {
       const healPartition = await injectPartition(
         allPorts.slice(0, minoritySize),
         allPorts.slice(minoritySize),
@@ -93,8 +93,8 @@ export async function startProcesses(options: FleetOptions): Promise<Fleet> {
  * exits. The table therefore disappears even if the benchmark is killed.
  */
 async function injectPartition(
-  minorityPorts: readonly Ports[],
-  majorityPorts: readonly Ports[],
+  minorityPorts: readonly NodePorts[],
+  majorityPorts: readonly NodePorts[],
 ): Promise<PartitionHealer> {
   const tableDefinition = formatTableDefinition(minorityPorts, majorityPorts);
   const nftProcess = spawn('nft', ['--interactive'], { stdio: ['pipe', 'ignore', 'inherit'] });
@@ -118,7 +118,10 @@ async function injectPartition(
   return healPartition;
 }
 
-function formatTableDefinition(minorityPorts: readonly Ports[], majorityPorts: readonly Ports[]): string {
+function formatTableDefinition(
+  minorityPorts: readonly NodePorts[],
+  majorityPorts: readonly NodePorts[],
+): string {
   // This set records the source port and the destination port of each connection that crosses the partition.
   const crossingSet = 'set crossing { type inet_service . inet_service; flags dynamic; size 65535; };';
   // This rule drops the packets in the opposite direction of each recorded connection.
@@ -134,7 +137,7 @@ function formatTableDefinition(minorityPorts: readonly Ports[], majorityPorts: r
 }
 
 /** Formats a rule that drops the packets from one group to the other side's ports, and records their connection. */
-function formatOutgoingRule(gid: number, otherSidePorts: readonly Ports[]): string {
+function formatOutgoingRule(gid: number, otherSidePorts: readonly NodePorts[]): string {
   const portList = otherSidePorts.flatMap(({ http, p2p }) => [http, p2p]).join(', ');
   return `oif lo meta skgid ${gid} tcp dport { ${portList} } add @crossing { tcp sport . tcp dport } counter drop;`;
 }

@@ -1,5 +1,5 @@
 /**
- * The benchmark suite `scale`, which runs a large cluster of real nodes on this machine. The nodes join the cluster,
+ * The benchmark suite `scaleSuite`, which runs a large cluster of real nodes on this machine. The nodes join the cluster,
  * sit idle, receive writes, are partitioned, are killed, and recover. The suite measures time, CPU use and memory. For
  * much larger clusters, `npm run sim -- scale` counts the messages in a simulation.
  *
@@ -10,20 +10,20 @@
  */
 import { setTimeout as sleep } from 'node:timers/promises';
 import { Option } from 'commander';
-import { quantile } from '../../chaos/core/util/quantile.ts';
+import { computeQuantile } from '../../chaos/core/util/quantile.ts';
 import { poll } from '../../chaos/core/util/poll.ts';
-import { isLinkedWithAll } from '../../gate/cluster/linked.ts';
-import { allOrFirstError } from '../../chaos/core/util/settle.ts';
+import { hasAllP2pLinks } from '../../gate/cluster/p2p-links.ts';
+import { waitForAll } from '../../chaos/core/util/promises.ts';
 import type { StatusResponse } from '../../node/http/schemas.ts';
-import { whole } from '../../chaos/core/util/whole-number.ts';
-import { bytesIn } from '../proc.ts';
-import type { Context, Row, Suite } from '../suite.ts';
-import { startContainers } from './containers.ts';
+import { createWholeNumberOption } from '../../chaos/core/util/whole-number.ts';
+import { parseMemoryBytes } from '../process-stats.ts';
+import type { SuiteContext, ResultRow, Suite } from '../suite.ts';
+import { createContainerFleet } from './containers.ts';
 import type { Fleet, FleetNode } from './fleet.ts';
-import { startProcesses } from './processes.ts';
+import { createProcessFleet } from './processes.ts';
 import { Writer } from './writer.ts';
 
-const FLEET_FACTORIES = { containers: startContainers, processes: startProcesses };
+const FLEET_FACTORIES = { containers: createContainerFleet, processes: createProcessFleet };
 /** The minority is the group of nodes that is partitioned and later killed. It is at most a third of the cluster. */
 const MAX_MINORITY_SIZE = 10;
 const WRITES_PER_SECOND = 20;
@@ -48,16 +48,21 @@ interface Options {
   readonly suspicionMs: number;
 }
 
-export const scale: Suite<Options> = {
+export const scaleSuite: Suite<Options> = {
   name: 'scale',
   description: 'many real nodes join, take writes, are partitioned and killed, and heal',
   options: [
-    whole('--nodes <n>', 'size of the cluster', 6, 200).default(20),
+    createWholeNumberOption('--nodes <n>', 'size of the cluster', 6, 200).default(20),
     new Option('--cluster <backend>', 'processes need root and nftables')
       .choices(Object.keys(FLEET_FACTORIES))
       .default('containers'),
-    whole('--wave <n>', 'nodes that start together; the next wait until these are linked', 2, 200).default(5),
-    whole(
+    createWholeNumberOption(
+      '--wave <n>',
+      'nodes that start together; the next wait until these are linked',
+      2,
+      200,
+    ).default(5),
+    createWholeNumberOption(
       '--suspicion-ms <n>',
       'AETHEL_SUSPICION_MS; the heartbeat is a quarter of it',
       1_000,
@@ -83,14 +88,17 @@ interface PhaseContext {
 /** The phases, in the order in which they run on the same cluster. */
 const PHASES = [measureJoin, measureIdle, measureWrites, measurePartition, measureKill, auditCluster];
 
-async function run(options: Options, { sandbox, signal, progress }: Context): Promise<readonly Row[]> {
+async function run(
+  options: Options,
+  { sandbox, signal, reportProgress }: SuiteContext,
+): Promise<readonly ResultRow[]> {
   const env = {
     AETHEL_SUSPICION_MS: `${options.suspicionMs}`,
     AETHEL_HEARTBEAT_INTERVAL_MS: `${Math.floor(options.suspicionMs / 4)}`,
   };
   const minoritySize = Math.min(MAX_MINORITY_SIZE, Math.floor(options.nodes / 3));
   const createFleet = FLEET_FACTORIES[options.cluster];
-  const fleet = await createFleet({ nodes: options.nodes, minority: minoritySize, env, sandbox });
+  const fleet = await createFleet({ nodeCount: options.nodes, minoritySize, env, sandbox });
 
   try {
     const context: PhaseContext = {
@@ -100,13 +108,13 @@ async function run(options: Options, { sandbox, signal, progress }: Context): Pr
       waveSize: options.wave,
       writer: new Writer(WRITES_PER_SECOND, signal),
       signal,
-      reportProgress: progress,
+      reportProgress,
     };
 
-    const rows: Row[] = [];
+    const rows: ResultRow[] = [];
     for (const runPhase of PHASES) {
       const phaseRows = await runPhase(context);
-      for (const { name, value, unit } of phaseRows) progress(`${name}: ${Math.round(value)} ${unit}`);
+      for (const { name, value, unit } of phaseRows) reportProgress(`${name}: ${Math.round(value)} ${unit}`);
       rows.push(...phaseRows);
     }
     return rows;
@@ -117,7 +125,7 @@ async function run(options: Options, { sandbox, signal, progress }: Context): Pr
 }
 
 /** Starts the nodes in waves, and measures the time until the whole cluster has converged. */
-async function measureJoin(context: PhaseContext): Promise<readonly Row[]> {
+async function measureJoin(context: PhaseContext): Promise<readonly ResultRow[]> {
   const { fleet, waveSize, reportProgress } = context;
   const startedAt = performance.now();
 
@@ -136,30 +144,30 @@ async function measureJoin(context: PhaseContext): Promise<readonly Row[]> {
 }
 
 /** Measures the CPU use of the cluster without any writes. */
-async function measureIdle({ fleet, signal }: PhaseContext): Promise<readonly Row[]> {
+async function measureIdle({ fleet, signal }: PhaseContext): Promise<readonly ResultRow[]> {
   await sleep(SETTLE_MS, undefined, { signal });
   const { cpuPercent } = await measureCpuDuring(fleet.nodes, () => sleep(IDLE_MS, undefined, { signal }));
   return [createRow('idle, all nodes together', cpuPercent, '% of a core')];
 }
 
 /** Measures the CPU use and the latency of writes, and the time until the cluster has converged afterwards. */
-async function measureWrites(context: PhaseContext): Promise<readonly Row[]> {
+async function measureWrites(context: PhaseContext): Promise<readonly ResultRow[]> {
   const { fleet, writer } = context;
   const writeToAllNodes = (): Promise<readonly number[]> => writer.write(fleet.nodes, WRITE_SECONDS);
   const { cpuPercent, result: latenciesMs } = await measureCpuDuring(fleet.nodes, writeToAllNodes);
 
   return [
     createRow(`${WRITES_PER_SECOND} writes/s, all nodes together`, cpuPercent, '% of a core'),
-    createRow('a write, p50', quantile(latenciesMs, 0.5), 'ms'),
-    createRow('a write, p99', quantile(latenciesMs, 0.99), 'ms'),
+    createRow('a write, p50', computeQuantile(latenciesMs, 0.5), 'ms'),
+    createRow('a write, p99', computeQuantile(latenciesMs, 0.99), 'ms'),
     createRow('then → one root', await waitForConvergence(context, fleet.nodes), 's'),
   ];
 }
 
 /** Writes to both sides of a network partition, and measures the time to converge after the partition has ended. */
-async function measurePartition(context: PhaseContext): Promise<readonly Row[]> {
+async function measurePartition(context: PhaseContext): Promise<readonly ResultRow[]> {
   const { fleet, minority, majority, writer, reportProgress } = context;
-  const healPartition = await fleet.cut();
+  const healPartition = await fleet.startPartition();
   await writer.write(fleet.nodes, WRITE_SECONDS);
 
   // If the partition works, each side has keys that the other side lacks.
@@ -180,7 +188,7 @@ async function measurePartition(context: PhaseContext): Promise<readonly Row[]> 
 }
 
 /** Kills the minority, and measures the time to converge without these nodes and again after their restart. */
-async function measureKill(context: PhaseContext): Promise<readonly Row[]> {
+async function measureKill(context: PhaseContext): Promise<readonly ResultRow[]> {
   const { minority, majority, waveSize, writer } = context;
 
   // The minority receives writes until it is killed, so the last of these writes may exist only on its disks.
@@ -212,20 +220,20 @@ async function auditCluster({
   minority,
   writer,
   reportProgress,
-}: PhaseContext): Promise<readonly Row[]> {
+}: PhaseContext): Promise<readonly ResultRow[]> {
   // All nodes have converged by now, so it is enough to read one node. The writer uses each key as its own value.
   const storedEntries = await fetchFirstNodeEntries(minority);
-  const lostKeys = [...writer.acknowledged].filter((key) => storedEntries.get(key) !== key);
-  for (const reason of new Set(writer.failures)) reportProgress(`a write failed: ${reason}`);
+  const lostKeys = [...writer.acknowledgedKeys].filter((key) => storedEntries.get(key) !== key);
+  for (const reason of new Set(writer.failureReasons)) reportProgress(`a write failed: ${reason}`);
 
-  const statusTexts = await Promise.all(fleet.nodes.map((node) => node.procStatus()));
+  const statusTexts = await Promise.all(fleet.nodes.map((node) => node.readProcStatus()));
   const computeMaxMb = (field: 'RssAnon' | 'VmHWM'): number => {
-    const bytesByNode = statusTexts.map((statusText) => bytesIn(statusText, field));
+    const bytesByNode = statusTexts.map((statusText) => parseMemoryBytes(statusText, field));
     return Math.max(...bytesByNode) / 1e6;
   };
 
   return [
-    { ...createRow('writes that failed', writer.failures.length, 'writes'), threshold: { atMost: 0 } },
+    { ...createRow('writes that failed', writer.failureReasons.length, 'writes'), threshold: { atMost: 0 } },
     {
       ...createRow('acknowledged writes that are lost', lostKeys.length, 'writes'),
       threshold: { atMost: 0 },
@@ -237,7 +245,7 @@ async function auditCluster({
 
 /** Starts the nodes at the same time. */
 function startAll(nodes: readonly FleetNode[]): Promise<unknown> {
-  return allOrFirstError(nodes.map((node) => node.start()));
+  return waitForAll(nodes.map((node) => node.start()));
 }
 
 /**
@@ -255,7 +263,7 @@ async function waitForConvergence(
   const nodeCount = nodes.length;
 
   const isLinked = (status: StatusResponse): boolean =>
-    status.sync_mode === 'P2P' && isLinkedWithAll(status, nodeCount);
+    status.sync_mode === 'P2P' && hasAllP2pLinks(status, nodeCount);
   const hasFullyJoined = (status: StatusResponse): boolean =>
     status.members?.admitted === expectedMemberCount;
 
@@ -293,13 +301,13 @@ async function fetchFirstNodeEntries(nodes: readonly FleetNode[]): Promise<Reado
   const [firstNode] = nodes;
   if (firstNode === undefined) return entries;
 
-  for await (const { key, value } of firstNode.client.store().list()) entries.set(key, value);
+  for await (const { key, value } of firstNode.client.createKeyValueClient().list()) entries.set(key, value);
   return entries;
 }
 
 /** Fetches the status of each node, and leaves out the nodes that do not respond. */
 async function fetchAvailableStatuses(nodes: readonly FleetNode[]): Promise<readonly StatusResponse[]> {
-  const responses = await Promise.all(nodes.map(({ client }) => client.status().catch(() => null)));
+  const responses = await Promise.all(nodes.map(({ client }) => client.fetchStatus().catch(() => null)));
   return responses.filter((status) => status !== null);
 }
 
@@ -313,7 +321,7 @@ async function measureCpuDuring<T>(
   work: () => Promise<T>,
 ): Promise<{ readonly cpuPercent: number; readonly result: T }> {
   const readCpuSample = async (node: FleetNode) => {
-    const cpuMs = await node.cpuMs();
+    const cpuMs = await node.readCpuMs();
     return { cpuMs, sampledAt: performance.now() };
   };
 
@@ -333,6 +341,6 @@ async function measureCpuDuring<T>(
   return { cpuPercent: 100 * usedCores, result };
 }
 
-function createRow(name: string, value: number, unit: string): Row {
+function createRow(name: string, value: number, unit: string): ResultRow {
   return { name, unit, value };
 }

@@ -6,9 +6,9 @@ import { setTimeout as sleep } from 'node:timers/promises';
 import type { FleetNode } from './fleet.ts';
 
 export class Writer {
-  readonly acknowledged = new Set<string>();
+  readonly acknowledgedKeys = new Set<string>();
   /** The reason for each write that was not acknowledged. */
-  readonly failures: string[] = [];
+  readonly failureReasons: string[] = [];
   readonly #writesPerSecond: number;
   readonly #signal: AbortSignal;
   #startedWriteCount = 0;
@@ -45,8 +45,8 @@ export class Writer {
     const startedAt = performance.now();
     const result = await client.put(key, key);
 
-    if (result.outcome === 'ok') this.acknowledged.add(key);
-    else this.failures.push(result.reason);
+    if (result.outcome === 'ok') this.acknowledgedKeys.add(key);
+    else this.failureReasons.push(result.reason);
     return performance.now() - startedAt;
   }
 }

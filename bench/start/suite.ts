@@ -1,27 +1,27 @@
 /**
- * The benchmark suite `start`, which measures how long a node (this project's server program) takes to start with many
+ * The benchmark suite `startSuite`, which measures how long a node (this project's server program) takes to start with many
  * stored records, and how much memory each record needs.
  *
  * A start lasts from launching the process until the API responds with the correct Merkle root, which is a hash of all
  * records. The measured memory is the process's anonymous memory at that moment. The memory-mapped pages of the
  * database do not count, because the kernel can reclaim them.
  */
-import type { LatticeClient } from '../../gate/cluster/client.ts';
+import type { HttpNodeClient } from '../../gate/cluster/client.ts';
 import { poll } from '../../chaos/core/util/poll.ts';
-import { whole } from '../../chaos/core/util/whole-number.ts';
+import { createWholeNumberOption } from '../../chaos/core/util/whole-number.ts';
 import { buildNode } from '../build.ts';
 import {
   assertRunning,
-  clientOf,
+  createNodeClient,
   reservePorts,
   spawnNode,
-  urlOf,
+  getNodeUrl,
   VALUE_BYTES,
   writeRecords,
 } from '../nodes.ts';
-import { anonymousBytesOf, cpuMsOf } from '../proc.ts';
+import { readAnonymousMemoryBytes, readProcessCpuMs } from '../process-stats.ts';
 import { stopProcess } from '../sandbox.ts';
-import type { Context, Row, Suite } from '../suite.ts';
+import type { SuiteContext, ResultRow, Suite } from '../suite.ts';
 
 /**
  * The default number of records. With fewer records, garbage on the heap is a large part of the memory, so the memory
@@ -38,10 +38,14 @@ interface Options {
   readonly records: number;
 }
 
-export const start: Suite<Options> = {
+export const startSuite: Suite<Options> = {
   name: 'start',
   description: 'the start of a node on a full store, and the memory of a record',
-  options: [whole('--records <n>', 'records in the store', 1_000, 10_000_000).default(DEFAULT_RECORD_COUNT)],
+  options: [
+    createWholeNumberOption('--records <n>', 'records in the store', 1_000, 10_000_000).default(
+      DEFAULT_RECORD_COUNT,
+    ),
+  ],
   run,
 };
 
@@ -58,16 +62,16 @@ interface NodeRunResult {
 
 async function run(
   { records: recordCount }: Options,
-  { sandbox, signal, progress }: Context,
-): Promise<readonly Row[]> {
+  { sandbox, signal, reportProgress }: SuiteContext,
+): Promise<readonly ResultRow[]> {
   const build = await buildNode(sandbox);
-  const directory = sandbox.newDirectory('node');
+  const directory = sandbox.createDirectory('node');
   const [ports] = await reservePorts(1);
   if (ports === undefined) throw new RangeError('no ports');
 
   // Starts the node, writes new records to it, and stops it. Every call uses the same state directory.
   const runNode = async (newRecordCount: number): Promise<NodeRunResult> => {
-    const client = clientOf(urlOf(ports));
+    const client = createNodeClient(getNodeUrl(ports));
     const launchedAt = performance.now();
     const child = spawnNode(build, { ports, seeds: [], directory }, sandbox);
 
@@ -84,8 +88,8 @@ async function run(
         throw new Error(`the node did not answer within ${START_TIMEOUT_MS / 1_000} s`);
 
       const startMs = performance.now() - launchedAt;
-      const cpuMs = cpuMsOf(child.pid);
-      const anonymousBytes = anonymousBytesOf(child.pid);
+      const cpuMs = readProcessCpuMs(child.pid);
+      const anonymousBytes = readAnonymousMemoryBytes(child.pid);
 
       await writeRecords(client, newRecordCount);
       const rootAtStop = await fetchMerkleRoot(client);
@@ -97,9 +101,9 @@ async function run(
   };
 
   // The first run starts with an empty store and fills it. The second run starts with the full store.
-  progress(`writing ${recordCount} records`);
+  reportProgress(`writing ${recordCount} records`);
   const emptyStoreRun = await runNode(recordCount);
-  progress('starting on them');
+  reportProgress('starting on them');
   const fullStoreRun = await runNode(0);
 
   if (fullStoreRun.rootAtStart !== emptyStoreRun.rootAtStop)
@@ -111,7 +115,7 @@ function createRows(
   emptyStoreRun: NodeRunResult,
   fullStoreRun: NodeRunResult,
   recordCount: number,
-): readonly Row[] {
+): readonly ResultRow[] {
   const bytesPerRecord = (fullStoreRun.anonymousBytes - emptyStoreRun.anonymousBytes) / recordCount;
   const memoryRow = {
     name: 'memory of a record, without its value',
@@ -128,7 +132,7 @@ function createRows(
   ];
 }
 
-async function fetchMerkleRoot(client: LatticeClient): Promise<string> {
-  const response = await client.signedRoot();
+async function fetchMerkleRoot(client: HttpNodeClient): Promise<string> {
+  const response = await client.fetchSignedRoot();
   return response.merkle_root;
 }

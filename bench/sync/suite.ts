@@ -1,5 +1,5 @@
 /**
- * The benchmark suite `sync`, which measures what it costs two nodes to synchronise their data after a network
+ * The benchmark suite `syncSuite`, which measures what it costs two nodes to synchronise their data after a network
  * partition.
  *
  * All connections between the nodes pass through proxies of the chaos lab (the fault-injection package). The proxies
@@ -8,15 +8,21 @@
  *
  * The measured time starts when the partition ends, so it includes the time that the nodes need to reconnect.
  */
-import type { LatticeClient } from '../../gate/cluster/client.ts';
+import type { HttpNodeClient } from '../../gate/cluster/client.ts';
 import { startProcessCluster, type ProcessCluster } from '../../gate/cluster/processes/cluster.ts';
-import type { Demand } from '../../gate/cluster/processes/links.ts';
+import type { LinkRule } from '../../gate/cluster/processes/links.ts';
 import { poll } from '../../chaos/core/util/poll.ts';
-import { whole } from '../../chaos/core/util/whole-number.ts';
+import { createWholeNumberOption } from '../../chaos/core/util/whole-number.ts';
 import type { Lung } from '../../gate/cluster/lungs.ts';
 import { buildNode } from '../build.ts';
-import { clientOf, labOptionsOf, newRunId, writeRecords, type Build } from '../nodes.ts';
-import { median, type Context, type Row, type Suite } from '../suite.ts';
+import {
+  createNodeClient,
+  toProcessClusterOptions,
+  createRunId,
+  writeRecords,
+  type NodeBuild,
+} from '../nodes.ts';
+import { computeMedian, type SuiteContext, type ResultRow, type Suite } from '../suite.ts';
 
 /**
  * The threshold for the traffic per record. The measured traffic is 150 to 200 bytes, so sending every record twice
@@ -33,12 +39,14 @@ interface Options {
   readonly rounds: number;
 }
 
-export const sync: Suite<Options> = {
+export const syncSuite: Suite<Options> = {
   name: 'sync',
   description: 'time and bytes until two nodes are equal again after a partition',
   options: [
-    whole('--records <n>', 'records that an empty node fetches', 1_000, 1_000_000).default(100_000),
-    whole('--rounds <n>', 'runs of each scenario; the median counts', 1, 100).default(3),
+    createWholeNumberOption('--records <n>', 'records that an empty node fetches', 1_000, 1_000_000).default(
+      100_000,
+    ),
+    createWholeNumberOption('--rounds <n>', 'runs of each scenario; the median counts', 1, 100).default(3),
   ],
   run,
 };
@@ -62,14 +70,17 @@ interface SyncCost {
   readonly bytes: number;
 }
 
-type NodeStatus = Awaited<ReturnType<LatticeClient['status']>>;
+type NodeStatus = Awaited<ReturnType<HttpNodeClient['fetchStatus']>>;
 
-async function run(options: Options, { sandbox, signal, progress }: Context): Promise<readonly Row[]> {
+async function run(
+  options: Options,
+  { sandbox, signal, reportProgress }: SuiteContext,
+): Promise<readonly ResultRow[]> {
   const build = await buildNode(sandbox);
 
-  const rows: Row[] = [];
+  const rows: ResultRow[] = [];
   for (const scenario of createScenarios(options.records)) {
-    progress(scenario.name);
+    reportProgress(scenario.name);
     const costs: SyncCost[] = [];
     for (let round = 0; round < options.rounds; round += 1)
       costs.push(await measureScenario(build, scenario, signal));
@@ -103,8 +114,9 @@ function createScenarios(recordCount: number): readonly Scenario[] {
 }
 
 /** Creates the rows for one scenario from the medians of its rounds. */
-function createRows({ name, newRecordCounts }: Scenario, costs: readonly SyncCost[]): readonly Row[] {
-  const computeMedianCost = (field: keyof SyncCost): number => median(costs.map((cost) => cost[field]));
+function createRows({ name, newRecordCounts }: Scenario, costs: readonly SyncCost[]): readonly ResultRow[] {
+  const computeMedianCost = (field: keyof SyncCost): number =>
+    computeMedian(costs.map((cost) => cost[field]));
   const transferredRecordCount = computeSum(newRecordCounts);
 
   return [
@@ -125,17 +137,17 @@ function createRows({ name, newRecordCounts }: Scenario, costs: readonly SyncCos
 
 /** Runs a scenario once, on two new nodes. */
 async function measureScenario(
-  build: Build,
+  build: NodeBuild,
   { sharedRecordCount, newRecordCounts, restoredLungs }: Scenario,
   signal: AbortSignal,
 ): Promise<SyncCost> {
   const cluster = await startProcessCluster({
-    ...labOptionsOf(build),
+    ...toProcessClusterOptions(build),
     nodes: 2,
-    runId: newRunId('sync'),
+    runId: createRunId('sync'),
     signal,
   });
-  const clients = cluster.nodes.map(({ url }) => clientOf(url));
+  const clients = cluster.nodes.map(({ url }) => createNodeClient(url));
   const writeToNodes = (recordCountByNode: readonly number[]): Promise<unknown> =>
     Promise.all(clients.map((client, nodeIndex) => writeRecords(client, recordCountByNode[nodeIndex] ?? 0)));
 
@@ -144,8 +156,8 @@ async function measureScenario(
     await waitForStatuses(clients, 'linked', (statuses) => statuses.every(isInSyncWithPeer), signal);
 
     // The connections of both lungs are reset, but only the fault for the restored lungs is removed later.
-    const permanentFault: Demand = ({ lung }) => (restoredLungs.includes(lung) ? null : { reset: true });
-    const temporaryFault: Demand = ({ lung }) => (restoredLungs.includes(lung) ? { reset: true } : null);
+    const permanentFault: LinkRule = ({ lung }) => (restoredLungs.includes(lung) ? null : { reset: true });
+    const temporaryFault: LinkRule = ({ lung }) => (restoredLungs.includes(lung) ? { reset: true } : null);
     cluster.links.impose(permanentFault);
     cluster.links.impose(temporaryFault);
     await waitForStatuses(clients, 'cut apart', (statuses) => statuses.every(isDisconnected), signal);
@@ -190,14 +202,14 @@ function haveSameRecords(statuses: readonly NodeStatus[], expectedRecordCount: n
  * @param description Describes the expected state of the nodes in the error message.
  */
 async function waitForStatuses(
-  clients: readonly LatticeClient[],
+  clients: readonly HttpNodeClient[],
   description: string,
   isSatisfied: (statuses: readonly NodeStatus[]) => boolean,
   signal: AbortSignal,
 ): Promise<void> {
   // `poll` repeats this check for as long as it returns null.
   const checkStatuses = async (): Promise<true | null> => {
-    const statuses = await Promise.all(clients.map((client) => client.status()));
+    const statuses = await Promise.all(clients.map((client) => client.fetchStatus()));
     return isSatisfied(statuses) ? true : null;
   };
 
@@ -213,13 +225,16 @@ async function waitForStatuses(
 /** Starts to measure time, CPU time and traffic. The returned function ends the measurement. */
 async function startMeasurement({ nodes, links }: ProcessCluster): Promise<() => Promise<SyncCost>> {
   const readTotalCpuMs = async (): Promise<number> => {
-    const cpuMsByNode = await Promise.all(nodes.map((node) => node.cpuMs()));
+    const cpuMsByNode = await Promise.all(nodes.map((node) => node.readCpuTimeMs()));
     return computeSum(cpuMsByNode);
   };
 
   const cpuMsBefore = await readTotalCpuMs();
-  // `tap` records the traffic in one direction. It returns a function that stops and returns the recorded bytes.
-  const stopFunctions = links.all.flatMap(({ proxy }) => [proxy.tap('toTarget'), proxy.tap('toDialler')]);
+  // `startRecording` records the traffic in one direction. It returns a function that stops and returns the recorded bytes.
+  const stopFunctions = links.all.flatMap(({ proxy }) => [
+    proxy.startRecording('toTarget'),
+    proxy.startRecording('toDialler'),
+  ]);
   const startedAt = performance.now();
 
   return async () => {

@@ -6,10 +6,10 @@
  * path of the report. If the run proves nothing either way, the assertion rejects with an InconclusiveError instead.
  */
 import { AssertionError } from 'node:assert';
-import { InconclusiveError } from './inconclusive.ts';
+import { InconclusiveError } from './inconclusive-error.ts';
 import type { Lab, LabNode } from './lab.ts';
-import { describe } from './protocol.ts';
-import type { Fields } from './types.ts';
+import { formatFailureMessage } from './protocol.ts';
+import type { StatusFields } from './types.ts';
 
 /**
  * Finishes the lab, and asserts that the run has passed. A run passes if all its claims are true, every fault has
@@ -28,7 +28,7 @@ export async function assertPasses(lab: Lab): Promise<void> {
   const isUnprovenPass = result.verdict === 'pass' && doubts.length > 0;
   const verdict = isUnprovenPass ? 'inconclusive' : result.verdict;
   const explanations = reasons.length > 0 ? reasons : doubts;
-  const message = describe([`verdict: ${verdict}`, ...indentLines(explanations)], result);
+  const message = formatFailureMessage([`verdict: ${verdict}`, ...indentLines(explanations)], result);
 
   if (verdict === 'fail') throw new AssertionError({ message });
   if (verdict !== 'pass') throw new InconclusiveError(message);
@@ -49,7 +49,7 @@ export async function assertHolds(lab: Lab, claim: string): Promise<void> {
 
   if (claimCheck?.verdict === 'fail') {
     const lines = [`${claim} is broken: ${claimCheck.detail}`, ...indentLines(claimCheck.counterexamples)];
-    throw new AssertionError({ message: describe(lines, result) });
+    throw new AssertionError({ message: formatFailureMessage(lines, result) });
   }
   if (claimCheck?.verdict === 'pass' && doubts.length === 0) return;
 
@@ -57,7 +57,9 @@ export async function assertHolds(lab: Lab, claim: string): Promise<void> {
   const checkedClaims = checks.map((check) => check.name).join(', ');
   const checkProblem = claimCheck?.detail ?? `add it with .claims(); this lab has checked ${checkedClaims}`;
   const explanations = doubts.length > 0 ? doubts : [checkProblem];
-  throw new InconclusiveError(describe([`${claim} is not proven`, ...indentLines(explanations)], result));
+  throw new InconclusiveError(
+    formatFailureMessage([`${claim} is not proven`, ...indentLines(explanations)], result),
+  );
 }
 
 /**
@@ -91,7 +93,7 @@ export function assertConverges(lab: Lab): Promise<void> {
  */
 export async function assertReachesStatus(
   node: LabNode,
-  expectedFields: Fields,
+  expectedFields: StatusFields,
   timeoutMs = 30_000,
 ): Promise<void> {
   const lastStatus = await node.status({ waitFor: expectedFields, limitMs: timeoutMs });
@@ -107,7 +109,7 @@ export async function assertReachesStatus(
   const actualText = actualFields === null ? 'nothing' : JSON.stringify(actualFields);
   const summary = `${node.name} did not reach ${expectedText} within ${timeoutMs} ms; it reports ${actualText}`;
   const result = await node.lab.finish();
-  const message = describe([summary], result);
+  const message = formatFailureMessage([summary], result);
 
   if (lastStatus === null) throw new InconclusiveError(message);
   throw new AssertionError({ message });

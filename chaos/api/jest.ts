@@ -15,7 +15,7 @@ import {
   assertReachesStatus,
 } from './checks.ts';
 import { LabProcess, LabRun } from './lab-process.ts';
-import type { Fields } from './types.ts';
+import type { StatusFields } from './types.ts';
 
 /** The matchers that `import 'aethel-chaos/jest'` adds to `expect`. Every matcher must be awaited. */
 export interface LabMatchers {
@@ -53,7 +53,7 @@ export interface LabMatchers {
    * @example
    * await expect(lab.node('node-1')).toReachStatus({ sync_mode: 'HTTP' });
    */
-  toReachStatus(expectedFields: Fields, timeoutMs?: number): Promise<void>;
+  toReachStatus(expectedFields: StatusFields, timeoutMs?: number): Promise<void>;
 }
 
 /** Declares the matchers for the global `expect`. */
@@ -88,15 +88,15 @@ let runsToClose: readonly LabRun[] = [];
 // Jest calls this hook before the user's `afterEach` hooks, which may still need their labs. This hook therefore only
 // records which runs to close, and the `beforeEach` hook of the next test closes them.
 afterEach(() => {
-  runsToClose = [...LabRun.open].filter((run) => !runsOpenBeforeTest.has(run));
+  runsToClose = [...LabRun.openRuns].filter((run) => !runsOpenBeforeTest.has(run));
 });
 
 beforeEach(async () => {
-  runsOpenBeforeTest = new Set(LabRun.open);
+  runsOpenBeforeTest = new Set(LabRun.openRuns);
   await closeAll(runsToClose);
 }, CLOSE_TIMEOUT_MS);
 
-afterAll(() => closeAll(LabProcess.running), CLOSE_TIMEOUT_MS);
+afterAll(() => closeAll(LabProcess.runningProcesses), CLOSE_TIMEOUT_MS);
 
 /**
  * Converts an assertion into a jest matcher. Only an AssertionError counts as a failed match. Other errors are thrown.

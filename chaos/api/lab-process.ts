@@ -11,9 +11,9 @@ import type { ChildProcess } from 'node:child_process';
 import { fileURLToPath } from 'node:url';
 import { createBirpc } from 'birpc';
 import type { BirpcReturn } from 'birpc';
-import { whyNodeIsTooOld } from '../core/util/program.ts';
-import { hostOf, UNENDED } from '../workloads/custom/host.ts';
-import type { Invocation, Invoke, InvocationResult } from '../workloads/custom/host.ts';
+import { findNodeVersionProblem } from '../core/util/program.ts';
+import { createLocalInvoker, ABANDONED_CALL_RESULT } from '../workloads/custom/host.ts';
+import type { Invocation, FunctionInvoker, InvocationResult } from '../workloads/custom/host.ts';
 import type { Extensions, NodeHandle } from '../workloads/custom/types.ts';
 import { RPC_OPTIONS } from './protocol.ts';
 import type { Commands, ProcessCommands, TestFunctions } from './protocol.ts';
@@ -27,12 +27,12 @@ const CHILD_PROGRAM = import.meta.url.endsWith('.ts') ? '../session/main.ts' : '
  */
 export class LabRun {
   /** All runs that have not been closed. */
-  static readonly open = new Set<LabRun>();
+  static readonly openRuns = new Set<LabRun>();
   /** The test's functions that decide whether a link fault affects a request. The lab refers to them by index. */
   readonly predicates: ((context: { readonly text: string }) => boolean)[] = [];
   /** Calls one of the test's functions on behalf of the child process. */
-  readonly invoke: Invoke;
-  readonly progress: (line: string) => void;
+  readonly invoke: FunctionInvoker;
+  readonly reportProgress: (line: string) => void;
   readonly #labProcess: LabProcess;
   readonly #isProjectShared: boolean;
   #closePromise: Promise<void> | undefined;
@@ -49,18 +49,18 @@ export class LabRun {
     extensions: Extensions,
   ) {
     const testFunctions = { ...extensions, predicates: this.predicates };
-    this.invoke = hostOf(testFunctions, (name) => this.createNodeHandle(name));
-    this.progress = reportProgress;
+    this.invoke = createLocalInvoker(testFunctions, (name) => this.createNodeHandle(name));
+    this.reportProgress = reportProgress;
     this.#labProcess = labProcess;
     this.#isProjectShared = isProjectShared;
 
-    labProcess.run = this;
-    LabRun.open.add(this);
+    labProcess.latestRun = this;
+    LabRun.openRuns.add(this);
   }
 
   /** Sends a command to the child process, and returns its result. Rejects if this run has been closed. */
   call: LabProcess['call'] = (command, ...args) => {
-    if (!LabRun.open.has(this)) return Promise.reject(new Error('the lab is closed'));
+    if (!LabRun.openRuns.has(this)) return Promise.reject(new Error('the lab is closed'));
     return this.#labProcess.call(command, ...args);
   };
 
@@ -84,12 +84,12 @@ export class LabRun {
   }
 
   async #closeOnce(): Promise<void> {
-    const shouldKeepProcess = this.#isProjectShared && LabProcess.running.has(this.#labProcess);
+    const shouldKeepProcess = this.#isProjectShared && LabProcess.runningProcesses.has(this.#labProcess);
     try {
       if (shouldKeepProcess) await this.#labProcess.call('end');
       else await this.#labProcess.close();
     } finally {
-      LabRun.open.delete(this);
+      LabRun.openRuns.delete(this);
     }
   }
 }
@@ -97,9 +97,9 @@ export class LabRun {
 /** A child process that runs the lab, and the RPC connection to that process. */
 export class LabProcess {
   /** All processes that have not exited. */
-  static readonly running = new Set<LabProcess>();
+  static readonly runningProcesses = new Set<LabProcess>();
   /** The latest run in this process, which may have been closed. It is undefined before the first run. */
-  run: LabRun | undefined;
+  latestRun: LabRun | undefined;
   readonly #child: ChildProcess;
   readonly #rpc: BirpcReturn<Commands & ProcessCommands, TestFunctions>;
   /** Resolves when the child process has exited. */
@@ -110,7 +110,7 @@ export class LabProcess {
   #pendingCommandCount = 0;
 
   constructor() {
-    const versionProblem = whyNodeIsTooOld();
+    const versionProblem = findNodeVersionProblem();
     if (versionProblem !== null) throw new Error(versionProblem);
     // A lab sets LAB_ID when it runs a command such as `npm test` as its workload. Labs must not be nested.
     if (process.env['LAB_ID'] !== undefined)
@@ -123,10 +123,10 @@ export class LabProcess {
       env: process.env,
       stdio: ['ignore', 'ignore', 'inherit', 'ipc'],
     });
-    LabProcess.running.add(this);
+    LabProcess.runningProcesses.add(this);
 
     const testFunctions: TestFunctions = {
-      reportProgress: (line) => this.run?.progress(line),
+      reportProgress: (line) => this.latestRun?.reportProgress(line),
       invoke: (callId, invocation) => this.#invokeTestFunction(callId, invocation),
       cancel: (callId) => this.#abortControllersByCallId.get(callId)?.abort(),
     };
@@ -145,7 +145,7 @@ export class LabProcess {
     command: Name,
     ...args: Parameters<Commands[Name]>
   ): Promise<Awaited<ReturnType<Commands[Name]>>> {
-    if (!LabProcess.running.has(this)) throw new Error('the lab is closed');
+    if (!LabProcess.runningProcesses.has(this)) throw new Error('the lab is closed');
 
     this.#pendingCommandCount += 1;
     this.#updateKeepAlive();
@@ -174,12 +174,12 @@ export class LabProcess {
   }
 
   async #closeOnce(): Promise<void> {
-    if (!LabProcess.running.has(this)) return;
+    if (!LabProcess.runningProcesses.has(this)) return;
 
     try {
       await this.call('close');
     } finally {
-      if (LabProcess.running.has(this)) await this.#rpc.$callEvent('exit');
+      if (LabProcess.runningProcesses.has(this)) await this.#rpc.$callEvent('exit');
       await this.#exitPromise;
     }
   }
@@ -188,7 +188,7 @@ export class LabProcess {
   #watchForExit(): Promise<void> {
     return new Promise((resolve) => {
       const handleExit = (): void => {
-        LabProcess.running.delete(this);
+        LabProcess.runningProcesses.delete(this);
         this.#rpc.$close(new Error("the lab's process has ended"));
         for (const abortController of this.#abortControllersByCallId.values()) abortController.abort();
         resolve();
@@ -205,11 +205,11 @@ export class LabProcess {
   async #invokeTestFunction(callId: number, invocation: Invocation): Promise<InvocationResult> {
     const abortController = new AbortController();
     this.#abortControllersByCallId.set(callId, abortController);
-    const result = await this.run?.invoke(invocation, abortController.signal);
+    const result = await this.latestRun?.invoke(invocation, abortController.signal);
     this.#abortControllersByCallId.delete(callId);
 
     // Without a run there is no function to call, and the outcome is reported as unknown.
-    return result ?? UNENDED;
+    return result ?? ABANDONED_CALL_RESULT;
   }
 
   /**

@@ -14,15 +14,23 @@
  *     await expect(lab).toPass();
  */
 import { AssertionError } from 'node:assert';
-import { merged } from './fields.ts';
-import { InconclusiveError } from './inconclusive.ts';
+import { mergeTargetFields } from './target-fields.ts';
+import { InconclusiveError } from './inconclusive-error.ts';
 import { LabProcess, LabRun } from './lab-process.ts';
 import { Link } from './link.ts';
-import type { Request, UncheckedStep } from './protocol.ts';
+import type { LabRequest, UncheckedStep } from './protocol.ts';
 import type { Duration, NodeSelector } from './step-values.ts';
 import type { FaultStep, Step } from './steps.ts';
-import type { Claims, Fields, LabResult, Plugin, SweepOptions, SweepResult, TargetFields } from './types.ts';
-import { outlineOf } from '../workloads/custom/host.ts';
+import type {
+  Claims,
+  StatusFields,
+  LabResult,
+  Plugin,
+  SweepOptions,
+  SweepResult,
+  TargetFields,
+} from './types.ts';
+import { createOutline } from '../workloads/custom/host.ts';
 import type { Check, CustomFault, Extensions, NodeHandle, Workload } from '../workloads/custom/types.ts';
 
 /**
@@ -43,7 +51,7 @@ export interface LabNode extends NodeHandle {
    * const status = await lab.node('node-1').status({ waitFor: { sync_mode: 'HTTP' }, limitMs: 5_000 });
    */
   status(expectation?: {
-    readonly waitFor: Fields;
+    readonly waitFor: StatusFields;
     readonly limitMs: number;
   }): Promise<Readonly<Record<string, unknown>> | null>;
   readonly lab: Lab;
@@ -352,7 +360,7 @@ export class Lab<CustomStep = never> implements AsyncDisposable {
  */
 export class LabBuilder<CustomStep = never> {
   /** The configuration that is sent to the lab's process. */
-  readonly #request: Request;
+  readonly #request: LabRequest;
   /** The workloads, checks and faults that the test has defined. Their functions stay in the test's process. */
   readonly #extensions: Extensions;
   /**
@@ -362,7 +370,7 @@ export class LabBuilder<CustomStep = never> {
   readonly #sharedProcessHolder: { process?: LabProcess } | null;
 
   constructor(
-    request: Request,
+    request: LabRequest,
     extensions: Extensions = {},
     sharedProcessHolder: { process?: LabProcess } | null = null,
   ) {
@@ -391,7 +399,7 @@ export class LabBuilder<CustomStep = never> {
 
     if ('plugin' in earlierTarget || 'plugin' in target)
       throw new TypeError('a plug-in takes no other use()');
-    return this.#copyWith({ use: merged(earlierTarget, target) });
+    return this.#copyWith({ use: mergeTargetFields(earlierTarget, target) });
   }
 
   /**
@@ -577,7 +585,7 @@ export class LabBuilder<CustomStep = never> {
     const signalOption = signal ? { signal } : {};
     const progressOption = progress ? { progress } : {};
 
-    const runSweep = async (run: LabRun, request: Request): Promise<SweepResult> => {
+    const runSweep = async (run: LabRun, request: LabRequest): Promise<SweepResult> => {
       const sweepResult = await run.call('sweep', request, sweepOptions);
       await run.close();
       return sweepResult;
@@ -593,13 +601,13 @@ export class LabBuilder<CustomStep = never> {
   /** Opens a run in the lab's process, and calls `action` with it. The run is closed if `action` fails. */
   async #openRun<T>(
     options: StartOptions,
-    action: (run: LabRun, request: Request) => Promise<T>,
+    action: (run: LabRun, request: LabRequest) => Promise<T>,
   ): Promise<T> {
     const { signal, progress: reportProgress = () => undefined } = options;
     signal?.throwIfAborted();
 
     // Functions cannot be sent to another process, so the lab receives only an outline of the test's extensions.
-    const outline = outlineOf(this.#extensions);
+    const outline = createOutline(this.#extensions);
     const isProjectShared = this.#sharedProcessHolder !== null;
     const run = new LabRun(this.#acquireProcess(), isProjectShared, reportProgress, this.#extensions);
 
@@ -624,16 +632,16 @@ export class LabBuilder<CustomStep = never> {
     const holder = this.#sharedProcessHolder;
     if (holder === null) return new LabProcess();
 
-    if (holder.process === undefined || !LabProcess.running.has(holder.process))
+    if (holder.process === undefined || !LabProcess.runningProcesses.has(holder.process))
       holder.process = new LabProcess();
 
-    const previousRun = holder.process.run;
-    const isInUse = previousRun !== undefined && LabRun.open.has(previousRun);
+    const previousRun = holder.process.latestRun;
+    const isInUse = previousRun !== undefined && LabRun.openRuns.has(previousRun);
     if (isInUse) throw new TypeError('a shared project has one lab at a time; close the other one');
     return holder.process;
   }
 
-  #copyWith<NewCustomStep = CustomStep>(changes: Partial<Request>): LabBuilder<NewCustomStep> {
+  #copyWith<NewCustomStep = CustomStep>(changes: Partial<LabRequest>): LabBuilder<NewCustomStep> {
     return new LabBuilder({ ...this.#request, ...changes }, this.#extensions, this.#sharedProcessHolder);
   }
 

@@ -6,8 +6,16 @@
  * lab-process.ts implements the test's side, and ../session implements the lab's side.
  */
 import { isNativeError } from 'node:util/types';
-import type { Invocation, Outline, InvocationResult } from '../workloads/custom/host.ts';
-import type { Claims, Fields, LabResult, Plugin, SweepOptions, SweepResult, TargetFields } from './types.ts';
+import type { Invocation, ExtensionsOutline, InvocationResult } from '../workloads/custom/host.ts';
+import type {
+  Claims,
+  StatusFields,
+  LabResult,
+  Plugin,
+  SweepOptions,
+  SweepResult,
+  TargetFields,
+} from './types.ts';
 
 /** An error is sent as an object that has the error's message under this key. */
 const ERROR_KEY = '$aethelError';
@@ -22,7 +30,7 @@ export type UncheckedStep = object;
  * The configuration of a lab. Most fields hold the argument of the `LabBuilder` method with the same name. Paths are
  * relative to the working directory, which is the same in both processes.
  */
-export interface Request {
+export interface LabRequest {
   /** The system under test: compose files, a target file, or the ids of running containers by service name. */
   readonly subject:
     | { readonly compose: readonly string[] }
@@ -32,7 +40,7 @@ export interface Request {
   /**
    * Describes the test's own workloads, checks and faults without their functions, which stay in the test's process.
    */
-  readonly outline?: Outline;
+  readonly outline?: ExtensionsOutline;
   readonly scale?: Readonly<Record<string, number>>;
   readonly claims?: Claims;
   readonly variables?: TargetFields['variables'];
@@ -47,9 +55,9 @@ export interface Request {
 /** The commands that a test can send to the lab's process. The methods of `Lab` in lab.ts describe their effects. */
 export interface Commands {
   /** Starts a run, and returns the names of the nodes and the random seed. */
-  start(request: Request): Promise<{ readonly nodes: readonly string[]; readonly seed: number }>;
+  start(request: LabRequest): Promise<{ readonly nodes: readonly string[]; readonly seed: number }>;
   /** Searches for faults that the system does not tolerate. A test sends this command instead of `start`. */
-  sweep(request: Request, options: SweepOptions): Promise<SweepResult>;
+  sweep(request: LabRequest, options: SweepOptions): Promise<SweepResult>;
   /** Injects a fault, and returns the fault's id and the names of the affected nodes. */
   inject(step: UncheckedStep): Promise<{ readonly id: number; readonly nodes: readonly string[] }>;
   heal(faultId: number): Promise<void>;
@@ -59,7 +67,7 @@ export interface Commands {
   /** Returns a node's status, or null if the node does not respond. A null expectation means not to wait. */
   status(
     nodeName: string,
-    expectation: { readonly waitFor: Fields; readonly limitMs: number } | null,
+    expectation: { readonly waitFor: StatusFields; readonly limitMs: number } | null,
   ): Promise<Readonly<Record<string, unknown>> | null>;
   /** Returns the address of a node's port. `role` is the port's name in the target, or null for the default port. */
   endpoint(nodeName: string, role: string | null): Promise<{ readonly host: string; readonly port: number }>;
@@ -101,7 +109,7 @@ export const RPC_OPTIONS = {
  * Formats the message for a failed or inconclusive run. It appends the lab's diagnosis to the given lines, followed by
  * the seed and the path of the report, with which the user can repeat and examine the run.
  */
-export function describe(
+export function formatFailureMessage(
   lines: readonly string[],
   { diagnosis, seed, report }: Pick<LabResult, 'diagnosis' | 'seed' | 'report'>,
 ): string {

@@ -1,11 +1,11 @@
 /** The type checker verifies this file: `npm run check -- types` fails if a line that it must refuse compiles. */
 import { readScenarioFile } from '../core/scenario/file.ts';
-import { ANY_TARGET } from '../compose/schema.ts';
+import { COMMON_TARGET_SCHEMA } from '../compose/schema.ts';
 import { BUILT_IN_FAULTS } from '../faults/index.ts';
 import type { Step } from './index.ts';
 
 const TARGET = {
-  ...ANY_TARGET,
+  ...COMMON_TARGET_SCHEMA,
   faults: BUILT_IN_FAULTS,
   createLayout: () => ({ nodes: ['db', 'api'], servers: ['api'], services: new Map(), ports: ['sql'] }),
 };

@@ -15,7 +15,7 @@ export interface Plugin<CustomStep = never> {
 }
 
 /** The expected values for some fields of a node's status. */
-export type Fields = Readonly<Record<string, string | number | boolean | null>>;
+export type StatusFields = Readonly<Record<string, string | number | boolean | null>>;
 
 /** The claims about reads and writes of keys. */
 type DataClaim = 'no-lost-writes' | 'convergence' | 'no-stale-reads' | 'monotonic-reads' | 'linearizable';

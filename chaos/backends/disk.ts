@@ -7,12 +7,12 @@
  * the device when its last mount ends.
  */
 import type { NodeDisk } from '../core/cluster.ts';
-import { Serial } from '../core/util/serial.ts';
+import { SerialQueue } from '../core/util/serial-queue.ts';
 
 /**
  * Runs a script with `bash -e`, passing `args` as $1, $2 and so on. Returns the output, or throws if the script fails.
  */
-export type Bash = (script: string, ...args: readonly string[]) => Promise<string>;
+export type BashRunner = (script: string, ...args: readonly string[]) => Promise<string>;
 
 /** This size has room for the logs that etcd and PostgreSQL preallocate. The disk image is a sparse file. */
 const DEFAULT_DISK_MEGABYTES = 1_024;
@@ -79,8 +79,8 @@ export class Disk implements NodeDisk {
   /** Runs a script in the disk's root directory. The scripts of one disk run one after the other. */
   readonly #runScript: (script: string) => Promise<string>;
 
-  private constructor(runBash: Bash, directory: string) {
-    const scriptQueue = new Serial();
+  private constructor(runBash: BashRunner, directory: string) {
+    const scriptQueue = new SerialQueue();
     this.#runScript = (script) =>
       scriptQueue.run(() => runBash(`${ENTER_DISK_SCRIPT}\n${script}`, directory));
   }
@@ -90,7 +90,11 @@ export class Disk implements NodeDisk {
    *
    * @throws if mounting is not permitted
    */
-  static async mount(runBash: Bash, directory: string, megabytes = DEFAULT_DISK_MEGABYTES): Promise<Disk> {
+  static async mount(
+    runBash: BashRunner,
+    directory: string,
+    megabytes = DEFAULT_DISK_MEGABYTES,
+  ): Promise<Disk> {
     await runBash(FORMAT_AND_MOUNT_SCRIPT, directory, String(megabytes));
     return new Disk(runBash, directory);
   }

@@ -18,7 +18,7 @@ const PID_SPACE_HEX_DIGITS = 16;
 export const PID_SPACE = computePidSpace();
 
 /** Identifies the lab process that started a run. */
-export interface Owner {
+export interface RunOwner {
   /** The process id of the lab (the test harness). Run files store the id under this name. */
   readonly harness: number;
   /** The `PID_SPACE` of the lab process, or null if an older version of the lab did not record it. */

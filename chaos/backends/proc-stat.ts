@@ -16,11 +16,11 @@ const SYSTEM_TICKS_INDEX = 12;
 
 export interface ProcStat {
   readonly pid: number;
-  readonly parent: number;
+  readonly parentPid: number;
   /** Whether the process has exited, but its parent has not collected its exit status yet. */
   readonly isZombie: boolean;
   /** The CPU time that all threads of the process have used. */
-  readonly usedMs: number;
+  readonly cpuTimeMs: number;
 }
 
 /** Parses the content of /proc/PID/stat. If the text is empty, all numbers in the result are NaN. */
@@ -32,8 +32,8 @@ export function parseProcStat(text: string): ProcStat {
 
   return {
     pid: parseInt(text),
-    parent: Number(fields[PARENT_PID_INDEX]),
+    parentPid: Number(fields[PARENT_PID_INDEX]),
     isZombie: fields[STATE_INDEX] === 'Z',
-    usedMs: usedTicks * MS_PER_TICK,
+    cpuTimeMs: usedTicks * MS_PER_TICK,
   };
 }

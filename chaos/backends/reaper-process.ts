@@ -4,8 +4,8 @@
  * sent the dismissal message by then, the lab has died, and the program undoes the faults.
  */
 import { text } from 'node:stream/consumers';
-import { continueProcesses } from './processes/continue.ts';
-import { DISMISSED } from './reaper.ts';
+import { resumeFrozenProcesses } from './processes/abandoned-run.ts';
+import { DISMISSAL_MESSAGE } from './reaper.ts';
 
 /** The reaper gives up after this time, in case the Docker engine does not respond. */
 const CLEAN_UP_TIMEOUT_MS = 120_000;
@@ -15,14 +15,14 @@ if (runIdOrDirectory === undefined)
   throw new Error('usage: reaper-process.ts containers|processes <run or directory>');
 
 const messageFromLab = await text(process.stdin);
-if (messageFromLab !== DISMISSED) {
+if (messageFromLab !== DISMISSAL_MESSAGE) {
   setTimeout(() => process.exit(1), CLEAN_UP_TIMEOUT_MS).unref();
 
   if (backend === 'containers') {
     // The Docker code is loaded only now, so that a waiting reaper uses few resources.
-    const dockerCleanUp = await import('./docker/continue.ts');
-    await dockerCleanUp.continueContainers(runIdOrDirectory);
+    const dockerCleanUp = await import('./docker/abandoned-run.ts');
+    await dockerCleanUp.undoContainerFaults(runIdOrDirectory);
   } else {
-    continueProcesses(runIdOrDirectory);
+    resumeFrozenProcesses(runIdOrDirectory);
   }
 }

@@ -19,7 +19,7 @@ const FILE_EXTENSION = path.extname(import.meta.url);
 const PROGRAM_PATH = fileURLToPath(new URL(`./reaper-process${FILE_EXTENSION}`, import.meta.url));
 
 /** The lab sends this message after a normal end of the run, so that the reaper exits without doing anything. */
-export const DISMISSED = 'dismissed';
+export const DISMISSAL_MESSAGE = 'dismissed';
 
 /** How long the lab waits for a dismissed reaper to exit. */
 const EXIT_TIMEOUT_MS = 5_000;
@@ -63,7 +63,7 @@ export class Reaper {
 
     child.ref();
     const exitEvent = once(child, 'exit', { signal: AbortSignal.timeout(EXIT_TIMEOUT_MS) });
-    child.stdin?.end(DISMISSED);
+    child.stdin?.end(DISMISSAL_MESSAGE);
 
     try {
       await exitEvent;

@@ -10,8 +10,8 @@ import { readdirSync } from 'node:fs';
 import os from 'node:os';
 import path from 'node:path';
 import type { ContainerRuntimeClient } from 'testcontainers';
-import { connectEngine, listLabelled, removeLabelled } from '../backends/docker/engine.ts';
-import { PID_SPACE, type Owner } from '../backends/pid-space.ts';
+import { connectEngine, listRunResources, removeRunResources } from '../backends/docker/engine.ts';
+import { PID_SPACE, type RunOwner } from '../backends/pid-space.ts';
 import { BackendUnavailableError } from '../core/cluster.ts';
 import {
   LAB_DIRECTORY_PREFIX,
@@ -22,21 +22,21 @@ import {
 import { EXIT_CODES } from '../core/verdict.ts';
 
 interface CleanUpCounts {
-  readonly removed: number;
+  readonly removedCount: number;
   /** The number of resources that should have been removed, but still exist. */
-  readonly left: number;
+  readonly remainingCount: number;
 }
 
 /** Runs the command, and returns its exit code: 0 if nothing of a dead run is left, and 3 otherwise. */
-export async function clean(
+export async function cleanUpAbandonedRuns(
   options: { readonly force: boolean },
   print: (line: string) => void,
 ): Promise<number> {
   const localCounts = await cleanProcessesAndDirectories(options.force, print);
   const engineCounts = await cleanEngineIfAvailable(options.force, print);
 
-  const totalRemoved = localCounts.removed + engineCounts.removed;
-  const totalRemaining = localCounts.left + engineCounts.left;
+  const totalRemoved = localCounts.removedCount + engineCounts.removedCount;
+  const totalRemaining = localCounts.remainingCount + engineCounts.remainingCount;
   print(`${totalRemoved} removed, ${totalRemaining} could not be removed`);
   return totalRemaining === 0 ? EXIT_CODES.pass : EXIT_CODES.error;
 }
@@ -49,25 +49,25 @@ export async function cleanEngine(
   force: boolean,
   print: (line: string) => void,
 ): Promise<CleanUpCounts> {
-  const shouldRemove = (resource: Owner): boolean => force || findReasonToKeep(resource) === null;
-  const resources = await listLabelled(engine, null);
+  const shouldRemove = (resource: RunOwner): boolean => force || findReasonToKeep(resource) === null;
+  const resources = await listRunResources(engine, null);
 
   // A run has many resources, but its message is printed only once.
   const keptResources = resources.filter((resource) => !shouldRemove(resource));
   const keptRunMessages = new Set(
-    keptResources.map((resource) => `run ${resource.run} ${findReasonToKeep(resource)}`),
+    keptResources.map((resource) => `run ${resource.runId} ${findReasonToKeep(resource)}`),
   );
   for (const message of keptRunMessages) print(message);
 
   const resourcesToRemove = resources.filter(shouldRemove);
   for (const resource of resourcesToRemove) {
-    print(`removing ${resource.kind} ${resource.name} of run ${resource.run}`);
+    print(`removing ${resource.kind} ${resource.name} of run ${resource.runId}`);
   }
-  await removeLabelled(engine, resourcesToRemove);
+  await removeRunResources(engine, resourcesToRemove);
 
-  const resourcesAfterRemoval = await listLabelled(engine, null);
+  const resourcesAfterRemoval = await listRunResources(engine, null);
   const remainingCount = resourcesAfterRemoval.filter(shouldRemove).length;
-  return { removed: resourcesToRemove.length - remainingCount, left: remainingCount };
+  return { removedCount: resourcesToRemove.length - remainingCount, remainingCount };
 }
 
 async function cleanEngineIfAvailable(force: boolean, print: (line: string) => void): Promise<CleanUpCounts> {
@@ -78,7 +78,7 @@ async function cleanEngineIfAvailable(force: boolean, print: (line: string) => v
 
   if (engine === null) {
     print('no Docker engine answers: nothing to clean there');
-    return { removed: 0, left: 0 };
+    return { removedCount: 0, remainingCount: 0 };
   }
   return cleanEngine(engine, force, print);
 }
@@ -122,11 +122,11 @@ async function cleanProcessesAndDirectories(
     }
   }
 
-  return { removed: removedCount, left: remainingCount };
+  return { removedCount, remainingCount };
 }
 
 /** Returns the reason why a run must not be removed, or null if the lab process that started the run is dead. */
-function findReasonToKeep(owner: Owner): string | null {
+function findReasonToKeep(owner: RunOwner): string | null {
   // A process id from another machine or PID namespace cannot be checked here.
   const wasStartedElsewhere = owner.pidSpace !== null && owner.pidSpace !== PID_SPACE;
   if (wasStartedElsewhere)

@@ -9,18 +9,19 @@
 import { CommanderError, InvalidArgumentError, Option, Command as Program } from 'commander';
 import manifest from '../package.json' with { type: 'json' };
 import { UsageError } from '../core/util/usage-error.ts';
-import { whole } from '../core/util/whole-number.ts';
-import type { Command, Choices, SweepCommand } from './command-options.ts';
+import { createWholeNumberOption } from '../core/util/whole-number.ts';
+import type { Command, CommonRunOptions, SweepCommand } from './command-options.ts';
 import { FaultGenerator } from '../core/search/generator.ts';
 import { BUILT_IN_FAULTS } from '../faults/index.ts';
-import type { GateChoices } from '../core/run/gate.ts';
+import type { GateFlags } from '../core/run/gate.ts';
 import type { GateScope } from '../core/run/results.ts';
 import type { LabBackend } from '../core/cluster.ts';
-import { PROGRAM } from '../core/util/program.ts';
+import { LAB_COMMAND } from '../core/util/program.ts';
 import { SIGNING_KEY_FILE } from '../pack/key.ts';
 
 /** The names of the faults from which `explore` picks if the target does not add its own faults. */
-export const BUILT_IN_VARIANTS = new FaultGenerator(BUILT_IN_FAULTS, { purpose: 'explore' }).variantNames;
+export const BUILT_IN_FAULT_VARIANTS = new FaultGenerator(BUILT_IN_FAULTS, { purpose: 'explore' })
+  .variantNames;
 
 /** Where `explore`, `sweep` and `new` write their files, unless the user passes `--out`. */
 const DEFAULT_OUTPUT_DIRECTORY = 'resilience';
@@ -42,13 +43,18 @@ const OPTIONS = {
     '--target <file>',
     'the system to break: a target file, or a module that exports a Target',
   ),
-  nodes: whole('--nodes <n>', "number of nodes; default: the target's", 1, 20),
-  rounds: whole('--rounds <n>', 'how often the fault is injected', 1, 100).default(1),
+  nodes: createWholeNumberOption('--nodes <n>', "number of nodes; default: the target's", 1, 20),
+  rounds: createWholeNumberOption('--rounds <n>', 'how often the fault is injected', 1, 100).default(1),
   duration: new Option(
     '--duration <time>',
     'how long a random scenario injects faults (default: 60s), explore searches (5m), or sweep goes on (no limit)',
   ).argParser(parseDurationMs),
-  seed: whole('--seed <n>', 'decides which nodes are hit, and when; default random', 0, 0xffff_ffff),
+  seed: createWholeNumberOption(
+    '--seed <n>',
+    'decides which nodes are hit, and when; default random',
+    0,
+    0xffff_ffff,
+  ),
   results: new Option('--results <directory>', 'for reports').default('chaos-results'),
   json: new Option('--json', 'print the result as one JSON document, and all else to stderr'),
   strictTiming: new Option('--strict-timing', 'enforce the time budgets on real nodes, over many rounds'),
@@ -67,11 +73,16 @@ const OPTIONS = {
     '--allow-skip <scenarios...>',
     'when CI is set, the gate passes only if all unsupported scenarios are named here',
   ),
-  runs: whole('--runs <n>', 'maximum number of runs', 1, 200).default(20),
-  repeats: whole('--repeats <n>', 'how often a shrunk failure is played again', 1, 50).default(5),
+  runs: createWholeNumberOption('--runs <n>', 'maximum number of runs', 1, 200).default(20),
+  repeats: createWholeNumberOption(
+    '--repeats <n>',
+    'how often a shrunk failure is played again',
+    1,
+    50,
+  ).default(5),
   faults: new Option(
     '--faults <kinds...>',
-    `only these faults; a plug-in may add to ${BUILT_IN_VARIANTS.join(', ')} (default: all)`,
+    `only these faults; a plug-in may add to ${BUILT_IN_FAULT_VARIANTS.join(', ')} (default: all)`,
   ),
   var: new Option(
     '--var <name=value...>',
@@ -136,7 +147,7 @@ interface OptionValues {
   readonly only?: SweepCommand['only'];
   readonly var?: string[];
   readonly allowSkip?: string[];
-  readonly shard?: GateChoices['shard'];
+  readonly shard?: GateFlags['shard'];
   readonly profile?: string[];
   readonly envFile?: string[];
   readonly out?: string;
@@ -251,7 +262,7 @@ const COMMANDS: Readonly<Record<string, CommandDefinition>> = {
       run,
       target: chooseTarget(values),
       results: values.results,
-      runs: values.runs,
+      maxRuns: values.runs,
     }),
   },
   'export <run>': {
@@ -319,7 +330,7 @@ const COMMANDS: Readonly<Record<string, CommandDefinition>> = {
 };
 
 /** The text at the end of every help page. */
-export const EXITS = `
+export const EXIT_CODES_HELP = `
 Exit codes: 0 pass, 1 fail, 2 inconclusive (a fault is not proven, or too little was seen)
             or unsupported, 3 error of the lab or wrong usage, 130 interrupted`;
 
@@ -333,7 +344,7 @@ Exit codes: 0 pass, 1 fail, 2 inconclusive (a fault is not proven, or too little
 export function parseCommand(args: readonly string[], generateSeed: () => number): Command {
   let helpText = '';
   let parsedCommand: Command | null = null;
-  const program = programOf(
+  const program = createLabProgram(
     (text) => {
       helpText += text;
     },
@@ -362,17 +373,17 @@ export function parseCommand(args: readonly string[], generateSeed: () => number
  * @param writeOut Gets the text of the help or the version, which the program does not print itself.
  * @param onCommand Called when the program has recognised a command.
  */
-export function programOf(
+export function createLabProgram(
   writeOut: (text: string) => void = () => undefined,
   onCommand?: (createCommand: CommandFactory, values: OptionValues, args: readonly string[]) => void,
 ): Program {
-  const program = new Program(PROGRAM)
+  const program = new Program(LAB_COMMAND)
     .version(manifest.version)
     .option(
       '--default-target <file>',
       'for scripts, as the first option: the target if the command names none',
     )
-    .addHelpText('afterAll', EXITS)
+    .addHelpText('afterAll', EXIT_CODES_HELP)
     .configureOutput({ writeOut, writeErr: () => undefined })
     .exitOverride();
 
@@ -455,7 +466,7 @@ function createExploreCommand(values: OptionValues, composeFiles: readonly strin
     kinds: values.faults,
     variables: parseVariables(values.var ?? []),
     repeats: values.repeats,
-    out: values.out ?? DEFAULT_OUTPUT_DIRECTORY,
+    outputDirectory: values.out ?? DEFAULT_OUTPUT_DIRECTORY,
   };
 }
 
@@ -478,7 +489,7 @@ function createSweepCommand(values: OptionValues, composeFiles: readonly string[
     resume: values.resume,
     failFast: values.failFast,
     repeats: values.repeats,
-    out: values.out ?? DEFAULT_OUTPUT_DIRECTORY,
+    outputDirectory: values.out ?? DEFAULT_OUTPUT_DIRECTORY,
     compose: composeFiles,
     workload,
     variables: parseVariables(values.var ?? []),
@@ -494,15 +505,15 @@ function createTargetCommand(values: OptionValues, args: readonly string[]): Com
   if (subcommand === 'schema') {
     if (values.json) throw new UsageError('a schema is JSON already; leave out --json');
     if (argument === undefined || argument === 'scenario')
-      return { command: 'target-schema', of: argument ?? 'target' };
+      return { command: 'target-schema', fileKind: argument ?? 'target' };
   }
 
   throw new UsageError('use target check <file>, target schema or target schema scenario');
 }
 
 /** Collects the options that all commands that start a cluster have in common. */
-function createCommonOptions(values: OptionValues, seed: number): Choices {
-  let options: Choices = {
+function createCommonOptions(values: OptionValues, seed: number): CommonRunOptions {
+  let options: CommonRunOptions = {
     target: chooseTarget(values),
     backend: values.cluster ?? 'containers',
     nodes: values.nodes ?? null,
@@ -559,7 +570,7 @@ function collectValues(value: string, previousValues: readonly string[] = []): r
 }
 
 /** Parses a shard such as `2/3`. */
-function parseShard(text: string): GateChoices['shard'] {
+function parseShard(text: string): GateFlags['shard'] {
   if (/^\d{1,3}\/\d{1,3}$/.test(text)) {
     const [index = 0, count = 0] = text.split('/').map(Number);
     if (index >= 1 && index <= count) return { index, count };

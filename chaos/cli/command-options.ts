@@ -8,7 +8,7 @@
 import type { ExploreOptions } from '../explore/command.ts';
 import type { SweepOptions } from '../api/types.ts';
 import type { LabBackend } from '../core/cluster.ts';
-import type { GateChoices, SeedChoice } from '../core/run/gate.ts';
+import type { GateFlags, SeedOptions } from '../core/run/gate.ts';
 import type { GateScope } from '../core/run/results.ts';
 import type { PackOptions, VerifyOptions } from '../pack/commands.ts';
 import type { ScaffoldChoices } from '../compose/scaffold.ts';
@@ -32,7 +32,7 @@ export type Command =
   | HelpCommand;
 
 /** The options that the commands `run`, `gate` and `explore` share. */
-export interface Choices extends SeedChoice {
+export interface CommonRunOptions extends SeedOptions {
   /** The target's file, from `--target` or else from `--default-target`. Undefined if the user has passed neither. */
   readonly target?: string | undefined;
   readonly backend: LabBackend;
@@ -45,7 +45,7 @@ export interface Choices extends SeedChoice {
 }
 
 /** Runs one scenario. */
-export interface RunCommand extends Choices {
+export interface RunCommand extends CommonRunOptions {
   readonly command: 'run';
   /** The name or the file of the scenario. Null selects the first scenario of the target's gate. */
   readonly scenario: string | null;
@@ -58,7 +58,7 @@ export interface RunCommand extends Choices {
 }
 
 /** Runs the target's gate, which is the set of scenarios that every change must pass. */
-export interface GateCommand extends Choices, GateChoices {
+export interface GateCommand extends CommonRunOptions, GateFlags {
   readonly command: 'gate';
   readonly scope: GateScope;
   readonly verbose?: boolean | undefined;
@@ -77,7 +77,8 @@ export interface ExploreCommand extends ExploreOptions {
 }
 
 /** Records a run without faults, and then injects a fault at each of its messages, flushes and services. */
-export interface SweepCommand extends SweepOptions, Pick<Choices, 'target' | 'nodes' | 'seed' | 'results'> {
+export interface SweepCommand
+  extends SweepOptions, Pick<CommonRunOptions, 'target' | 'nodes' | 'seed' | 'results'> {
   readonly command: 'sweep';
   /**
    * The Compose files from which the lab generates a target if the user has named none. If the list is empty too, the
@@ -89,7 +90,7 @@ export interface SweepCommand extends SweepOptions, Pick<Choices, 'target' | 'no
   /** The values of the target's variables. */
   readonly variables: Readonly<Record<string, string>>;
   /** The directory for the generated target and tests. */
-  readonly out: string;
+  readonly outputDirectory: string;
 }
 
 /** Repeats a stored run with the same scenario and seed. */
@@ -97,7 +98,7 @@ export interface ReplayCommand {
   readonly command: 'replay';
   /** The name or the directory of the stored run. */
   readonly run: string;
-  readonly target: Choices['target'];
+  readonly target: CommonRunOptions['target'];
   /** The directory that holds the stored runs. */
   readonly results: string;
 }
@@ -107,11 +108,11 @@ export interface ShrinkCommand {
   readonly command: 'shrink';
   /** The name or the directory of the failed run. */
   readonly run: string;
-  readonly target: Choices['target'];
+  readonly target: CommonRunOptions['target'];
   /** The directory that holds the stored runs. */
   readonly results: string;
   /** The maximum number of runs that the search may use. */
-  readonly runs: number;
+  readonly maxRuns: number;
 }
 
 /** Prints the recorded operations of a stored run in Jepsen's format. */
@@ -133,7 +134,7 @@ interface PackCommand extends PackOptions {
 /** Verifies an archive that the command `pack` has created. */
 interface VerifyCommand extends VerifyOptions {
   readonly command: 'verify';
-  readonly target: Choices['target'];
+  readonly target: CommonRunOptions['target'];
 }
 
 /** Validates a target file without starting anything. */
@@ -145,7 +146,7 @@ interface TargetCheckCommand {
 /** Prints the JSON Schema of target files or of scenario files. */
 interface TargetSchemaCommand {
   readonly command: 'target-schema';
-  readonly of: 'target' | 'scenario';
+  readonly fileKind: 'target' | 'scenario';
 }
 
 /** Generates a target file and a first scenario for a Compose project. */
@@ -160,13 +161,13 @@ interface NewCommand extends ScaffoldChoices {
 /** Lists the scenarios of a target. */
 interface ListCommand {
   readonly command: 'list';
-  readonly target: Choices['target'];
+  readonly target: CommonRunOptions['target'];
 }
 
 /** Tests which faults this machine supports. */
 interface DoctorCommand {
   readonly command: 'doctor';
-  readonly target: Choices['target'];
+  readonly target: CommonRunOptions['target'];
 }
 
 /** Removes what killed runs have left behind. */

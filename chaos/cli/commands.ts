@@ -9,7 +9,7 @@ import { existsSync, realpathSync } from 'node:fs';
 import path from 'node:path';
 import { UsageError } from '../core/util/usage-error.ts';
 import type {
-  Choices,
+  CommonRunOptions,
   Command,
   ExploreCommand,
   GateCommand,
@@ -20,32 +20,32 @@ import type {
 } from './command-options.ts';
 import { connectEngine } from '../backends/docker/engine.ts';
 import { checkVariantNames, explore } from '../explore/command.ts';
-import { BUILT_IN_VARIANTS } from './cli.ts';
-import { diagnose } from './machine-check.ts';
-import { clean } from './clean.ts';
-import { packEvidence, performVerify } from '../pack/commands.ts';
-import type { Gate, Results } from '../core/run/results.ts';
-import { oneLine, told, toldShrunk } from '../report/text.ts';
-import { runOf, runsOf } from '../core/run/gate.ts';
+import { BUILT_IN_FAULT_VARIANTS } from './cli.ts';
+import { checkMachine } from './machine-check.ts';
+import { cleanUpAbandonedRuns } from './clean.ts';
+import { packEvidence, runVerifyCommand } from '../pack/commands.ts';
+import type { CompletedGate, RunResults } from '../core/run/results.ts';
+import { toSafeLine, printRunResults, printShrinkOutcome } from '../report/text.ts';
+import { createGateRunOptions, planGateRuns } from '../core/run/gate.ts';
 import type { GateOptions } from '../core/run/gate.ts';
-import { recordedIn } from '../core/run/replay.ts';
+import { readReplayOptions } from '../core/run/replay.ts';
 import type { GateEntry, Target } from '../core/target.ts';
-import { findRun, newRunId, readResults } from '../core/run/run-directory.ts';
-import { scheduleOf } from '../core/run/run.ts';
+import { findRun, createRunId, readResults } from '../core/run/run-directory.ts';
+import { createRunSchedule } from '../core/run/run.ts';
 import type { ProgressOptions } from '../report/progress.ts';
-import { isFinal, runAndReport, runGateAndReport } from '../report/write.ts';
+import { shouldStopAfterPreliminaryGate, runAndReport, runGateAndReport } from '../report/reporting.ts';
 import type { RunOptions } from '../core/run/run.ts';
-import { failedIn } from '../core/run/results.ts';
-import { shrinkRun } from '../core/search/shrink-run.ts';
+import { listFailedCheckers } from '../core/run/results.ts';
+import { shrinkRun } from '../core/search/run-shrinker.ts';
 import { addToJson } from '../core/util/json-output.ts';
-import { PROGRAM } from '../core/util/program.ts';
+import { LAB_COMMAND } from '../core/util/program.ts';
 import { EXIT_CODES } from '../core/verdict.ts';
 import * as targetCommands from '../compose/commands.ts';
-import { readCheckedTarget } from '../compose/checked.ts';
-import { readTarget, targetOf as createTargetFromDescription } from '../compose/open.ts';
-import { readDescription } from '../compose/target.ts';
+import { readCheckedTarget } from '../compose/checked-target.ts';
+import { readTarget, createComposeTarget as createTargetFromDescription } from '../compose/compose-target.ts';
+import { readTargetDescription } from '../compose/target.ts';
 import { scaffold } from '../compose/scaffold.ts';
-import { STABLE_MS, sweep } from '../sweep/command.ts';
+import { SWEEP_STABLE_MS, runSweep } from '../sweep/command.ts';
 import { isTargetModule } from '../core/target-module.ts';
 import { readText } from '../core/util/files.ts';
 
@@ -61,7 +61,7 @@ const SECONDS_COLUMN_WIDTH = 6;
  *
  * @param signal Aborted when the user interrupts the lab.
  */
-export async function perform(command: Command, signal: AbortSignal): Promise<number> {
+export async function performCommand(command: Command, signal: AbortSignal): Promise<number> {
   switch (command.command) {
     case 'gate':
       return performGate(command, await loadTargetForCommand(command), signal);
@@ -70,11 +70,11 @@ export async function perform(command: Command, signal: AbortSignal): Promise<nu
     case 'target-check':
       return targetCommands.checkTarget(command.target);
     case 'target-schema':
-      return targetCommands.printSchema(command.of);
+      return targetCommands.printSchema(command.fileKind);
     case 'new': {
       // This command writes no reports, so it has no results directory.
       const options = { ...command, ...createRuntimeOptions('', signal) };
-      return targetCommands.performNew(command.compose, command.out, options);
+      return targetCommands.createStarterFiles(command.compose, command.out, options);
     }
     case 'explore':
       return performExplore(command, signal);
@@ -85,20 +85,20 @@ export async function perform(command: Command, signal: AbortSignal): Promise<nu
     case 'shrink':
       return performShrink(command, signal);
     case 'export':
-      return targetCommands.performExport(findRun(command.run, command.results), command.workload);
+      return targetCommands.exportHistory(findRun(command.run, command.results), command.workload);
     case 'pack':
       return packEvidence(command);
     case 'verify': {
       const target = command.target === undefined ? null : await readTarget(command.target);
-      return performVerify(command, target);
+      return runVerifyCommand(command, target);
     }
     case 'list':
       print(formatScenarioList(await loadTargetForCommand(command)));
       return 0;
     case 'doctor':
-      return diagnose(command.target, print, signal);
+      return checkMachine(command.target, print, signal);
     case 'clean':
-      return clean({ force: command.force }, print);
+      return cleanUpAbandonedRuns({ force: command.force }, print);
     case 'help':
       process.stdout.write(command.text);
       return 0;
@@ -112,12 +112,12 @@ export async function perform(command: Command, signal: AbortSignal): Promise<nu
  * @throws BadFileError if the target's file is invalid
  */
 async function loadTargetForCommand(
-  options: Pick<Command, 'command'> & Partial<Choices>,
+  options: Pick<Command, 'command'> & Partial<CommonRunOptions>,
   loadFile = readTarget,
 ): Promise<Target> {
   const { command: commandName, target: targetFile, backend, nodes: nodeCount, strictTiming } = options;
   if (targetFile === undefined)
-    throw new UsageError(`${commandName} needs --target FILE; \`${PROGRAM} new\` writes one`);
+    throw new UsageError(`${commandName} needs --target FILE; \`${LAB_COMMAND} new\` writes one`);
 
   const target = await loadFile(targetFile);
 
@@ -125,7 +125,7 @@ async function loadTargetForCommand(
   if (backend !== undefined && !supportedBackends.includes(backend))
     throw new UsageError(`this target runs only with --cluster ${supportedBackends.join(' or ')}`);
 
-  const minNodeCount = target.nodesMin ?? 1;
+  const minNodeCount = target.minNodes ?? 1;
   const hasTooFewNodes = nodeCount !== undefined && nodeCount !== null && nodeCount < minNodeCount;
   if (hasTooFewNodes) throw new UsageError(`--nodes must be at least ${minNodeCount}, not ${nodeCount}`);
 
@@ -141,7 +141,7 @@ async function performGate(command: GateCommand, target: Target, signal: AbortSi
 
   const options = { ...toGateOptions(command, target, signal), verbose: command.verbose };
   // Several scenarios may share one run, of which they are the parts.
-  const plannedRuns = runsOf(options);
+  const plannedRuns = planGateRuns(options);
   const scenarioCount = plannedRuns.flatMap((plannedRun) => plannedRun.parts).length;
   if (scenarioCount === 0) throw new UsageError('this shard has no scenario; use fewer shards');
 
@@ -159,7 +159,7 @@ async function performGate(command: GateCommand, target: Target, signal: AbortSi
  *
  * @returns the result of the simulated gate if it has failed or was interrupted, or null if the real gate should run
  */
-async function runGateInSimulatorFirst(options: ProgressOptions): Promise<Gate | null> {
+async function runGateInSimulatorFirst(options: ProgressOptions): Promise<CompletedGate | null> {
   const isAlreadySimulated = options.backend === 'simulated';
   const canSimulate = options.target.backends?.includes('simulated') === true;
   if (isAlreadySimulated || !canSimulate) return null;
@@ -172,11 +172,11 @@ async function runGateInSimulatorFirst(options: ProgressOptions): Promise<Gate |
   const simulatedGate = await runGateAndReport({
     ...options,
     backend: 'simulated',
-    roundsOf: () => 1,
+    getRoundCount: () => 1,
     allowSkip: allScenarioNames,
     isPreliminary: true,
   });
-  return isFinal(simulatedGate) ? simulatedGate : null;
+  return shouldStopAfterPreliminaryGate(simulatedGate) ? simulatedGate : null;
 }
 
 function describeGatePlan({ backend, scope }: GateCommand, scenarioCount: number): string {
@@ -196,30 +196,36 @@ async function performRun(command: RunCommand, target: Target, signal: AbortSign
       `only random scenarios take --duration; use --rounds to make ${baseScenario.name} longer`,
     );
 
-  // Only a scenario that accepts variables has the method `withVariables`.
-  const scenario = variables === undefined ? baseScenario : baseScenario.withVariables?.(variables);
+  // Only a scenario that accepts variables has the method `applyVariables`.
+  const scenario = variables === undefined ? baseScenario : baseScenario.applyVariables?.(variables);
   if (scenario === undefined) throw new UsageError(`${baseScenario.name} takes no --var`);
 
   // The scenario runs with the same options as in the gate, except for those that the user has overridden.
-  const optionsInGate = runOf({ ...entry, scenario }, toGateOptions(command, target, signal));
+  const optionsInGate = createGateRunOptions({ ...entry, scenario }, toGateOptions(command, target, signal));
   const completedRun = await runAndReport({
     ...optionsInGate,
     ...createRuntimeOptions(command.results, signal),
     rounds: Math.max(command.rounds, optionsInGate.rounds),
     durationMs,
   });
-  return told(completedRun);
+  return printRunResults(completedRun);
 }
 
 function toGateOptions(command: GateCommand | RunCommand, target: Target, signal: AbortSignal): GateOptions {
   // A scenario runs for one round, unless --strict-timing needs more rounds to measure the target's time budgets.
-  const chooseRoundCount: GateOptions['roundsOf'] = (scenario) => {
+  const chooseRoundCount: GateOptions['getRoundCount'] = (scenario) => {
     if (!command.strictTiming) return 1;
     const strictRoundCount = target.countStrictRounds?.(scenario, command.backend) ?? 0;
     return strictRoundCount === 0 ? 1 : strictRoundCount;
   };
 
-  return { ...command, target, signal, resultsIn: path.resolve(command.results), roundsOf: chooseRoundCount };
+  return {
+    ...command,
+    target,
+    signal,
+    resultsDirectory: path.resolve(command.results),
+    getRoundCount: chooseRoundCount,
+  };
 }
 
 /**
@@ -264,13 +270,13 @@ async function performExplore(command: ExploreCommand, signal: AbortSignal): Pro
   const options = { ...command, ...createRuntimeOptions(command.results, signal) };
   if (command.target === undefined) {
     // Generating a target starts the project and writes files, so a misspelt fault name is rejected first.
-    checkVariantNames(command.kinds, BUILT_IN_VARIANTS);
+    checkVariantNames(command.kinds, BUILT_IN_FAULT_VARIANTS);
     options.target = await generateTargetFile(options);
   }
 
   const target = await loadTargetForCommand(options, readCheckedTarget);
   const outcome = await explore(target, options);
-  addToJson(outcome.explored);
+  addToJson(outcome.result);
   return outcome.exitCode;
 }
 
@@ -279,16 +285,16 @@ async function performSweep(command: SweepCommand, signal: AbortSignal): Promise
   const targetFile = command.target ?? (await generateTargetFile(options));
   if (isTargetModule(targetFile)) throw new UsageError('sweep needs a target file, not a module');
 
-  const targetDescription = await readDescription(targetFile);
-  const target = createTargetFromDescription(targetDescription, STABLE_MS);
+  const targetDescription = await readTargetDescription(targetFile);
+  const target = createTargetFromDescription(targetDescription, SWEEP_STABLE_MS);
 
   const { variables } = command;
   const hasVariables = Object.keys(variables).length > 0;
-  const { lines: reportLines, ...sweepResult } = await sweep(target, {
+  const { lines: reportLines, ...sweepResult } = await runSweep(target, {
     ...options,
     resume: resolveResumeDirectory(command.resume),
     // These are the settings that every scenario of the sweep gets.
-    frame: hasVariables ? { variables } : {},
+    commonFields: hasVariables ? { variables } : {},
   });
 
   const verdictLine = `verdict: ${sweepResult.verdict.toUpperCase()}`;
@@ -305,16 +311,16 @@ function resolveResumeDirectory(directory: string | undefined): string | undefin
 
 /** Generates a target file for the command's Compose project, and returns the path of the file. */
 async function generateTargetFile(
-  options: (ExploreCommand | SweepCommand) & Pick<RunOptions, 'signal' | 'progress'>,
+  options: (ExploreCommand | SweepCommand) & Pick<RunOptions, 'signal' | 'reportProgress'>,
 ): Promise<string> {
-  const targetFile = path.join(options.out, 'target.yml');
+  const targetFile = path.join(options.outputDirectory, 'target.yml');
   if (existsSync(targetFile))
     throw new UsageError(
       `${targetFile} exists; ${options.command} it with --target, or choose another --out`,
     );
 
-  const writtenFiles = await scaffold(options.compose, options.out, options);
-  options.progress(`wrote ${writtenFiles.join(' and ')}`);
+  const writtenFiles = await scaffold(options.compose, options.outputDirectory, options);
+  options.reportProgress(`wrote ${writtenFiles.join(' and ')}`);
   return targetFile;
 }
 
@@ -322,9 +328,13 @@ async function performReplay(command: ReplayCommand, signal: AbortSignal): Promi
   const runDirectory = findRun(command.run, command.results);
   const target = await loadTargetForStoredRun(command, readResults(runDirectory));
 
-  const options = { ...createRuntimeOptions(command.results, signal), ...recordedIn(runDirectory), target };
+  const options = {
+    ...createRuntimeOptions(command.results, signal),
+    ...readReplayOptions(runDirectory),
+    target,
+  };
   const completedRun = await runAndReport(options);
-  return told(completedRun);
+  return printRunResults(completedRun);
 }
 
 /** Removes steps from a failed run for as long as it still fails, and prints the smallest failing list of steps. */
@@ -332,36 +342,36 @@ async function performShrink(command: ShrinkCommand, signal: AbortSignal): Promi
   const runDirectory = findRun(command.run, command.results);
   const storedResults = readResults(runDirectory);
   const { verdict } = storedResults;
-  const failedCheckers = failedIn(storedResults);
+  const failedCheckers = listFailedCheckers(storedResults);
   if (verdict !== 'fail' || failedCheckers.length === 0)
     throw new UsageError(`only a failed run can be shrunk; the verdict of this one is ${verdict}`);
 
   const target = await loadTargetForStoredRun(command, storedResults);
-  const shrinkDirectory = path.join(path.resolve(command.results), `shrink-${newRunId()}`);
+  const shrinkDirectory = path.join(path.resolve(command.results), `shrink-${createRunId()}`);
   const options = {
     ...createRuntimeOptions(command.results, signal),
-    ...recordedIn(runDirectory),
+    ...readReplayOptions(runDirectory),
     target,
-    resultsIn: shrinkDirectory,
+    resultsDirectory: shrinkDirectory,
   };
   const shrinkResult = await shrinkRun(
-    { ...options, failed: failedCheckers, runsMax: command.runs },
+    { ...options, failedCheckers, maxRuns: command.maxRuns },
     runAndReport,
   );
 
-  const originalStepCount = scheduleOf(options).steps.length;
+  const originalStepCount = createRunSchedule(options).steps.length;
   print(
     `reduced ${originalStepCount} steps to ${shrinkResult.steps.length}, in ${shrinkResult.runs.length} runs`,
   );
 
-  const smallestRun = shrinkResult.smallest;
+  const smallestRun = shrinkResult.smallestRun;
   const runsWithLabError = shrinkResult.runs.filter((run) => run.results.verdict === 'error');
-  const exitCode = toldShrunk(smallestRun !== null, runsWithLabError);
+  const exitCode = printShrinkOutcome(smallestRun !== null, runsWithLabError);
   if (smallestRun === null) return exitCode;
 
-  for (const step of shrinkResult.steps) print(`  ${oneLine(JSON.stringify(step))}`);
-  const smallestRunPath = oneLine(path.relative(process.cwd(), smallestRun.directory));
-  print(`${PROGRAM} replay ${smallestRunPath} --target ${command.target}`);
+  for (const step of shrinkResult.steps) print(`  ${toSafeLine(JSON.stringify(step))}`);
+  const smallestRunPath = toSafeLine(path.relative(process.cwd(), smallestRun.directory));
+  print(`${LAB_COMMAND} replay ${smallestRunPath} --target ${command.target}`);
   return exitCode;
 }
 
@@ -370,7 +380,7 @@ function formatScenarioList(target: Target): string {
   const lines = listScenarioEntries(target).map((entry) => {
     const nameColumn = entry.scenario.name.padEnd(NAME_COLUMN_WIDTH);
     const gateColumn = getGateLabel(entry, target).padEnd(GATE_COLUMN_WIDTH);
-    const description = oneLine(entry.scenario.says);
+    const description = toSafeLine(entry.scenario.says);
     return `${nameColumn} ${gateColumn} ${description}`;
   });
   return lines.join('\n');
@@ -380,7 +390,7 @@ function formatScenarioList(target: Target): string {
  * Returns whether a scenario is part of the quick gate, only of the full gate, or of neither, as a label for the list.
  */
 function getGateLabel(entry: GateEntry, target: Target): string {
-  if (entry.quick) return 'quick';
+  if (entry.isInQuickGate) return 'quick';
   return target.gate.includes(entry) ? 'gate' : '';
 }
 
@@ -392,7 +402,7 @@ function getGateLabel(entry: GateEntry, target: Target): string {
  */
 async function loadTargetForStoredRun(
   command: ReplayCommand | ShrinkCommand,
-  storedResults: Results,
+  storedResults: RunResults,
 ): Promise<Target> {
   const { command: commandName, target: targetFile } = command;
 
@@ -401,7 +411,7 @@ async function loadTargetForStoredRun(
     if (target.name === storedResults.target) return target;
   }
 
-  const expectedName = oneLine(storedResults.target);
+  const expectedName = toSafeLine(storedResults.target);
   throw new UsageError(
     `${commandName} needs --target FILE for the target ${expectedName}. A target runs code, so name one that you trust`,
   );
@@ -414,15 +424,15 @@ async function loadTargetForStoredRun(
 function createRuntimeOptions(
   resultsDirectory: string,
   signal: AbortSignal,
-): Pick<RunOptions, 'resultsIn' | 'signal' | 'progress'> {
+): Pick<RunOptions, 'resultsDirectory' | 'signal' | 'reportProgress'> {
   const startedAt = performance.now();
   const printProgress = (line: string): void => {
     const elapsedSeconds = (performance.now() - startedAt) / 1000;
     const secondsColumn = elapsedSeconds.toFixed(1).padStart(SECONDS_COLUMN_WIDTH);
-    print(`${secondsColumn} s  ${oneLine(line)}`);
+    print(`${secondsColumn} s  ${toSafeLine(line)}`);
   };
 
-  return { resultsIn: path.resolve(resultsDirectory), signal, progress: printProgress };
+  return { resultsDirectory: path.resolve(resultsDirectory), signal, reportProgress: printProgress };
 }
 
 function print(line: string): void {

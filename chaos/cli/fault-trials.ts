@@ -5,14 +5,14 @@
 import { fileURLToPath } from 'node:url';
 import type { ContainerRuntimeClient } from 'testcontainers';
 import { TargetCluster } from '../compose/cluster.ts';
-import { readDescription } from '../compose/target.ts';
-import { examplesOf, createInjector } from '../core/fault-kind.ts';
+import { readTargetDescription } from '../compose/target.ts';
+import { listFaultExamples, createInjector } from '../core/fault-kind.ts';
 import type { FaultKind } from '../core/fault-kind.ts';
 import type { FaultSpec } from '../core/fault-spec.ts';
 import type { Evidence } from '../core/fault.ts';
-import { newRunId } from '../core/run/run-directory.ts';
-import { errorMessage } from '../core/util/error-message.ts';
-import { pollProblem } from '../core/util/poll.ts';
+import { createRunId } from '../core/run/run-directory.ts';
+import { getErrorMessage } from '../core/util/error-message.ts';
+import { pollUntilNoProblem } from '../core/util/poll.ts';
 import { BUILT_IN_FAULTS } from '../faults/index.ts';
 
 /** The result of one check of `chaos doctor`. It is printed as one line, and is part of the output of `--json`. */
@@ -56,20 +56,20 @@ const GENERAL_REMEDY = 'close busy programs and run doctor again; if that does n
  *
  * @throws the signal's reason if the signal is aborted, after the project has been removed
  */
-export async function tryFaults(
+export async function runFaultTrials(
   engine: ContainerRuntimeClient,
   report: (diagnosis: Diagnosis) => void,
   signal: AbortSignal,
 ): Promise<void> {
-  const description = await readDescription(COMPOSE_FILE, JSON.stringify(TARGET_FILE_CONTENT));
+  const description = await readTargetDescription(COMPOSE_FILE, JSON.stringify(TARGET_FILE_CONTENT));
   const allExampleFaults = listExampleSpecs(BUILT_IN_FAULTS);
   const createCluster = (): TargetCluster =>
     new TargetCluster(engine, description, {
-      runId: newRunId(),
+      runId: createRunId(),
       variables: {},
       preparation: { faults: allExampleFaults },
       signal,
-      progress: () => {},
+      reportProgress: () => {},
     });
 
   // Runs one check, reports its result, and returns whether it has passed. `action` returns the detail to report.
@@ -80,7 +80,7 @@ export async function tryFaults(
       return true;
     } catch (error) {
       signal.throwIfAborted();
-      report({ what: name, ok: false, detail: `failed: ${errorMessage(error).trim()}; ${remedy}` });
+      report({ what: name, ok: false, detail: `failed: ${getErrorMessage(error).trim()}; ${remedy}` });
       return false;
     }
   };
@@ -130,7 +130,7 @@ export async function tryFaults(
 }
 
 function listExampleSpecs(kinds: readonly FaultKind[]): readonly FaultSpec[] {
-  return examplesOf(kinds, PROJECT_LAYOUT).map((example) => example.spec);
+  return listFaultExamples(kinds, PROJECT_LAYOUT).map((example) => example.spec);
 }
 
 /** Starts the test project, and returns the detail for the report. */
@@ -149,7 +149,7 @@ async function connectToCluster(cluster: TargetCluster): Promise<string> {
 
 async function waitUntilReady(cluster: TargetCluster): Promise<void> {
   for (const node of cluster.nodes) {
-    await cluster.require(`${node.name} does not respond`, () => node.whyNotReady());
+    await cluster.waitForPrecondition(`${node.name} does not respond`, () => node.findNotReadyReason());
   }
 }
 
@@ -161,8 +161,8 @@ async function waitUntilReady(cluster: TargetCluster): Promise<void> {
 async function injectAndHeal(kind: FaultKind, spec: FaultSpec, cluster: TargetCluster): Promise<string> {
   const fault = createInjector([kind], cluster).createFault(spec);
   await fault.inject();
-  const failedEffectClaim = await pollProblem(
-    async () => findFailedClaim(await fault.evidence()),
+  const failedEffectClaim = await pollUntilNoProblem(
+    async () => findFailedClaim(await fault.collectEvidence()),
     EVIDENCE_POLLING,
   );
   const failedHealingClaim = findFailedClaim(await fault.heal());

@@ -3,15 +3,15 @@
  * prints one line per check, with a remedy for each problem.
  */
 import type { ContainerRuntimeClient } from 'testcontainers';
-import { compose } from '../backends/docker/compose.ts';
+import { runDockerCompose } from '../backends/docker/compose.ts';
 import { connectEngine, describeEngineVersion, getEngineAddress } from '../backends/docker/engine.ts';
 import { FAULTS_IMAGE, ensureFaultsImage } from '../backends/docker/image.ts';
 import { BackendUnavailableError } from '../core/cluster.ts';
 import { addToJson } from '../core/util/json-output.ts';
 import { EXIT_CODES } from '../core/verdict.ts';
-import { tryFaults } from './fault-trials.ts';
+import { runFaultTrials } from './fault-trials.ts';
 import type { Diagnosis } from './fault-trials.ts';
-import { canRunOnProcesses, isEngineRequired } from './without-engine.ts';
+import { canRunOnProcesses, isEngineRequired } from './process-fallback.ts';
 
 /** The checks that must pass for the lab to be usable. Any other failed check only makes some scenarios unsupported. */
 const ESSENTIAL_CHECK_NAMES = ['service', 'connection', 'partition', 'kill', 'clean-up'];
@@ -25,7 +25,7 @@ const NAME_COLUMN_WIDTH = 18;
  *   nodes as plain processes when there is no Docker engine.
  * @returns the exit code: 0 if the lab can run, and 3 if it cannot
  */
-export async function diagnose(
+export async function checkMachine(
   targetFile: string | undefined,
   print: (line: string) => void,
   signal: AbortSignal,
@@ -58,7 +58,7 @@ export async function diagnose(
   await ensureFaultsImage(engine, print, signal);
   report({ what: 'faults image', ok: true, detail: FAULTS_IMAGE });
 
-  await tryFaults(engine, report, signal);
+  await runFaultTrials(engine, report, signal);
 
   const passedCheckNames = checks.filter((check) => check.ok).map((check) => check.what);
   const canRun = ESSENTIAL_CHECK_NAMES.every((name) => passedCheckNames.includes(name));
@@ -90,7 +90,7 @@ function checkProcessFallback(report: (diagnosis: Diagnosis) => void): boolean {
 /** Reports and returns whether the command `docker compose` works. */
 async function checkCompose(report: (diagnosis: Diagnosis) => void, signal: AbortSignal): Promise<boolean> {
   try {
-    const version = await compose(['version', '--short'], { signal });
+    const version = await runDockerCompose(['version', '--short'], { signal });
     report({ what: 'compose', ok: true, detail: version.trim() });
     return true;
   } catch {

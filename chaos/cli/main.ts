@@ -12,17 +12,17 @@ import { UsageError } from '../core/util/usage-error.ts';
 import { parseCommand } from './cli.ts';
 import { BackendUnavailableError } from '../core/cluster.ts';
 import { isInterrupted, UncaughtError } from '../core/util/interrupt.ts';
-import { addToJson, chooseOutput, endOutput } from '../core/util/json-output.ts';
-import { PROGRAM } from '../core/util/program.ts';
-import { perform } from './commands.ts';
+import { addToJson, setUpJsonOutput, flushOutput } from '../core/util/json-output.ts';
+import { LAB_COMMAND } from '../core/util/program.ts';
+import { performCommand } from './commands.ts';
 import { endProcess } from '../core/util/end-process.ts';
 import { KeyUnusableError } from '../pack/key.ts';
-import { prefixed } from '../report/text.ts';
+import { toSafePrefixedLines } from '../report/text.ts';
 import { ResultsUnwritableError, RunUnreadableError } from '../core/run/run-directory.ts';
 import { EXIT_CODES } from '../core/verdict.ts';
-import { ScenarioUnsupportedError } from '../core/lab.ts';
+import { ScenarioUnsupportedError } from '../core/run-context.ts';
 import { BadFileError } from '../core/util/files.ts';
-import { withFallback } from './without-engine.ts';
+import { runWithProcessFallback } from './process-fallback.ts';
 
 /**
  * Two signals within this time count as one, because `npm run` forwards a Ctrl-C that the terminal has already sent to
@@ -68,7 +68,7 @@ interface InterruptionWatcher {
 export async function main(args: readonly string[], { setupAdvice }: MainOptions = {}): Promise<never> {
   // This flag limits the memory use. On a large machine, V8 would let the heap grow to four times the live data.
   setFlagsFromString('--heap-growing-percent=30');
-  chooseOutput(args);
+  setUpJsonOutput(args);
   const { signal, wasAbortedByOsSignal } = watchForInterruptions();
 
   try {
@@ -91,8 +91,8 @@ function parseAndPerform(args: readonly string[], signal: AbortSignal): Promise<
 
   // Only if the user has not chosen where the nodes run may the lab use processes in place of a missing Docker engine.
   const hasUserChosenBackend = args.some((argument) => argument.startsWith('--cluster'));
-  if (hasUserChosenBackend) return perform(command, signal);
-  return withFallback(command, (finalCommand) => perform(finalCommand, signal));
+  if (hasUserChosenBackend) return performCommand(command, signal);
+  return runWithProcessFallback(command, (finalCommand) => performCommand(finalCommand, signal));
 }
 
 function printCommandError(error: unknown, setupAdvice: string | undefined): void {
@@ -101,9 +101,9 @@ function printCommandError(error: unknown, setupAdvice: string | undefined): voi
   addToJson({ error: text });
 
   // The text may quote files of an untrusted run. Every line is prefixed, so that it cannot pass for other output.
-  console.error(prefixed('chaos: ', text));
+  console.error(toSafePrefixedLines('chaos: ', text));
   if (error instanceof BackendUnavailableError && setupAdvice !== undefined)
-    console.error(prefixed('chaos: ', setupAdvice));
+    console.error(toSafePrefixedLines('chaos: ', setupAdvice));
 }
 
 /** Installs the handlers that make the lab stop and clean up. A second SIGINT or SIGTERM ends the process at once. */
@@ -119,7 +119,7 @@ function watchForInterruptions(): InterruptionWatcher {
         console.error(`${signalName}: cleaning up (press again to leave at once)`);
         controller.abort(new Error('interrupted'));
       } else if (performance.now() - signalledAt > DUPLICATE_SIGNAL_WINDOW_MS) {
-        console.error(`again: leaving at once; \`${PROGRAM} clean\` removes what is left`);
+        console.error(`again: leaving at once; \`${LAB_COMMAND} clean\` removes what is left`);
         process.exit(EXIT_CODES.interrupted);
       }
     });
@@ -139,7 +139,7 @@ function watchForInterruptions(): InterruptionWatcher {
 function handleUncaughtException(error: Error, controller: AbortController): void {
   if (controller.signal.aborted) return;
 
-  console.error(prefixed('chaos: ', `${inspect(error)}\ncleaning up`));
+  console.error(toSafePrefixedLines('chaos: ', `${inspect(error)}\ncleaning up`));
   addToJson({ error: inspect(error) });
   controller.abort(new UncaughtError(`uncaught: ${inspect(error)}`));
 
@@ -147,13 +147,13 @@ function handleUncaughtException(error: Error, controller: AbortController): voi
   // then exits by itself with this exit code. Otherwise the timer ends the process.
   process.exitCode = EXIT_CODES.error;
   const timer = setTimeout(() => {
-    console.error(`chaos: the clean-up hangs; \`${PROGRAM} clean\` removes what is left`);
+    console.error(`chaos: the clean-up hangs; \`${LAB_COMMAND} clean\` removes what is left`);
     endProcess(EXIT_CODES.error);
   }, CLEAN_UP_TIMEOUT_MS);
   timer.unref();
 }
 
 async function flushAndExit(exitCode: number): Promise<never> {
-  await endOutput(exitCode);
+  await flushOutput(exitCode);
   endProcess(exitCode);
 }

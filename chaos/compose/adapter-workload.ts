@@ -4,18 +4,18 @@
  * If the target (the system under test) has an adapter, which tells the lab how to read and write keys, the clients use
  * that adapter. Otherwise they repeat the target's steady probe, which is a request that a healthy system serves.
  */
-import { NotSteadyError } from '../core/lab.ts';
-import type { RunContext } from '../core/lab.ts';
-import { pollProblem } from '../core/util/poll.ts';
+import { NotSteadyError } from '../core/run-context.ts';
+import type { RunContext } from '../core/run-context.ts';
+import { pollUntilNoProblem } from '../core/util/poll.ts';
 import type { WorkloadClients, TargetWorkload } from '../core/workload.ts';
-import { READBACK } from '../workloads/adapter/adapter-lines.ts';
-import type { Readback } from '../workloads/adapter/adapter-lines.ts';
+import { READBACK_EVENT } from '../workloads/adapter/operations.ts';
+import type { Readback } from '../workloads/adapter/operations.ts';
 import type { AdapterCall } from '../workloads/adapter/adapter-types.ts';
 import { AdapterClients } from '../workloads/adapter/clients.ts';
-import { OF_BANK } from '../workloads/adapter/index.ts';
-import { adapterChecks } from './claims.ts';
+import { BANK_CHECKERS } from '../workloads/adapter/index.ts';
+import { createAdapterChecks } from './claims.ts';
 import type { TargetCluster } from './cluster.ts';
-import { ask, isOk } from './probe.ts';
+import { sendProbe, isProbeSuccess } from './probe.ts';
 import type { Probe } from './probe.ts';
 
 // The four time limits below are generous estimates.
@@ -36,12 +36,14 @@ const POLL_INTERVAL_MS = 200;
  *
  * @param findUnsupportedReason Returns why the target cannot test a claim, or null if it can.
  */
-export function adapterWorkload(findUnsupportedReason?: (claim: string) => string | null): TargetWorkload {
+export function createAdapterWorkload(
+  findUnsupportedReason?: (claim: string) => string | null,
+): TargetWorkload {
   return {
-    ...adapterChecks(findUnsupportedReason),
+    ...createAdapterChecks(findUnsupportedReason),
     open: (context, schedule) => {
       // The clients transfer money between accounts only if the run makes a claim about bank transfers.
-      const hasBankClaim = OF_BANK.some(({ name }) => name in schedule.claims);
+      const hasBankClaim = BANK_CHECKERS.some(({ name }) => name in schedule.claims);
       return createClients(context, hasBankClaim);
     },
   };
@@ -60,22 +62,23 @@ function createClients(context: RunContext, hasBankClaim: boolean): WorkloadClie
     target,
     servers,
     variables,
-    probe: (call) => sendSteadyProbe(steadyProbe ?? {}, call),
+    sendProbe: (call) => sendSteadyProbe(steadyProbe ?? {}, call),
   });
 
   /** Returns null as soon as `findProblem` finds no problem, or the last problem when the time is over. */
   const waitForNoProblem = (
     budgetMs: number,
     findProblem: () => Promise<string | null>,
-  ): Promise<string | null> => pollProblem(findProblem, { everyMs: POLL_INTERVAL_MS, budgetMs, signal });
+  ): Promise<string | null> =>
+    pollUntilNoProblem(findProblem, { everyMs: POLL_INTERVAL_MS, budgetMs, signal });
 
   return {
     start: async () => {
       clients.start({ hasBank: hasBankClaim });
-      await cluster.require('no request succeeds', async () => clients.whyNotServed());
+      await cluster.waitForPrecondition('no request succeeds', async () => clients.findStartupProblem());
       if (adapter === null) return;
 
-      const problem = await waitForNoProblem(OVERWRITE_LIMIT_MS, () => clients.whyNoOverwrite(adapter));
+      const problem = await waitForNoProblem(OVERWRITE_LIMIT_MS, () => clients.findOverwriteProblem(adapter));
       if (problem !== null) {
         throw new NotSteadyError(
           `${problem}. The adapter's write must overwrite a key; for a system that only adds, ` +
@@ -91,28 +94,30 @@ function createClients(context: RunContext, hasBankClaim: boolean): WorkloadClie
     },
 
     coolDown: async () => {
-      await waitForNoProblem(LATE_SUCCESS_LIMIT_MS, async () => clients.whyNoLateSuccess());
+      await waitForNoProblem(LATE_SUCCESS_LIMIT_MS, async () => clients.findKindWithoutRecentSuccess());
     },
 
     stop: () => clients.stop(),
 
     readFinal: async () => {
       if (adapter === null) return;
-      context.progress('final reads');
+      context.reportProgress('final reads');
 
       // Read all nodes repeatedly, until they return the same data or the time is over.
       let lastReadbacks: readonly Readback[] = [];
       await waitForNoProblem(SETTLE_LIMIT_MS, async () => {
         const deadline = AbortSignal.any([signal, AbortSignal.timeout(FINAL_READ_LIMIT_MS)]);
-        lastReadbacks = await Promise.all(servers.map((node) => clients.readFinal(node, adapter, deadline)));
-        return clients.areSettled(lastReadbacks) ? null : 'the nodes differ';
+        lastReadbacks = await Promise.all(
+          servers.map((node) => clients.readFinalState(node, adapter, deadline)),
+        );
+        return clients.haveNodesConverged(lastReadbacks) ? null : 'the nodes differ';
       });
       signal.throwIfAborted();
 
       // Only the last round is recorded, so only that round counts for the keys that the clients have added.
-      const redactedReadbacks = lastReadbacks.map((readback) => clients.redacted(readback));
+      const redactedReadbacks = lastReadbacks.map((readback) => clients.redactReadback(readback));
       for (const { at: readAt, node, ...nodeData } of redactedReadbacks) {
-        history.add(READBACK.op(nodeData, node), readAt);
+        history.add(READBACK_EVENT.createOp(nodeData, node), readAt);
       }
     },
   };
@@ -125,8 +130,8 @@ function createClients(context: RunContext, hasBankClaim: boolean): WorkloadClie
  * @throws If the probe does not succeed.
  */
 async function sendSteadyProbe(probe: Probe, call: AdapterCall): Promise<string | null> {
-  const response = await ask(call.node, probe, call.variables, call.signal);
-  if (!isOk(probe, response)) throw new Error(response);
+  const response = await sendProbe(call.node, probe, call.variables, call.signal);
+  if (!isProbeSuccess(probe, response)) throw new Error(response);
   if (probe.http === undefined) return null;
 
   const firstStatusDigit = response[0];

@@ -7,7 +7,14 @@
  */
 import { z } from 'zod';
 import type { Adapter, AdapterCall } from '../workloads/adapter/adapter-types.ts';
-import { ask, isOk, isOneKind, ONE_KIND, Pattern, PROBE_FIELDS } from './probe.ts';
+import {
+  sendProbe,
+  isProbeSuccess,
+  hasExactlyOneKind,
+  EXACTLY_ONE_KIND_MESSAGE,
+  Pattern,
+  PROBE_FIELDS,
+} from './probe.ts';
 import type { Probe } from './probe.ts';
 import type { Variables } from './template.ts';
 
@@ -20,14 +27,14 @@ const WRITE_FIELDS = {
   ...PROBE_FIELDS,
   refused: Pattern.optional().describe('certainly nothing was written'),
 };
-const WriteProbe = z.strictObject(WRITE_FIELDS).refine(isOneKind, ONE_KIND);
+const WriteProbe = z.strictObject(WRITE_FIELDS).refine(hasExactlyOneKind, EXACTLY_ONE_KIND_MESSAGE);
 
 const CompareAndSwapProbe = z
   .strictObject({
     ...WRITE_FIELDS,
     mismatch: Pattern.optional().describe('the key had another value than {{from}}'),
   })
-  .refine(isOneKind, ONE_KIND);
+  .refine(hasExactlyOneKind, EXACTLY_ONE_KIND_MESSAGE);
 
 /** The fields that specify how to extract a value from a response. */
 const EXTRACTION_FIELDS = {
@@ -36,30 +43,30 @@ const EXTRACTION_FIELDS = {
 };
 
 /** The `adapter` section of a target file, which has one probe for each operation. `cas` is compare-and-swap. */
-export const Operations = z.strictObject({
+export const AdapterProbes = z.strictObject({
   read: z
     .strictObject({
       ...PROBE_FIELDS,
       ...EXTRACTION_FIELDS,
       missing: Pattern.describe('the key has no value'),
     })
-    .refine(isOneKind, ONE_KIND),
+    .refine(hasExactlyOneKind, EXACTLY_ONE_KIND_MESSAGE),
   write: WriteProbe,
   cas: CompareAndSwapProbe.optional(),
   list: z
     .strictObject({ ...PROBE_FIELDS, ...EXTRACTION_FIELDS })
-    .refine(isOneKind, ONE_KIND)
+    .refine(hasExactlyOneKind, EXACTLY_ONE_KIND_MESSAGE)
     .optional(),
   transfer: WriteProbe.optional(),
   balances: z
     .strictObject({ ...PROBE_FIELDS, value: Pattern.describe('each match: an account, and its balance') })
-    .refine(isOneKind, ONE_KIND)
+    .refine(hasExactlyOneKind, EXACTLY_ONE_KIND_MESSAGE)
     .optional(),
 });
-export type Operations = z.infer<typeof Operations>;
+export type AdapterProbes = z.infer<typeof AdapterProbes>;
 
 /** Creates an adapter that has a method for each probe that the target file defines. */
-export function adapterOf(probes: Operations): Adapter {
+export function createProbeAdapter(probes: AdapterProbes): Adapter {
   const { read, write, cas, list, transfer, balances } = probes;
 
   const adapter: Adapter = {
@@ -99,9 +106,9 @@ export function adapterOf(probes: Operations): Adapter {
 }
 
 /** Reads the key of the call. Returns null if the key has no value. */
-async function sendRead(probe: Operations['read'], call: AdapterCall): Promise<string | null> {
+async function sendRead(probe: AdapterProbes['read'], call: AdapterCall): Promise<string | null> {
   const { node, key, variables, signal } = call;
-  const response = await ask(node, probe, { ...variables, key }, signal);
+  const response = await sendProbe(node, probe, { ...variables, key }, signal);
   const failsOkPattern = probe.ok !== undefined && !probe.ok.test(response);
   if (failsOkPattern) throw createUnexpectedResponseError(response);
 
@@ -127,7 +134,7 @@ async function sendWrite(
   const { node, key, variables, signal } = call;
   let response: string;
   try {
-    response = await ask(node, probe, { ...variables, ...operands, key }, signal);
+    response = await sendProbe(node, probe, { ...variables, ...operands, key }, signal);
   } catch (error) {
     // If the connection was refused, the request was never sent.
     if ((error as NodeJS.ErrnoException).code === 'ECONNREFUSED') return false;
@@ -138,7 +145,7 @@ async function sendWrite(
   if (probe.ok?.test(response) === true) return true;
   if (probe.mismatch?.test(response) === true) return 'mismatch';
   if (probe.refused?.test(response) === true) return false;
-  if (isOk(probe, response)) return true;
+  if (isProbeSuccess(probe, response)) return true;
   throw createUnexpectedResponseError(response);
 }
 
@@ -147,8 +154,8 @@ async function fetchAllMatches(
   probe: Probe & { readonly value: RegExp },
   { node, variables, signal }: AdapterCall,
 ) {
-  const response = await ask(node, probe, variables, signal);
-  if (!isOk(probe, response)) throw createUnexpectedResponseError(response);
+  const response = await sendProbe(node, probe, variables, signal);
+  if (!isProbeSuccess(probe, response)) throw createUnexpectedResponseError(response);
 
   const globalPattern = new RegExp(probe.value, 'gs');
   return [...response.matchAll(globalPattern)];

@@ -7,16 +7,16 @@
  * ./needed-workload.ts and ./adapter-workload.ts add the clients.
  */
 import { z } from 'zod';
-import { claimsOf, exceptSchema } from '../core/scenario/file.ts';
+import { collectClaimSchemas, createExceptSchema } from '../core/scenario/file.ts';
 import { createFinding, createUnknownFinding } from '../core/checker.ts';
 import type { Checker } from '../core/checker.ts';
 import { defineEvent, ShortText } from '../core/history/op.ts';
 import { findBudgetMs } from '../core/history/properties.ts';
 import { Budget, Name } from '../core/util/files.ts';
 import type { TargetWorkload } from '../core/workload.ts';
-import { ADAPTER_LANES, OF_DATA } from '../workloads/adapter/index.ts';
-import { judging } from '../workloads/custom/index.ts';
-import { availability, recovery } from './times.ts';
+import { ADAPTER_LANES, DATA_CHECKERS } from '../workloads/adapter/index.ts';
+import { createWorkloadsForClaims } from '../workloads/custom/index.ts';
+import { createAvailabilityChecker, createRecoveryChecker } from './timing-checkers.ts';
 
 /** The claims and checkers about the length of outages and recoveries. */
 export const RECOVERY_CHECKS: TargetWorkload = {
@@ -30,17 +30,17 @@ export const RECOVERY_CHECKS: TargetWorkload = {
   createCheckers: (claims) => {
     const checkers: Checker[] = [];
     const outageBudgetMs = findBudgetMs(claims, 'availability');
-    if (outageBudgetMs !== null) checkers.push(availability(outageBudgetMs));
+    if (outageBudgetMs !== null) checkers.push(createAvailabilityChecker(outageBudgetMs));
 
     // The recovery checker evaluates every run. The claim `recovery` only adds a time limit to it.
-    checkers.push(recovery(findBudgetMs(claims, 'recovery')));
+    checkers.push(createRecoveryChecker(findBudgetMs(claims, 'recovery')));
     return checkers;
   },
   open: () => null,
 };
 
 /** The history event that lists the nodes of those faults which affected only nodes that no client call needed. */
-export const UNNEEDED = defineEvent('lab', 'unneeded', z.array(ShortText).readonly());
+export const UNNEEDED_NODES_EVENT = defineEvent('lab', 'unneeded', z.array(ShortText).readonly());
 
 /** Makes a run inconclusive if a fault affected only nodes that no client call needed. */
 const neededChecker: Checker = {
@@ -50,7 +50,7 @@ const neededChecker: Checker = {
     let unneededNodes: readonly string[] = [];
     return {
       add: (op) => {
-        if (UNNEEDED.is(op)) unneededNodes = op.value;
+        if (UNNEEDED_NODES_EVENT.is(op)) unneededNodes = op.value;
       },
       evaluate: () => {
         if (unneededNodes.length === 0) {
@@ -81,7 +81,7 @@ export const NEEDED_CHECKS: TargetWorkload = {
  *
  * @param findUnsupportedReason Returns why the target cannot test a claim, or null if it can.
  */
-export function adapterChecks(
+export function createAdapterChecks(
   findUnsupportedReason = (_claim: string): string | null => null,
 ): TargetWorkload {
   const createClaimSchema = (claim: string) => {
@@ -93,29 +93,29 @@ export function adapterChecks(
 
   return {
     name: 'adapter',
-    claims: Object.fromEntries(OF_DATA.map(({ name }) => [name, createClaimSchema(name)])),
+    claims: Object.fromEntries(DATA_CHECKERS.map(({ name }) => [name, createClaimSchema(name)])),
     lanes: ADAPTER_LANES,
-    createCheckers: (claims) => OF_DATA.filter(({ name }) => name in claims),
+    createCheckers: (claims) => DATA_CHECKERS.filter(({ name }) => name in claims),
     open: () => null,
   };
 }
 
-const BUILT_IN_CHECKS = [RECOVERY_CHECKS, NEEDED_CHECKS, adapterChecks()];
+const BUILT_IN_CHECKS = [RECOVERY_CHECKS, NEEDED_CHECKS, createAdapterChecks()];
 
 /**
  * The workloads that every target file has, without their clients. These are the three workloads above, and the
  * workloads with the general claims about a user's calls. The user's own checks are not included.
  */
-export const WORKLOADS = judging({ workloads: BUILT_IN_CHECKS }, {}).workloads;
+export const COMMON_WORKLOADS = createWorkloadsForClaims({ workloads: BUILT_IN_CHECKS }, {}).workloads;
 
 /** The schema of each claim's value, by the claim's name. */
-export const CLAIMS = claimsOf({ workloads: WORKLOADS });
+export const CLAIM_SCHEMAS = collectClaimSchemas({ workloads: COMMON_WORKLOADS });
 
 /** The field `claims` of a target file. The value `false` withdraws a claim. */
-export const Claims = z.strictObject(CLAIMS).default({});
+export const Claims = z.strictObject(CLAIM_SCHEMAS).default({});
 
 /** The field `except`, which withdraws claims and gives a reason for each. */
-export const Except = exceptSchema({ workloads: WORKLOADS });
+export const ClaimExceptions = createExceptSchema({ workloads: COMMON_WORKLOADS });
 
 const VariableValue = z.union([z.string().max(2_000), z.number(), z.boolean()]).transform(String);
 

@@ -10,35 +10,44 @@ import type { Replica } from '../backends/docker/cluster.ts';
 import { getClockEnvironment, CLOCKS_DIRECTORY, createClockVolume } from '../backends/docker/clock.ts';
 import { getRunLabels } from '../backends/docker/engine.ts';
 import type { ContainerInspection } from '../backends/docker/engine.ts';
-import { localBaseImage } from '../backends/docker/image.ts';
+import { findLocalBaseImage } from '../backends/docker/image.ts';
 import type { NetworkHooks } from '../backends/docker/network/network.ts';
-import { standingProxies } from '../backends/docker/network/proxied.ts';
-import type { StableEndpoint } from '../backends/docker/network/proxied.ts';
+import { createIdleProxyRequirement } from '../backends/docker/network/proxy-plans.ts';
+import type { StableEndpoint } from '../backends/docker/network/proxy-plans.ts';
 import { TcpProxy } from '../backends/proxy/proxy.ts';
 import { findFaultsNeeding } from '../core/fault-kind.ts';
 import { isTcp } from '../core/util/port.ts';
 import { BUILT_IN_FAULTS } from '../faults/index.ts';
-import { lacksInContainer, lacksInProject } from './abilities.ts';
-import type { Lacks } from './abilities.ts';
-import { withDisks, withVolumes } from './disks.ts';
-import { endOfLog } from '../core/cluster.ts';
+import {
+  findMissingCapabilitiesInContainer,
+  findMissingCapabilitiesInProject,
+} from './missing-capabilities.ts';
+import type { MissingCapabilities } from './missing-capabilities.ts';
+import { moveVolumesToDisks, addDataVolumes } from './disks.ts';
+import { getLogTail } from '../core/cluster.ts';
 import type { Capability, CloseReport, Death, Preparation } from '../core/cluster.ts';
 import { FaultError } from '../core/fault.ts';
 import { BadFileError } from '../core/util/files.ts';
-import { allOrFirstError } from '../core/util/settle.ts';
-import { NotSteadyError } from '../core/lab.ts';
-import { poll, pollProblem } from '../core/util/poll.ts';
+import { waitForAll } from '../core/util/promises.ts';
+import { NotSteadyError } from '../core/run-context.ts';
+import { poll, pollUntilNoProblem } from '../core/util/poll.ts';
 import { MountCopier } from './mount-copier.ts';
-import { withCopiedMounts } from './mounts.ts';
-import { networksOf, whyNotOnNetworks } from './networks.ts';
+import { replaceHostMountsWithCopies } from './mounts.ts';
+import { computeNetworkLayout, findNetworkFaultProblem } from './networks.ts';
 import { TargetNode } from './node.ts';
-import { ask, isOk } from './probe.ts';
+import { sendProbe, isProbeSuccess } from './probe.ts';
 import type { Probe } from './probe.ts';
-import { copyOf, readProject } from './project.ts';
+import { createProjectCopy, readProject } from './project.ts';
 import type { Project } from './project.ts';
-import { refuseUnfit } from './refusals.ts';
-import { dependenciesOf, environmentOf, nodeNameOf, nodeNamesOf, servesClients } from './target.ts';
-import type { Description, Service } from './target.ts';
+import { requireIsolatableProject } from './refusals.ts';
+import {
+  listServiceDependencies,
+  createComposeEnvironment,
+  formatNodeName,
+  listNodeNames,
+  isClientFacing,
+} from './target.ts';
+import type { TargetDescription, TargetService } from './target.ts';
 import type { Variables } from './template.ts';
 
 export interface TargetClusterOptions {
@@ -46,13 +55,13 @@ export interface TargetClusterOptions {
   /** The values for the `{{name}}` placeholders of the target file. */
   readonly variables: Variables;
   readonly signal: AbortSignal;
-  readonly progress: (line: string) => void;
+  readonly reportProgress: (line: string) => void;
   /** The faults that the run may inject. They decide which disks, clocks and proxies the cluster sets up. */
   readonly preparation: Preparation;
   /** Receives the settings of the compose project before anything is built or started. */
   readonly onProject?: (project: Project) => void;
   /** Called when a node exits although the lab has not stopped it. */
-  readonly died?: (death: Death) => void;
+  readonly onNodeDeath?: (death: Death) => void;
 }
 
 /**
@@ -76,7 +85,7 @@ const NANOSECONDS_PER_MS = 1e6;
 const ANY_FREE_PORT = 0;
 
 export class TargetCluster extends ComposeCluster<TargetNode> {
-  readonly target: Description;
+  readonly target: TargetDescription;
   /** The variables from the options, plus the variable `secret`, which is random for each run. */
   readonly variables: Variables;
   /**
@@ -88,7 +97,7 @@ export class TargetCluster extends ComposeCluster<TargetNode> {
   readonly stableEndpoints: StableEndpoint[] = [];
   readonly #options: TargetClusterOptions;
   /** The capabilities that a node's image lacks, by node name. Only nodes prepared for clock faults have an entry. */
-  readonly #missingImageCapabilities = new Map<string, Lacks>();
+  readonly #missingImageCapabilities = new Map<string, MissingCapabilities>();
   /**
    * Whether `open` has finished. Earlier exits are ignored, because a service may exit repeatedly until the services
    * that it depends on are running.
@@ -98,7 +107,7 @@ export class TargetCluster extends ComposeCluster<TargetNode> {
   #composeProject: Project | undefined;
   #cachedInspections: Promise<readonly ContainerInspection[]> | undefined;
 
-  constructor(engine: ContainerRuntimeClient, target: Description, options: TargetClusterOptions) {
+  constructor(engine: ContainerRuntimeClient, target: TargetDescription, options: TargetClusterOptions) {
     super(engine, options.runId);
     this.target = target;
     this.variables = { ...options.variables, secret: randomBytes(SECRET_BYTES).toString('hex') };
@@ -113,16 +122,16 @@ export class TargetCluster extends ComposeCluster<TargetNode> {
 
   /** The nodes to which clients send requests. */
   get servers(): readonly TargetNode[] {
-    return this.nodes.filter(({ service }) => servesClients(service, this.target));
+    return this.nodes.filter(({ service }) => isClientFacing(service, this.target));
   }
 
   /** The pairs of node names in which the first node connects to the second. */
   get dependencies(): readonly (readonly [from: string, to: string])[] {
     const { target } = this;
-    const servicePairs = dependenciesOf({ ...target, project: this.#composeProject });
+    const servicePairs = listServiceDependencies({ ...target, project: this.#composeProject });
     return servicePairs.flatMap(([fromService, toService]) => {
-      const fromNodes = nodeNamesOf(fromService, target);
-      const toNodes = nodeNamesOf(toService, target);
+      const fromNodes = listNodeNames(fromService, target);
+      const toNodes = listNodeNames(toService, target);
       return fromNodes.flatMap((fromNode) => toNodes.map((toNode) => [fromNode, toNode] as const));
     });
   }
@@ -132,13 +141,14 @@ export class TargetCluster extends ComposeCluster<TargetNode> {
     nodeNames: readonly string[] = [],
   ): string | null {
     const project = this.#composeProject;
-    const missingIfUnprepared: Lacks = {
+    const missingIfUnprepared: MissingCapabilities = {
       clock: 'it was started without a clock of its own; a test needs prepareFor',
     };
 
     const nodes = this.nodes.filter((node) => nodeNames.includes(node.name));
     for (const { name, serviceName } of nodes) {
-      const missingInProject: Lacks = project === undefined ? {} : lacksInProject(serviceName, project);
+      const missingInProject: MissingCapabilities =
+        project === undefined ? {} : findMissingCapabilitiesInProject(serviceName, project);
       const missingInNode = this.#missingImageCapabilities.get(name) ?? missingIfUnprepared;
       const reason = missingInProject[capability] ?? missingInNode[capability];
       if (reason !== undefined) return `${name}: ${reason}`;
@@ -174,7 +184,7 @@ export class TargetCluster extends ComposeCluster<TargetNode> {
   /**
    * Returns the longest `start_period` of the nodes' health checks. The nodes get this much extra time to get ready.
    */
-  async startPeriodMs(): Promise<number> {
+  async readStartPeriodMs(): Promise<number> {
     this.#cachedInspections ??= Promise.all(this.nodes.map((node) => node.inspect()));
     const inspections = await this.#cachedInspections;
     const periodsMs = inspections.map(
@@ -188,7 +198,7 @@ export class TargetCluster extends ComposeCluster<TargetNode> {
    *
    * @throws NotSteadyError if a node has exited.
    */
-  async requireRunning(): Promise<void> {
+  async requireNodesRunning(): Promise<void> {
     const stoppedNodes = this.nodes.filter(({ state }) => state === 'stopped');
     for (const node of stoppedNodes) {
       const inspection = await node.inspect();
@@ -203,7 +213,7 @@ export class TargetCluster extends ComposeCluster<TargetNode> {
       }
 
       if (status === 'exited') {
-        const logTail = endOfLog(await node.logs());
+        const logTail = getLogTail(await node.readLogs());
         throw new NotSteadyError(`${node.name} ended with ${exitCode} before any fault: ${logTail}`);
       }
     }
@@ -216,10 +226,13 @@ export class TargetCluster extends ComposeCluster<TargetNode> {
    * @param findProblem Returns why the condition does not hold yet, or null once it holds.
    * @throws NotSteadyError if a node exits, or if the problem outlasts the target's start limit.
    */
-  async require(failureSummary: string, findProblem: () => Promise<string | null>): Promise<void> {
+  async waitForPrecondition(
+    failureSummary: string,
+    findProblem: () => Promise<string | null>,
+  ): Promise<void> {
     const budgetMs = await this.readStartLimitMs();
     const { signal } = this.#options;
-    const problem = await pollProblem(() => this.requireRunning().then(findProblem), {
+    const problem = await pollUntilNoProblem(() => this.requireNodesRunning().then(findProblem), {
       everyMs: POLL_INTERVAL_MS,
       budgetMs,
       signal,
@@ -236,7 +249,7 @@ export class TargetCluster extends ComposeCluster<TargetNode> {
   async readStartLimitMs(): Promise<number> {
     const configuredLimitMs = this.target['start-limit'];
     if (configuredLimitMs !== undefined) return configuredLimitMs;
-    return START_LIMIT_MS + (await this.startPeriodMs());
+    return START_LIMIT_MS + (await this.readStartPeriodMs());
   }
 
   /**
@@ -244,10 +257,14 @@ export class TargetCluster extends ComposeCluster<TargetNode> {
    *
    * @returns Null if the probe succeeds. Otherwise the start of the response, or the reason why no response came.
    */
-  async trouble(node: TargetNode, probe: Probe, timeoutMs = PROBE_TIMEOUT_MS): Promise<string | null> {
+  async findProbeProblem(
+    node: TargetNode,
+    probe: Probe,
+    timeoutMs = PROBE_TIMEOUT_MS,
+  ): Promise<string | null> {
     try {
-      const response = await ask(node, probe, this.variables, AbortSignal.timeout(timeoutMs));
-      return isOk(probe, response) ? null : response.slice(0, MAX_QUOTED_RESPONSE_CHARS);
+      const response = await sendProbe(node, probe, this.variables, AbortSignal.timeout(timeoutMs));
+      return isProbeSuccess(probe, response) ? null : response.slice(0, MAX_QUOTED_RESPONSE_CHARS);
     } catch (error) {
       return (error as Error).message;
     }
@@ -266,7 +283,9 @@ export class TargetCluster extends ComposeCluster<TargetNode> {
     const findSingleLeader = async (): Promise<string | null> => {
       // Frozen nodes are skipped, because probing them would only wait for the timeout.
       const runningNodes = this.servers.filter(({ state }) => state === 'running');
-      const problems = await Promise.all(runningNodes.map((node) => this.trouble(node, leaderProbe)));
+      const problems = await Promise.all(
+        runningNodes.map((node) => this.findProbeProblem(node, leaderProbe)),
+      );
       const leaders = runningNodes.filter((_node, index) => problems[index] === null);
       if (leaders.length > 1) return null;
       return leaders[0]?.name ?? null;
@@ -283,8 +302,8 @@ export class TargetCluster extends ComposeCluster<TargetNode> {
   }
 
   /** Returns why the node is not ready, or null if it is ready. */
-  whyNotReady(node: TargetNode): Promise<string | null> {
-    return node.whyNotReady();
+  findNotReadyReason(node: TargetNode): Promise<string | null> {
+    return node.findNotReadyReason();
   }
 
   /**
@@ -305,8 +324,8 @@ export class TargetCluster extends ComposeCluster<TargetNode> {
   protected override createNetworkHooks(): NetworkHooks {
     return {
       findUnsupportedReason: (spec) => {
-        const networks = networksOf({ ...this.target, project: this.#composeProject });
-        return whyNotOnNetworks(spec, networks);
+        const networks = computeNetworkLayout({ ...this.target, project: this.#composeProject });
+        return findNetworkFaultProblem(spec, networks);
       },
       endpoints: this.stableEndpoints,
     };
@@ -322,25 +341,25 @@ export class TargetCluster extends ComposeCluster<TargetNode> {
 
       const onDeath = (death: Death): void => this.#handleDeath(death, service);
       return serviceReplicas.map(({ id, number }) => {
-        const name = nodeNameOf(serviceName, service, number);
+        const name = formatNodeName(serviceName, service, number);
         return new TargetNode(this, service, { id, serviceName, name, onDeath });
       });
     });
   }
 
-  #handleDeath(death: Death, service: Service): void {
+  #handleDeath(death: Death, service: TargetService): void {
     const isJob = death.exitCode === 0 && !this.hasFaults;
     if (!this.#isOpen || isJob) return;
 
     const report: Death = service['may-restart'] ? { ...death, isExcused: true } : death;
-    this.#options.died?.(report);
+    this.#options.onNodeDeath?.(report);
   }
 
   /** Starts a proxy on this machine that forwards to one port of the node. */
   async #openStableEndpoint(node: TargetNode, role: string): Promise<void> {
     const proxy = new TcpProxy(() => node.endpoint(role));
-    const isPerReplica = this.servers.length > 1 && this.servers.includes(node);
-    this.stableEndpoints.push({ node: node.name, role, proxy, isPerReplica });
+    const isOneOfSeveralServers = this.servers.length > 1 && this.servers.includes(node);
+    this.stableEndpoints.push({ node: node.name, role, proxy, isOneOfSeveralServers });
 
     const port = this.#chooseProxyPort(node, role);
     await proxy.listen(port).catch((cause: unknown) => {
@@ -366,20 +385,22 @@ export class TargetCluster extends ComposeCluster<TargetNode> {
 
   /** Reads the compose project, derives the lab's copy from it, and starts that copy. */
   async #startProject(): Promise<void> {
-    const { preparation, signal, progress } = this.#options;
+    const { preparation, signal, reportProgress } = this.#options;
     const needsDisks = findFaultsNeeding('disk', BUILT_IN_FAULTS, preparation.faults).length > 0;
 
     const env = await this.#createEnvironment();
     const project = await readProject(this.target, this.project, { env, signal });
     this.#options.onProject?.(project);
     this.#composeProject = project;
-    await refuseUnfit(project, this.target);
+    await requireIsolatableProject(project, this.target);
 
     const projectCopy = await this.#createIsolatedCopy(project);
 
     const proxiedServices = this.#listProxiedServices();
     if (proxiedServices.length > 0) {
-      const proxyRules = standingProxies(({ serviceName }) => proxiedServices.includes(serviceName));
+      const proxyRules = createIdleProxyRequirement(({ serviceName }) =>
+        proxiedServices.includes(serviceName),
+      );
       // No node runs yet, so the rules only take effect as the nodes start.
       const mayAffectNoNode = true;
       await this.rules.enforce(proxyRules, mayAffectNoNode);
@@ -390,21 +411,21 @@ export class TargetCluster extends ComposeCluster<TargetNode> {
     const firstServices =
       proxiedServices.length === 0 ? undefined : proxiedServices.filter(hasNoDependencies);
 
-    progress('building and starting the project');
-    await this.up({
+    reportProgress('building and starting the project');
+    await this.runComposeUp({
       files: [],
-      override: needsDisks ? await withDisks(projectCopy, this.target, this.disks) : projectCopy,
+      override: needsDisks ? await moveVolumesToDisks(projectCopy, this.target, this.disks) : projectCopy,
       env,
-      builds: true,
-      first: firstServices,
-      beforeStart: async () => {
-        if (needsDisks) await allOrFirstError(this.nodes.map((node) => this.#assignDisk(node)));
+      shouldBuildImages: true,
+      firstServices,
+      onBeforeStart: async () => {
+        if (needsDisks) await waitForAll(this.nodes.map((node) => this.#assignDisk(node)));
         await this.#installFakeClocks();
       },
       signal,
     }).catch(async (error: unknown) => {
       // Another lab may have taken a fixed subnet of the project in the meantime. Checking again reports that cause.
-      await refuseUnfit(project, this.target);
+      await requireIsolatableProject(project, this.target);
       throw error;
     });
   }
@@ -415,9 +436,9 @@ export class TargetCluster extends ComposeCluster<TargetNode> {
       ...this.#options,
       limitMib: this.target['copy-limit-mib'],
     });
-    const renamedProject = copyOf(project, this.target, getRunLabels(this.runId));
-    const projectWithCopiedMounts = await withCopiedMounts(renamedProject, copier);
-    return withVolumes(projectWithCopiedMounts, this.target);
+    const renamedProject = createProjectCopy(project, this.target, getRunLabels(this.runId));
+    const projectWithCopiedMounts = await replaceHostMountsWithCopies(renamedProject, copier);
+    return addDataVolumes(projectWithCopiedMounts, this.target);
   }
 
   /**
@@ -428,7 +449,7 @@ export class TargetCluster extends ComposeCluster<TargetNode> {
     const faultsOfKind = this.#options.preparation.faults.filter((spec) => spec.kind === kind);
     const affectedNodes = faultsOfKind.flatMap((spec) => spec.nodes ?? []);
     return Object.keys(this.target.services).filter((serviceName) =>
-      nodeNamesOf(serviceName, this.target).some((node) => affectedNodes.includes(node)),
+      listNodeNames(serviceName, this.target).some((node) => affectedNodes.includes(node)),
     );
   }
 
@@ -439,17 +460,17 @@ export class TargetCluster extends ComposeCluster<TargetNode> {
   #listProxiedServices(): readonly string[] {
     const { target } = this;
     const { faults, hasAllProxies = false } = this.#options.preparation;
-    const servicePairs = dependenciesOf({ ...target, project: this.#composeProject });
+    const servicePairs = listServiceDependencies({ ...target, project: this.#composeProject });
     const dialledServices = servicePairs.map(([, toService]) => toService);
 
-    const needsProxy = (name: string, service: Service): boolean => {
+    const needsProxy = (name: string, service: TargetService): boolean => {
       if (hasAllProxies) return true;
       if (findFaultsNeeding('delay', BUILT_IN_FAULTS, faults).length > 0) return true;
       if (this.#listServicesWithFault('link').includes(name)) return true;
 
       // If the faults are not known yet, every service that other services may connect to gets a proxy.
-      const mayBeDependency = dialledServices.includes(name) || !servesClients(service, target);
-      return target.isOpenEnded === true && mayBeDependency;
+      const mayBeDependency = dialledServices.includes(name) || !isClientFacing(service, target);
+      return target.hasUnplannedFaults === true && mayBeDependency;
     };
 
     const tcpServices = Object.entries(target.services).filter(([, service]) =>
@@ -467,7 +488,7 @@ export class TargetCluster extends ComposeCluster<TargetNode> {
 
     for (const node of affectedNodes) {
       const container = this.engine.container.getById(node.id);
-      this.#missingImageCapabilities.set(node.name, await lacksInContainer(container));
+      this.#missingImageCapabilities.set(node.name, await findMissingCapabilitiesInContainer(container));
 
       const supportsFakeClock = this.explainMissingCapability('clock', [node.name]) === null;
       if (supportsFakeClock) {
@@ -485,10 +506,10 @@ export class TargetCluster extends ComposeCluster<TargetNode> {
     if (node.stateDirectory === null) return;
 
     try {
-      const { volume, at: mountPoint } = await node.findStateVolume();
+      const { volume, mountPath: mountPoint } = await node.findStateVolume();
       const needsNewDisk = this.disks.findByVolume(volume) === null;
       // Replacing a volume replaces the container, and the new container cannot keep its place in a shared network.
-      if (needsNewDisk && node.networkOwner.sharers.length > 0) {
+      if (needsNewDisk && node.networkOwner.namespaceSharers.length > 0) {
         throw new FaultError(`${node.name} shares a network, so its disk must be a named volume`);
       }
 
@@ -497,14 +518,14 @@ export class TargetCluster extends ComposeCluster<TargetNode> {
       node.disk = this.disks.findByVolume(newVolume ?? volume);
     } catch (error) {
       if (!(error instanceof FaultError)) throw error;
-      this.disks.lack = error.message;
+      this.disks.unavailableReason = error.message;
     }
   }
 
   /** Returns the environment variables that the compose files may refer to. */
   async #createEnvironment(): Promise<Readonly<Record<string, string>>> {
-    const baseImage = await localBaseImage(this.engine);
-    const targetEnvironment = environmentOf(this.target, this.variables);
+    const baseImage = await findLocalBaseImage(this.engine);
+    const targetEnvironment = createComposeEnvironment(this.target, this.variables);
     if (baseImage === null) return targetEnvironment;
     return { AETHEL_BASE_IMAGE: baseImage, ...targetEnvironment };
   }

@@ -3,9 +3,9 @@
  * client runs the command repeatedly, and exit code 0 counts as a successful call.
  */
 import type { Cluster } from '../core/cluster.ts';
-import { hostOf, outlineOf } from '../workloads/custom/host.ts';
-import { handleOf } from '../workloads/custom/module.ts';
-import type { Hosted } from '../workloads/custom/module.ts';
+import { createLocalInvoker, createOutline } from '../workloads/custom/host.ts';
+import { createNodeHandle } from '../workloads/custom/module.ts';
+import type { UserFunctions } from '../workloads/custom/module.ts';
 import type { CallContext, Extensions } from '../workloads/custom/types.ts';
 import { runShellCommand } from './shell-command.ts';
 
@@ -13,7 +13,7 @@ import { runShellCommand } from './shell-command.ts';
 const KILLED_EXIT_CODE = 137;
 
 /** Wraps the command so that the lab can run it like a workload from a user's module. */
-export function commandWorkload(command: string, cwd: string): Hosted {
+export function createCommandWorkload(command: string, cwd: string): UserFunctions {
   /** The cluster is null if only the names of the workload and its calls are needed. */
   const createExtensions = (cluster: Cluster | null): Extensions => {
     const run = async ({ url, id, signal }: CallContext) => {
@@ -31,8 +31,9 @@ export function commandWorkload(command: string, cwd: string): Hosted {
 
   return {
     source: 'command',
-    outline: outlineOf(createExtensions(null)),
-    invokerOn: (cluster) => hostOf(createExtensions(cluster), (nodeName) => handleOf(cluster, nodeName)),
+    outline: createOutline(createExtensions(null)),
+    createInvoker: (cluster) =>
+      createLocalInvoker(createExtensions(cluster), (nodeName) => createNodeHandle(cluster, nodeName)),
   };
 }
 
@@ -42,7 +43,7 @@ function createPortVariables(cluster: Cluster | null): Readonly<Record<string, s
   for (const node of cluster?.nodes ?? []) {
     const suffix = node.name.toUpperCase().replaceAll(/\W/g, '_');
     try {
-      variables[`LAB_PORT_${suffix}`] = String(node.stableEndpoint?.().port);
+      variables[`LAB_PORT_${suffix}`] = String(node.getStableEndpoint?.().port);
     } catch {
       // The node has no port, so it gets no variable.
     }

@@ -5,24 +5,24 @@
 import path from 'node:path';
 import { z } from 'zod';
 import { UsageError } from '../core/util/usage-error.ts';
-import { ednOf } from '../report/jepsen.ts';
-import { jepsenWorkloadsOf } from '../workloads/adapter/jepsen.ts';
-import { readHistory } from '../core/history/read.ts';
-import { errorMessage } from '../core/util/error-message.ts';
+import { formatHistoryAsEdn } from '../report/jepsen.ts';
+import { toJepsenWorkloads } from '../workloads/adapter/jepsen.ts';
+import { readHistory } from '../core/history/reader.ts';
+import { getErrorMessage } from '../core/util/error-message.ts';
 import { addToJson } from '../core/util/json-output.ts';
-import { PROGRAM } from '../core/util/program.ts';
+import { LAB_COMMAND } from '../core/util/program.ts';
 import { EXIT_CODES } from '../core/verdict.ts';
-import { FILES, RunUnreadableError } from '../core/run/run-directory.ts';
-import { jsonSchemaOf } from '../core/scenario/file.ts';
-import { ANY_TARGET } from './schema.ts';
+import { RUN_FILES, RunUnreadableError } from '../core/run/run-directory.ts';
+import { createScenarioJsonSchema } from '../core/scenario/file.ts';
+import { COMMON_TARGET_SCHEMA } from './schema.ts';
 import { importTarget, isTargetModule } from '../core/target-module.ts';
 import { BUILT_IN_FAULTS } from '../faults/index.ts';
-import { readChecked } from './checked.ts';
-import { targetOf } from './open.ts';
+import { readCheckedDescription } from './checked-target.ts';
+import { createComposeTarget } from './compose-target.ts';
 import { scaffold } from './scaffold.ts';
 import type { ScaffoldOptions } from './scaffold.ts';
 import { TargetFile } from './target.ts';
-import type { Description } from './target.ts';
+import type { TargetDescription } from './target.ts';
 import type { Op } from '../core/history/op.ts';
 
 /**
@@ -32,8 +32,8 @@ import type { Op } from '../core/history/op.ts';
  */
 export async function checkTarget(file: string): Promise<number> {
   // A target that is written as a module has no description.
-  const description = isTargetModule(file) ? null : await readChecked(file);
-  const target = description === null ? await importTarget(file) : targetOf(description);
+  const description = isTargetModule(file) ? null : await readCheckedDescription(file);
+  const target = description === null ? await importTarget(file) : createComposeTarget(description);
   if (description !== null) printUnsupportedFaults(description);
 
   const scenarioNames = target.gate.map(({ scenario }) => scenario.name);
@@ -50,10 +50,10 @@ export async function checkTarget(file: string): Promise<number> {
  * @throws RunUnreadableError if the history of the run cannot be read.
  * @throws UsageError if the run has no such workload.
  */
-export async function performExport(runDirectory: string, workloadName: string): Promise<number> {
-  const historyFile = path.join(runDirectory, FILES.history);
+export async function exportHistory(runDirectory: string, workloadName: string): Promise<number> {
+  const historyFile = path.join(runDirectory, RUN_FILES.history);
   const workloads = await readJepsenWorkloads(historyFile).catch((error: unknown) => {
-    throw new RunUnreadableError(`${historyFile}: ${errorMessage(error)}`);
+    throw new RunUnreadableError(`${historyFile}: ${getErrorMessage(error)}`);
   });
 
   const operations = workloads.get(workloadName);
@@ -65,20 +65,22 @@ export async function performExport(runDirectory: string, workloadName: string):
     );
   }
 
-  console.log(ednOf(operations).join('\n'));
+  console.log(formatHistoryAsEdn(operations).join('\n'));
   return EXIT_CODES.pass;
 }
 
 /** Runs `target schema`, which prints a JSON Schema with which an editor can validate target or scenario files. */
 export function printSchema(fileKind: 'target' | 'scenario'): number {
   const schema =
-    fileKind === 'target' ? z.toJSONSchema(TargetFile, { io: 'input' }) : jsonSchemaOf(ANY_TARGET);
+    fileKind === 'target'
+      ? z.toJSONSchema(TargetFile, { io: 'input' })
+      : createScenarioJsonSchema(COMMON_TARGET_SCHEMA);
   console.log(JSON.stringify(schema, null, 2));
   return EXIT_CODES.pass;
 }
 
 /** Runs `new`, which writes a first target file and a first scenario for a compose project, and checks them. */
-export async function performNew(
+export async function createStarterFiles(
   composeFiles: readonly string[],
   outputDirectory: string,
   options: ScaffoldOptions,
@@ -87,13 +89,13 @@ export async function performNew(
   console.log(`wrote ${[targetFile, ...otherFiles].join(' and ')}`);
 
   await checkTarget(targetFile);
-  console.log(`Read both, then run: ${PROGRAM} run --target ${targetFile}`);
+  console.log(`Read both, then run: ${LAB_COMMAND} run --target ${targetFile}`);
   return EXIT_CODES.pass;
 }
 
 /** Prints one line for each kind of fault that a service does not support. */
-function printUnsupportedFaults(description: Description): void {
-  for (const [serviceName, reasonByCapability] of Object.entries(description.lacks ?? {})) {
+function printUnsupportedFaults(description: TargetDescription): void {
+  for (const [serviceName, reasonByCapability] of Object.entries(description.missingCapabilities ?? {})) {
     for (const faultKind of BUILT_IN_FAULTS) {
       if (faultKind.needs === undefined) continue;
 
@@ -107,5 +109,5 @@ function printUnsupportedFaults(description: Description): void {
 async function readJepsenWorkloads(historyFile: string) {
   const history: Op[] = [];
   for await (const op of readHistory(historyFile)) history.push(op);
-  return jepsenWorkloadsOf(history);
+  return toJepsenWorkloads(history);
 }

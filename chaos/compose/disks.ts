@@ -6,12 +6,12 @@
 import type { Disks } from '../backends/docker/disks.ts';
 import { mapValues } from '../core/util/map-values.ts';
 import type { ComposeService, Project } from './project.ts';
-import type { Description } from './target.ts';
+import type { TargetDescription } from './target.ts';
 
-type TargetServices = Pick<Description, 'services'>;
+type TargetServices = Pick<TargetDescription, 'services'>;
 
 /** Returns the project with an anonymous volume for each data directory that no mount covers yet. */
-export function withVolumes(project: Project, target: TargetServices): Project {
+export function addDataVolumes(project: Project, target: TargetServices): Project {
   const services = mapValues(project.services, (service, serviceName) => {
     const dataDirectory = target.services[serviceName]?.disk;
     if (dataDirectory === undefined) return service;
@@ -30,10 +30,10 @@ export function withVolumes(project: Project, target: TargetServices): Project {
  * on their disks. Compose cannot do the same for a replica's anonymous volume, so ./cluster.ts replaces anonymous
  * volumes after the containers have been created.
  */
-export async function withDisks(
+export async function moveVolumesToDisks(
   project: Project,
   target: TargetServices,
-  disks: Pick<Disks, 'create' | 'lack'>,
+  disks: Pick<Disks, 'create' | 'unavailableReason'>,
 ): Promise<Project> {
   const volumes = { ...project.volumes };
 
@@ -50,7 +50,8 @@ export async function withDisks(
 
     // A volume with driver options may be in memory. On a disk, it would keep data that it should lose. Recording this
     // reason makes disk faults unsupported in the run.
-    if (volume.driver_opts !== undefined) disks.lack = `the volume ${volumeKey} is not a plain volume`;
+    if (volume.driver_opts !== undefined)
+      disks.unavailableReason = `the volume ${volumeKey} is not a plain volume`;
 
     // An external volume is the lab's copy of a host directory (see ./mounts.ts), so the new disk must start with its
     // files. The Docker name of such a volume is the same as its key in the project.

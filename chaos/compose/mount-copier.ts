@@ -20,14 +20,14 @@ import { BadFileError } from '../core/util/files.ts';
 import { isPodman, getRunLabels, removeContainer } from '../backends/docker/engine.ts';
 import type { Container } from '../backends/docker/engine.ts';
 import { FAULTS_IMAGE } from '../backends/docker/image.ts';
-import type { Copier } from './mounts.ts';
+import type { HostPathCopier } from './mounts.ts';
 
 interface MountCopierOptions {
   readonly runId: string;
   /** The maximum size of all copies together. */
   readonly limitMib: number;
   readonly signal: AbortSignal;
-  readonly progress: (line: string) => void;
+  readonly reportProgress: (line: string) => void;
 }
 
 const PROGRESS_INTERVAL_MS = 5_000;
@@ -55,12 +55,12 @@ const COPY_SCRIPT = `
   if [ -n "$group" ]; then find /to -uid 0 -gid "$group" ! -type l -exec chmod g=u {} +; fi
   echo $place`;
 
-export class MountCopier implements Copier {
+export class MountCopier implements HostPathCopier {
   /**
    * Docker Desktop shows the user's files as owned by root, yet lets every user in a container write to them. A volume
    * enforces the permissions. So on systems other than Linux, the services get write access through root's group.
    */
-  readonly group = process.platform === 'linux' ? null : '0';
+  readonly writeGroupId = process.platform === 'linux' ? null : '0';
   readonly #engine: ContainerRuntimeClient;
   readonly #options: MountCopierOptions;
   #totalCopiedMib = 0;
@@ -172,9 +172,9 @@ export class MountCopier implements Copier {
 
   /** Uploads the source as a tar archive, and moves it to /from in the helper. */
   async #upload(helper: Container, source: string): Promise<void> {
-    const { signal, progress } = this.#options;
+    const { signal, reportProgress } = this.#options;
     this.#requireRoomFor(await measureLocalSizeMib(source));
-    progress(`uploading ${source}, which the engine cannot see`);
+    reportProgress(`uploading ${source}, which the engine cannot see`);
 
     // Without the leading `./`, tar would treat a name that begins with @ as another archive.
     const entryName = `./${path.basename(source)}`;
@@ -193,7 +193,7 @@ export class MountCopier implements Copier {
 
   /** Copies /from into /to, reports the progress, and removes the helper. Returns the copy's path in the volume. */
   async #copyIntoVolume(helper: Container, source: string, subpaths: readonly string[]): Promise<string> {
-    const { signal, progress } = this.#options;
+    const { signal, reportProgress } = this.#options;
     const abortListener = addAbortListener(signal, () => {
       helper.kill().catch(() => undefined);
     });
@@ -205,14 +205,14 @@ export class MountCopier implements Copier {
       this.#totalCopiedMib += sizeMib;
 
       const reportCopiedSize = (copiedMib: number): void =>
-        progress(`copied ${copiedMib.toFixed(1)} of ${sizeMib.toFixed(1)} MiB`);
-      progress(`copying ${source} (${sizeMib.toFixed(1)} MiB)`);
+        reportProgress(`copied ${copiedMib.toFixed(1)} of ${sizeMib.toFixed(1)} MiB`);
+      reportProgress(`copying ${source} (${sizeMib.toFixed(1)} MiB)`);
       progressTimer = setInterval(() => {
         // A failed measurement only skips one progress line.
         this.#measureSizeMib(helper, '/to').then(reportCopiedSize, () => undefined);
       }, PROGRESS_INTERVAL_MS);
 
-      return await this.#runScript(helper, COPY_SCRIPT, [this.group ?? '', ...subpaths]);
+      return await this.#runScript(helper, COPY_SCRIPT, [this.writeGroupId ?? '', ...subpaths]);
     } finally {
       clearInterval(progressTimer);
       abortListener[Symbol.dispose]();

@@ -10,9 +10,9 @@
  */
 import { existsSync, realpathSync } from 'node:fs';
 import path from 'node:path';
-import { COMMON_DEVICES } from './powers.ts';
+import { HARMLESS_DEVICES } from './host-access.ts';
 import { mapValues } from '../core/util/map-values.ts';
-import { boundPathOf } from './project.ts';
+import { findBoundHostPath } from './project.ts';
 import type { ComposeService, Project } from './project.ts';
 
 type Mount = NonNullable<ComposeService['volumes']>[number];
@@ -24,9 +24,9 @@ interface HostMount {
 }
 
 /** Copies host paths into volumes. The implementation is in ./mount-copier.ts. */
-export interface Copier {
+export interface HostPathCopier {
   /** The id of a group that services must join in order to write to the copies, or null if they need none. */
-  readonly group: string | null;
+  readonly writeGroupId: string | null;
   /** Checks whether this path exists for the lab, while the engine sees no file or a different file there. */
   isHiddenFromEngine(source: string): Promise<boolean>;
   /**
@@ -48,13 +48,18 @@ const DEFAULT_DIRECTORIES = { secrets: '/run/secrets', configs: '/' } as const;
  * @param projectCopy The result of `createProjectCopy`.
  * @throws Any error that the copier throws.
  */
-export async function withCopiedMounts(projectCopy: Project, copier: Copier): Promise<Project> {
+export async function replaceHostMountsWithCopies(
+  projectCopy: Project,
+  copier: HostPathCopier,
+): Promise<Project> {
   const projectWithSecretMounts = await convertHiddenFilesToMounts(projectCopy, 'secrets', copier);
   const project = await convertHiddenFilesToMounts(projectWithSecretMounts, 'configs', copier);
   const hostMounts = listHostMounts(project);
 
   // A volume that is bound to a host directory is dropped, because all mounts of it are replaced below.
-  const volumeEntries = Object.entries(project.volumes).filter(([, volume]) => boundPathOf(volume) === null);
+  const volumeEntries = Object.entries(project.volumes).filter(
+    ([, volume]) => findBoundHostPath(volume) === null,
+  );
   const replacements = new Map<Mount, Mount>();
 
   for (const [index, root] of listOutermostPaths(hostMounts).entries()) {
@@ -75,7 +80,7 @@ export async function withCopiedMounts(projectCopy: Project, copier: Copier): Pr
   }
 
   const services = mapValues(project.services, (service) =>
-    replaceMounts(service, replacements, copier.group),
+    replaceMounts(service, replacements, copier.writeGroupId),
   );
   return { ...project, services, volumes: Object.fromEntries(volumeEntries) };
 }
@@ -84,7 +89,7 @@ export async function withCopiedMounts(projectCopy: Project, copier: Copier): Pr
 async function convertHiddenFilesToMounts(
   project: Project,
   kind: 'secrets' | 'configs',
-  copier: Copier,
+  copier: HostPathCopier,
 ): Promise<Project> {
   const hiddenFileByName = new Map<string, string>();
   for (const [name, { file }] of Object.entries(project[kind] ?? {})) {
@@ -119,7 +124,7 @@ function listHostMounts(project: Project): readonly HostMount[] {
   const hostMounts: HostMount[] = [];
   for (const mount of allMounts) {
     const hostPath = findHostPath(mount, project);
-    if (hostPath !== null && !COMMON_DEVICES.test(hostPath)) hostMounts.push({ mount, hostPath });
+    if (hostPath !== null && !HARMLESS_DEVICES.test(hostPath)) hostMounts.push({ mount, hostPath });
   }
   return hostMounts;
 }
@@ -135,7 +140,7 @@ function listOutermostPaths(hostMounts: readonly HostMount[]): readonly string[]
 /** Returns the real host path behind a mount, or null if the mount does not refer to the host. */
 function findHostPath(mount: Mount, project: Project): string | null {
   const source = mount.source ?? '';
-  const basePath = mount.type === 'bind' ? source : boundPathOf(project.volumes[source] ?? {});
+  const basePath = mount.type === 'bind' ? source : findBoundHostPath(project.volumes[source] ?? {});
   if (basePath === null) return null;
 
   const escapedPath = path.join(basePath, mount.volume?.subpath ?? '');

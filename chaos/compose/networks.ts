@@ -6,12 +6,12 @@
 import { isNetworkCapability } from '../core/cluster.ts';
 import type { FaultSpec } from '../core/fault-spec.ts';
 import { coversPort, getNamedNodes } from '../core/fault-spec.ts';
-import { dropsPacketsFrom } from '../core/grudges.ts';
+import { dropsPacketsFrom } from '../core/partitions.ts';
 import { isTcp } from '../core/util/port.ts';
 import { BUILT_IN_FAULTS } from '../faults/index.ts';
-import { networkOwnerOf } from './project.ts';
-import { nodeNameOf, nodeNamesOf } from './target.ts';
-import type { Description } from './target.ts';
+import { findNetworkOwner } from './project.ts';
+import { formatNodeName, listNodeNames } from './target.ts';
+import type { TargetDescription } from './target.ts';
 
 /**
  * Maps each node without a network of its own to the owner of the network that it uses. The owner is null if the node
@@ -27,10 +27,10 @@ interface NetworkLayout {
   readonly owners: NetworkOwners;
 }
 
-type TargetWithProject = Pick<Description, 'services' | 'project'>;
+type TargetWithProject = Pick<TargetDescription, 'services' | 'project'>;
 
 /** Computes the network layout. Until the compose files are read, every node counts as the owner of its network. */
-export function networksOf(target: TargetWithProject): NetworkLayout {
+export function computeNetworkLayout(target: TargetWithProject): NetworkLayout {
   const owners = computeNetworkOwners(target);
   const udpRoles: string[] = [];
   const tcpRolesByOwner = new Map<string, readonly string[]>();
@@ -42,7 +42,7 @@ export function networksOf(target: TargetWithProject): NetworkLayout {
       else udpRoles.push(role);
     }
 
-    for (const node of nodeNamesOf(serviceName, target)) {
+    for (const node of listNodeNames(serviceName, target)) {
       const owner = owners.get(node) ?? node;
       const earlierRoles = tcpRolesByOwner.get(owner) ?? [];
       tcpRolesByOwner.set(owner, [...earlierRoles, ...tcpRoles]);
@@ -53,7 +53,7 @@ export function networksOf(target: TargetWithProject): NetworkLayout {
 }
 
 /** Returns why the fault is impossible in this network layout, or null if the layout allows it. */
-export function whyNotOnNetworks(spec: FaultSpec, layout: NetworkLayout): string | null {
+export function findNetworkFaultProblem(spec: FaultSpec, layout: NetworkLayout): string | null {
   const neededCapability = BUILT_IN_FAULTS.find(({ name }) => name === spec.kind)?.needs;
   if (!isNetworkCapability(neededCapability)) return null;
 
@@ -73,15 +73,15 @@ function computeNetworkOwners({ services, project }: TargetWithProject): Network
   // so it keeps its service name.
   const getOwnerNodeName = (ownerName: string): string => {
     const ownerService = services[ownerName];
-    return ownerService === undefined ? ownerName : nodeNameOf(ownerName, ownerService, 1);
+    return ownerService === undefined ? ownerName : formatNodeName(ownerName, ownerService, 1);
   };
 
   for (const serviceName of Object.keys(services)) {
-    const ownerName = networkOwnerOf(serviceName, project);
+    const ownerName = findNetworkOwner(serviceName, project);
     if (ownerName === serviceName) continue;
 
     const ownerNode = ownerName === null ? null : getOwnerNodeName(ownerName);
-    for (const node of nodeNamesOf(serviceName, { services })) owners.set(node, ownerNode);
+    for (const node of listNodeNames(serviceName, { services })) owners.set(node, ownerNode);
   }
   return owners;
 }

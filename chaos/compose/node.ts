@@ -7,25 +7,25 @@ import { isDeepStrictEqual } from 'node:util';
 import { ContainerNode } from '../backends/docker/node.ts';
 import type { ContainerNodeContext, ContainerNodeOptions } from '../backends/docker/node.ts';
 import { createFakedClock } from '../backends/docker/clock.ts';
-import type { StableEndpoint } from '../backends/docker/network/proxied.ts';
+import type { StableEndpoint } from '../backends/docker/network/proxy-plans.ts';
 import type { PortReaction, Endpoint, NodeClock } from '../core/cluster.ts';
-import { lastWordsIn } from '../core/run/diagnosis.ts';
-import { isTcp, numberOf } from '../core/util/port.ts';
-import { errorMessage } from '../core/util/error-message.ts';
+import { extractLastLogLines } from '../core/run/diagnosis.ts';
+import { isTcp, getPortNumber } from '../core/util/port.ts';
+import { getErrorMessage } from '../core/util/error-message.ts';
 import { FaultError } from '../core/fault.ts';
 import type { AdapterNode } from '../workloads/adapter/adapter-types.ts';
-import { untilAborted } from '../core/util/poll.ts';
+import { raceWithAbort } from '../core/util/poll.ts';
 import type { Probe } from './probe.ts';
-import { commandOf } from './project.ts';
-import type { Service, Description } from './target.ts';
+import { toHealthCheckCommand } from './project.ts';
+import type { TargetService, TargetDescription } from './target.ts';
 
 /** The parts of its cluster that a node uses. */
 type TargetNodeDependencies = ContainerNodeContext & {
-  readonly target: Description;
+  readonly target: TargetDescription;
   readonly nodes: readonly TargetNode[];
   readonly stableEndpoints: readonly StableEndpoint[];
   /** Sends the probe to the node. Returns why it failed, or null if it succeeded. */
-  trouble(node: TargetNode, probe: Probe, timeoutMs?: number): Promise<string | null>;
+  findProbeProblem(node: TargetNode, probe: Probe, timeoutMs?: number): Promise<string | null>;
 };
 
 /** The container engine's default timeout for a health check. */
@@ -46,10 +46,10 @@ const TIME_UNCERTAINTY_MS = 1_000;
 
 export class TargetNode extends ContainerNode implements AdapterNode {
   /** The entry for the node's service in the target file. */
-  readonly service: Service;
+  readonly service: TargetService;
   readonly clock: NodeClock = {
     ...createFakedClock(this, () => this.#readTimeMs()),
-    errorMs: TIME_UNCERTAINTY_MS,
+    uncertaintyMs: TIME_UNCERTAINTY_MS,
     // Drift accumulates separately in each process. A newly started `date` would not show the drift of the node's
     // programs, so the lab could not verify it.
     canDrift: false,
@@ -58,7 +58,7 @@ export class TargetNode extends ContainerNode implements AdapterNode {
 
   constructor(
     cluster: TargetNodeDependencies,
-    service: Service,
+    service: TargetService,
     options: Omit<ContainerNodeOptions, 'ports'>,
   ) {
     super(cluster, { ...options, ports: service.ports });
@@ -95,7 +95,7 @@ export class TargetNode extends ContainerNode implements AdapterNode {
   }
 
   /** Returns the address of the lab's proxy for this port, or the port's own address if it has no proxy. */
-  stableEndpoint(role = this.clientRole): Endpoint {
+  getStableEndpoint(role = this.clientRole): Endpoint {
     const proxiedEndpoint = this.#cluster.stableEndpoints.find(
       (endpoint) => endpoint.node === this.name && endpoint.role === role,
     );
@@ -111,7 +111,7 @@ export class TargetNode extends ContainerNode implements AdapterNode {
     const readinessProbe = this.service.ready;
     if (readinessProbe === undefined || this.state !== 'frozen') return null;
 
-    const problem = await this.#cluster.trouble(this, readinessProbe, limitMs);
+    const problem = await this.#cluster.findProbeProblem(this, readinessProbe, limitMs);
     return problem === null ? 'answered' : 'silent';
   }
 
@@ -119,12 +119,12 @@ export class TargetNode extends ContainerNode implements AdapterNode {
    * Returns why the node is not ready, or null if it is ready. The service's readiness probe decides this. Without such
    * a probe, the container's health check must pass and a port must be open.
    */
-  async whyNotReady(): Promise<string | null> {
+  async findNotReadyReason(): Promise<string | null> {
     if (this.state !== 'running') return this.state;
     if (await this.#hasLostNetwork()) {
       return `its network ended with ${this.networkOwner.name}; it must restart to join the new one`;
     }
-    if (this.service.ready !== undefined) return this.#cluster.trouble(this, this.service.ready);
+    if (this.service.ready !== undefined) return this.#cluster.findProbeProblem(this, this.service.ready);
 
     const healthProblem = await this.#findHealthCheckProblem();
     if (healthProblem !== null) return `health check: ${healthProblem}`;
@@ -146,7 +146,7 @@ export class TargetNode extends ContainerNode implements AdapterNode {
   }
 
   protected override extractExitMessage(log: string): string {
-    return lastWordsIn(log);
+    return extractLastLogLines(log);
   }
 
   /** Returns the time that the node's programs see, or null if the script prints no time. */
@@ -156,13 +156,16 @@ export class TargetNode extends ContainerNode implements AdapterNode {
   }
 
   /** Checks the ports from the node's sidecar, which is a helper container that shares the node's network. */
-  async #isAnyPortOpen(ports: readonly Service['ports'][string][], signal?: AbortSignal): Promise<boolean> {
+  async #isAnyPortOpen(
+    ports: readonly TargetService['ports'][string][],
+    signal?: AbortSignal,
+  ): Promise<boolean> {
     const tcpEndpoints = ports.filter(isTcp).map((port) => ({ host: this.address, port }));
     const tcpResults = await this.sidecar.probe(tcpEndpoints, signal);
 
     const udpPorts = ports.filter((port) => !isTcp(port));
     for (const port of udpPorts) {
-      if (await this.sidecar.isBound(numberOf(port), signal)) return true;
+      if (await this.sidecar.isUdpPortBound(getPortNumber(port), signal)) return true;
     }
     return tcpResults.includes('open');
   }
@@ -171,10 +174,10 @@ export class TargetNode extends ContainerNode implements AdapterNode {
   async #hasLostNetwork(): Promise<boolean> {
     if (this.networkOwner === this) return false;
 
-    const [nodeStatus, ownerStatus] = await Promise.all([this.status(), this.networkOwner.status()]);
+    const [nodeStatus, ownerStatus] = await Promise.all([this.readStatus(), this.networkOwner.readStatus()]);
     // The incarnation of a container is its start time, or null if it does not run.
-    if (ownerStatus.life === null) return true;
-    return Date.parse(ownerStatus.life) > Date.parse(nodeStatus.life ?? '');
+    if (ownerStatus.incarnation === null) return true;
+    return Date.parse(ownerStatus.incarnation) > Date.parse(nodeStatus.incarnation ?? '');
   }
 
   /**
@@ -186,17 +189,17 @@ export class TargetNode extends ContainerNode implements AdapterNode {
   async #findHealthCheckProblem(): Promise<string | null> {
     const inspection = await this.inspect();
     const { Test: test = [], Timeout: timeoutNs = 0 } = inspection.Config.Healthcheck ?? {};
-    const command = commandOf(test);
+    const command = toHealthCheckCommand(test);
     if (command === null) return null;
 
     const execution = this.exec(command);
     const timeoutMs = timeoutNs === 0 ? DEFAULT_HEALTH_TIMEOUT_MS : Math.ceil(timeoutNs / NANOSECONDS_PER_MS);
     const timeout = AbortSignal.timeout(timeoutMs);
     try {
-      const { exitCode, output } = await untilAborted(execution, timeout);
+      const { exitCode, output } = await raceWithAbort(execution, timeout);
       return exitCode === 0 ? null : `${exitCode} ${output.slice(0, MAX_QUOTED_OUTPUT_CHARS)}`.trim();
     } catch (error) {
-      return errorMessage(error);
+      return getErrorMessage(error);
     }
   }
 }

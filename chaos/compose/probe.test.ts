@@ -5,7 +5,7 @@ import type { AddressInfo } from 'node:net';
 import tls from 'node:tls';
 import { throwAwayCa } from '../test/support/throw-away-ca.ts';
 import type { AdapterNode } from '../workloads/adapter/adapter-types.ts';
-import { ask, Probe } from './probe.ts';
+import { sendProbe, Probe } from './probe.ts';
 
 const ca = throwAwayCa(['DNS:shop.example']);
 const server = https.createServer(ca.server, (_request, response) => response.end('tea'));
@@ -38,5 +38,10 @@ it('checks the certificate against the header Host', async () => {
 
 function asked(probe: object): Promise<string> {
   const endpoint = () => ({ host: '127.0.0.1', port: (server.address() as AddressInfo).port });
-  return ask({ name: 'web', endpoint } as AdapterNode, Probe.parse(probe), {}, new AbortController().signal);
+  return sendProbe(
+    { name: 'web', endpoint } as AdapterNode,
+    Probe.parse(probe),
+    {},
+    new AbortController().signal,
+  );
 }

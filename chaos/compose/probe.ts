@@ -17,10 +17,10 @@ import { connect, isIP } from 'node:net';
 import type { Socket } from 'node:net';
 import tls from 'node:tls';
 import { z } from 'zod';
-import { untilAborted } from '../core/util/poll.ts';
+import { raceWithAbort } from '../core/util/poll.ts';
 import type { AdapterNode } from '../workloads/adapter/adapter-types.ts';
 import { Name } from '../core/util/files.ts';
-import { fill } from './template.ts';
+import { fillTemplate } from './template.ts';
 import type { Variables } from './template.ts';
 
 const Text = z.string().max(20_000);
@@ -58,17 +58,17 @@ export const PROBE_FIELDS = {
 };
 
 /** Checks that the probe sets exactly one of the four fields that determine its kind. */
-export function isOneKind(probe: Pick<Probe, 'http' | 'tcp' | 'connect' | 'command'>): boolean {
+export function hasExactlyOneKind(probe: Pick<Probe, 'http' | 'tcp' | 'connect' | 'command'>): boolean {
   const kindFields = [probe.http, probe.tcp, probe.connect, probe.command];
   return kindFields.filter((field) => field !== undefined).length === 1;
 }
 
 /** The validation message for a probe that has no kind or several kinds. */
-export const ONE_KIND = 'needs exactly one of http, tcp, connect and command';
+export const EXACTLY_ONE_KIND_MESSAGE = 'needs exactly one of http, tcp, connect and command';
 
 const ProbeFields = z.strictObject(PROBE_FIELDS);
 export type Probe = z.infer<typeof ProbeFields>;
-export const Probe = ProbeFields.refine(isOneKind, ONE_KIND);
+export const Probe = ProbeFields.refine(hasExactlyOneKind, EXACTLY_ONE_KIND_MESSAGE);
 
 /** An estimate that is enough for a listing of tens of thousands of keys (8 MiB). */
 const MAX_RESPONSE_BYTES = 8_388_608;
@@ -87,25 +87,26 @@ type HeaderEntries = readonly (readonly [name: string, value: string])[];
  * @returns The response, in the form that the table at the top of this file shows.
  * @throws If no response arrives before the signal is aborted. The error's `code` is ECONNREFUSED if nothing was sent.
  */
-export async function ask(
+export async function sendProbe(
   node: AdapterNode,
   probe: Probe,
   variables: Variables,
   signal: AbortSignal,
 ): Promise<string> {
-  const body = fill(probe.body ?? '', { ...variables, node: node.name });
-  const fillPlaceholders = (text: string): string => fill(text, { ...variables, node: node.name, body });
+  const body = fillTemplate(probe.body ?? '', { ...variables, node: node.name });
+  const fillPlaceholders = (text: string): string =>
+    fillTemplate(text, { ...variables, node: node.name, body });
 
   if (probe.command !== undefined) {
     const command = probe.command.map(fillPlaceholders);
-    const { exitCode, output } = await untilAborted(node.exec(command), signal);
+    const { exitCode, output } = await raceWithAbort(node.exec(command), signal);
     return `${exitCode} ${output}`;
   }
 
   if (probe.connect && !probe.tls) {
     // The port is checked from inside the node. From this machine, the container engine's proxy would accept the
     // connection even if nothing listens behind it.
-    const isListening = await untilAborted(node.listens(probe.port, signal), signal);
+    const isListening = await raceWithAbort(node.listens(probe.port, signal), signal);
     if (isListening) return 'open';
     throw Object.assign(new Error('nobody listens'), { code: 'ECONNREFUSED' });
   }
@@ -149,7 +150,7 @@ export async function ask(
 }
 
 /** Checks a response against the probe's `ok` pattern, or else against the default for the kind of probe. */
-export function isOk(probe: Probe, response: string): boolean {
+export function isProbeSuccess(probe: Probe, response: string): boolean {
   if (probe.ok !== undefined) return probe.ok.test(response);
   if (probe.tcp !== undefined || probe.connect) return response !== '';
   if (probe.command !== undefined) return SUCCESSFUL_COMMAND_RESPONSE.test(response);
@@ -157,7 +158,7 @@ export function isOk(probe: Probe, response: string): boolean {
 }
 
 /** Lists the texts of a probe that may contain placeholders. */
-export function templatesOf(probe: Probe): readonly string[] {
+export function listProbeTemplates(probe: Probe): readonly string[] {
   const headerValues = Object.values(probe.headers ?? {});
   const commandWords = probe.command ?? [];
   const templates = [probe.http, probe.body, probe.tcp, ...headerValues, ...commandWords];

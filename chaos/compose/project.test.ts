@@ -4,10 +4,10 @@ import net from 'node:net';
 import os from 'node:os';
 import path from 'node:path';
 import { newDirectory } from '../test/support/directory.ts';
-import { withDisks, withVolumes } from './disks.ts';
-import { withCopiedMounts } from './mounts.ts';
-import { copyOf, Project } from './project.ts';
-import { refuseUnfit } from './refusals.ts';
+import { moveVolumesToDisks, addDataVolumes } from './disks.ts';
+import { replaceHostMountsWithCopies } from './mounts.ts';
+import { createProjectCopy, Project } from './project.ts';
+import { requireIsolatableProject } from './refusals.ts';
 import { needs, POSIX_PATHS, SYMBOLIC_LINKS, UNIX_SOCKETS } from '../test/support/requirements.ts';
 
 const TARGET = {
@@ -38,7 +38,9 @@ describe('the copy of a project', () => {
       ports: [{ target: 1, published: '1' }],
     };
     const shared = { networks: { default: { name: 'live' } }, volumes: { data: { name: 'precious' } } };
-    expect(copyOf(projectOf({ web, db, worker: { image: web.image } }, shared), TARGET, LABELS)).toEqual({
+    expect(
+      createProjectCopy(projectOf({ web, db, worker: { image: web.image } }, shared), TARGET, LABELS),
+    ).toEqual({
       name: 'copy',
       services: {
         web: {
@@ -87,10 +89,10 @@ describe('the copy of a project', () => {
     ['the volume v is external', {}, { volumes: { v: { external: true } } }],
     ['the volume v stores its data outside', {}, { volumes: { v: { driver_opts: { device: '/srv' } } } }],
   ])('is refused if it %s', async (why, services, more) => {
-    await expect(refuseUnfit(projectOf(services, more), TARGET)).rejects.toThrow(why);
+    await expect(requireIsolatableProject(projectOf(services, more), TARGET)).rejects.toThrow(why);
   });
 
-  const copying = (db: object, more = {}) => refuseUnfit(projectOf({ db }, more), TARGET);
+  const copying = (db: object, more = {}) => requireIsolatableProject(projectOf({ db }, more), TARGET);
   const bind = (source: string): object => ({ volumes: [{ type: 'bind', source, read_only: true }] });
 
   needs(POSIX_PATHS).it.each([
@@ -188,7 +190,7 @@ describe('the copy of a project', () => {
   ])('with the subnet %s, beside a network with %s, is refused: %s', async (subnet, Subnet, isRefused) => {
     const project = projectOf({}, { networks: { n: { ipam: { config: [{ subnet }] } } } });
     const taken = async () => [{ Name: 'live', IPAM: { Config: [{ Subnet }] } }];
-    const said = await refuseUnfit(project, TARGET, taken).then(() => '', String);
+    const said = await requireIsolatableProject(project, TARGET, taken).then(() => '', String);
     expect(said.includes('overlaps that of the Docker network live')).toBe(isRefused);
   });
 
@@ -200,22 +202,22 @@ describe('the copy of a project', () => {
     writeFileSync(first, 'x-all: &all\n  init: true\n  privileged: true\nservices:\n  db:\n    <<: *all\n');
     writeFileSync(second, 'services:\n  db:\n    volumes:\n      - data:/data\n      - /dev:/host\n');
     const db = { privileged: true, volumes: [{ type: 'bind', source: '/dev', target: '/host' }] };
-    const said = await refuseUnfit(projectOf({ db }), { ...TARGET, compose: [first, second] }).then(
-      () => '',
-      String,
-    );
+    const said = await requireIsolatableProject(projectOf({ db }), {
+      ...TARGET,
+      compose: [first, second],
+    }).then(() => '', String);
     expect(said).toMatch(/compose.yml:3: db has power.*privileged: !reset.*\n.*more.yml:5: db can reach/);
   });
 });
 
 describe('the host mounts of the copy', () => {
-  const copier = { group: '0', copy: async () => '.', isHiddenFromEngine: async () => false };
+  const copier = { writeGroupId: '0', copy: async () => '.', isHiddenFromEngine: async () => false };
   const binding = (...mounts: object[]): Project =>
     projectOf({ web: { volumes: mounts.map((mount) => ({ type: 'bind', ...mount })) } });
 
   needs(POSIX_PATHS).it('stay if nothing can change them', async () => {
     const project = binding({ source: os.tmpdir(), read_only: true }, { source: '/dev/null' });
-    expect(await withCopiedMounts(project, copier)).toEqual(project);
+    expect(await replaceHostMountsWithCopies(project, copier)).toEqual(project);
   });
 
   needs(POSIX_PATHS).it(
@@ -223,7 +225,7 @@ describe('the host mounts of the copy', () => {
     async () => {
       const copied: string[] = [];
       const remoteCopier = {
-        group: null,
+        writeGroupId: null,
         isHiddenFromEngine: async (source: string) => !source.endsWith('shared'),
         copy: async (source: string) => {
           copied.push(source);
@@ -241,7 +243,7 @@ describe('the host mounts of the copy', () => {
         configs: { site: { file: '/srv/site' } },
       };
 
-      const { services } = await withCopiedMounts(projectOf({ web }, files), remoteCopier);
+      const { services } = await replaceHostMountsWithCopies(projectOf({ web }, files), remoteCopier);
 
       expect(copied).toEqual([program, '/srv/key', '/srv/site']);
       expect(services['web']).toMatchObject({
@@ -258,7 +260,7 @@ describe('the host mounts of the copy', () => {
 
   it('share a volume only if one contains the other', async () => {
     const project = binding({ source: '/srv/db/$$a' }, { source: '/srv/db/' }, { source: '/srv/db2' });
-    expect((await withCopiedMounts(project, copier)).services['web']).toEqual({
+    expect((await replaceHostMountsWithCopies(project, copier)).services['web']).toEqual({
       group_add: ['0'],
       volumes: [
         { type: 'volume', source: 'copy-mount-0', volume: { nocopy: true, subpath: '$$a' } },
@@ -274,7 +276,7 @@ describe('the disk of a service', () => {
   const mounted = (type: string): object => ({ web: { volumes: [{ type, source: 'v', target: '/data' }] } });
 
   it('gets a volume if it has none', () => {
-    const { web } = withVolumes(projectOf({}), target).services;
+    const { web } = addDataVolumes(projectOf({}), target).services;
     expect(web?.volumes).toEqual([{ type: 'volume', target: '/data' }]);
   });
 
@@ -288,8 +290,12 @@ describe('the disk of a service', () => {
       expect.stringContaining('not a plain'),
     ],
   ])('replaces %s', async (_name, v, name, lack) => {
-    const disks = { lack: null, create: async (from = 'nothing') => `from ${from}` };
-    const { volumes } = await withDisks(projectOf(mounted('volume'), { volumes: { v } }), target, disks);
-    expect([volumes['v'], disks.lack]).toEqual([{ name, external: true }, lack]);
+    const disks = { unavailableReason: null, create: async (from = 'nothing') => `from ${from}` };
+    const { volumes } = await moveVolumesToDisks(
+      projectOf(mounted('volume'), { volumes: { v } }),
+      target,
+      disks,
+    );
+    expect([volumes['v'], disks.unavailableReason]).toEqual([{ name, external: true }, lack]);
   });
 });

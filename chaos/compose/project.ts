@@ -7,10 +7,10 @@
  */
 import path from 'node:path';
 import { z } from 'zod';
-import { compose } from '../backends/docker/compose.ts';
+import { runDockerCompose } from '../backends/docker/compose.ts';
 import type { ComposeOptions } from '../backends/docker/compose.ts';
 import { mapValues } from '../core/util/map-values.ts';
-import { isTcp, numberOf } from '../core/util/port.ts';
+import { isTcp, getPortNumber } from '../core/util/port.ts';
 import type { Port } from '../core/util/port.ts';
 
 const Labels = z.record(z.string(), z.string()).optional();
@@ -95,7 +95,7 @@ export const Project = z.looseObject({
 export type Project = z.infer<typeof Project>;
 
 /** The inputs that compose gets on its command line. */
-export interface Sources {
+export interface ComposeSources {
   /** The paths of the compose files. */
   readonly compose: readonly string[];
   readonly profiles?: readonly string[];
@@ -117,7 +117,7 @@ interface CopySettings {
  * @throws BadFileError if compose rejects the files.
  */
 export async function readProject(
-  sources: Sources,
+  sources: ComposeSources,
   projectName: string | null,
   options: ComposeOptions,
 ): Promise<Project> {
@@ -132,12 +132,12 @@ export async function readProject(
     for (const value of values) args.push(flag, value);
   }
 
-  const output = await compose([...args, 'config', '--format', 'json'], options);
+  const output = await runDockerCompose([...args, 'config', '--format', 'json'], options);
   return Project.parse(JSON.parse(output));
 }
 
 /** Returns the names of the services that must complete before another service starts, such as migrations. */
-export function awaitedJobsOf({ services }: Project): ReadonlySet<string> {
+export function listAwaitedJobs({ services }: Project): ReadonlySet<string> {
   const jobs = new Set<string>();
   for (const service of Object.values(services)) {
     for (const [name, { condition }] of Object.entries(service.depends_on ?? {})) {
@@ -154,7 +154,7 @@ export function awaitedJobsOf({ services }: Project): ReadonlySet<string> {
  * @param project A project that `requireIsolatableProject` has accepted.
  * @param labels The labels of the run, which every container, network and volume of the copy gets.
  */
-export function copyOf(
+export function createProjectCopy(
   project: Project,
   target: CopySettings,
   labels: Readonly<Record<string, string>>,
@@ -186,7 +186,7 @@ export function copyOf(
     }
 
     const builderName = build === undefined ? findImageBuilder(service.image, project) : serviceName;
-    if (builderName !== undefined) serviceCopy.image = builtImageOf(target, builderName);
+    if (builderName !== undefined) serviceCopy.image = getBuiltImageName(target, builderName);
 
     // Other services may address the container by its fixed name, so that name becomes a network alias.
     if (containerName !== undefined && service['networks'] !== undefined) {
@@ -216,7 +216,7 @@ export function copyOf(
  * Returns the name of the image that the copy builds for a service. The name has its own prefix, so that a build never
  * replaces one of the user's images.
  */
-export function builtImageOf(target: Pick<CopySettings, 'name'>, serviceName: string): string {
+export function getBuiltImageName(target: Pick<CopySettings, 'name'>, serviceName: string): string {
   return `aethel-target/${target.name}-${serviceName.toLowerCase()}`;
 }
 
@@ -226,14 +226,14 @@ export function builtImageOf(target: Pick<CopySettings, 'name'>, serviceName: st
  * @param test The health check as compose and the container engine write it, such as `['CMD', 'pg_isready']`.
  * @returns The command, or null if there is no health check.
  */
-export function commandOf(test: readonly string[] = []): readonly string[] | null {
+export function toHealthCheckCommand(test: readonly string[] = []): readonly string[] | null {
   const [kind = 'NONE', ...words] = test;
   if (kind === 'NONE') return null;
   return kind === 'CMD-SHELL' ? ['/bin/sh', '-c', ...words] : words;
 }
 
 /** Returns the host directory of a volume whose driver options make it a bind mount, and null for other volumes. */
-export function boundPathOf(volume: Project['volumes'][string]): string | null {
+export function findBoundHostPath(volume: Project['volumes'][string]): string | null {
   const { driver = 'local', driver_opts: driverOptions } = volume;
   const { device, o: mountOptions } = driverOptions ?? {};
 
@@ -248,13 +248,13 @@ export function boundPathOf(volume: Project['volumes'][string]): string | null {
  *
  * @returns The name of the owner, which may be the service itself, or null if the service has no network.
  */
-export function networkOwnerOf(serviceName: string, project: Project): string | null {
+export function findNetworkOwner(serviceName: string, project: Project): string | null {
   const mode = project.services[serviceName]?.network_mode;
   if (mode === 'none') return null;
   if (mode === undefined || !mode.startsWith('service:')) return serviceName;
 
   const joinedService = mode.slice('service:'.length);
-  return networkOwnerOf(joinedService, project);
+  return findNetworkOwner(joinedService, project);
 }
 
 /** Returns the name of the service that builds this image. A service may run an image that another service builds. */
@@ -284,12 +284,12 @@ function addNetworkAlias(networks: unknown, alias: string): object {
  */
 function createPortMappings(serviceName: string, project: Project, target: CopySettings) {
   const servicesInNetwork = Object.entries(target.services).filter(
-    ([name]) => networkOwnerOf(name, project) === serviceName,
+    ([name]) => findNetworkOwner(name, project) === serviceName,
   );
   const ports = new Set(servicesInNetwork.flatMap(([, service]) => Object.values(service.ports)));
 
   return Array.from(ports, (port) => {
     const protocolSetting = isTcp(port) ? {} : { protocol: 'udp' };
-    return { target: numberOf(port), ...protocolSetting, host_ip: '127.0.0.1' };
+    return { target: getPortNumber(port), ...protocolSetting, host_ip: '127.0.0.1' };
   });
 }

@@ -7,14 +7,14 @@
  */
 import { BlockList, isIPv6 } from 'node:net';
 import { connectEngine } from '../backends/docker/engine.ts';
-import { BadFileError, placeOf } from '../core/util/files.ts';
-import { leadsIntoMachine, powersOf } from './powers.ts';
-import { awaitedJobsOf, boundPathOf, networkOwnerOf } from './project.ts';
+import { BadFileError, findSettingLocation } from '../core/util/files.ts';
+import { isSensitiveHostPath, listHostAccessSettings } from './host-access.ts';
+import { listAwaitedJobs, findBoundHostPath, findNetworkOwner } from './project.ts';
 import type { ComposeService, Project } from './project.ts';
-import type { Description } from './target.ts';
+import type { TargetDescription } from './target.ts';
 
 /** The parts of a target file that the checks need. */
-type TargetSummary = Pick<Description, 'file' | 'compose' | 'services'>;
+type TargetSummary = Pick<TargetDescription, 'file' | 'compose' | 'services'>;
 
 /** One reason to refuse a project. */
 interface Refusal {
@@ -50,7 +50,7 @@ const HARMLESS_BRIDGE_OPTION =
  * @param listNetworks Lists the networks that exist in the container engine. Tests replace this function.
  * @throws BadFileError with one line for each reason to refuse the project.
  */
-export async function refuseUnfit(
+export async function requireIsolatableProject(
   project: Project,
   target: TargetSummary,
   listNetworks = listEngineNetworks,
@@ -66,7 +66,7 @@ export async function refuseUnfit(
 
   const lines = refusals.map(({ settingPath, isInTargetFile, reason, remedy }) => {
     const files = isInTargetFile ? [target.file] : target.compose;
-    return `${placeOf(files, settingPath)}: ${reason}. ${remedy}`;
+    return `${findSettingLocation(files, settingPath)}: ${reason}. ${remedy}`;
   });
   if (lines.length > 0) throw new BadFileError(lines.join('\n'));
 }
@@ -74,7 +74,7 @@ export async function refuseUnfit(
 /** Checks that the services in the target file match the compose project. */
 function* checkTargetServices(project: Project, target: TargetSummary): Generator<Refusal> {
   const { services } = project;
-  const jobs = awaitedJobsOf(project);
+  const jobs = listAwaitedJobs(project);
 
   for (const [name, { ports, replicas }] of Object.entries(target.services)) {
     const createRefusal = (reason: string, remedy: string): Refusal => ({
@@ -89,7 +89,7 @@ function* checkTargetServices(project: Project, target: TargetSummary): Generato
       yield createRefusal(reason, 'If it belongs to a profile, name that in `profiles`');
     } else if (jobs.has(name)) {
       yield createRefusal(`${name} is a job: others wait for its end`, 'Remove it from the target');
-    } else if (networkOwnerOf(name, project) === null && Object.keys(ports).length > 0) {
+    } else if (findNetworkOwner(name, project) === null && Object.keys(ports).length > 0) {
       yield createRefusal(
         `${name} has no network, so nobody can reach its ports`,
         'Remove them from the target',
@@ -127,7 +127,7 @@ function* checkComposeServices({ services }: Project): Generator<Refusal> {
       yield createRefusal('shares memory outside the project', 'ipc');
     }
 
-    for (const unsafeSetting of powersOf(service)) {
+    for (const unsafeSetting of listHostAccessSettings(service)) {
       // The text looks like `build.privileged` or `cap_add SYS_ADMIN`. Its parts lead to the line in the file.
       const [setting = '', ...nestedKeys] = unsafeSetting.split(/[. ]/);
       yield createRefusal(`has power over this machine: ${unsafeSetting}`, setting, ...nestedKeys);
@@ -140,7 +140,7 @@ function* checkComposeServices({ services }: Project): Generator<Refusal> {
     }
 
     for (const { type, source = '', target = '' } of service.volumes ?? []) {
-      const givesHostAccess = type === 'npipe' || (type === 'bind' && leadsIntoMachine(source));
+      const givesHostAccess = type === 'npipe' || (type === 'bind' && isSensitiveHostPath(source));
       if (givesHostAccess) yield createRefusal(describeHostAccess(source), 'volumes', target);
     }
   }
@@ -150,7 +150,7 @@ function* checkComposeServices({ services }: Project): Generator<Refusal> {
 function* checkSecretsAndConfigs({ secrets = {}, configs = {} }: Project): Generator<Refusal> {
   for (const [kind, definitions] of Object.entries({ secret: secrets, config: configs })) {
     for (const [name, { file }] of Object.entries(definitions)) {
-      if (file === undefined || !leadsIntoMachine(file)) continue;
+      if (file === undefined || !isSensitiveHostPath(file)) continue;
 
       yield {
         settingPath: [`${kind}s`, name],
@@ -202,9 +202,9 @@ function* checkVolumes({ volumes }: Project): Generator<Refusal> {
 
     if (external !== false) {
       yield createRefusal('is external');
-    } else if (typeof device === 'string' && leadsIntoMachine(device)) {
+    } else if (typeof device === 'string' && isSensitiveHostPath(device)) {
       yield createRefusal(describeHostAccess(device));
-    } else if (hasExternalStorage && boundPathOf(volume) === null) {
+    } else if (hasExternalStorage && findBoundHostPath(volume) === null) {
       yield createRefusal('stores its data outside the project, where the lab cannot copy it');
     }
   }

@@ -7,7 +7,7 @@ import { sampleResults } from '../test/support/sample-results.ts';
 import { UncaughtError } from '../core/util/interrupt.ts';
 import type { TargetClusterOptions } from './cluster.ts';
 import { Project } from './project.ts';
-import type { Description } from './target.ts';
+import type { TargetDescription } from './target.ts';
 import { readRunPlan } from '../core/run/run-directory.ts';
 
 const SECRETS = ['in-a-variable', 'of-the-project', 'header-word', 'url-word'];
@@ -31,9 +31,9 @@ replace('../backends/docker/environment.ts', () => ({
   describeEnvironment: async () => ({ ...sampleResults().environment, engine: 'Docker' }),
 }));
 replace('./cluster.ts', () => ({ TargetCluster: blurtingCluster }));
-const { targetOf } = await import('./open.ts');
+const { createComposeTarget } = await import('./compose-target.ts');
 const runner = await import('../core/run/run.ts');
-const { judgeAgain } = await import('../pack/judge-again.ts');
+const { reevaluateRun } = await import('../pack/reevaluation.ts');
 
 it.each(['works', 'fails'])('have no secrets if the start %s', async (start) => {
   const { directory } = await run({ ...FIELDS.variables, start });
@@ -74,14 +74,14 @@ it('show a read that succeeded after the last fault, however late, and are judge
     99,
   );
   expect(results).toMatchObject({ target: 'shop', scenario: 'kill', verdict: 'pass' });
-  expect((await judgeAgain(directory, null)).differences).toEqual([]);
+  expect((await reevaluateRun(directory, null)).differences).toEqual([]);
 });
 
 function run(
   variables: Record<string, string>,
   signal = new AbortController().signal,
   onRead = (): void => {},
-  progress = (_line: string): void => {},
+  reportProgress = (_line: string): void => {},
 ) {
   let reads = 0;
   const failOnce = (): void => {
@@ -89,22 +89,22 @@ function run(
     if ((reads += 1) === 1) throw new Error(BLURTED);
   };
   return runner.run({
-    target: targetOf(fakeTarget(failOnce, FIELDS), 100),
+    target: createComposeTarget(fakeTarget(failOnce, FIELDS), 100),
     scenario: briefKill(variables),
     backend: 'containers',
     rounds: 1,
     durationMs: null,
     nodes: null,
     seed: 1,
-    resultsIn: newDirectory(),
+    resultsDirectory: newDirectory(),
     signal,
-    progress,
+    reportProgress,
   });
 }
 
 function blurtingCluster(
   _engine: unknown,
-  target: Description,
+  target: TargetDescription,
   { variables, onProject }: TargetClusterOptions,
 ) {
   passwordsUsed.push(variables['password']);

@@ -3,9 +3,9 @@ import { mkdirSync, writeFileSync } from 'node:fs';
 import path from 'node:path';
 import { newDirectory } from '../test/support/directory.ts';
 import { Project } from './project.ts';
-import { draftOf } from './scaffold.ts';
-import { findSources } from './sources.ts';
-import { looksLikeJob, surveyOf } from './survey.ts';
+import { draftTargetAndScenario } from './scaffold.ts';
+import { findComposeSources } from './sources.ts';
+import { isProbablyJob, surveyServices } from './survey.ts';
 import { TargetFile } from './target.ts';
 
 describe('the draft for a project', () => {
@@ -112,7 +112,7 @@ describe('the sources of a project', () => {
     mkdirSync(path.join(root, 'deep/down'), { recursive: true });
     for (const [name, text] of Object.entries({ ...FILES, ...more }))
       writeFileSync(path.join(root, name), text);
-    const found = findSources({ compose: [path.join(root, given)] }, shell);
+    const found = findComposeSources({ compose: [path.join(root, given)] }, shell);
     const shorten = (files: readonly string[]) =>
       files.map((file) => file.replace(root + path.sep, '').replaceAll(path.sep, '/'));
     expect({ ...found, compose: shorten(found.compose), 'env-files': shorten(found['env-files']) }).toEqual({
@@ -126,8 +126,12 @@ describe('the sources of a project', () => {
 /** Also demands that the target is valid. */
 async function drafted(services: object) {
   const project = Project.parse({ name: 'my_shop', services });
-  const surveyed = await surveyOf(project, async ({ image }) => (image === 'postgres' ? ['5432/tcp'] : []));
-  const { target, scenario } = draftOf(project, { services: surveyed.filter((one) => !looksLikeJob(one)) });
+  const surveyed = await surveyServices(project, async ({ image }) =>
+    image === 'postgres' ? ['5432/tcp'] : [],
+  );
+  const { target, scenario } = draftTargetAndScenario(project, {
+    services: surveyed.filter((one) => !isProbablyJob(one)),
+  });
   TargetFile.parse({ ...target, compose: ['compose.yml'] });
   return { target, steps: scenario.steps };
 }

@@ -9,20 +9,20 @@ import { existsSync, mkdirSync, writeFileSync } from 'node:fs';
 import path from 'node:path';
 import { isDeepStrictEqual } from 'node:util';
 import { stringify } from 'yaml';
-import { NODES_MAX } from '../core/fault-spec.ts';
+import { MAX_NODES } from '../core/fault-spec.ts';
 import { BadFileError, toPortablePath } from '../core/util/files.ts';
 import { mapValues } from '../core/util/map-values.ts';
 import { Secrets } from '../core/util/secrets.ts';
 import { START_LIMIT_MS } from './cluster.ts';
-import { observe } from './observe.ts';
-import type { Observation, Observing } from './observe.ts';
+import { observeProject } from './observation.ts';
+import type { Observation, ObservationOptions } from './observation.ts';
 import { readProject } from './project.ts';
-import type { Project, Sources } from './project.ts';
-import { refuseUnfit } from './refusals.ts';
-import { findSources, overrideOf } from './sources.ts';
-import { frontOf, looksLikeJob, reachedFrom, surveyOf } from './survey.ts';
-import type { EntryPoint, Port, Surveyed } from './survey.ts';
-import { environmentOf, readDescription } from './target.ts';
+import type { Project, ComposeSources } from './project.ts';
+import { requireIsolatableProject } from './refusals.ts';
+import { findComposeSources, findOverrideFile } from './sources.ts';
+import { findEntryPoint, isProbablyJob, listReachableServices, surveyServices } from './survey.ts';
+import type { EntryPoint, SurveyedPort, SurveyedService } from './survey.ts';
+import { createComposeEnvironment, readTargetDescription } from './target.ts';
 
 /** The choices that the user makes on the command line. */
 export interface ScaffoldChoices {
@@ -39,7 +39,7 @@ export interface ScaffoldChoices {
   readonly workload?: { readonly module: string } | { readonly command: string } | undefined;
 }
 
-export type ScaffoldOptions = ScaffoldChoices & Observing;
+export type ScaffoldOptions = ScaffoldChoices & ObservationOptions;
 
 /** The fields of a target file that determine how its project starts. They have not been validated yet. */
 type StartFields = Partial<Record<'profiles' | 'env-files' | 'env' | 'variables' | 'start-limit', unknown>>;
@@ -108,7 +108,7 @@ export async function scaffold(
   const existingFile = [targetFile, scenarioFile].find((file) => existsSync(file));
   if (existingFile !== undefined) throw new BadFileError(`${existingFile} exists; choose another --out`);
 
-  const sources = findSources({ compose: composeFiles, profiles, 'env-files': envFiles });
+  const sources = findComposeSources({ compose: composeFiles, profiles, 'env-files': envFiles });
   reportComposeFiles(sources.compose, options);
 
   const startLimitField = startLimitMs === undefined ? {} : { 'start-limit': formatSeconds(startLimitMs) };
@@ -141,7 +141,7 @@ export async function scaffold(
  */
 export async function draftTarget(
   composeFiles: readonly string[],
-  options: Observing,
+  options: ObservationOptions,
   fields: StartFields = {},
 ): Promise<object> {
   const startFields = {
@@ -161,12 +161,12 @@ export async function draftTarget(
  *
  * @throws BadFileError if no service has a port.
  */
-export function draftOf(
+export function draftTargetAndScenario(
   project: Project,
   knowledge: ProjectKnowledge,
   reportProgress = (_line: string): void => {},
 ) {
-  const entryPoint = frontOf(knowledge.services);
+  const entryPoint = findEntryPoint(knowledge.services);
   if (entryPoint === null) {
     throw new BadFileError(wasProjectStarted(knowledge) ? 'no service keeps a port open' : NO_PORT_MESSAGE);
   }
@@ -188,18 +188,18 @@ export function draftOf(
 }
 
 /** Reports which compose files the lab reads, and warns if it leaves out the override file next to them. */
-function reportComposeFiles(composeFiles: readonly string[], { progress }: Observing): void {
-  progress(`reading ${toRelativePaths('.', composeFiles).join(', ')}`);
+function reportComposeFiles(composeFiles: readonly string[], { reportProgress }: ObservationOptions): void {
+  reportProgress(`reading ${toRelativePaths('.', composeFiles).join(', ')}`);
 
-  const overrideFile = overrideOf(composeFiles[0] ?? '');
+  const overrideFile = findOverrideFile(composeFiles[0] ?? '');
   if (overrideFile !== undefined && !composeFiles.includes(overrideFile)) {
     const relativePath = path.relative('.', overrideFile);
-    progress(`not reading ${relativePath}, like compose with -f; name it too if you use it`);
+    reportProgress(`not reading ${relativePath}, like compose with -f; name it too if you use it`);
   }
 }
 
 /** Returns the target's fields that name the compose files, the profiles and the env files. */
-function createSourceFields(sources: Required<Sources>, outputDirectory: string): object {
+function createSourceFields(sources: Required<ComposeSources>, outputDirectory: string): object {
   const fields: Record<string, readonly string[]> = {
     compose: toRelativePaths(outputDirectory, sources.compose),
   };
@@ -240,27 +240,35 @@ async function examineAndDraft(startFields: object, options: ScaffoldOptions) {
     clients: { port: 'none' },
     steady: { connect: true },
   };
-  const description = await readDescription('new', JSON.stringify({ ...placeholderFields, ...startFields }));
+  const description = await readTargetDescription(
+    'new',
+    JSON.stringify({ ...placeholderFields, ...startFields }),
+  );
   const target = { ...description, services: {} };
 
   // A real run generates the variable `secret`. Any value will do for reading the compose files.
-  const env = environmentOf(target, { ...target.variables, secret: 'secret' });
+  const env = createComposeEnvironment(target, { ...target.variables, secret: 'secret' });
   const project = await readProject(target, null, { env, signal: options.signal });
   // The check uses another project name. Otherwise it would mistake the user's running project for the lab's copy.
-  await refuseUnfit({ ...project, name: 'new' }, target);
+  await requireIsolatableProject({ ...project, name: 'new' }, target);
 
-  const guesses = await surveyOf(project);
+  const guesses = await surveyServices(project);
   if (options.start === false) {
-    return draftOf(project, { services: guesses.filter((service) => !looksLikeJob(service)) });
+    return draftTargetAndScenario(project, {
+      services: guesses.filter((service) => !isProbablyJob(service)),
+    });
   }
 
   // Logs and the output of health checks may contain a secret, so all progress lines and errors are redacted.
   const secrets = collectSecrets(project);
-  const reportRedactedProgress = (line: string): void => options.progress(secrets.redact(line));
+  const reportRedactedProgress = (line: string): void => options.reportProgress(secrets.redact(line));
   try {
     const namedTarget = { ...target, name: toTargetName(project) };
-    const observation = await observe(namedTarget, guesses, { ...options, progress: reportRedactedProgress });
-    return draftOf(project, observation, options.progress);
+    const observation = await observeProject(namedTarget, guesses, {
+      ...options,
+      reportProgress: reportRedactedProgress,
+    });
+    return draftTargetAndScenario(project, observation, options.reportProgress);
   } catch (error) {
     options.signal.throwIfAborted();
     if (!(error instanceof BadFileError)) throw error;
@@ -274,10 +282,13 @@ async function examineAndDraft(startFields: object, options: ScaffoldOptions) {
  * Selects the services that the target file lists, within its limit on the number of nodes. The service that clients
  * use comes first, then the services that it needs, and then all others.
  */
-function selectListedServices(entryService: Surveyed, services: readonly Surveyed[]): readonly Surveyed[] {
-  const servicesByPriority = new Set([...reachedFrom(entryService, services), ...services]);
-  const listedServices: Surveyed[] = [];
-  let remainingNodes = NODES_MAX;
+function selectListedServices(
+  entryService: SurveyedService,
+  services: readonly SurveyedService[],
+): readonly SurveyedService[] {
+  const servicesByPriority = new Set([...listReachableServices(entryService, services), ...services]);
+  const listedServices: SurveyedService[] = [];
+  let remainingNodes = MAX_NODES;
 
   for (const service of servicesByPriority) {
     // The service that clients use must be listed, so it is scaled down if it has too many replicas.
@@ -292,9 +303,9 @@ function selectListedServices(entryService: Surveyed, services: readonly Surveye
 
 /** Drafts the entry of one service in the target's `services`. */
 function draftServiceFields(
-  service: Surveyed,
+  service: SurveyedService,
   entryPoint: EntryPoint,
-  listedServices: readonly Surveyed[],
+  listedServices: readonly SurveyedService[],
 ): object {
   const ports = hasOwnNetwork(service) ? service.ports : [];
   const portEntries = ports.map((port) => {
@@ -313,14 +324,14 @@ function draftServiceFields(
 }
 
 /** Checks whether this is the entry point's port, or the same port on a replica of the entry point's service. */
-function isClientPort(service: Surveyed, port: Port, entryPoint: EntryPoint): boolean {
+function isClientPort(service: SurveyedService, port: SurveyedPort, entryPoint: EntryPoint): boolean {
   // The comparison ignores where the two ports were declared.
   const isEqualPort = isDeepStrictEqual(port, { ...entryPoint.port, source: port.source });
   return areReplicas(service, entryPoint.service) && isEqualPort;
 }
 
 /** Returns a name for a port that clients do not use, such as `postgres` or `http-8080`. */
-function choosePortRole({ number, isUdp, probe }: Port): string {
+function choosePortRole({ number, isUdp, probe }: SurveyedPort): string {
   if (isUdp) return `udp-${number}`;
 
   const prefix = probe?.http ? 'http' : 'port';
@@ -328,9 +339,12 @@ function choosePortRole({ number, isUdp, probe }: Port): string {
 }
 
 /** Lists the other services in the target file to which this service can open TCP connections and which it calls. */
-function listDependencyNames(service: Surveyed, listedServices: readonly Surveyed[]): readonly string[] {
+function listDependencyNames(
+  service: SurveyedService,
+  listedServices: readonly SurveyedService[],
+): readonly string[] {
   const dependencies = listedServices.filter((candidate) => {
-    const isCalled = candidate.name !== service.name && service.calls.includes(candidate.name);
+    const isCalled = candidate.name !== service.name && service.calledServices.includes(candidate.name);
     const hasTcpPort = hasOwnNetwork(candidate) && candidate.ports.some(({ isUdp }) => !isUdp);
     return isCalled && hasTcpPort;
   });
@@ -346,7 +360,7 @@ function draftClientFields({ service, port }: EntryPoint, project: Project) {
     return { clients: { port: 'client' }, steady: port.probe };
   }
 
-  const command = service.health;
+  const command = service.healthCheckCommand;
   if (command !== null && isSafeToPublish(command.join(' '), project)) {
     // Running a command takes the container engine a tenth of a second, so the clients are slowed down.
     return { clients: { port: 'client', every: '500ms', timeout: '5s' }, steady: { command } };
@@ -359,9 +373,9 @@ function draftClientFields({ service, port }: EntryPoint, project: Project) {
 function draftTimeLimitFields(knowledge: ProjectKnowledge) {
   // Without a measurement, the longest start period of a health check is taken to include the safety factor.
   const allowedStartupMs =
-    knowledge.startMs === undefined
+    knowledge.startupMs === undefined
       ? getLongestStartPeriodMs(knowledge.services)
-      : STARTUP_SAFETY_FACTOR * knowledge.startMs;
+      : STARTUP_SAFETY_FACTOR * knowledge.startupMs;
 
   const needsLongerStartLimit = wasProjectStarted(knowledge) && allowedStartupMs > START_LIMIT_MS;
   const startLimitField = needsLongerStartLimit ? { 'start-limit': formatSeconds(allowedStartupMs) } : {};
@@ -376,7 +390,7 @@ function draftScenario(
   project: Project,
   knowledge: ProjectKnowledge,
   entryPoint: EntryPoint,
-  listedServices: readonly Surveyed[],
+  listedServices: readonly SurveyedService[],
   reportProgress: (line: string) => void,
 ) {
   // After a `crash`, the restart policy starts the node again. After a `kill`, the lab starts it.
@@ -393,7 +407,8 @@ function draftScenario(
     const hasSeveralNodes = networkedServices.length > 1 || entryPoint.service.replicas > 1;
     // The lab can only verify the isolation of a service that has traffic. If the project was not started, every
     // service is assumed to have traffic, provided that there is another node.
-    const hasTraffic = ({ name }: Surveyed): boolean => knowledge.busy?.includes(name) ?? hasSeveralNodes;
+    const hasTraffic = ({ name }: SurveyedService): boolean =>
+      knowledge.busyServices?.includes(name) ?? hasSeveralNodes;
 
     const serviceToIsolate = listedServices.find(hasTraffic);
     if (serviceToIsolate !== undefined) {
@@ -414,7 +429,11 @@ function draftScenario(
 }
 
 /** Drafts a network fault for each service that another service depends on, except for the services of the clients. */
-function draftDependencyCuts(project: Project, entryPoint: EntryPoint, listedServices: readonly Surveyed[]) {
+function draftDependencyCuts(
+  project: Project,
+  entryPoint: EntryPoint,
+  listedServices: readonly SurveyedService[],
+) {
   const dependencyNames = listedServices.flatMap((service) => listDependencyNames(service, listedServices));
   const dependencies = listedServices.filter(
     (service) => dependencyNames.includes(service.name) && !areReplicas(service, entryPoint.service),
@@ -440,14 +459,14 @@ function isSafeToPublish(text: string, project: Project): boolean {
 
 function collectSecrets({ services }: Project): Secrets {
   const secrets = new Secrets();
-  secrets.learn(services);
+  secrets.registerFromSettings(services);
   return secrets;
 }
 
 /** Returns the longest `start_period` among the services' health checks, or 0 if no service has one. */
-function getLongestStartPeriodMs(services: readonly Surveyed[]): number {
+function getLongestStartPeriodMs(services: readonly SurveyedService[]): number {
   const periodsMs = services.map((surveyedService) => {
-    const startPeriod = surveyedService.service.healthcheck?.start_period ?? '';
+    const startPeriod = surveyedService.settings.healthcheck?.start_period ?? '';
     const [, hours = 0, minutes = 0, seconds = 0] = COMPOSE_DURATION.exec(startPeriod) ?? [];
     return (Number(hours) * 3_600 + Number(minutes) * 60 + Number(seconds)) * 1_000;
   });
@@ -467,7 +486,7 @@ function toTargetName(project: Project): string {
   return project.name.replaceAll('_', '-').slice(0, MAX_TARGET_NAME_CHARS);
 }
 
-function getFirstNodeName({ name, replicas }: Surveyed): string {
+function getFirstNodeName({ name, replicas }: SurveyedService): string {
   return replicas > 1 ? `${name}-1` : name;
 }
 
@@ -475,21 +494,21 @@ function getFirstNodeName({ name, replicas }: Surveyed): string {
  * Checks whether two services have the same name apart from a trailing number. Services such as etcd1 and etcd2 are
  * treated as replicas of each other.
  */
-function areReplicas(first: Surveyed, second: Surveyed): boolean {
-  const getBaseName = ({ name }: Surveyed): string => name.replace(/\d+$/, '');
+function areReplicas(first: SurveyedService, second: SurveyedService): boolean {
+  const getBaseName = ({ name }: SurveyedService): string => name.replace(/\d+$/, '');
   return getBaseName(first) === getBaseName(second);
 }
 
 /** Only a started project has a list of busy services. */
 function wasProjectStarted(knowledge: ProjectKnowledge): boolean {
-  return knowledge.busy !== undefined;
+  return knowledge.busyServices !== undefined;
 }
 
-function hasOwnNetwork(surveyedService: Surveyed): boolean {
-  return surveyedService.service.network_mode === undefined;
+function hasOwnNetwork(surveyedService: SurveyedService): boolean {
+  return surveyedService.settings.network_mode === undefined;
 }
 
-function hasRestartPolicy(surveyedService: Surveyed): boolean {
-  const restartPolicy = surveyedService.service.restart ?? 'no';
+function hasRestartPolicy(surveyedService: SurveyedService): boolean {
+  const restartPolicy = surveyedService.settings.restart ?? 'no';
   return restartPolicy !== 'no';
 }

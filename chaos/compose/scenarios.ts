@@ -5,13 +5,18 @@
  */
 import { BadFileError } from '../core/util/files.ts';
 import type { GateEntry } from '../core/target.ts';
-import { drawRandomSteps } from '../core/search/random-steps.ts';
-import { defaultsOf, propertiesOf, readScenarioFile, toScenario } from '../core/scenario/file.ts';
+import { generateRandomSteps } from '../core/search/random-steps.ts';
+import {
+  collectDefaultClaims,
+  mergeStatedClaims,
+  readScenarioFile,
+  toScenario,
+} from '../core/scenario/file.ts';
 import type { ScenarioSource } from '../core/scenario/file.ts';
 import type { Scenario } from '../core/scenario/scenario.ts';
-import { defineScenario } from '../core/scenario/scheduled.ts';
-import { schemaOf, whyNotClaimable } from './schema.ts';
-import type { Description, Entry } from './target.ts';
+import { defineScenario } from '../core/scenario/definition.ts';
+import { createComposeTargetSchema, findUnsupportedClaimReason } from './schema.ts';
+import type { TargetDescription, GateEntryFields } from './target.ts';
 
 /**
  * Reads a scenario for a target.
@@ -22,17 +27,17 @@ import type { Description, Entry } from './target.ts';
  */
 export function readScenario(
   file: string,
-  description: Description,
-  overrides: Partial<Entry> = {},
+  description: TargetDescription,
+  overrides: Partial<GateEntryFields> = {},
   source?: ScenarioSource,
 ): Scenario {
-  const schema = schemaOf(description);
+  const schema = createComposeTargetSchema(description);
   const scenarioFile = readScenarioFile(file, schema, overrides.nodes ?? null, source);
 
   // This merges the claims and their exceptions. Later elements override earlier elements.
-  const properties = propertiesOf([defaultsOf(schema), description, scenarioFile, overrides]);
+  const properties = mergeStatedClaims([collectDefaultClaims(schema), description, scenarioFile, overrides]);
   for (const claim of Object.keys(properties.claims)) {
-    const unsupportedReason = whyNotClaimable(claim, description);
+    const unsupportedReason = findUnsupportedClaimReason(claim, description);
     if (unsupportedReason !== null) throw new BadFileError(`${file}: ${claim} ${unsupportedReason}`);
   }
 
@@ -46,7 +51,7 @@ export function readScenario(
  *
  * @throws BadFileError if a scenario is invalid, or if an entry expects the failure of a claim that is not made.
  */
-export function readGate(description: Description): readonly GateEntry[] {
+export function readGate(description: TargetDescription): readonly GateEntry[] {
   return description.gate.map((entry) => {
     const { scenario: file, nodes = null, breaks: expectedFailures } = entry;
     const scenario = readScenario(file, description, entry);
@@ -65,19 +70,19 @@ export function readGate(description: Description): readonly GateEntry[] {
  * Creates the scenario `random`, which injects random faults and makes all of the target's claims except
  * `availability`.
  */
-export function randomScenario(description: Description): Scenario {
-  const schema = schemaOf(description);
+export function createRandomScenario(description: TargetDescription): Scenario {
+  const schema = createComposeTargetSchema(description);
   const availabilityException = {
     except: { availability: 'random faults may hit more nodes than the system can spare' },
   };
   const overrides = description.claims['availability'] ? availabilityException : {};
-  const properties = propertiesOf([defaultsOf(schema), description, overrides]);
+  const properties = mergeStatedClaims([collectDefaultClaims(schema), description, overrides]);
 
   return defineScenario({
     name: 'random',
     isRandom: true,
-    says: 'injects random faults, chosen by the seed, for --duration, with all workloads at once',
+    description: 'injects random faults, chosen by the seed, for --duration, with all workloads at once',
     ...properties,
-    steps: (context) => drawRandomSteps(context, schema.faults),
+    planSteps: (context) => generateRandomSteps(context, schema.faults),
   });
 }

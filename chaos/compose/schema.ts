@@ -4,30 +4,30 @@
  * to validate scenarios and to plan their steps.
  */
 import { findFaultsNeeding } from '../core/fault-kind.ts';
-import { OF_BANK, OF_DATA } from '../workloads/adapter/index.ts';
+import { BANK_CHECKERS, DATA_CHECKERS } from '../workloads/adapter/index.ts';
 import { getNamedNodes } from '../core/fault-spec.ts';
 import type { FaultSpec } from '../core/fault-spec.ts';
-import { specsOf } from '../core/nemesis/schedule.ts';
+import { listFaultSpecs } from '../core/nemesis/schedule.ts';
 import type { Layout } from '../core/scenario/scenario.ts';
 import type { TargetSchema } from '../core/scenario/target-schema.ts';
-import { VariableValues, WORKLOADS } from './claims.ts';
-import { extend } from '../workloads/custom/index.ts';
-import { adapterWorkload } from './adapter-workload.ts';
-import { recoveryWorkload } from './recovery.ts';
+import { VariableValues, COMMON_WORKLOADS } from './claims.ts';
+import { addUserExtensions } from '../workloads/custom/index.ts';
+import { createAdapterWorkload } from './adapter-workload.ts';
+import { createRecoveryWorkload } from './recovery-workload.ts';
 import { BUILT_IN_FAULTS } from '../faults/index.ts';
-import { networksOf, whyNotOnNetworks } from './networks.ts';
-import { neededWorkload } from './needed.ts';
-import { dependenciesOf, nodeNamesOf, scaled, servesClients } from './target.ts';
-import type { Description } from './target.ts';
+import { computeNetworkLayout, findNetworkFaultProblem } from './networks.ts';
+import { createNeededWorkload } from './needed-workload.ts';
+import { listServiceDependencies, listNodeNames, scaleTarget, isClientFacing } from './target.ts';
+import type { TargetDescription } from './target.ts';
 
 /** How long the target's `command`, such as `npm test`, may take to succeed. The value is an estimate. */
 const COMMAND_LIMIT_MS = 120_000;
 
 /** The part of the schema that all target files have in common. It has no nodes. */
-export const ANY_TARGET: TargetSchema = {
+export const COMMON_TARGET_SCHEMA: TargetSchema = {
   createLayout: () => ({ nodes: [], servers: [], services: new Map(), ports: [] }),
   faults: BUILT_IN_FAULTS,
-  workloads: WORKLOADS,
+  workloads: COMMON_WORKLOADS,
   settings: { variables: VariableValues },
 };
 
@@ -37,21 +37,21 @@ export const ANY_TARGET: TargetSchema = {
  * @param stableMs How long the nodes must keep serving after a fault to count as recovered.
  * @throws BadFileError if the user's definitions are invalid.
  */
-export function schemaOf(description: Description, stableMs?: number): TargetSchema {
+export function createComposeTargetSchema(description: TargetDescription, stableMs?: number): TargetSchema {
   const builtInSchema: TargetSchema = {
-    ...ANY_TARGET,
-    createLayout: (nodeCount) => computeLayout(scaled(description, nodeCount)),
+    ...COMMON_TARGET_SCHEMA,
+    createLayout: (nodeCount) => computeLayout(scaleTarget(description, nodeCount)),
     workloads: [
-      recoveryWorkload(stableMs),
-      neededWorkload(description),
-      adapterWorkload((claim) => whyNotClaimable(claim, description)),
+      createRecoveryWorkload(stableMs),
+      createNeededWorkload(description),
+      createAdapterWorkload((claim) => findUnsupportedClaimReason(claim, description)),
     ],
     settings: { variables: createVariablesSchema(description) },
-    findProblem: (steps) => findUnsupportedFaultReason(specsOf({ steps }), description),
+    findProblem: (steps) => findUnsupportedFaultReason(listFaultSpecs({ steps }), description),
   };
 
   const callLimitMs = description.command === undefined ? undefined : COMMAND_LIMIT_MS;
-  const extendedFields = extend(builtInSchema, description.extensions, callLimitMs);
+  const extendedFields = addUserExtensions(builtInSchema, description.extensions, callLimitMs);
   return { ...builtInSchema, ...extendedFields };
 }
 
@@ -59,18 +59,18 @@ export function schemaOf(description: Description, stableMs?: number): TargetSch
  * Returns why the target cannot test a claim, or null if it can. Claims about data need an adapter, which tells the lab
  * how to read and write the target's keys.
  */
-export function whyNotClaimable(claim: string, { adapter }: Description): string | null {
-  const isDataClaim = OF_DATA.some(({ name }) => name === claim);
+export function findUnsupportedClaimReason(claim: string, { adapter }: TargetDescription): string | null {
+  const isDataClaim = DATA_CHECKERS.some(({ name }) => name === claim);
   if (isDataClaim && adapter === null) return 'needs an adapter';
 
-  const isBankClaim = OF_BANK.some(({ name }) => name === claim);
+  const isBankClaim = BANK_CHECKERS.some(({ name }) => name === claim);
   const hasBankOperations = adapter?.transfer !== undefined && adapter.balances !== undefined;
   if (isBankClaim && !hasBankOperations) return 'needs an adapter with transfer and balances';
   return null;
 }
 
 /** Creates the schema of a scenario's `variables`, which may only set variables that the target declares. */
-function createVariablesSchema({ name: targetName, variables: declaredVariables }: Description) {
+function createVariablesSchema({ name: targetName, variables: declaredVariables }: TargetDescription) {
   return VariableValues.superRefine((variables, context) => {
     const unknownNames = Object.keys(variables).filter((name) => !Object.hasOwn(declaredVariables, name));
     for (const name of unknownNames) {
@@ -80,44 +80,47 @@ function createVariablesSchema({ name: targetName, variables: declaredVariables 
 }
 
 /** Returns why the target does not support one of these faults, or null if it supports all of them. */
-function findUnsupportedFaultReason(specs: readonly FaultSpec[], description: Description): string | null {
+function findUnsupportedFaultReason(
+  specs: readonly FaultSpec[],
+  description: TargetDescription,
+): string | null {
   const hasDisk = Object.values(description.services).some(({ disk }) => disk !== undefined);
   if (!hasDisk && findFaultsNeeding('disk', BUILT_IN_FAULTS, specs).length > 0) {
     return `no service of ${description.name} names its disk`;
   }
 
-  const networks = networksOf(description);
+  const networks = computeNetworkLayout(description);
   for (const spec of specs) {
-    const reason = whyNotOnNetworks(spec, networks) ?? findMissingCapabilityReason(spec, description);
+    const reason = findNetworkFaultProblem(spec, networks) ?? findMissingCapabilityReason(spec, description);
     if (reason !== null) return reason;
   }
   return null;
 }
 
 /** Returns why a service that the fault names lacks the capability that the fault needs, or null if none lacks it. */
-function findMissingCapabilityReason(spec: FaultSpec, description: Description): string | null {
+function findMissingCapabilityReason(spec: FaultSpec, description: TargetDescription): string | null {
   const neededCapability = BUILT_IN_FAULTS.find(({ name }) => name === spec.kind)?.needs;
   if (neededCapability === undefined) return null;
 
   const namedNodes = getNamedNodes(spec);
-  for (const [serviceName, reasonByCapability] of Object.entries(description.lacks ?? {})) {
+  for (const [serviceName, reasonByCapability] of Object.entries(description.missingCapabilities ?? {})) {
     const reason = reasonByCapability[neededCapability];
     if (reason === undefined) continue;
 
-    const isAffected = nodeNamesOf(serviceName, description).some((node) => namedNodes.includes(node));
+    const isAffected = listNodeNames(serviceName, description).some((node) => namedNodes.includes(node));
     if (isAffected) return `${serviceName} takes no ${spec.kind}: ${reason}`;
   }
   return null;
 }
 
 /** Computes the names of the nodes, services and ports that the steps of a scenario can refer to. */
-function computeLayout(description: Description): Layout {
-  const servicePairs = dependenciesOf(description);
+function computeLayout(description: TargetDescription): Layout {
+  const servicePairs = listServiceDependencies(description);
   const services = Object.entries(description.services).map(([name, service]) => ({
     name,
-    nodes: nodeNamesOf(name, description),
+    nodes: listNodeNames(name, description),
     portRoles: Object.keys(service.ports),
-    isServer: servesClients(service, description),
+    isServer: isClientFacing(service, description),
     dependentCount: servicePairs.filter(([, toService]) => toService === name).length,
   }));
 

@@ -9,7 +9,7 @@ import { existsSync, statSync } from 'node:fs';
 import path from 'node:path';
 import { parseEnv } from 'node:util';
 import { BadFileError, readText } from '../core/util/files.ts';
-import type { Sources } from './project.ts';
+import type { ComposeSources } from './project.ts';
 
 /** The default names of a compose file, in compose's order of preference. */
 const DEFAULT_FILE_NAMES = ['compose.yaml', 'compose.yml', 'docker-compose.yml', 'docker-compose.yaml'];
@@ -27,7 +27,7 @@ const OVERRIDE_FILE_NAMES = ['compose', 'docker-compose'].flatMap((baseName) =>
  * @returns The sources, with absolute paths.
  * @throws BadFileError if there is no compose file.
  */
-export function findSources(args: Sources, shellEnv = process.env): Required<Sources> {
+export function findComposeSources(args: ComposeSources, shellEnv = process.env): Required<ComposeSources> {
   const [firstPath = '.'] = args.compose;
   const isDirectoryGiven = args.compose.length <= 1 && isDirectory(firstPath);
   const workingDirectory = path.resolve(isDirectoryGiven ? firstPath : path.dirname(firstPath));
@@ -60,7 +60,7 @@ export function findSources(args: Sources, shellEnv = process.env): Required<Sou
 }
 
 /** Returns the override file that compose would add if it had found this compose file by its default name. */
-export function overrideOf(composeFile: string): string | undefined {
+export function findOverrideFile(composeFile: string): string | undefined {
   if (!DEFAULT_FILE_NAMES.includes(path.basename(composeFile))) return undefined;
   return findFirstExisting(path.dirname(composeFile), OVERRIDE_FILE_NAMES);
 }
@@ -79,7 +79,7 @@ function findComposeFiles(workingDirectory: string, env: NodeJS.ProcessEnv): rea
 function findDefaultFiles(directory: string): readonly string[] {
   const composeFile = findFirstExisting(directory, DEFAULT_FILE_NAMES);
   if (composeFile !== undefined) {
-    const overrideFile = overrideOf(composeFile);
+    const overrideFile = findOverrideFile(composeFile);
     return overrideFile === undefined ? [composeFile] : [composeFile, overrideFile];
   }
 

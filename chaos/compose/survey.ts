@@ -10,23 +10,23 @@ import path from 'node:path';
 import { connectEngine } from '../backends/docker/engine.ts';
 import { inspectImage } from '../backends/docker/image.ts';
 import type { Probe } from './probe.ts';
-import { awaitedJobsOf, commandOf } from './project.ts';
+import { listAwaitedJobs, toHealthCheckCommand } from './project.ts';
 import type { ComposeService, Project } from './project.ts';
 
 /** What is known about a service that is expected to keep running. */
-export interface Surveyed {
+export interface SurveyedService {
   readonly name: string;
   readonly replicas: number;
   /** The service's settings in the compose files. */
-  readonly service: ComposeService;
-  readonly ports: readonly Port[];
+  readonly settings: ComposeService;
+  readonly ports: readonly SurveyedPort[];
   /** The names of the services that this service depends on or connects to. */
-  readonly calls: readonly string[];
+  readonly calledServices: readonly string[];
   /** The command of the service's health check, or null if it has no health check. */
-  readonly health: readonly string[] | null;
+  readonly healthCheckCommand: readonly string[] | null;
 }
 
-export interface Port {
+export interface SurveyedPort {
   readonly number: number;
   readonly isUdp: boolean;
   /**
@@ -38,20 +38,20 @@ export interface Port {
    */
   readonly source: 'published' | 'exposed' | 'found';
   /** A request to which the port responds. Undefined if the port's protocol is unknown. */
-  readonly probe?: Question | undefined;
+  readonly probe?: ProbeDraft | undefined;
 }
 
 /** A probe (a request to a node) as it is written in a target file, with its regular expressions still as strings. */
-export type Question = Pick<Probe, 'http' | 'tcp' | 'tls' | 'connect'> & { until?: string; ok?: string };
+export type ProbeDraft = Pick<Probe, 'http' | 'tcp' | 'tls' | 'connect'> & { until?: string; ok?: string };
 
 /** The port to which the project's users send their requests, and the service that has this port. */
 export interface EntryPoint {
-  readonly service: Surveyed;
-  readonly port: Port;
+  readonly service: SurveyedService;
+  readonly port: SurveyedPort;
 }
 
 /** The probe for Redis. A server that demands a password counts as responding. */
-export const PING = { tcp: 'PING\r\n', until: '\\n', ok: '^(\\+PONG|-NOAUTH)' };
+export const REDIS_PROBE = { tcp: 'PING\r\n', until: '\\n', ok: '^(\\+PONG|-NOAUTH)' };
 
 const REDIS_PORT = 6379;
 /** The ports that are assumed to use HTTP. Others, such as 5000 and 9000, too often use a different protocol. */
@@ -78,13 +78,13 @@ const URL_IN_COMMAND = /(?:(https?):\/\/[\w.-]+|localhost|127\.0\.0\.1)(?::(\d+)
  *
  * @param listImagePorts Lists the ports that a service's image exposes. Tests replace this function.
  */
-export async function surveyOf(
+export async function surveyServices(
   project: Project,
   listImagePorts = readExposedPorts,
-): Promise<readonly Surveyed[]> {
-  const jobs = awaitedJobsOf(project);
+): Promise<readonly SurveyedService[]> {
+  const jobs = listAwaitedJobs(project);
 
-  const surveyService = async (name: string, settings: ComposeService): Promise<Surveyed> => {
+  const surveyService = async (name: string, settings: ComposeService): Promise<SurveyedService> => {
     const declaredPorts = listDeclaredPorts(settings);
 
     // A background worker often runs the web server's image with another command, and does not use its ports.
@@ -94,14 +94,14 @@ export async function surveyOf(
     const imagePorts = imagePortTexts.flatMap((text) => parsePort(text, 'found'));
 
     const healthCheckCommand = findHealthCheckCommand(settings);
-    const ports = distinct([...declaredPorts, ...imagePorts]);
+    const ports = deduplicatePorts([...declaredPorts, ...imagePorts]);
     return {
       name,
-      service: settings,
-      health: healthCheckCommand,
+      settings,
+      healthCheckCommand,
       replicas: settings.scale ?? settings.deploy?.replicas ?? 1,
       ports: ports.map((port) => ({ ...port, probe: guessProbe(port, healthCheckCommand) })),
-      calls: Object.keys(settings.depends_on ?? {}),
+      calledServices: Object.keys(settings.depends_on ?? {}),
     };
   };
 
@@ -109,22 +109,24 @@ export async function surveyOf(
     Object.entries(project.services).map(([name, settings]) => surveyService(name, settings)),
   );
   return services.filter((candidate) => {
-    const hasNetwork = candidate.service.network_mode !== 'none';
+    const hasNetwork = candidate.settings.network_mode !== 'none';
     return hasNetwork && candidate.replicas > 0 && !jobs.has(candidate.name);
   });
 }
 
 /** Checks whether the service has the typical name of a job, and no setting suggests that it keeps running. */
-export function looksLikeJob(candidate: Surveyed): boolean {
-  const restartPolicy = candidate.service.restart;
+export function isProbablyJob(candidate: SurveyedService): boolean {
+  const restartPolicy = candidate.settings.restart;
   const isKeptRunning = restartPolicy === 'always' || restartPolicy === 'unless-stopped';
   const hasDeclaredPort = candidate.ports.some(({ source }) => source !== 'found');
   return JOB_NAME.test(candidate.name) && !isKeptRunning && !hasDeclaredPort;
 }
 
 /** Returns the port to which users most likely send their requests, or null if no service has a port. */
-export function frontOf(services: readonly Surveyed[]): EntryPoint | null {
-  const servicesWithOwnNetwork = services.filter((candidate) => candidate.service.network_mode === undefined);
+export function findEntryPoint(services: readonly SurveyedService[]): EntryPoint | null {
+  const servicesWithOwnNetwork = services.filter(
+    (candidate) => candidate.settings.network_mode === undefined,
+  );
   const candidates = servicesWithOwnNetwork.flatMap((service) =>
     service.ports.map((port) => ({ service, port, rank: computeRank(service, port, services) })),
   );
@@ -133,19 +135,25 @@ export function frontOf(services: readonly Surveyed[]): EntryPoint | null {
 }
 
 /** Lists the given service and all services that it calls, directly or indirectly. The nearest come first. */
-export function reachedFrom(start: Surveyed, services: readonly Surveyed[]): readonly Surveyed[] {
+export function listReachableServices(
+  start: SurveyedService,
+  services: readonly SurveyedService[],
+): readonly SurveyedService[] {
   // This is a breadth-first search, because iterating over a set also visits the elements that are added meanwhile.
   const reachedServices = new Set([start]);
   for (const caller of reachedServices) {
     for (const service of services) {
-      if (caller.calls.includes(service.name)) reachedServices.add(service);
+      if (caller.calledServices.includes(service.name)) reachedServices.add(service);
     }
   }
   return [...reachedServices];
 }
 
 /** Returns the HTTP request that a health check sends to this port, or undefined if it sends none. */
-export function requestIn(healthCheckCommand: Surveyed['health'], portNumber: number): Question | undefined {
+export function findHealthCheckProbe(
+  healthCheckCommand: SurveyedService['healthCheckCommand'],
+  portNumber: number,
+): ProbeDraft | undefined {
   const commandLine = healthCheckCommand?.join(' ') ?? '';
   const urlMatch = URL_IN_COMMAND.exec(commandLine);
   if (urlMatch === null) return undefined;
@@ -161,14 +169,14 @@ export function requestIn(healthCheckCommand: Surveyed['health'], portNumber: nu
 }
 
 /** Keeps only the first occurrence of each port. */
-export function distinct(ports: readonly Port[]): readonly Port[] {
+export function deduplicatePorts(ports: readonly SurveyedPort[]): readonly SurveyedPort[] {
   return ports.filter((port, index) => {
-    const firstIndex = ports.findIndex((otherPort) => isSame(port, otherPort));
+    const firstIndex = ports.findIndex((otherPort) => isSamePort(port, otherPort));
     return firstIndex === index;
   });
 }
 
-export function isSame(a: Pick<Port, 'number' | 'isUdp'>, b: Port): boolean {
+export function isSamePort(a: Pick<SurveyedPort, 'number' | 'isUdp'>, b: SurveyedPort): boolean {
   return a.number === b.number && a.isUdp === b.isUdp;
 }
 
@@ -176,9 +184,13 @@ export function isSame(a: Pick<Port, 'number' | 'isUdp'>, b: Port): boolean {
  * Ranks a port as a candidate for the entry point. The rank is a list of criteria, the most important first. For each
  * criterion, a lower number is better, and false (0) is better than true (1).
  */
-function computeRank(candidate: Surveyed, port: Port, services: readonly Surveyed[]): readonly number[] {
-  const dependencyCount = reachedFrom(candidate, services).length - 1;
-  const isTool = TOOL_NAME.test(`${candidate.name} ${candidate.service.image}`);
+function computeRank(
+  candidate: SurveyedService,
+  port: SurveyedPort,
+  services: readonly SurveyedService[],
+): readonly number[] {
+  const dependencyCount = listReachableServices(candidate, services).length - 1;
+  const isTool = TOOL_NAME.test(`${candidate.name} ${candidate.settings.image}`);
 
   let points = 0;
   if (port.source === 'published') points += PUBLISHED_PORT_POINTS;
@@ -211,7 +223,7 @@ function compareRanks(a: readonly number[], b: readonly number[]): number {
 }
 
 /** Lists the ports in the service's `ports` and `expose` settings. */
-function listDeclaredPorts({ ports = [], expose = [] }: ComposeService): readonly Port[] {
+function listDeclaredPorts({ ports = [], expose = [] }: ComposeService): readonly SurveyedPort[] {
   const publishedPorts = ports.flatMap(({ target, protocol }) =>
     parsePort(`${target}/${protocol}`, 'published'),
   );
@@ -232,7 +244,7 @@ function isImageShared(name: string, settings: ComposeService, project: Project)
 function findHealthCheckCommand({ healthcheck }: ComposeService): readonly string[] | null {
   const test = healthcheck?.disable === true ? [] : (healthcheck?.test ?? []);
   // Compose prints a literal dollar sign as `$$`.
-  return commandOf(test.map((word) => word.replaceAll('$$', '$')));
+  return toHealthCheckCommand(test.map((word) => word.replaceAll('$$', '$')));
 }
 
 /**
@@ -240,17 +252,20 @@ function findHealthCheckCommand({ healthcheck }: ComposeService): readonly strin
  *
  * @returns A list with the port, or an empty list if the text does not begin with a port number.
  */
-function parsePort(text: string, source: Port['source']): readonly Port[] {
+function parsePort(text: string, source: SurveyedPort['source']): readonly SurveyedPort[] {
   const number = Number.parseInt(text, 10);
   return number > 0 ? [{ number, isUdp: text.endsWith('/udp'), source }] : [];
 }
 
 /** Guesses a probe from the port's number and the service's health check. Returns undefined if nothing fits. */
-function guessProbe({ number, isUdp }: Port, healthCheckCommand: Surveyed['health']): Question | undefined {
+function guessProbe(
+  { number, isUdp }: SurveyedPort,
+  healthCheckCommand: SurveyedService['healthCheckCommand'],
+): ProbeDraft | undefined {
   if (isUdp) return undefined;
-  if (number === REDIS_PORT) return PING;
+  if (number === REDIS_PORT) return REDIS_PROBE;
 
-  const healthCheckProbe = requestIn(healthCheckCommand, number);
+  const healthCheckProbe = findHealthCheckProbe(healthCheckCommand, number);
   if (healthCheckProbe !== undefined) return healthCheckProbe;
 
   // The status of the root page is unknown, so the probe accepts 2xx, 3xx and 4xx.

@@ -4,11 +4,11 @@ import { fileURLToPath } from 'node:url';
 import fc from 'fast-check';
 import { newDirectory } from '../test/support/directory.ts';
 import { BadFileError, parseText } from '../core/util/files.ts';
-import { readTarget } from './open.ts';
+import { readTarget } from './compose-target.ts';
 import { Project } from './project.ts';
-import { randomScenario, readScenario } from './scenarios.ts';
-import { readDescription, TargetFile } from './target.ts';
-import { scheduleOf } from '../core/run/run.ts';
+import { createRandomScenario, readScenario } from './scenarios.ts';
+import { readTargetDescription, TargetFile } from './target.ts';
+import { createRunSchedule } from '../core/run/run.ts';
 
 const EXAMPLES = fileURLToPath(new URL('../examples', import.meta.url));
 const SHOP = `name: shop
@@ -87,7 +87,7 @@ describe('a network fault', () => {
     writeFileSync(file, SHOP.replace('services:', more));
     const services = { app: { network_mode: 'service:pod' }, batch: { network_mode: 'none' } };
     const project = Project.parse({ name: 'shop', services });
-    const description = { ...(await readDescription(file)), project };
+    const description = { ...(await readTargetDescription(file)), project };
     const source = `name: e\nsteps:\n  - kill: app\n  - { ${step} }`;
     return readScenario('e.yml', description, {}, source);
   }
@@ -127,11 +127,11 @@ describe('a scenario of a target', () => {
     writeFileSync(path.join(directory, 't.yml'), SHOP);
     writeFileSync(path.join(directory, 'e.yml'), `name: e\nhypothesis: it holds\nsteps:\n${steps}`);
     const target = await readTarget(path.join(directory, 't.yml'));
-    const description = await readDescription(path.join(directory, 't.yml'));
+    const description = await readTargetDescription(path.join(directory, 't.yml'));
     const scenario = isRandom
-      ? randomScenario(description)
+      ? createRandomScenario(description)
       : readScenario(path.join(directory, 'e.yml'), description);
-    return scheduleOf({ target, scenario, nodes: null, seed: 1, rounds: 1, durationMs: null });
+    return createRunSchedule({ target, scenario, nodes: null, seed: 1, rounds: 1, durationMs: null });
   }
 
   it('gets the claims of its target, and times in ms', async () => {
@@ -178,7 +178,7 @@ describe('a scenario of a target', () => {
 });
 
 it('refuses a target that has no clients', async () => {
-  await expect(readDescription('t.yml', SHOP.replace('steady: { http: GET / }', ''))).rejects.toThrow(
+  await expect(readTargetDescription('t.yml', SHOP.replace('steady: { http: GET / }', ''))).rejects.toThrow(
     't.yml:1: needs an adapter, a steady probe or a workload',
   );
 });
@@ -193,7 +193,7 @@ describe('the module of a target', () => {
     writeFileSync(path.join(directory, 'module.mjs'), code);
     const project = ['name: db', 'compose: [c.yml]', 'services: { db: { ports: { api: 1 } } }'];
     const source = [...project, 'clients: { port: api }', 'module: module.mjs', ...lines].join('\n');
-    return readDescription(path.join(directory, 't.yml'), source);
+    return readTargetDescription(path.join(directory, 't.yml'), source);
   }
 
   it('may export an adapter beside its checks', async () => {

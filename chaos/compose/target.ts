@@ -15,20 +15,20 @@
  */
 import path from 'node:path';
 import { z } from 'zod';
-import { NODES_MAX } from '../core/fault-spec.ts';
-import { isTcp, numberOf } from '../core/util/port.ts';
-import { adapterOf, Operations } from './adapter.ts';
+import { MAX_NODES } from '../core/fault-spec.ts';
+import { isTcp, getPortNumber } from '../core/util/port.ts';
+import { createProbeAdapter, AdapterProbes } from './adapter.ts';
 import type { Adapter } from '../workloads/adapter/adapter-types.ts';
-import { OF_DATA } from '../workloads/adapter/index.ts';
-import { CLAIMS, Claims, Except, VariableValues } from './claims.ts';
+import { DATA_CHECKERS } from '../workloads/adapter/index.ts';
+import { CLAIM_SCHEMAS, Claims, ClaimExceptions, VariableValues } from './claims.ts';
 import { BadFileError, Duration, Name, parseText, readText } from '../core/util/files.ts';
 import { importUserModule } from '../workloads/custom/module.ts';
-import type { Hosted } from '../workloads/custom/module.ts';
-import type { Lacks } from './abilities.ts';
-import { commandWorkload } from './command-workload.ts';
-import { Probe, templatesOf } from './probe.ts';
+import type { UserFunctions } from '../workloads/custom/module.ts';
+import type { MissingCapabilities } from './missing-capabilities.ts';
+import { createCommandWorkload } from './command-workload.ts';
+import { Probe, listProbeTemplates } from './probe.ts';
 import type { Project } from './project.ts';
-import { fill, problemsOf } from './template.ts';
+import { fillTemplate, findTemplateProblems } from './template.ts';
 import type { Variables } from './template.ts';
 
 const FilePath = z.string().min(1).max(1_000);
@@ -39,12 +39,12 @@ const INVALID_PORT_MESSAGE = 'must be a port from 1 to 65535, like 8080 or 7946/
 /** A TCP port such as 8080, or a UDP port such as `7946/udp`. */
 const Port = z.union([z.int(), z.templateLiteral([z.int(), '/udp'])], INVALID_PORT_MESSAGE).refine((port) => {
   const isPositive = /^[1-9]/.test(String(port));
-  return isPositive && numberOf(port) <= MAX_PORT;
+  return isPositive && getPortNumber(port) <= MAX_PORT;
 }, INVALID_PORT_MESSAGE);
 
 /** One entry of `services`. Each of its ports has a role, which is a name that the user chooses, such as `http`. */
-const Service = z.strictObject({
-  replicas: z.int().min(1).max(NODES_MAX).default(1),
+const TargetService = z.strictObject({
+  replicas: z.int().min(1).max(MAX_NODES).default(1),
   ports: z.record(Name, Port).default({}).describe('all ports, by role; a bare number is TCP'),
   ready: Probe.optional().describe('default: its ports are open, and its health check passes'),
   disk: z
@@ -52,28 +52,28 @@ const Service = z.strictObject({
     .regex(/^(\/[\w.-]{1,100}){1,20}$/, 'must be an absolute path, like /data')
     .optional()
     .describe('the directory with its data, for power-loss and disk-full'),
-  'depends-on': z.array(z.string().max(100)).max(NODES_MAX).optional().describe('the services that it dials'),
+  'depends-on': z.array(z.string().max(100)).max(MAX_NODES).optional().describe('the services that it dials'),
   'may-restart': z
     .boolean()
     .optional()
     .describe('it may end by itself, if its restart policy brings it back'),
 });
-export type Service = z.infer<typeof Service>;
+export type TargetService = z.infer<typeof TargetService>;
 
 /** One entry of `gate`. It names a scenario file, and may override some fields of that scenario. */
-const Entry = z.strictObject({
+const GateEntryFields = z.strictObject({
   scenario: FilePath,
   name: Name.optional(),
-  nodes: z.int().min(1).max(NODES_MAX).optional().describe('replicas of the services that clients use'),
+  nodes: z.int().min(1).max(MAX_NODES).optional().describe('replicas of the services that clients use'),
   claims: Claims,
-  except: Except,
+  except: ClaimExceptions,
   variables: VariableValues,
   breaks: z
-    .array(z.enum(Object.keys(CLAIMS)))
+    .array(z.enum(Object.keys(CLAIM_SCHEMAS)))
     .default([])
     .describe('claims that are known to break here'),
 });
-export type Entry = z.infer<typeof Entry>;
+export type GateEntryFields = z.infer<typeof GateEntryFields>;
 
 /** The fields of a target file, without the rules that involve several fields. */
 const TargetFields = z.strictObject({
@@ -85,7 +85,7 @@ const TargetFields = z.strictObject({
   env: z.record(z.string().regex(/^\w{1,100}$/), z.string().max(2_000)).default({}),
   'copy-limit-mib': z.int().min(1).default(2_048).describe('how much the lab may copy from host mounts'),
   variables: VariableValues,
-  services: z.record(z.string().regex(/^[a-zA-Z0-9][\w.-]{0,62}$/), Service),
+  services: z.record(z.string().regex(/^[a-zA-Z0-9][\w.-]{0,62}$/), TargetService),
   clients: z.strictObject({
     port: Name.describe('the role of the port that clients use'),
     every: Duration.refine((ms) => ms >= 10, 'must be at least 10ms').default(100),
@@ -94,11 +94,11 @@ const TargetFields = z.strictObject({
   leader: Probe.optional().describe('succeeds only on the leader'),
   setup: z.array(Probe).max(20).default([]).describe('each is repeated until it is ok on one node'),
   steady: Probe.optional().describe('what clients ask of a target without an adapter'),
-  adapter: Operations.optional(),
+  adapter: AdapterProbes.optional(),
   module: FilePath.optional().describe('exports your own workloads, checks, faults or adapter'),
   command: z.string().min(1).max(2_000).optional().describe('a workload: one client runs it again and again'),
   claims: Claims,
-  gate: z.array(Entry).max(100).default([]),
+  gate: z.array(GateEntryFields).max(100).default([]),
 });
 type TargetFields = z.infer<typeof TargetFields>;
 
@@ -109,11 +109,11 @@ type TargetFields = z.infer<typeof TargetFields>;
 export const TargetFile = createTargetFileSchema(null);
 
 /** A target file after it has been read. The lab adds further fields as it learns more about the project. */
-export interface Description extends Omit<TargetFields, 'adapter' | 'module'> {
+export interface TargetDescription extends Omit<TargetFields, 'adapter' | 'module'> {
   /** The workloads, checks and faults that the user has defined in `module`, in `command` or in a test. */
-  readonly extensions: readonly Hosted[];
+  readonly extensions: readonly UserFunctions[];
   /** The probes in the file's `adapter` section. Undefined if the file has no such section. */
-  readonly operations?: Operations | undefined;
+  readonly adapterProbes?: AdapterProbes | undefined;
   /** The absolute path of the target file. The paths in `compose` are absolute too. */
   readonly file: string;
   /** Reads and writes the keys of the system. It comes from the file or from its module. Null if there is none. */
@@ -124,9 +124,9 @@ export interface Description extends Omit<TargetFields, 'adapter' | 'module'> {
    * True if a test chooses the faults while the project is already running. The services to which other services
    * connect then get a proxy from the start.
    */
-  readonly isOpenEnded?: boolean;
+  readonly hasUnplannedFaults?: boolean;
   /** The capabilities that each service lacks because of its image or its settings, by service name. */
-  readonly lacks?: Readonly<Record<string, Lacks>>;
+  readonly missingCapabilities?: Readonly<Record<string, MissingCapabilities>>;
   /** The ids of running containers, by service name. If set, the lab uses them instead of starting the project. */
   readonly containers?: Readonly<Record<string, readonly string[]>>;
 }
@@ -144,11 +144,11 @@ type Problem = readonly [fieldPath: FieldPath, message: string];
  * @param testExtensions The workloads, checks and faults that a test has defined.
  * @throws BadFileError if the file or its module is invalid.
  */
-export async function readDescription(
+export async function readTargetDescription(
   file: string,
   source = readText(file),
-  testExtensions: readonly Hosted[] = [],
-): Promise<Description> {
+  testExtensions: readonly UserFunctions[] = [],
+): Promise<TargetDescription> {
   const { adapter: adapterProbes, module: moduleFile, gate, ...fields } = parseText(source, TargetFile, file);
 
   // Relative paths in a target file are relative to the directory of that file.
@@ -161,13 +161,13 @@ export async function readDescription(
   if (userModule !== null) parseText(source, createTargetFileSchema(userModule.adapter !== null), file);
 
   const moduleAdapter = userModule?.adapter ?? null;
-  const adapter = adapterProbes === undefined ? moduleAdapter : adapterOf(adapterProbes);
+  const adapter = adapterProbes === undefined ? moduleAdapter : createProbeAdapter(adapterProbes);
 
-  const extensions: Hosted[] = [];
+  const extensions: UserFunctions[] = [];
   if (userModule?.extensions) extensions.push(userModule.extensions);
   if (fields.command !== undefined) {
     const composeDirectory = path.dirname(locate(fields.compose[0] ?? ''));
-    extensions.push(commandWorkload(fields.command, composeDirectory));
+    extensions.push(createCommandWorkload(fields.command, composeDirectory));
   }
   extensions.push(...testExtensions);
 
@@ -183,15 +183,15 @@ export async function readDescription(
     compose: fields.compose.map(toAbsolutePath),
     'env-files': fields['env-files'].map(toAbsolutePath),
     adapter,
-    operations: adapterProbes,
+    adapterProbes,
     gate: gate.map((entry) => ({ ...entry, scenario: locate(entry.scenario) })),
   };
 }
 
 /** Returns the target with this many replicas of each service that clients use. Null keeps the file's numbers. */
-export function scaled(target: Description, replicas: number | null): Description {
+export function scaleTarget(target: TargetDescription, replicas: number | null): TargetDescription {
   const serviceEntries = Object.entries(target.services).map(([name, service]) => {
-    const isScaled = replicas !== null && servesClients(service, target);
+    const isScaled = replicas !== null && isClientFacing(service, target);
     return [name, isScaled ? { ...service, replicas } : service] as const;
   });
   return { ...target, services: Object.fromEntries(serviceEntries) };
@@ -201,28 +201,35 @@ export function scaled(target: Description, replicas: number | null): Descriptio
  * Returns the environment variables for the compose files. These are the target's `env` with its placeholders filled
  * in, and `LAB_REPLICAS`, which is the number of replicas of the first service that clients use.
  */
-export function environmentOf(target: Description, variables: Variables): Variables {
-  const firstClientService = Object.values(target.services).find((service) => servesClients(service, target));
+export function createComposeEnvironment(target: TargetDescription, variables: Variables): Variables {
+  const firstClientService = Object.values(target.services).find((service) =>
+    isClientFacing(service, target),
+  );
   const labVariables: Variables =
     firstClientService === undefined ? {} : { LAB_REPLICAS: String(firstClientService.replicas) };
 
   const targetEntries = Object.entries(target.env).map(([name, template]) => [
     name,
-    fill(template, variables),
+    fillTemplate(template, variables),
   ]);
   return { ...labVariables, ...Object.fromEntries(targetEntries) };
 }
 
 /** Checks whether the service has a port with the role that clients use. */
-export function servesClients(service: Service, target: Pick<TargetFields, 'clients'>): boolean {
+export function isClientFacing(service: TargetService, target: Pick<TargetFields, 'clients'>): boolean {
   return Object.hasOwn(service.ports, target.clients.port);
 }
 
 /** Lists the node names of a service. The list is empty if the target file does not list the service. */
-export function nodeNamesOf(serviceName: string, target: Pick<Description, 'services'>): readonly string[] {
+export function listNodeNames(
+  serviceName: string,
+  target: Pick<TargetDescription, 'services'>,
+): readonly string[] {
   const service = target.services[serviceName];
   if (service === undefined) return [];
-  return Array.from({ length: service.replicas }, (_, index) => nodeNameOf(serviceName, service, index + 1));
+  return Array.from({ length: service.replicas }, (_, index) =>
+    formatNodeName(serviceName, service, index + 1),
+  );
 }
 
 /**
@@ -230,7 +237,9 @@ export function nodeNamesOf(serviceName: string, target: Pick<Description, 'serv
  * dependencies come from `depends-on` in the target file, or else from `depends_on` in the compose files, if those have
  * been read.
  */
-export function dependenciesOf(target: Description): readonly (readonly [from: string, to: string])[] {
+export function listServiceDependencies(
+  target: TargetDescription,
+): readonly (readonly [from: string, to: string])[] {
   const { services, project } = target;
   const hasTcpPort = (serviceName: string): boolean =>
     Object.values(services[serviceName]?.ports ?? {}).some(isTcp);
@@ -243,7 +252,11 @@ export function dependenciesOf(target: Description): readonly (readonly [from: s
 }
 
 /** Returns a name such as `db` for a service's only container, and `web-1` or `web-2` for one of several replicas. */
-export function nodeNameOf(serviceName: string, { replicas }: Service, replicaNumber: number): string {
+export function formatNodeName(
+  serviceName: string,
+  { replicas }: TargetService,
+  replicaNumber: number,
+): string {
   return replicas === 1 ? serviceName : `${serviceName}-${replicaNumber}`;
 }
 
@@ -279,7 +292,7 @@ function* checkServices(target: TargetFields): Generator<Problem> {
   }
 
   const containerCount = Object.values(services).reduce((sum, { replicas }) => sum + replicas, 0);
-  if (containerCount > NODES_MAX) yield [['services'], `more than ${NODES_MAX} containers`];
+  if (containerCount > MAX_NODES) yield [['services'], `more than ${MAX_NODES} containers`];
 
   for (const [name, service] of Object.entries(services)) {
     for (const dependency of service['depends-on'] ?? []) {
@@ -314,7 +327,7 @@ function* checkAdapterUsage(target: TargetFields, hasModuleAdapter: boolean | nu
 
 /** Reports each claim that needs an adapter. */
 function* rejectDataClaims(claims: TargetFields['claims'], claimsPath: FieldPath): Generator<Problem> {
-  for (const { name } of OF_DATA) {
+  for (const { name } of DATA_CHECKERS) {
     if (claims[name] === true) yield [[...claimsPath, name], 'needs an adapter'];
   }
 }
@@ -323,7 +336,7 @@ function* rejectDataClaims(claims: TargetFields['claims'], claimsPath: FieldPath
 function* checkVariables(target: TargetFields): Generator<Problem> {
   const variableNames = listVariableNames(target);
   for (const [name, template] of Object.entries(target.env)) {
-    for (const message of problemsOf(template, variableNames)) yield [['env', name], message];
+    for (const message of findTemplateProblems(template, variableNames)) yield [['env', name], message];
   }
 
   for (const [index, entry] of target.gate.entries()) {
@@ -382,13 +395,13 @@ function* checkProbe(
   }
 
   const variableNames = [...extraVariables, 'node', 'body', ...listVariableNames(target)];
-  for (const template of templatesOf(probe)) {
-    for (const message of problemsOf(template, variableNames)) yield [probePath, message];
+  for (const template of listProbeTemplates(probe)) {
+    for (const message of findTemplateProblems(template, variableNames)) yield [probePath, message];
   }
 }
 
-function listClientServices(target: TargetFields): readonly Service[] {
-  return Object.values(target.services).filter((service) => servesClients(service, target));
+function listClientServices(target: TargetFields): readonly TargetService[] {
+  return Object.values(target.services).filter((service) => isClientFacing(service, target));
 }
 
 /** Lists the variables that every template may use. The lab generates the variable `secret` for each run. */

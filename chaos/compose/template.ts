@@ -20,7 +20,7 @@ const FILTERS: ReadonlyMap<string, (text: string) => string> = new Map([
  * Replaces each placeholder with its value. Placeholders inside a value are not expanded. The template is expected to
  * have passed `findTemplateProblems`, which rules out unknown names.
  */
-export function fill(template: string, variables: Variables): string {
+export function fillTemplate(template: string, variables: Variables): string {
   return template.replaceAll(PLACEHOLDER, (_placeholder, name: string, filterName: string | undefined) => {
     const value = variables[name] ?? '';
     const applyFilter = FILTERS.get(filterName ?? '');
@@ -29,7 +29,7 @@ export function fill(template: string, variables: Variables): string {
 }
 
 /** Returns an error message for each invalid placeholder in the template. */
-export function problemsOf(template: string, variableNames: readonly string[]): readonly string[] {
+export function findTemplateProblems(template: string, variableNames: readonly string[]): readonly string[] {
   const problems: string[] = [];
 
   for (const [placeholder, name = '', filterName] of template.matchAll(PLACEHOLDER_WITH_SPACES)) {

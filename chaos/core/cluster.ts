@@ -7,7 +7,7 @@
  *
  * A port is identified by its role, which is a name such as `http` that the target gives to that port.
  */
-import type { FaultSpec, Grudges, NodesSpec } from './fault-spec.ts';
+import type { FaultSpec, DropRules, NodesSpec } from './fault-spec.ts';
 import type { Fault } from './fault.ts';
 import type { LinkConditionSelector } from './link.ts';
 import type { Time } from './util/time.ts';
@@ -99,9 +99,9 @@ export interface ClusterNode {
    * Returns an address of the port for a user's own clients. Unlike the result of `endpoint`, this address stays the
    * same across restarts, and network faults affect the connections to it.
    */
-  stableEndpoint?(role?: string): Endpoint;
+  getStableEndpoint?(role?: string): Endpoint;
   /** Returns everything that the node has logged so far, including the time before any restarts. */
-  logs(): Promise<string>;
+  readLogs(): Promise<string>;
 
   /**
    * Starts a stopped node with the stored state that it had.
@@ -129,14 +129,14 @@ export interface ClusterNode {
   /** Resumes a frozen node, and returns the time at which it resumed. */
   thaw(): Promise<number>;
   /** Returns the status of the node's process, as the container engine or the operating system reports it. */
-  status(): Promise<ProcessStatus>;
+  readStatus(): Promise<ProcessStatus>;
   /**
    * Sends a request to the node, and returns how its port reacted. Returns null if the lab has no suitable request for
    * the node in its current state.
    */
   probe?(limitMs: number): Promise<PortReaction | null>;
   /** Waits for as long as a restart policy is restarting the node. */
-  awaitRestart?(): Promise<void>;
+  waitForRestart?(): Promise<void>;
 
   /** Runs a command in the node's environment, as the node's user. `output` contains both stdout and stderr. */
   exec?(command: readonly string[]): Promise<{ readonly exitCode: number; readonly output: string }>;
@@ -150,7 +150,7 @@ export interface ClusterNode {
   startElsewhere?(): Promise<{ readonly from: string; readonly to: string }>;
   /** Starts this many processes in the node's environment that do nothing but use the CPU. */
   startCpuHogs?(count: number): Promise<CpuHogs>;
-  readonly syscalls?: Syscalls;
+  readonly syscalls?: SyscallTracer;
   readonly clock?: NodeClock;
   /** The disk that holds the node's state, or null if this node has none. Replicas may share a disk. */
   readonly disk?: NodeDisk | null;
@@ -169,7 +169,7 @@ export interface ClusterNode {
 interface TrialWriteResult {
   readonly isAccepted: boolean;
   /** A short description of the node's response, for the report. */
-  readonly answer: string;
+  readonly response: string;
 }
 
 /**
@@ -198,16 +198,16 @@ export interface Network {
 export type LinkFault = {
   readonly kind: string;
   /** Describes what the fault does, for the report. */
-  readonly means: string;
+  readonly mechanism: string;
   /** How often the fault must affect traffic to count as verified. Default: 1. */
-  readonly hitsMin?: number;
+  readonly minHits?: number;
 };
 
 /**
  * A partition. `grudges` lists, for each node, the nodes whose packets it drops. `how` selects whether the packets are
  * dropped silently or the connections are reset.
  */
-export type CutSpec = FaultSpec & { readonly grudges: Grudges; readonly how: 'drop' | 'reset' };
+export type CutSpec = FaultSpec & { readonly grudges: DropRules; readonly how: 'drop' | 'reset' };
 
 export type LossSpec = NodesSpec & { readonly percent: number };
 
@@ -222,7 +222,7 @@ export interface Endpoint {
 export interface ProcessStatus {
   readonly state: NodeState;
   /** Identifies the current process, and so changes with each restart. Null if the node does not run. */
-  readonly life: string | null;
+  readonly incarnation: string | null;
 }
 
 /**
@@ -235,10 +235,10 @@ export interface ProcessStatus {
 export type PortReaction = 'answered' | 'silent' | 'refused';
 
 /** A healthy node may take this long to respond if the machine is busy. */
-export const ANSWER_LIMIT_MS = 5_000;
+export const RESPONSE_LIMIT_MS = 5_000;
 
 /** The system calls with which a node changes its files. */
-export const FILE_CALLS = [
+export const FILE_SYSCALLS = [
   'write',
   'writev',
   'pwrite64',
@@ -251,16 +251,16 @@ export const FILE_CALLS = [
 ] as const;
 
 /** A system call on a particular file. */
-export interface FileCall {
-  readonly call: (typeof FILE_CALLS)[number];
+export interface FileSyscall {
+  readonly call: (typeof FILE_SYSCALLS)[number];
   /** The file's path inside the node. A `*` stands for any part of a name. */
   readonly file: string;
 }
 
 /** Traces and disturbs a node's system calls. Both methods throw a FaultError if ptrace is not allowed. */
-export interface Syscalls {
+export interface SyscallTracer {
   /** Returns the distinct calls that the node makes during the given time. */
-  record(durationMs: number): Promise<readonly FileCall[]>;
+  record(durationMs: number): Promise<readonly FileSyscall[]>;
   /**
    * Waits a few seconds for the node to make the given call, and injects a failure at that call.
    *
@@ -268,7 +268,7 @@ export interface Syscalls {
    *   if the node then exits, the exit does not count as a crash.
    * @returns Whether the node made the call.
    */
-  hit(call: FileCall, failure: 'kill' | 'EIO' | 'ENOSPC'): Promise<boolean>;
+  injectFailure(call: FileSyscall, failure: 'kill' | 'EIO' | 'ENOSPC'): Promise<boolean>;
 }
 
 /** A group of running processes that do nothing but use the CPU. */
@@ -276,12 +276,12 @@ export interface CpuHogs {
   /** Returns how many of the processes are still running. */
   countAlive(): Promise<number>;
   /** Returns the CPU time that the processes have used so far. */
-  cpuMs(): Promise<number>;
+  readCpuTimeMs(): Promise<number>;
   stop(): Promise<void>;
 }
 
 /** A CPU hog exits by itself after this time, in case the lab has died and cannot stop it. */
-export const HOG_SECONDS_MAX = 600;
+export const MAX_HOG_SECONDS = 600;
 
 /** Controls a node's wall clock. The node's monotonic clock stays correct, as it would on a real machine. */
 export interface NodeClock {
@@ -291,9 +291,9 @@ export interface NodeClock {
    */
   shift(jumpMs: number, drift: number): Promise<void>;
   /** Returns how far the node's clock is ahead of the lab's clock, or NaN if the node does not report its time. */
-  offsetMs(): Promise<number>;
+  measureOffsetMs(): Promise<number>;
   /** The uncertainty of a measured offset. */
-  readonly errorMs: number;
+  readonly uncertaintyMs: number;
   /** How long the node may take to notice a shift. */
   readonly lagMs: number;
   readonly canDrift: boolean;
@@ -332,7 +332,7 @@ export interface StopReport {
   /** The exit code, or null if a signal ended the process. */
   readonly exitCode: number | null;
   /** True if the node exited after SIGTERM, without a SIGKILL. */
-  readonly graceful: boolean;
+  readonly isGraceful: boolean;
 }
 
 export interface CloseReport {
@@ -364,7 +364,7 @@ export interface Preparation {
 export interface ClusterOptions {
   readonly runId: string;
   /** Receives one line of text for each slow step. */
-  readonly progress?: (line: string) => void;
+  readonly reportProgress?: (line: string) => void;
   /** If this signal is aborted during the start, the cluster cleans up, and the start rejects with its reason. */
   readonly signal?: AbortSignal;
   /** Called for every node that exits unexpectedly. */
@@ -377,7 +377,7 @@ const LOG_TAIL_LINES = 15;
 const MAX_LOG_TAIL_CHARS = 8_000;
 
 /** Returns the last lines of a log, which usually explain why a node did not start. */
-export function endOfLog(log: string): string {
+export function getLogTail(log: string): string {
   const lastLines = log.trimEnd().split('\n').slice(-LOG_TAIL_LINES);
   return lastLines.join('\n').slice(-MAX_LOG_TAIL_CHARS);
 }
@@ -393,7 +393,7 @@ export class NodeStartError extends Error {
     super(`${node} did not start: ${reason}`);
     this.name = 'NodeStartError';
     this.node = node;
-    this.detail = endOfLog(log);
+    this.detail = getLogTail(log);
   }
 }
 

@@ -10,7 +10,7 @@
 import { z } from 'zod';
 import type { Capability, Cluster } from './cluster.ts';
 import { isNetworkCapability } from './cluster.ts';
-import { FaultEffect, FaultSpec, getNamedNodes, nodes } from './fault-spec.ts';
+import { FaultEffect, FaultSpec, getNamedNodes, nodesSchema } from './fault-spec.ts';
 import type { Fault } from './fault.ts';
 import { FaultUnsupportedError } from './fault.ts';
 import type { Layout } from './scenario/scenario.ts';
@@ -108,7 +108,7 @@ export function createInjector(kinds: readonly FaultKind[], cluster: Cluster): I
       if (reason !== null) throw new FaultUnsupportedError(`${spec.kind} is not supported here: ${reason}`);
       return getKind(kinds, spec).create(parseSpec(kinds, spec), cluster);
     },
-    describe: (spec) => factsOf(kinds, parseSpec(kinds, spec), listNodeNames(cluster)),
+    describe: (spec) => computeFaultFacts(kinds, parseSpec(kinds, spec), listNodeNames(cluster)),
   };
 }
 
@@ -117,7 +117,7 @@ export function createInjector(kinds: readonly FaultKind[], cluster: Cluster): I
  *
  * @throws RangeError if the spec's kind does not exist.
  */
-export function factsOf(
+export function computeFaultFacts(
   kinds: readonly FaultKind[],
   spec: FaultSpec,
   allNodeNames: readonly string[],
@@ -146,8 +146,8 @@ export function parseSpec(kinds: readonly FaultKind[], input: unknown): FaultSpe
 }
 
 /** Returns the schemas of the fields that a spec of this kind has besides `kind`. */
-export function fieldsOf(kind: FaultKind): z.ZodRawShape {
-  return kind.fields ?? { nodes };
+export function getSpecFields(kind: FaultKind): z.ZodRawShape {
+  return kind.fields ?? { nodes: nodesSchema };
 }
 
 /** Returns the faults whose kind needs this capability. */
@@ -160,7 +160,7 @@ export function findFaultsNeeding(
 }
 
 /** Lists the examples of all kinds. Each is named after its kind and its variant, as in `restart: killed`. */
-export function examplesOf(
+export function listFaultExamples(
   kinds: readonly FaultKind[],
   layout: Pick<Layout, 'nodes' | 'ports'>,
 ): readonly { readonly name: string; readonly spec: FaultSpec }[] {
@@ -193,7 +193,7 @@ function validateSpec(kinds: readonly FaultKind[], input: unknown): FaultSpec | 
   const kind = findKind(kinds, kindName);
   if (kind === undefined) return `there is no fault ${kindName}`;
 
-  const kindResult = z.strictObject(fieldsOf(kind)).safeParse(fields);
+  const kindResult = z.strictObject(getSpecFields(kind)).safeParse(fields);
   if (!kindResult.success) return z.prettifyError(kindResult.error);
   return { kind: kindName, ...kindResult.data };
 }

@@ -9,15 +9,15 @@ import { z } from 'zod';
 import { Name } from './util/files.ts';
 
 /** The maximum number of nodes that a fault can name, which is also the maximum size of a target. */
-export const NODES_MAX = 20;
+export const MAX_NODES = 20;
 
 const nodeNameSchema = z.string().regex(/^[a-zA-Z0-9][\w.-]{0,69}$/, 'is not a valid node name');
 
 /** The schema of a spec's field `nodes`. */
-export const nodes = z
+export const nodesSchema = z
   .array(nodeNameSchema)
   .min(1)
-  .max(NODES_MAX)
+  .max(MAX_NODES)
   .refine((names) => new Set(names).size === names.length, 'names a node twice')
   .readonly()
   .describe('the nodes that it affects');
@@ -26,7 +26,7 @@ export const nodes = z
  * The schema of a spec's field `ports`, which selects ports by their role (their name in the target). A fault matches
  * the port at both ends of a connection, because either node may have opened that connection.
  */
-export const ports = z
+export const portsSchema = z
   .array(Name)
   .min(1)
   .max(32)
@@ -38,8 +38,10 @@ export const ports = z
  * The schema of a partition's drop rules, which map each node to the nodes whose packets it drops. The functions in
  * ./partitions.ts build such rules.
  */
-export const grudges = z.record(nodeNameSchema, z.array(nodeNameSchema).max(NODES_MAX).readonly()).readonly();
-export type Grudges = z.infer<typeof grudges>;
+export const dropRulesSchema = z
+  .record(nodeNameSchema, z.array(nodeNameSchema).max(MAX_NODES).readonly())
+  .readonly();
+export type DropRules = z.infer<typeof dropRulesSchema>;
 
 /**
  * The fields that have the same meaning in every kind of fault. This lets the lab aim any fault at the current leader,
@@ -48,12 +50,12 @@ export type Grudges = z.infer<typeof grudges>;
 export const FaultSpec = z
   .looseObject({
     kind: Name,
-    nodes: nodes.optional(),
-    ports,
+    nodes: nodesSchema.optional(),
+    ports: portsSchema,
     // These are the drop rules of a partition. The field's name is Jepsen's term, and stored schedules use it.
-    grudges: grudges.optional(),
+    grudges: dropRulesSchema.optional(),
     // These nodes are cut off from all others, including containers that the target does not list as nodes.
-    isolated: nodes.optional(),
+    isolated: nodesSchema.optional(),
   })
   .readonly();
 export type FaultSpec = z.infer<typeof FaultSpec>;
@@ -109,6 +111,6 @@ export function coversPort(spec: PortSelection, role: string): boolean {
 }
 
 /** Describes the selected ports for a message, as in "the ports http and p2p". */
-export function portsInWords(spec: PortSelection): string {
+export function describePorts(spec: PortSelection): string {
   return spec.ports === undefined ? 'all ports' : `the ports ${spec.ports.join(' and ')}`;
 }

@@ -7,14 +7,14 @@
 
 export interface EvidenceOptions {
   /** Whether to probe the connections between all pairs of nodes, which takes a second of CPU time. Default: true. */
-  readonly probes?: boolean;
+  readonly shouldProbe?: boolean;
 }
 
 export interface Fault {
   /** The name of the fault's kind, such as `kill`. */
   readonly name: string;
   /** Describes for the report how this backend causes the fault, including the affected nodes and ports. */
-  readonly means: string;
+  readonly mechanism: string;
   /**
    * Injects the fault, and resolves when it is in effect on all affected nodes.
    *
@@ -22,7 +22,7 @@ export interface Fault {
    */
   inject(options?: EvidenceOptions): Promise<InjectionTimes>;
   /** Collects evidence that the fault is in effect now. This method may be called several times. */
-  evidence(options?: EvidenceOptions): Promise<Evidence>;
+  collectEvidence(options?: EvidenceOptions): Promise<Evidence>;
   /**
    * Removes the fault without checking that it is gone. This method is idempotent.
    *

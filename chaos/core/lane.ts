@@ -10,7 +10,7 @@ import type { Op } from './history/op.ts';
  * A coloured strip next to each node in the timeline, which shows how some state of that node changes over time. A node
  * that never has a state gets no strip.
  */
-export interface Lane {
+export interface TimelineLane {
   readonly name: string;
   /**
    * The colour and the meaning of each known state. Every other state gets a generated colour, which is the same
@@ -18,7 +18,7 @@ export interface Lane {
    */
   readonly legend: Readonly<Record<string, LegendEntry>>;
   /** Explains the lane to the reader of the report. */
-  readonly says?: string;
+  readonly description?: string;
   /**
    * Determines whether an operation changes the state of its node.
    *
@@ -30,11 +30,11 @@ export interface Lane {
 
 interface LegendEntry {
   readonly colour: 'green' | 'amber' | 'red' | 'grey';
-  readonly means: string;
+  readonly meaning: string;
 }
 
 /** Defines a chart of how long each acknowledged write took to become readable on all other nodes. */
-export interface Visibility {
+export interface WriteVisibilityChart {
   /** The longest acceptable time for the 99th percentile. */
   readonly budgetMs: number;
   /** Returns the key that this call has written, if the clients look for that key on all nodes. Otherwise null. */
@@ -49,13 +49,13 @@ export interface Visibility {
  * @param callName The name of the call in the history (its field `f`), such as `adapter.read`. The lane is named after
  *   the part that follows the first dot.
  */
-export function createOutcomeLane(callName: string): Lane {
+export function createOutcomeLane(callName: string): TimelineLane {
   return {
     name: callName.slice(callName.indexOf('.') + 1),
     legend: {
-      ok: { colour: 'green', means: 'succeeded' },
-      info: { colour: 'red', means: 'outcome unknown' },
-      fail: { colour: 'grey', means: 'refused or unanswered' },
+      ok: { colour: 'green', meaning: 'succeeded' },
+      info: { colour: 'red', meaning: 'outcome unknown' },
+      fail: { colour: 'grey', meaning: 'refused or unanswered' },
     },
     findState: (_op, call) => (call?.f === callName ? call.outcome : null),
   };

@@ -7,16 +7,16 @@
  */
 
 /** The name of a link's source if the connections come from the code of a test or of a user's module. */
-export const TEST = 'test';
+export const TEST_PROCESS = 'test';
 
 /** A latency that is longer than any run. It stands in for Infinity, which JSON cannot represent. */
-export const FOR_EVER_MS = 1e9;
+export const FOREVER_MS = 1e9;
 
 /** The direction in which data travels. */
-export type Direction = 'toTarget' | 'toDialler';
+export type DataDirection = 'toTarget' | 'toDialler';
 
 /** The side of a connection that receives no data. */
-export type Silence = 'both' | 'dialler' | 'target';
+export type SilencedSide = 'both' | 'dialler' | 'target';
 
 /**
  * Describes what a fault does to all data of a link. "Toxic" is Toxiproxy's term for such a disturbance. All fields are
@@ -26,7 +26,7 @@ export type Silence = 'both' | 'dialler' | 'target';
  */
 export interface Toxic {
   /** Restricts the effects to one direction. Default: both directions. */
-  readonly only?: Direction | undefined;
+  readonly only?: DataDirection | undefined;
   readonly latencyMs?: number | undefined;
   /** The maximum random deviation from the latency. The data stays in order. */
   readonly jitterMs?: number | undefined;
@@ -43,27 +43,27 @@ export interface Toxic {
   /** If true, the connections that are open when the fault begins are closed, so that their handshakes are repeated. */
   readonly fresh?: boolean | undefined;
   /** Imitates a firewall that drops the packets to this side. See ../backends/proxy/proxy.ts for the details. */
-  readonly silence?: Silence;
+  readonly silence?: SilencedSide;
 }
 
 /** A toxic that is applied to a link, together with the callbacks of its fault. */
 export interface LinkCondition extends Toxic {
   /** Called whenever the condition has affected some traffic. */
-  readonly hit?: () => void;
+  readonly onHit?: () => void;
   /**
    * Decides what happens to a request. The proxy calls this function for each request, and holds the request back until
    * the promise resolves. The promise must not reject.
    *
    * @returns The action to take, or null to forward the request unchanged.
    */
-  readonly decide?: (request: Request) => Promise<Action | null>;
+  readonly decideAction?: (request: ProxiedRequest) => Promise<ProxyAction | null>;
 }
 
 /**
  * The data that a client has sent in one piece. The proxy knows no protocols, so a long message may appear as several
  * requests.
  */
-export interface Request {
+export interface ProxiedRequest {
   /** The first 8 KiB of the request, decoded as UTF-8. */
   readonly text: string;
   /** The size of the request. */
@@ -78,7 +78,7 @@ export interface Request {
  *
  * Every action except `delay` closes the connection, because a stream with a gap would be unreadable.
  */
-export type Action = { readonly at: Direction } &
+export type ProxyAction = { readonly at: DataDirection } &
   /** `lose` drops the whole message, and `halve` delivers only its first half. */
   (
     | { readonly do: 'lose' | 'halve' }

@@ -51,7 +51,7 @@ export interface Target extends TargetSchema, TargetTexts {
   /** The backends in which the target can run. Default: only `containers`. */
   readonly backends?: readonly LabBackend[];
   /** The smallest number of nodes that a user may request. Default: 1. */
-  readonly nodesMin?: number;
+  readonly minNodes?: number;
   /**
    * The roles (names) of the ports that the command `explore` may cut individually. By default, it cuts all ports
    * together.
@@ -75,7 +75,7 @@ export interface Target extends TargetSchema, TargetTexts {
   /** Maps each name that the code from `formatBuilder` needs, other than `Lab`, to the package that exports it. */
   readonly builderImports?: Readonly<Record<string, string>>;
   /** The names of the claims that the target file states explicitly, without the defaults of its workloads. */
-  readonly stated?: readonly string[];
+  readonly explicitClaims?: readonly string[];
   /**
    * True if one workload is a shell command of the user, such as `npm test`. That command may in turn run the tests
    * that the lab generates.
@@ -137,16 +137,18 @@ export interface GateEntry {
   /** Restricts the entry to one backend. By default, the entry runs in every backend. */
   readonly backend?: LabBackend;
   /** True if the entry also belongs to the quick gate, which is the short gate that runs for a `--default-target`. */
-  readonly quick?: boolean;
+  readonly isInQuickGate?: boolean;
 }
 
 /** Lists the entries of a target's gate that run in this backend. */
-export function gateOn({ gate }: Pick<Target, 'gate'>, backend: string): readonly GateEntry[] {
+export function listGateEntries({ gate }: Pick<Target, 'gate'>, backend: string): readonly GateEntry[] {
   return gate.filter((entry) => entry.backend === undefined || entry.backend === backend);
 }
 
 /** The options of a cluster that `Target.open` always receives. */
-type RequiredClusterOptions = Required<Pick<ClusterOptions, 'signal' | 'progress' | 'onDeath' | 'onCleanUp'>>;
+type RequiredClusterOptions = Required<
+  Pick<ClusterOptions, 'signal' | 'reportProgress' | 'onDeath' | 'onCleanUp'>
+>;
 
 export interface OpenOptions extends Pick<ClusterOptions, 'runId'>, RequiredClusterOptions {
   readonly backend: LabBackend;
@@ -159,7 +161,7 @@ export interface OpenOptions extends Pick<ClusterOptions, 'runId'>, RequiredClus
   /** The target registers its secrets here, so that they are redacted in the files of the run. */
   readonly secrets: Secrets;
   /** Saves the nodes' logs with the results. The target calls this if its cluster fails to start. */
-  readonly keepLogs: (nodes: Cluster['nodes']) => Promise<void>;
+  readonly saveLogs: (nodes: Cluster['nodes']) => Promise<void>;
 }
 
 export interface OpenedTarget {

@@ -12,9 +12,9 @@ import type { z } from 'zod';
 import type { Checker } from './checker.ts';
 import type { FaultSpec } from './fault-spec.ts';
 import type { RunClaims } from './history/properties.ts';
-import { LimitExceededError } from './lab.ts';
-import type { Lane, Visibility } from './lane.ts';
-import type { RunContext } from './lab.ts';
+import { LimitExceededError } from './run-context.ts';
+import type { TimelineLane, WriteVisibilityChart } from './lane.ts';
+import type { RunContext } from './run-context.ts';
 import type { ScheduledAction, Chapter, Schedule } from './nemesis/schedule.ts';
 import { LAB_EVENTS } from './history/events.ts';
 import type { Op } from './history/op.ts';
@@ -31,9 +31,9 @@ export interface TargetWorkload {
   /** The kinds of scenario steps that are not faults, such as an operator's command. The clients perform them. */
   readonly actions?: Readonly<Record<string, { readonly fields: z.ZodRawShape }>>;
   /** The coloured strips that the report's timeline shows next to each node. */
-  readonly lanes?: readonly Lane[];
+  readonly lanes?: readonly TimelineLane[];
   /** Defines the report's chart of how long writes take to become readable on all nodes. */
-  readonly visibility?: Visibility;
+  readonly visibility?: WriteVisibilityChart;
   /** Returns a label if the report's timeline should mark the moment of this operation, and null otherwise. */
   findMark?(op: Op): string | null;
   /**
@@ -61,7 +61,7 @@ export interface WorkloadClients {
   /** Called after the chapter's last recovery, in the reverse order of the workloads. */
   endChapter?(): Promise<void>;
   /** Called before each round. The first step of the round waits for this method. */
-  beforeRound?(): Promise<void>;
+  prepareRound?(): Promise<void>;
   /** Called just before a fault is injected. Returns the callbacks for the later phases of that fault. */
   watch?(fault: Injection): FaultWatch | Promise<FaultWatch>;
   /**
@@ -74,7 +74,7 @@ export interface WorkloadClients {
    * If true, the lab waits for the recovery before it verifies that the last fault of a round is gone. That
    * verification then includes probes of the network.
    */
-  readonly checksHealLate?: boolean;
+  readonly verifiesHealAfterRecovery?: boolean;
   /**
    * Called after the last recovery, while all clients are still working. It waits long enough to reveal whether the
    * system fails again.
@@ -95,13 +95,13 @@ export interface WorkloadClients {
   /** Releases the clients' resources. */
   close?(): Promise<void>;
   /** Returns the status that the node currently reports about itself, as JSON, or null if it does not respond. */
-  status?(node: string): Promise<unknown>;
+  fetchStatus?(node: string): Promise<unknown>;
   /** Returns the action for a step of the scenario, or null if the step is not one of this workload's actions. */
-  findAction?(step: ScheduledAction): Action | null;
+  findAction?(step: ScheduledAction): WorkloadAction | null;
 }
 
 /** A step of a scenario that is not a fault, and that the clients of a workload perform. */
-export interface Action {
+export interface WorkloadAction {
   /** Why this cluster cannot perform the action, or null if it can. */
   readonly unsupportedReason: string | null;
   /** Performs the action, and resolves when it is over. */
@@ -165,7 +165,7 @@ export async function runClients(
 
   try {
     for (const clients of workloads) await clients.start?.();
-    context.history.add(LAB_EVENTS.mark.op('steady'));
+    context.history.add(LAB_EVENTS.mark.createOp('steady'));
 
     await injectFaults();
 

@@ -34,7 +34,7 @@ export class CheckerCategories {
    * Returns whether a failure of this checker may hide a more serious failure. For example, a crash can end a run
    * before the loss of data becomes visible.
    */
-  mayHideWorse(checkerName: string): boolean {
+  mayHideMoreSeriousFailure(checkerName: string): boolean {
     const hasMostSeriousChecker = [...this.#policiesByChecker.values()].some(
       ({ rank }) => rank === MOST_SERIOUS_RANK,
     );

@@ -8,26 +8,31 @@
 import path from 'node:path';
 import { UsageError } from '../core/util/usage-error.ts';
 import { findBudgetMs } from '../core/history/properties.ts';
-import { readHistory } from '../core/history/read.ts';
+import { readHistory } from '../core/history/reader.ts';
 import { BadFileError } from '../core/util/files.ts';
-import { PROGRAM } from '../core/util/program.ts';
+import { LAB_COMMAND } from '../core/util/program.ts';
 import { EXIT_CODES } from '../core/verdict.ts';
 import type { Verdict } from '../core/verdict.ts';
-import { prefixed, table } from '../report/text.ts';
-import { listCheckers } from '../core/run/judgement.ts';
-import { FILES, newRunId } from '../core/run/run-directory.ts';
-import { runAndReport } from '../report/write.ts';
+import { toSafePrefixedLines, renderTextTable } from '../report/text.ts';
+import { listCheckers } from '../core/run/history-evaluator.ts';
+import { RUN_FILES, createRunId } from '../core/run/run-directory.ts';
+import { runAndReport } from '../report/reporting.ts';
 import type { RunOptions } from '../core/run/run.ts';
-import { failedIn } from '../core/run/results.ts';
+import { listFailedCheckers } from '../core/run/results.ts';
 import type { Target } from '../core/target.ts';
 import type { Scenario } from '../core/scenario/scenario.ts';
 import { CheckerCategories } from './checker-categories.ts';
-import { describeFaults, FaultGenerator, findSparedServices, MOMENTS } from '../core/search/generator.ts';
-import type { DrawnFault, FaultChoice } from '../core/search/generator.ts';
-import { Search } from './search.ts';
+import {
+  describeFaults,
+  FaultGenerator,
+  listUntargetedServices,
+  FAULT_MOMENTS,
+} from '../core/search/generator.ts';
+import type { GeneratedFault, FaultChoice } from '../core/search/generator.ts';
+import { FailureSearch } from './search.ts';
 import type { Attempt, Failure } from './search.ts';
-import { createEmptyScenario, toScenarioFields, writeFailure } from './written.ts';
-import type { Frame, Script, Subject } from './written.ts';
+import { createEmptyScenario, toScenarioFields, writeFailure } from './failure-files.ts';
+import type { CommonScenarioFields, FaultScript, TestTargetInfo } from './failure-files.ts';
 import { LAB_EVENTS, FAULT_EVENT } from '../core/history/events.ts';
 
 /** The options that come from the command line. */
@@ -43,10 +48,10 @@ export interface ExploreOptions extends Pick<RunOptions, 'backend' | 'nodes' | '
   /** How often a failure is run again to measure how reliably it repeats. */
   readonly repeats: number;
   /** The directory for the generated scenario and test. */
-  readonly out: string;
+  readonly outputDirectory: string;
 }
 
-type ExploreRunOptions = ExploreOptions & Pick<RunOptions, 'resultsIn' | 'signal' | 'progress'>;
+type ExploreRunOptions = ExploreOptions & Pick<RunOptions, 'resultsDirectory' | 'signal' | 'reportProgress'>;
 
 /** A failure, with the paths of the files that were written for it. */
 interface ReportedFailure extends Omit<Failure, 'attempt'> {
@@ -58,12 +63,12 @@ interface ReportedFailure extends Omit<Failure, 'attempt'> {
 }
 
 /** The result of the command, which `--json` prints. */
-export interface Explored {
+export interface ExploreResult {
   readonly verdict: Verdict;
   readonly seed: number;
   readonly runs: readonly Pick<Attempt, 'verdict' | 'directory'>[];
   /** The faults that provably took effect in one of the runs. */
-  readonly covered: readonly DrawnFault[];
+  readonly covered: readonly GeneratedFault[];
   readonly failure: ReportedFailure | null;
 }
 
@@ -77,14 +82,14 @@ const MAX_REASONS_SHOWN = 4;
 export async function explore(
   target: Target,
   options: ExploreRunOptions,
-): Promise<{ readonly exitCode: number; readonly explored: Explored }> {
-  const { nodes, seed, signal, progress } = options;
+): Promise<{ readonly exitCode: number; readonly result: ExploreResult }> {
+  const { nodes, seed, signal, reportProgress } = options;
   const commonFields = createCommonFields(target, options);
   const checkers = listCheckers(target, parseEmptyScenario(target, commonFields, nodes));
   const generator = new FaultGenerator(target.faults, { purpose: 'explore', peerPorts: target.peerPorts });
   checkVariantNames(options.kinds, generator.variantNames);
 
-  const createScenario = (faults: readonly DrawnFault[], runSeed: number): Scenario => {
+  const createScenario = (faults: readonly GeneratedFault[], runSeed: number): Scenario => {
     const fields = toScenarioFields('explored', toScript(faults, runSeed, generator), commonFields);
     return target.parse(fields, { file: 'explore', nodes });
   };
@@ -92,23 +97,23 @@ export async function explore(
   const choices = allChoices.filter((choice) => isValidChoice(choice, createScenario));
   if (choices.length === 0) throw new UsageError('none of these faults fits this target');
 
-  const reportsDirectory = path.join(options.resultsIn, `explore-${newRunId()}`);
+  const reportsDirectory = path.join(options.resultsDirectory, `explore-${createRunId()}`);
   const startedAt = performance.now();
-  progress(`seed ${seed}; ${choices.length} combinations of a fault and its victims`);
+  reportProgress(`seed ${seed}; ${choices.length} combinations of a fault and its victims`);
 
   const categories = new CheckerCategories(checkers);
-  const search = new Search({
+  const search = new FailureSearch({
     ...options,
     choices,
     categories,
     generator,
-    now: () => performance.now() - startedAt,
-    attempt: (faults, runSeed) => {
+    getElapsedMs: () => performance.now() - startedAt,
+    runAttempt: (faults, runSeed) => {
       const scenario = createScenario(faults, runSeed);
       return runFaults(faults, categories, {
         ...options,
         target,
-        resultsIn: reportsDirectory,
+        resultsDirectory: reportsDirectory,
         seed: runSeed,
         scenario,
       });
@@ -120,15 +125,18 @@ export async function explore(
   });
 
   const { attempts, failure } = search;
-  const coveredFaults = attempts.flatMap((attempt) => attempt.proven);
+  const coveredFaults = attempts.flatMap((attempt) => attempt.provenFaults);
   const testTarget = describeTargetForTest(target, options);
-  const untargetedServices = findSparedServices(coveredFaults, target.createLayout(nodes));
-  const result: Explored = {
+  const untargetedServices = listUntargetedServices(coveredFaults, target.createLayout(nodes));
+  const result: ExploreResult = {
     verdict: chooseVerdict(search, untargetedServices, signal),
     seed,
     runs: attempts.map(({ verdict, directory }) => ({ verdict, directory })),
     covered: coveredFaults,
-    failure: failure === null ? null : saveFailure(failure, generator, commonFields, testTarget, options.out),
+    failure:
+      failure === null
+        ? null
+        : saveFailure(failure, generator, commonFields, testTarget, options.outputDirectory),
   };
 
   const summaryLines = [
@@ -143,7 +151,7 @@ export async function explore(
     `verdict: ${result.verdict.toUpperCase()}`,
   ];
   console.log(summaryLines.join('\n'));
-  return { exitCode: EXIT_CODES[result.verdict], explored: result };
+  return { exitCode: EXIT_CODES[result.verdict], result };
 }
 
 /** @throws UsageError if one of the requested names is not the name of a fault variant */
@@ -157,9 +165,9 @@ export function checkVariantNames(
 }
 
 /** Returns the fields that all generated scenarios share: the user's variables, and claims relaxed for harsh faults. */
-function createCommonFields(target: Target, { variables, nodes }: ExploreRunOptions): Frame {
+function createCommonFields(target: Target, { variables, nodes }: ExploreRunOptions): CommonScenarioFields {
   const targetClaims = parseEmptyScenario(target, {}, nodes).claims;
-  let fields: Frame = {};
+  let fields: CommonScenarioFields = {};
 
   if (Object.keys(variables).length > 0) fields = { variables };
 
@@ -176,21 +184,25 @@ function createCommonFields(target: Target, { variables, nodes }: ExploreRunOpti
 }
 
 /** @throws BadFileError if the fields set a variable that the target does not have */
-function parseEmptyScenario(target: Target, fields: Frame, nodeCount: number | null): Scenario {
+function parseEmptyScenario(
+  target: Target,
+  fields: CommonScenarioFields,
+  nodeCount: number | null,
+): Scenario {
   // Only the user's variables can be invalid here, so an error message names the flag `--var` as the source.
   return createEmptyScenario(target, fields, { file: '--var', nodes: nodeCount });
 }
 
-function toScript(faults: readonly DrawnFault[], seed: number, generator: FaultGenerator): Script {
-  return { steps: generator.toSteps(faults), words: describeFaults(faults), seed };
+function toScript(faults: readonly GeneratedFault[], seed: number, generator: FaultGenerator): FaultScript {
+  return { steps: generator.toSteps(faults), description: describeFaults(faults), seed };
 }
 
 /** Returns whether the target accepts a scenario that consists of just this fault. */
 function isValidChoice(
   choice: FaultChoice,
-  createScenario: (faults: readonly DrawnFault[], seed: number) => Scenario,
+  createScenario: (faults: readonly GeneratedFault[], seed: number) => Scenario,
 ): boolean {
-  const sampleFault: DrawnFault = { ...choice, moment: 'calm', round: 1, at: 0, holdMs: 1_000 };
+  const sampleFault: GeneratedFault = { ...choice, moment: 'calm', round: 1, at: 0, holdMs: 1_000 };
   try {
     createScenario([sampleFault], 0);
     return true;
@@ -206,15 +218,15 @@ function isValidChoice(
  * @param faults the faults of that scenario. The index of a fault in this list is the id of its step in the schedule.
  */
 async function runFaults(
-  faults: readonly DrawnFault[],
+  faults: readonly GeneratedFault[],
   categories: CheckerCategories,
   options: Omit<RunOptions, 'rounds' | 'durationMs'>,
 ): Promise<Attempt> {
   // Only the started cluster knows which faults it supports. The run passes that knowledge to the function that creates
   // the schedule, so that function is wrapped to record the unsupported steps.
   const unsupportedStepIds = new Set<number>();
-  const createAndInspectSchedule: Scenario['schedule'] = (scheduleOptions) => {
-    const schedule = options.scenario.schedule(scheduleOptions);
+  const createAndInspectSchedule: Scenario['createSchedule'] = (scheduleOptions) => {
+    const schedule = options.scenario.createSchedule(scheduleOptions);
     for (const step of schedule.steps) {
       const isUnsupported = step.do === 'fault' && scheduleOptions.findUnsupportedReason(step.spec) !== null;
       if (isUnsupported) unsupportedStepIds.add(step.id);
@@ -224,13 +236,13 @@ async function runFaults(
 
   const { results, directory } = await runAndReport({
     ...options,
-    scenario: { ...options.scenario, schedule: createAndInspectSchedule },
+    scenario: { ...options.scenario, createSchedule: createAndInspectSchedule },
     rounds: 1,
     durationMs: null,
-    progress: (line) => {
+    reportProgress: (line) => {
       if (!NOTABLE_PROGRESS_LINE.test(line)) return;
       const [headline] = line.split(': ');
-      options.progress(`  ${headline}`);
+      options.reportProgress(`  ${headline}`);
     },
   });
   options.signal.throwIfAborted();
@@ -239,15 +251,15 @@ async function runFaults(
   const hasEndedEarly = results.aborts.length > 0;
   // If the run ended because the next round could not begin, for example without a leader, that round counts as tried.
   const wasNextRoundBlocked = hasEndedEarly && lastStartedRound > 0;
-  const failedCheckerNames = results.verdict === 'fail' ? failedIn(results) : [];
+  const failedCheckerNames = results.verdict === 'fail' ? listFailedCheckers(results) : [];
   return {
     verdict: results.verdict,
     reasons: results.reasons,
-    failed: failedCheckerNames.toSorted(categories.compare),
+    failedCheckers: failedCheckerNames.toSorted(categories.compare),
     // A run that ended early has not checked the claims, so none of its faults count as covered.
-    proven: hasEndedEarly ? [] : faults.filter((_, id) => provenStepIds.has(id)),
-    unsupported: faults.filter((_, id) => unsupportedStepIds.has(id)),
-    rounds: wasNextRoundBlocked ? lastStartedRound + 1 : lastStartedRound,
+    provenFaults: hasEndedEarly ? [] : faults.filter((_, id) => provenStepIds.has(id)),
+    unsupportedFaults: faults.filter((_, id) => unsupportedStepIds.has(id)),
+    startedRoundCount: wasNextRoundBlocked ? lastStartedRound + 1 : lastStartedRound,
     directory,
   };
 }
@@ -258,12 +270,12 @@ async function runFaults(
  */
 async function readRunProgress(
   runDirectory: string,
-  faults: readonly DrawnFault[],
+  faults: readonly GeneratedFault[],
 ): Promise<{ readonly provenStepIds: ReadonlySet<number>; readonly lastStartedRound: number }> {
   const provenStepIds = new Set<number>();
   let lastStartedRound = 0;
 
-  for await (const op of readHistory(path.join(runDirectory, FILES.history))) {
+  for await (const op of readHistory(path.join(runDirectory, RUN_FILES.history))) {
     if (LAB_EVENTS.mark.is(op) && op.value === 'steady') lastStartedRound = 1;
     if (!FAULT_EVENT.is(op)) continue;
 
@@ -276,17 +288,21 @@ async function readRunProgress(
 }
 
 /** The search passes only if it has injected a fault into every service. */
-function chooseVerdict(search: Search, untargetedServices: readonly string[], signal: AbortSignal): Verdict {
+function chooseVerdict(
+  search: FailureSearch,
+  untargetedServices: readonly string[],
+  signal: AbortSignal,
+): Verdict {
   if (signal.aborted) return 'interrupted';
   const { verdict } = search;
   return verdict === 'pass' && untargetedServices.length > 0 ? 'inconclusive' : verdict;
 }
 
 /** Returns what a generated test needs in order to start the target. */
-function describeTargetForTest(target: Target, { nodes, backend }: ExploreRunOptions): Subject {
+function describeTargetForTest(target: Target, { nodes, backend }: ExploreRunOptions): TestTargetInfo {
   return {
     name: target.name,
-    builder: target.formatBuilder?.(nodes, backend) ?? null,
+    builderCode: target.formatBuilder?.(nodes, backend) ?? null,
     builderImports: target.builderImports,
     hasCommand: target.hasCommand,
   };
@@ -296,8 +312,8 @@ function describeTargetForTest(target: Target, { nodes, backend }: ExploreRunOpt
 function saveFailure(
   failure: Failure,
   generator: FaultGenerator,
-  commonFields: Frame,
-  testTarget: Subject,
+  commonFields: CommonScenarioFields,
+  testTarget: TestTargetInfo,
   outputDirectory: string,
 ): ReportedFailure {
   const { attempt: latestAttempt, ...details } = failure;
@@ -308,30 +324,33 @@ function saveFailure(
     testTarget,
     outputDirectory,
   );
-  return { ...details, report: path.join(latestAttempt.directory, FILES.report), scenario, test };
+  return { ...details, report: path.join(latestAttempt.directory, RUN_FILES.report), scenario, test };
 }
 
 /**
  * Formats a table that counts the proven faults by variant and by moment, and a line that counts the runs by verdict.
  */
-function formatCoverage(result: Explored, choices: readonly FaultChoice[]): readonly string[] {
+function formatCoverage(result: ExploreResult, choices: readonly FaultChoice[]): readonly string[] {
   const formatCount = (variantName: string, moment: string): string => {
     const faults = result.covered.filter((fault) => fault.kind === variantName && fault.moment === moment);
     return faults.length === 0 ? '-' : String(faults.length);
   };
   const variantNames = [...new Set(choices.map(({ kind }) => kind))];
-  const rows = variantNames.map((name) => [name, ...MOMENTS.map((moment) => formatCount(name, moment))]);
+  const rows = variantNames.map((name) => [
+    name,
+    ...FAULT_MOMENTS.map((moment) => formatCount(name, moment)),
+  ]);
 
   const runsByVerdict = Map.groupBy(result.runs, ({ verdict }) => verdict);
   const verdictCounts = Array.from(runsByVerdict, ([verdict, runs]) => `${runs.length} ${verdict}`);
   const runSummary = verdictCounts.length === 0 ? 'none' : verdictCounts.join(', ');
 
-  return [...table(['proven faults', ...MOMENTS], rows), `runs: ${runSummary}`];
+  return [...renderTextTable(['proven faults', ...FAULT_MOMENTS], rows), `runs: ${runSummary}`];
 }
 
 /** Lists the choices of faults and the services that the search has not covered. */
 function formatCoverageGaps(
-  coveredFaults: readonly DrawnFault[],
+  coveredFaults: readonly GeneratedFault[],
   choices: readonly FaultChoice[],
   untargetedServices: readonly string[],
 ): readonly string[] {
@@ -348,7 +367,7 @@ function formatCoverageGaps(
 }
 
 /** If the search found no failure but did not pass either, the latest run that did not pass explains why. */
-function formatNoFailure(verdict: Verdict, search: Search): readonly string[] {
+function formatNoFailure(verdict: Verdict, search: FailureSearch): readonly string[] {
   const lines = ['no failure found'];
   if (verdict !== 'pass') {
     const latestUnsuccessfulAttempt = search.attempts.findLast((attempt) => attempt.verdict !== 'pass');
@@ -357,19 +376,23 @@ function formatNoFailure(verdict: Verdict, search: Search): readonly string[] {
   return lines;
 }
 
-function formatFailure(failure: ReportedFailure, search: Search, options: ExploreOptions): readonly string[] {
+function formatFailure(
+  failure: ReportedFailure,
+  search: FailureSearch,
+  options: ExploreOptions,
+): readonly string[] {
   const { checker, steps, repeated, foundAtMs, report, scenario, test } = failure;
-  const failedAttempts = search.attempts.filter((attempt) => attempt.failed.length > 0);
+  const failedAttempts = search.attempts.filter((attempt) => attempt.failedCheckers.length > 0);
   const runArguments = [scenario, ...formatTargetFlags(options)];
 
   const lines = [
-    ...failedAttempts.map((attempt) => `${attempt.failed.join(', ')} failed in ${attempt.directory}`),
+    ...failedAttempts.map((attempt) => `${attempt.failedCheckers.join(', ')} failed in ${attempt.directory}`),
     '',
     `${checker} breaks under: ${describeFaults(steps)}`,
     ...formatReasons(search.failure?.attempt),
     `found after ${Math.round(foundAtMs / 1000)} s; failed again in ${repeated.failed} of ${repeated.of} runs`,
     `report: ${report}`,
-    `scenario: ${PROGRAM} run ${runArguments.join(' ')}`,
+    `scenario: ${LAB_COMMAND} run ${runArguments.join(' ')}`,
   ];
   if (test !== null) lines.push(`test: ${test}`);
   return lines;
@@ -378,7 +401,7 @@ function formatFailure(failure: ReportedFailure, search: Search, options: Explor
 /** Returns the first few reasons why the run did not pass, as indented lines. */
 function formatReasons(attempt: Attempt | undefined): readonly string[] {
   const reasons = attempt?.reasons ?? [];
-  return reasons.slice(0, MAX_REASONS_SHOWN).map((reason) => prefixed('  ', reason));
+  return reasons.slice(0, MAX_REASONS_SHOWN).map((reason) => toSafePrefixedLines('  ', reason));
 }
 
 /** Returns the flags with which the `run` command uses the same target and cluster. Default values need no flag. */

@@ -1,21 +1,21 @@
-import { recovery } from '../compose/times.ts';
-import { staysUp } from '../core/stays-up.ts';
+import { createRecoveryChecker } from '../compose/timing-checkers.ts';
+import { staysUpChecker } from '../core/stays-up-checker.ts';
 import { CheckerCategories } from './checker-categories.ts';
 import { readScenarioFile, toScenario } from '../core/scenario/file.ts';
 import { BUILT_IN_FAULTS } from '../faults/index.ts';
-import { seeded } from '../core/util/seeded.ts';
-import { FaultGenerator, findSparedServices, MOMENTS } from '../core/search/generator.ts';
-import type { DrawnFault } from '../core/search/generator.ts';
+import { createSeededRandom } from '../core/util/random.ts';
+import { FaultGenerator, listUntargetedServices, FAULT_MOMENTS } from '../core/search/generator.ts';
+import type { GeneratedFault } from '../core/search/generator.ts';
 import { kill } from '../faults/kill.ts';
-import { Search } from './search.ts';
+import { FailureSearch } from './search.ts';
 import type { Attempt } from './search.ts';
-import { formatScenario } from './written.ts';
+import { formatScenario } from './failure-files.ts';
 
 const NODES = ['db-1', 'db-2', 'db-3', 'db-4', 'db-5'];
 const LAYOUT = { nodes: NODES, servers: NODES, services: new Map([['db', NODES]]), ports: ['peer'] };
 const GENERATOR = new FaultGenerator(BUILT_IN_FAULTS, { purpose: 'explore', peerPorts: ['peer'] });
 const CHOICES = GENERATOR.listChoices(LAYOUT);
-const FAILED = { verdict: 'fail', failed: ['no-lost-writes'] } as const;
+const FAILED = { verdict: 'fail', failedCheckers: ['no-lost-writes'] } as const;
 
 describe('the search', () => {
   it('tries every choice and every moment, with other kinds in each run, until its time is over', async () => {
@@ -25,7 +25,7 @@ describe('the search', () => {
     expect(played).toHaveLength(40);
     const steps = played.flat();
     for (const choice of CHOICES) expect(steps).toContainEqual(expect.objectContaining(choice));
-    expect(new Set(steps.map(({ moment }) => moment))).toEqual(new Set(MOMENTS));
+    expect(new Set(steps.map(({ moment }) => moment))).toEqual(new Set(FAULT_MOMENTS));
     const swarms = played.map((own) => [...new Set(own.map(({ kind }) => kind))].toSorted().join());
     expect(new Set(swarms).size).toBeGreaterThan(20);
   });
@@ -35,25 +35,29 @@ describe('the search', () => {
     const services = new Map(nodes.map((name) => [name, [name]]));
     const layout = { nodes, servers: ['proxy'], services, ports: [], dependencies: ['db', 'redis', 'api'] };
     const choices = GENERATOR.listChoices(layout);
-    const random = seeded(1);
-    const first = GENERATOR.drawRounds(choices, [], random);
+    const random = createSeededRandom(1);
+    const first = GENERATOR.generateRounds(choices, [], random);
     expect(first[0]).toMatchObject({ kind: 'lost-response', who: 'db' });
-    expect(findSparedServices([...first.slice(0, 1), { kind: 'kill', who: 'all' }], layout)).toEqual([
+    expect(listUntargetedServices([...first.slice(0, 1), { kind: 'kill', who: 'all' }], layout)).toEqual([
       'proxy',
       'api',
       'worker',
       'redis',
     ]);
-    expect(findSparedServices([...first, ...GENERATOR.drawRounds(choices, first, random)], layout)).toEqual(
-      [],
-    );
+    expect(
+      listUntargetedServices([...first, ...GENERATOR.generateRounds(choices, first, random)], layout),
+    ).toEqual([]);
   });
 
   it('draws the variants that a new kind of fault declares', () => {
     const reboot = { ...kill, name: 'reboot', exploreVariants: { 'cold-start': { victims: ['leader'] } } };
     const generator = new FaultGenerator([...BUILT_IN_FAULTS, reboot], { purpose: 'explore' });
 
-    const faults = generator.drawRounds(generator.listChoices(LAYOUT, ['cold-start']), [], seeded(1));
+    const faults = generator.generateRounds(
+      generator.listChoices(LAYOUT, ['cold-start']),
+      [],
+      createSeededRandom(1),
+    );
 
     expect(generator.variantNames).toEqual([...GENERATOR.variantNames, 'cold-start']);
     expect(generator.toSteps(faults)[0]).toEqual({ reboot: 'leader', for: '10s' });
@@ -68,10 +72,10 @@ describe('the search', () => {
 
   it('writes scenarios whose steps are the drawn ones, in their order', async () => {
     for (const steps of (await searched(() => ({}), 12)).played) {
-      const text = formatScenario('one', { steps: GENERATOR.toSteps(steps), words: '', seed: 1 }, {});
+      const text = formatScenario('one', { steps: GENERATOR.toSteps(steps), description: '', seed: 1 }, {});
       const target = { createLayout: () => LAYOUT, faults: BUILT_IN_FAULTS, workloads: [] };
       const scenario = toScenario(readScenarioFile('one.yml', target, null, text));
-      const schedule = scenario.schedule({
+      const schedule = scenario.createSchedule({
         layout: LAYOUT,
         seed: 1,
         rounds: 1,
@@ -101,8 +105,8 @@ describe('the search', () => {
   });
 
   it('prefers a later failure that repeats', async () => {
-    const isFreeze = ({ kind }: DrawnFault): boolean => kind === 'freeze';
-    const frozen = { verdict: 'fail', failed: ['convergence'] } as const;
+    const isFreeze = ({ kind }: GeneratedFault): boolean => kind === 'freeze';
+    const frozen = { verdict: 'fail', failedCheckers: ['convergence'] } as const;
     const { search } = await searched((steps, run) => {
       if (run === 1) return FAILED;
       return steps.some(isFreeze) ? frozen : {};
@@ -112,8 +116,8 @@ describe('the search', () => {
   });
 
   it('looks past a missed recovery for a failure of data', async () => {
-    const late = { verdict: 'fail', failed: ['recovery'], rounds: 1 } as const;
-    const isFirstTry = ([step]: readonly DrawnFault[]): boolean =>
+    const late = { verdict: 'fail', failedCheckers: ['recovery'], startedRoundCount: 1 } as const;
+    const isFirstTry = ([step]: readonly GeneratedFault[]): boolean =>
       step?.kind === 'isolate' && step.who === 'leader';
     const lossy = await searched((steps) => {
       if (isFirstTry(steps)) return late;
@@ -129,8 +133,12 @@ describe('the search', () => {
   });
 
   it.each([
-    ['a late recovery that does not repeat', { verdict: 'fail', failed: ['recovery'] }, 'inconclusive'],
-    ['a crash that does not repeat', { verdict: 'fail', failed: ['stays-up'] }, 'fail'],
+    [
+      'a late recovery that does not repeat',
+      { verdict: 'fail', failedCheckers: ['recovery'] },
+      'inconclusive',
+    ],
+    ['a crash that does not repeat', { verdict: 'fail', failedCheckers: ['stays-up'] }, 'fail'],
     ['an error of the lab', { verdict: 'error' }, 'error'],
     ['an unproven fault', { verdict: 'inconclusive' }, 'pass'],
   ] as const)('judges one run with %s', async (_what, once, verdict) => {
@@ -144,14 +152,14 @@ describe('the search', () => {
   });
 
   it('stops drawing faults that the cluster does not support', async () => {
-    const { played } = await searched((steps) => ({ unsupported: steps.filter(isPowerLoss) }), 40);
+    const { played } = await searched((steps) => ({ unsupportedFaults: steps.filter(isPowerLoss) }), 40);
 
     expect(played.slice(0, 20).flat().some(isPowerLoss)).toBe(true);
     expect(played.slice(20).flat().some(isPowerLoss)).toBe(false);
   });
 
   it('gives up on a system that does not start', async () => {
-    const { played } = await searched(() => ({ verdict: 'inconclusive', rounds: 0 }), 40);
+    const { played } = await searched(() => ({ verdict: 'inconclusive', startedRoundCount: 0 }), 40);
 
     expect(played).toHaveLength(1);
   });
@@ -159,42 +167,46 @@ describe('the search', () => {
 
 /** Each run takes 1 ms. @param system what differs from a pass; `run` counts from 1 */
 async function searched(
-  system: (steps: readonly DrawnFault[], run: number) => Partial<Attempt>,
+  system: (steps: readonly GeneratedFault[], run: number) => Partial<Attempt>,
   budgetMs: number,
   seed = 1,
 ) {
-  const played: (readonly DrawnFault[])[] = [];
+  const played: (readonly GeneratedFault[])[] = [];
   const passed = {
     verdict: 'pass',
-    failed: [],
+    failedCheckers: [],
     reasons: [],
-    unsupported: [],
-    rounds: 3,
+    unsupportedFaults: [],
+    startedRoundCount: 3,
     directory: '',
   } as const;
-  const search = new Search({
+  const search = new FailureSearch({
     choices: CHOICES,
     generator: GENERATOR,
     seed,
     budgetMs,
     repeats: 5,
-    categories: new CheckerCategories([{ name: 'no-lost-writes' }, recovery(null), staysUp]),
-    now: () => played.length,
-    attempt: async (steps) => ({ ...passed, proven: steps, ...system(steps, played.push(steps)) }),
-    progress: () => undefined,
+    categories: new CheckerCategories([
+      { name: 'no-lost-writes' },
+      createRecoveryChecker(null),
+      staysUpChecker,
+    ]),
+    getElapsedMs: () => played.length,
+    runAttempt: async (steps) => ({ ...passed, provenFaults: steps, ...system(steps, played.push(steps)) }),
+    reportProgress: () => undefined,
   });
   await search.run();
   return { search, played };
 }
 
-function isPowerLoss({ kind }: DrawnFault): boolean {
+function isPowerLoss({ kind }: GeneratedFault): boolean {
   return kind === 'power-loss';
 }
 
-function isSecond({ moment }: DrawnFault): boolean {
+function isSecond({ moment }: GeneratedFault): boolean {
   return moment !== 'calm';
 }
 
-function timesOf({ at, holdMs }: Pick<DrawnFault, 'at' | 'holdMs'>): readonly number[] {
+function timesOf({ at, holdMs }: Pick<GeneratedFault, 'at' | 'holdMs'>): readonly number[] {
   return [Math.round(at), holdMs];
 }

@@ -6,27 +6,31 @@
  * Less serious failures, such as a crash or a slow recovery, are set aside and examined only at the end. Stopping at
  * one of them would hide the more serious failures.
  */
-import { seeded } from '../core/util/seeded.ts';
+import { createSeededRandom } from '../core/util/random.ts';
 import type { Verdict } from '../core/verdict.ts';
 import type { CheckerCategories } from './checker-categories.ts';
 import { describeFaults } from '../core/search/generator.ts';
-import type { DrawnFault, FaultChoice, FaultGenerator } from '../core/search/generator.ts';
-import { FailureReproducer, RELIABLE_SHARE, shareOf } from '../core/search/reproducer.ts';
-import type { Failure as ReproducedFailure, Judged } from '../core/search/reproducer.ts';
+import type { GeneratedFault, FaultChoice, FaultGenerator } from '../core/search/generator.ts';
+import {
+  FailureReproducer,
+  MIN_RELIABLE_FAILURE_RATE,
+  computeFailureRate,
+} from '../core/search/reproducer.ts';
+import type { Failure as ReproducedFailure, AttemptOutcome } from '../core/search/reproducer.ts';
 
 /** What the search needs to know about one run. */
-export interface Attempt extends Judged {
+export interface Attempt extends AttemptOutcome {
   /** Why the run did not pass. */
   readonly reasons: readonly string[];
   /** The faults that provably took effect. */
-  readonly proven: readonly DrawnFault[];
+  readonly provenFaults: readonly GeneratedFault[];
   /** The faults that this cluster cannot inject. */
-  readonly unsupported: readonly DrawnFault[];
+  readonly unsupportedFaults: readonly GeneratedFault[];
   /**
    * How many rounds the run has begun. A round is one or two faults followed by a recovery. The count is 0 if the
    * system never became healthy.
    */
-  readonly rounds: number;
+  readonly startedRoundCount: number;
   /** The directory that contains the files of the run. */
   readonly directory: string;
 }
@@ -42,13 +46,13 @@ export interface SearchOptions {
   readonly repeats: number;
   readonly categories: CheckerCategories;
   /** Returns the time in ms since the search began. */
-  readonly now: () => number;
+  readonly getElapsedMs: () => number;
   /** Runs the faults once. Throws if the search is interrupted. */
-  readonly attempt: (faults: readonly DrawnFault[], seed: number) => Promise<Attempt>;
-  readonly progress: (line: string) => void;
+  readonly runAttempt: (faults: readonly GeneratedFault[], seed: number) => Promise<Attempt>;
+  readonly reportProgress: (line: string) => void;
 }
 
-export interface Failure extends ReproducedFailure<DrawnFault, Attempt> {
+export interface Failure extends ReproducedFailure<GeneratedFault, Attempt> {
   /** How long the search had been running when it found the failure. */
   readonly foundAtMs: number;
 }
@@ -57,14 +61,14 @@ const MAX_DEFERRED_FAILURES_EXAMINED = 3;
 /** The search gives up after this many runs have ended with an error of the lab. */
 const MAX_LAB_ERRORS = 3;
 
-export class Search {
+export class FailureSearch {
   /** The runs with newly generated faults. The runs that shrink or repeat a failure are not included. */
   readonly attempts: Attempt[] = [];
   /** The less serious failures, which are examined only if the search finds no serious failure. */
   readonly #deferredFailures: Failure[] = [];
   #mostReliableFailure: Failure | null = null;
   readonly #options: SearchOptions;
-  readonly #reproducer: FailureReproducer<DrawnFault, Attempt>;
+  readonly #reproducer: FailureReproducer<GeneratedFault, Attempt>;
 
   constructor(options: SearchOptions) {
     this.#options = options;
@@ -81,11 +85,11 @@ export class Search {
    * a pass, no run may fail, and at least half of the runs must pass. Runs with unsupported faults do not count.
    */
   get verdict(): Verdict {
-    const attempts = this.attempts.filter((attempt) => attempt.unsupported.length === 0);
+    const attempts = this.attempts.filter((attempt) => attempt.unsupportedFaults.length === 0);
     const countRuns = (verdict: Verdict): number =>
       attempts.filter((attempt) => attempt.verdict === verdict).length;
 
-    const failedCheckerNames = attempts.flatMap((attempt) => attempt.failed);
+    const failedCheckerNames = attempts.flatMap((attempt) => attempt.failedCheckers);
     const hasDefiniteFailure = failedCheckerNames.some(
       (checker) => !this.#options.categories.mayBeNoise(checker),
     );
@@ -99,25 +103,25 @@ export class Search {
   }
 
   async run(): Promise<void> {
-    const { generator, budgetMs, now, categories } = this.#options;
-    const random = seeded(this.#options.seed);
-    const triedFaults: DrawnFault[] = [];
+    const { generator, budgetMs, getElapsedMs, categories } = this.#options;
+    const random = createSeededRandom(this.#options.seed);
+    const triedFaults: GeneratedFault[] = [];
     let { choices } = this.#options;
 
-    while (choices.length > 0 && now() < budgetMs && !this.#shouldGiveUp()) {
-      const faults = generator.drawRounds(choices, triedFaults, random);
+    while (choices.length > 0 && getElapsedMs() < budgetMs && !this.#shouldGiveUp()) {
+      const faults = generator.generateRounds(choices, triedFaults, random);
       const seed = Math.floor(random() * 2 ** 32);
       const attempt = await this.#runNewFaults(faults, seed);
       choices = choices.filter(
-        (choice) => !attempt.unsupported.some((fault) => mayComeFromChoice(fault, choice)),
+        (choice) => !attempt.unsupportedFaults.some((fault) => mayComeFromChoice(fault, choice)),
       );
 
       // If a run could not start, all its faults count as tried. Otherwise, the generator would pick them forever.
-      const reachedFaults = faults.filter(({ round }) => round <= attempt.rounds);
-      const hasFailedToStart = reachedFaults.length === 0 && attempt.unsupported.length === 0;
+      const reachedFaults = faults.filter(({ round }) => round <= attempt.startedRoundCount);
+      const hasFailedToStart = reachedFaults.length === 0 && attempt.unsupportedFaults.length === 0;
       triedFaults.push(...(hasFailedToStart ? faults : reachedFaults));
 
-      const [checker] = attempt.failed;
+      const [checker] = attempt.failedCheckers;
       if (checker === undefined || reachedFaults.length === 0) continue;
 
       const failure = {
@@ -125,10 +129,10 @@ export class Search {
         steps: reachedFaults,
         seed,
         attempt,
-        foundAtMs: now(),
+        foundAtMs: getElapsedMs(),
         repeated: { failed: 0, of: 0 },
       };
-      if (categories.mayHideWorse(checker)) {
+      if (categories.mayHideMoreSeriousFailure(checker)) {
         this.#deferredFailures.push(failure);
         continue;
       }
@@ -142,25 +146,26 @@ export class Search {
   /** Further runs are pointless if the system did not even start in the first run, or if the lab keeps failing. */
   #shouldGiveUp(): boolean {
     const [firstAttempt] = this.attempts;
-    const hasFailedToStart = firstAttempt?.rounds === 0 && firstAttempt.unsupported.length === 0;
+    const hasFailedToStart =
+      firstAttempt?.startedRoundCount === 0 && firstAttempt.unsupportedFaults.length === 0;
     const labErrorCount = this.attempts.filter(({ verdict }) => verdict === 'error').length;
     return hasFailedToStart || labErrorCount >= MAX_LAB_ERRORS;
   }
 
   /** Runs newly generated faults, records the attempt, and reports the progress. */
-  async #runNewFaults(faults: readonly DrawnFault[], seed: number): Promise<Attempt> {
-    const { progress } = this.#options;
+  async #runNewFaults(faults: readonly GeneratedFault[], seed: number): Promise<Attempt> {
+    const { reportProgress } = this.#options;
     const label = `run ${this.attempts.length + 1}`;
-    progress(`${label}: ${describeFaults(faults)}`);
+    reportProgress(`${label}: ${describeFaults(faults)}`);
 
-    const attempt = await this.#options.attempt(faults, seed);
+    const attempt = await this.#options.runAttempt(faults, seed);
     this.attempts.push(attempt);
 
-    const provenCount = this.attempts.flatMap((earlierAttempt) => earlierAttempt.proven).length;
+    const provenCount = this.attempts.flatMap((earlierAttempt) => earlierAttempt.provenFaults).length;
     const summaryParts = [`${label}: ${attempt.verdict}`, `${provenCount} faults proven so far`];
     const [firstReason] = attempt.reasons;
     if (firstReason !== undefined) summaryParts.push(firstReason);
-    progress(summaryParts.join('; '));
+    reportProgress(summaryParts.join('; '));
     return attempt;
   }
 
@@ -181,24 +186,24 @@ export class Search {
     this.#mostReliableFailure ??= failure;
     const examinedFailure = await this.#shrinkAndRepeat(failure);
 
-    const failureRate = shareOf(examinedFailure);
+    const failureRate = computeFailureRate(examinedFailure);
     const isFirstFailure = this.#mostReliableFailure === failure;
-    if (isFirstFailure || failureRate > shareOf(this.#mostReliableFailure))
+    if (isFirstFailure || failureRate > computeFailureRate(this.#mostReliableFailure))
       this.#mostReliableFailure = examinedFailure;
-    return failureRate >= RELIABLE_SHARE;
+    return failureRate >= MIN_RELIABLE_FAILURE_RATE;
   }
 
   async #shrinkAndRepeat(failure: Failure): Promise<Failure> {
     // A failure that a busy machine can cause is worth shrinking only if it happens a second time.
     if (this.#options.categories.mayBeNoise(failure.checker)) {
-      const secondFailedAttempt = await this.#reproducer.failing(failure, 'once more');
+      const secondFailedAttempt = await this.#reproducer.tryToReproduce(failure, 'once more');
       if (secondFailedAttempt === null) return { ...failure, repeated: { failed: 0, of: 1 } };
     }
 
     // Most failures need only one fault, and such runs are the shortest. So the first fault of each round, which begins
     // while the system is calm, is tried alone.
     const firstFaults = failure.steps.filter(({ moment }) => moment === 'calm');
-    const smallestFailure = await this.#reproducer.shrink(failure, { singles: firstFaults });
+    const smallestFailure = await this.#reproducer.shrink(failure, { stepsToTryAlone: firstFaults });
     return await this.#reproducer.repeat(smallestFailure);
   }
 }
@@ -207,7 +212,7 @@ export class Search {
  * Returns whether the generator may have created the fault from this choice. For the second fault of a round, only the
  * variant is compared, because the generator may replace a victim such as `leader` with a position such as `first`.
  */
-function mayComeFromChoice(fault: DrawnFault, choice: FaultChoice): boolean {
+function mayComeFromChoice(fault: GeneratedFault, choice: FaultChoice): boolean {
   const isSecondFault = fault.moment !== 'calm';
   return fault.kind === choice.kind && (fault.who === choice.who || isSecondFault);
 }

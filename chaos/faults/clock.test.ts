@@ -8,9 +8,9 @@ describe('a wrong clock', () => {
     const node = new FakeClock();
     const fault = clock.create(spec, { nodes: [node] } as unknown as Cluster);
     await fault.inject();
-    expect(await fault.evidence()).toMatchObject({ ok: true });
+    expect(await fault.collectEvidence()).toMatchObject({ ok: true });
     expect(await fault.heal()).toMatchObject({ ok: true });
-    expect(await fault.evidence()).toMatchObject({ ok: false });
+    expect(await fault.collectEvidence()).toMatchObject({ ok: false });
   });
 
   it('is not proven by a node that does not say, nor by one that is right', async () => {
@@ -18,10 +18,10 @@ describe('a wrong clock', () => {
     const fault = clock.create(spec, { nodes: [node] } as unknown as Cluster);
     await fault.inject();
     node.isMute = true;
-    expect(await fault.evidence()).toMatchObject({ ok: false });
+    expect(await fault.collectEvidence()).toMatchObject({ ok: false });
     node.isMute = false;
     await node.clock.shift(0, 0);
-    expect(await fault.evidence()).toMatchObject({ ok: false });
+    expect(await fault.collectEvidence()).toMatchObject({ ok: false });
   });
 });
 

@@ -3,18 +3,18 @@ import { z } from 'zod';
 import type { ClusterNode } from '../core/cluster.ts';
 import type { FaultKind } from '../core/fault-kind.ts';
 import type { InferSpec } from '../core/fault-spec.ts';
-import { nodes } from '../core/fault-spec.ts';
+import { nodesSchema } from '../core/fault-spec.ts';
 import type { EvidenceCheck } from '../core/fault.ts';
 import { MACHINE_TIME } from '../core/util/time.ts';
 import type { Time } from '../core/util/time.ts';
-import { offered } from './parts/offered.ts';
-import { StepFault } from './parts/steps.ts';
-import type { FaultSteps } from './parts/steps.ts';
-import { createFaultPerNode } from './parts/together.ts';
+import { requireCapability } from './parts/required-capability.ts';
+import { StepFault } from './parts/step-fault.ts';
+import type { FaultSteps } from './parts/step-fault.ts';
+import { createFaultPerNode } from './parts/composite-fault.ts';
 
 /** The schemas of the fault's options. */
 const fields = {
-  nodes,
+  nodes: nodesSchema,
   jumpMs: z.int().min(-86_400_000).max(86_400_000).describe('the wall clock jumps by this much'),
   driftPpm: z.int().min(-500_000).max(500_000).describe('how much too fast it runs, in ppm'),
 };
@@ -49,7 +49,7 @@ export const clock: FaultKind<ClockSpec> = {
 /** Creates the fault that shifts the clock of a single node. `labTime` is the lab's own, correct clock. */
 function createClockFault(spec: ClockSpec, node: ClusterNode, labTime: Time): StepFault {
   const { jumpMs, driftPpm } = spec;
-  const nodeClock = offered(node.clock);
+  const nodeClock = requireCapability(node.clock);
   // This is the number of milliseconds that the node's clock gains in each real millisecond.
   const driftRate = driftPpm / PPM_PER_WHOLE;
   let injectedAtMs = 0;
@@ -58,7 +58,7 @@ function createClockFault(spec: ClockSpec, node: ClusterNode, labTime: Time): St
   // a fault. That difference is measured before the injection, and subtracted from all later measurements.
   let baselineOffsetMs = 0;
   const measureShiftMs = async (): Promise<number> => {
-    const offsetMs = await nodeClock.offsetMs();
+    const offsetMs = await nodeClock.measureOffsetMs();
     return offsetMs - baselineOffsetMs;
   };
 
@@ -66,15 +66,15 @@ function createClockFault(spec: ClockSpec, node: ClusterNode, labTime: Time): St
     name: 'clock',
     means: `the clock of ${node.name} jumps by ${jumpMs} ms and runs ${driftPpm} ppm fast`,
     inject: async () => {
-      baselineOffsetMs = await nodeClock.offsetMs();
-      injectedAtMs = labTime.epochMs();
+      baselineOffsetMs = await nodeClock.measureOffsetMs();
+      injectedAtMs = labTime.getEpochMs();
       await nodeClock.shift(jumpMs, driftRate);
     },
     checkActive: async () => {
-      const elapsedMs = labTime.epochMs() - injectedAtMs;
+      const elapsedMs = labTime.getEpochMs() - injectedAtMs;
       const expectedMs = jumpMs + driftRate * elapsedMs;
       // The node may take `lagMs` to notice a change of its clock, so the tolerance includes the drift in that time.
-      const toleranceMs = nodeClock.errorMs + Math.abs(driftRate) * 2 * nodeClock.lagMs;
+      const toleranceMs = nodeClock.uncertaintyMs + Math.abs(driftRate) * 2 * nodeClock.lagMs;
       // A shift of up to twice the tolerance could be an error of measurement, so it would prove nothing.
       const isConclusive = Math.abs(expectedMs) > 2 * toleranceMs;
 
@@ -84,7 +84,7 @@ function createClockFault(spec: ClockSpec, node: ClusterNode, labTime: Time): St
     lift: () => nodeClock.shift(0, 0),
     checkHealed: async () => {
       const measuredMs = await measureShiftMs();
-      const toleranceMs = nodeClock.errorMs;
+      const toleranceMs = nodeClock.uncertaintyMs;
       return [checkShift(node.name, { measuredMs, expectedMs: 0, toleranceMs, isConclusive: true })];
     },
   };

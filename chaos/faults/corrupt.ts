@@ -11,17 +11,17 @@ import { NodeStartError } from '../core/cluster.ts';
 import type { ClusterNode } from '../core/cluster.ts';
 import type { FaultKind } from '../core/fault-kind.ts';
 import type { InferSpec } from '../core/fault-spec.ts';
-import { nodes } from '../core/fault-spec.ts';
+import { nodesSchema } from '../core/fault-spec.ts';
 import type { EvidenceCheck, Fault } from '../core/fault.ts';
-import { seeded } from '../core/util/seeded.ts';
+import { createSeededRandom } from '../core/util/random.ts';
 import { kill } from './kill.ts';
-import { offered } from './parts/offered.ts';
-import { extendFault, withChecks } from './parts/on-top.ts';
-import { createFaultPerNode } from './parts/together.ts';
+import { requireCapability } from './parts/required-capability.ts';
+import { extendFault, addEvidenceChecks } from './parts/fault-extension.ts';
+import { createFaultPerNode } from './parts/composite-fault.ts';
 
 /** The schemas of the fault's options. */
 const fields = {
-  nodes,
+  nodes: nodesSchema,
   file: z
     .string()
     .regex(/^[\w.*/-]{1,200}$/)
@@ -104,7 +104,7 @@ function createCorruptionFault(spec: CorruptSpec, node: ClusterNode, killFault: 
   const killAndDamageFault = extendFault(killFault, {
     name: 'corrupt',
     means: `a file is ${spec.how}`,
-    change: () => damageFile(spec, node),
+    applyChange: () => damageFile(spec, node),
   });
   return {
     ...killAndDamageFault,
@@ -112,7 +112,7 @@ function createCorruptionFault(spec: CorruptSpec, node: ClusterNode, killFault: 
     heal: async (options) => {
       await lift();
       const evidence = await killFault.heal(options);
-      return withChecks(evidence, refusalChecks);
+      return addEvidenceChecks(evidence, refusalChecks);
     },
   };
 }
@@ -124,7 +124,7 @@ function createCorruptionFault(spec: CorruptSpec, node: ClusterNode, killFault: 
  * @returns A check that passes if the checksum of the file has changed.
  */
 async function damageFile(spec: CorruptSpec, node: ClusterNode): Promise<readonly EvidenceCheck[]> {
-  const random = seeded(spec.seed);
+  const random = createSeededRandom(spec.seed);
   const relativePosition = random().toFixed(9);
   const bitIndex = Math.floor(random() * BITS_PER_BYTE);
 
@@ -157,5 +157,5 @@ echo $place $(cksum <.lab-undamaged) $(cksum <"$file") "$file"`;
 
 /** Runs a bash script in the state directory of the stopped node, and returns its output. */
 function runScript(node: ClusterNode, script: string): Promise<string> {
-  return offered(node.runInStateDirectory?.(script));
+  return requireCapability(node.runInStateDirectory?.(script));
 }

@@ -4,17 +4,17 @@
  */
 import { z } from 'zod';
 import type { ClusterNode, CpuHogs } from '../core/cluster.ts';
-import { HOG_SECONDS_MAX } from '../core/cluster.ts';
+import { MAX_HOG_SECONDS } from '../core/cluster.ts';
 import type { FaultKind } from '../core/fault-kind.ts';
 import type { InferSpec } from '../core/fault-spec.ts';
-import { nodes } from '../core/fault-spec.ts';
-import { offered } from './parts/offered.ts';
-import { StepFault } from './parts/steps.ts';
-import { createFaultPerNode } from './parts/together.ts';
+import { nodesSchema } from '../core/fault-spec.ts';
+import { requireCapability } from './parts/required-capability.ts';
+import { StepFault } from './parts/step-fault.ts';
+import { createFaultPerNode } from './parts/composite-fault.ts';
 
 /** The schemas of the fault's options. */
 const fields = {
-  nodes,
+  nodes: nodesSchema,
   hogs: z.int().min(1).max(16).describe('busy processes beside each of these nodes'),
 };
 
@@ -43,13 +43,13 @@ function createCpuHogFault(hogCount: number, node: ClusterNode): StepFault {
   let hogs: CpuHogs | null = null;
   return new StepFault({
     name: 'cpu-hog',
-    means: `${hogCount} busy processes beside ${node.name}, for ${HOG_SECONDS_MAX} s at most`,
+    means: `${hogCount} busy processes beside ${node.name}, for ${MAX_HOG_SECONDS} s at most`,
     inject: async () => {
-      hogs = await offered(node.startCpuHogs?.(hogCount));
+      hogs = await requireCapability(node.startCpuHogs?.(hogCount));
     },
     checkActive: async () => {
       const runningCount = (await hogs?.countAlive()) ?? 0;
-      const usedCpuMs = (await hogs?.cpuMs()) ?? 0;
+      const usedCpuMs = (await hogs?.readCpuTimeMs()) ?? 0;
       return [
         {
           claim: `${node.name}: ${runningCount} of ${hogCount} busy processes run`,

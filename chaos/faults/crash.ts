@@ -4,20 +4,20 @@
  */
 import type { FaultKind } from '../core/fault-kind.ts';
 import type { NodesSpec } from '../core/fault-spec.ts';
-import { offered } from './parts/offered.ts';
-import { onProcesses } from './parts/process.ts';
-import type { ProcessSteps } from './parts/process.ts';
+import { requireCapability } from './parts/required-capability.ts';
+import { createProcessFault } from './parts/process-fault.ts';
+import type { ProcessSteps } from './parts/process-fault.ts';
 
 const CRASH_STEPS: ProcessSteps = {
   kind: 'crash',
-  means: 'SIGKILL from outside the engine, so that the restart policy applies, to',
-  inject: (node) => offered(node.crash?.()),
+  descriptionPrefix: 'SIGKILL from outside the engine, so that the restart policy applies, to',
+  inject: (node) => requireCapability(node.crash?.()),
   // The restart policy restarts the node, so healing has nothing to do but to return the current time.
   heal: async () => Date.now(),
-  check: (nodeName, status, statusBefore) => {
+  checkStatus: (nodeName, status, statusBefore) => {
     // Each start of a process has its own ID, which is null while the process does not run.
-    const wasRunning = statusBefore.life !== null;
-    const isGoneOrReplaced = status.life !== statusBefore.life;
+    const wasRunning = statusBefore.incarnation !== null;
+    const isGoneOrReplaced = status.incarnation !== statusBefore.incarnation;
     return { claim: `${nodeName}: its processes are gone`, holds: wasRunning && isGoneOrReplaced };
   },
 };
@@ -32,5 +32,5 @@ export const crash: FaultKind<NodesSpec> = {
     proof: 'The process is gone, or has been replaced.',
   },
   createExamples: (layout) => ({ 'one node': { nodes: [layout.nodes[0]] } }),
-  create: (spec, cluster) => onProcesses(spec.nodes, cluster, CRASH_STEPS),
+  create: (spec, cluster) => createProcessFault(spec.nodes, cluster, CRASH_STEPS),
 };

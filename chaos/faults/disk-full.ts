@@ -5,11 +5,11 @@
 import type { FaultKind } from '../core/fault-kind.ts';
 import type { NodesSpec } from '../core/fault-spec.ts';
 import type { EvidenceCheck } from '../core/fault.ts';
-import { disksOf, whyNotOnDisks } from './parts/disks.ts';
-import type { DiskUser, UsedDisk } from './parts/disks.ts';
-import { offered } from './parts/offered.ts';
-import { StepFault } from './parts/steps.ts';
-import { createFaultPerNode } from './parts/together.ts';
+import { listAffectedDisks, findDiskFaultUnsupportedReason } from './parts/disks.ts';
+import type { DiskUser, AffectedDisk } from './parts/disks.ts';
+import { requireCapability } from './parts/required-capability.ts';
+import { StepFault } from './parts/step-fault.ts';
+import { createFaultPerNode } from './parts/composite-fault.ts';
 
 // A store may have a few megabytes of free space inside its own files, so it can still accept writes on a full disk.
 // To use up that space, the check sends up to 200 large writes, which add up to 10 MB.
@@ -32,19 +32,21 @@ export const diskFull: FaultKind<NodesSpec> = {
   },
   createExamples: (layout) => ({ 'one node': { nodes: [layout.nodes[0]] } }),
   findUnsupportedReason: (spec, { nodes }) => {
-    const disks = disksOf(spec.nodes, nodes);
+    const disks = listAffectedDisks(spec.nodes, nodes);
     const hasUnfillableDisk = disks.some(({ disk }) => disk.fill === undefined);
-    return hasUnfillableDisk ? 'these disks cannot be filled' : whyNotOnDisks(spec.nodes, nodes);
+    return hasUnfillableDisk
+      ? 'these disks cannot be filled'
+      : findDiskFaultUnsupportedReason(spec.nodes, nodes);
   },
   create: (spec, { nodes }) => {
     // Several nodes may share a disk, so this creates one fault per disk, and not one per node.
-    const disks = disksOf(spec.nodes, nodes);
+    const disks = listAffectedDisks(spec.nodes, nodes);
     const diskNames = disks.map(({ name }) => name);
     return createFaultPerNode(diskNames, disks, createDiskFullFault);
   },
 };
 
-function createDiskFullFault({ name, disk, users }: UsedDisk): StepFault {
+function createDiskFullFault({ name, disk, users }: AffectedDisk): StepFault {
   // The free space is unknown until the disk has been filled. NaN makes every check of the free space fail.
   let freeBytes = Number.NaN;
 
@@ -61,11 +63,11 @@ function createDiskFullFault({ name, disk, users }: UsedDisk): StepFault {
     name: 'disk-full',
     means: `a file fills the disk of ${name}`,
     inject: async () => {
-      freeBytes = await offered(disk.fill?.());
+      freeBytes = await requireCapability(disk.fill?.());
     },
     checkActive: () => checkDisk(true),
     lift: async () => {
-      freeBytes = await offered(disk.empty?.());
+      freeBytes = await requireCapability(disk.empty?.());
     },
     checkHealed: () => checkDisk(false),
   });
@@ -89,7 +91,7 @@ async function checkWrites(node: DiskUser, shouldBeFull: boolean): Promise<reado
   }
   if (result === null) return [];
 
-  const claim = `${node.name}: a write is ${shouldBeFull ? 'not ' : ''}acknowledged (${result.answer})`;
+  const claim = `${node.name}: a write is ${shouldBeFull ? 'not ' : ''}acknowledged (${result.response})`;
   const shouldBeAccepted = !shouldBeFull;
   return [{ claim, holds: result.isAccepted === shouldBeAccepted }];
 }

@@ -4,7 +4,7 @@
  */
 import type { FaultKind } from '../core/fault-kind.ts';
 import type { NodesSpec } from '../core/fault-spec.ts';
-import { offered } from './parts/offered.ts';
+import { requireCapability } from './parts/required-capability.ts';
 
 export const dns: FaultKind<NodesSpec> = {
   name: 'dns',
@@ -17,5 +17,5 @@ export const dns: FaultKind<NodesSpec> = {
     proof: 'Names do not resolve. After the heal, they do.',
   },
   createExamples: (layout) => ({ 'one node': { nodes: [layout.nodes[0]] } }),
-  create: (spec, { network }) => offered(network?.dns?.(spec)),
+  create: (spec, { network }) => requireCapability(network?.dns?.(spec)),
 };

@@ -6,13 +6,13 @@ import { z } from 'zod';
 import type { FreezeMethod } from '../core/cluster.ts';
 import type { FaultKind } from '../core/fault-kind.ts';
 import type { InferSpec } from '../core/fault-spec.ts';
-import { nodes } from '../core/fault-spec.ts';
-import { onProcesses } from './parts/process.ts';
-import type { ProcessSteps } from './parts/process.ts';
+import { nodesSchema } from '../core/fault-spec.ts';
+import { createProcessFault } from './parts/process-fault.ts';
+import type { ProcessSteps } from './parts/process-fault.ts';
 
 /** The schemas of the fault's options. */
 const fields = {
-  nodes,
+  nodes: nodesSchema,
   how: z
     .enum(['sigstop', 'cgroup'])
     .optional()
@@ -68,20 +68,21 @@ export const freeze: FaultKind<InferSpec<typeof fields>> = {
   create: (spec, cluster) => {
     // A node lists its default method first.
     const method = spec.how ?? cluster.nodes[0]?.freezeMethods[0];
-    return onProcesses(spec.nodes, cluster, createFreezeSteps(method));
+    return createProcessFault(spec.nodes, cluster, createFreezeSteps(method));
   },
 };
 
 function createFreezeSteps(method: FreezeMethod | undefined): ProcessSteps {
   return {
     kind: 'freeze',
-    means: method === 'sigstop' ? 'SIGSTOP to every process of' : 'the control group freezer stops',
+    descriptionPrefix:
+      method === 'sigstop' ? 'SIGSTOP to every process of' : 'the control group freezer stops',
     inject: (node) => node.freeze(method),
     heal: (node) => node.thaw(),
-    check: (nodeName, { state }) => ({
+    checkStatus: (nodeName, { state }) => ({
       claim: `${nodeName}: its processes are stopped`,
       holds: state === 'frozen',
     }),
-    port: { wanted: 'silent', limitMs: REQUIRED_SILENCE_MS },
+    portProbe: { expectedReaction: 'silent', timeoutMs: REQUIRED_SILENCE_MS },
   };
 }

@@ -1,15 +1,15 @@
 import type { Cluster } from '../core/cluster.ts';
-import { examplesOf, createInjector, parseSpec } from '../core/fault-kind.ts';
+import { listFaultExamples, createInjector, parseSpec } from '../core/fault-kind.ts';
 import { getNamedNodes } from '../core/fault-spec.ts';
 import type { Fault } from '../core/fault.ts';
-import { isolate } from '../core/grudges.ts';
-import type { PlanContext } from '../core/scenario/scheduled.ts';
-import { verbsOf } from '../core/scenario/verbs.ts';
+import { isolateNode } from '../core/partitions.ts';
+import type { PlanContext } from '../core/scenario/definition.ts';
+import { collectVerbs } from '../core/scenario/verbs.ts';
 import { BUILT_IN_FAULTS } from './index.ts';
 
 const PARTITION = {
   kind: 'partition',
-  grudges: isolate(['node1', 'node2'], 'node1'),
+  grudges: isolateNode(['node1', 'node2'], 'node1'),
   ports: ['p2p'],
   how: 'drop',
 };
@@ -43,7 +43,7 @@ describe('a fault as data', () => {
 
 describe('the built-in faults', () => {
   it('each have an example that their fields accept, under a name of its own', () => {
-    const examples = examplesOf(BUILT_IN_FAULTS, { nodes: ['a', 'b', 'c'], ports: ['http'] });
+    const examples = listFaultExamples(BUILT_IN_FAULTS, { nodes: ['a', 'b', 'c'], ports: ['http'] });
     expect(new Set(examples.map(({ spec }) => spec.kind))).toEqual(
       new Set(BUILT_IN_FAULTS.map(({ name }) => name)),
     );
@@ -64,7 +64,7 @@ it('a kind that has only a name and `create` gets a verb, and can be injected', 
   const faults = [...BUILT_IN_FAULTS, { name: 'flood', create: () => made }];
   const spec = { kind: 'flood', nodes: ['a'] };
   expect(
-    verbsOf({ faults, workloads: [] })
+    collectVerbs({ faults, workloads: [] })
       .get('flood')
       ?.plan(['a'], {}, {} as PlanContext),
   ).toEqual({ spec });

@@ -4,8 +4,8 @@
  */
 import type { FaultKind } from '../core/fault-kind.ts';
 import type { NodesSpec } from '../core/fault-spec.ts';
-import type { ProcessSteps } from './parts/process.ts';
-import { onProcesses } from './parts/process.ts';
+import type { ProcessSteps } from './parts/process-fault.ts';
+import { createProcessFault } from './parts/process-fault.ts';
 
 export const kill: FaultKind<NodesSpec> = {
   ...createSignalFaultKind('kill', 'killed', 'SIGKILL', (node) => node.kill()),
@@ -20,7 +20,7 @@ export const kill: FaultKind<NodesSpec> = {
 
 /** Stops a node with SIGTERM, and returns the time at which the stop began, in ms since the epoch. */
 const stopNode: ProcessSteps['inject'] = async (node, time) => {
-  const beganAt = time.epochMs();
+  const beganAt = time.getEpochMs();
   await node.stop();
   return beganAt;
 };
@@ -57,19 +57,19 @@ function createSignalFaultKind(
     },
     createExamples: (layout) => ({ 'one node': { nodes: [layout.nodes[0]] } }),
     create: (spec, cluster) =>
-      onProcesses(spec.nodes, cluster, {
+      createProcessFault(spec.nodes, cluster, {
         kind: name,
-        means: `${signal} to`,
+        descriptionPrefix: `${signal} to`,
         inject,
         heal: async (node) => {
           const { launchedAt } = await node.start();
           return launchedAt;
         },
-        check: (nodeName, { state }) => ({
+        checkStatus: (nodeName, { state }) => ({
           claim: `${nodeName}: its processes are gone`,
           holds: state === 'stopped',
         }),
-        port: { wanted: 'refused' },
+        portProbe: { expectedReaction: 'refused' },
       }),
   };
 }

@@ -5,17 +5,17 @@
 import { z } from 'zod';
 import type { FaultKind } from '../core/fault-kind.ts';
 import type { InferSpec } from '../core/fault-spec.ts';
-import { nodes, ports } from '../core/fault-spec.ts';
-import { faultVerb } from '../core/scenario/verb.ts';
+import { nodesSchema, portsSchema } from '../core/fault-spec.ts';
+import { createFaultVerb } from '../core/scenario/verb.ts';
 import { Duration } from '../core/util/files.ts';
-import { offered } from './parts/offered.ts';
+import { requireCapability } from './parts/required-capability.ts';
 
 /** The schemas of the fault's options. */
 const fields = {
-  nodes,
+  nodes: nodesSchema,
   ms: z.int().min(1).max(10_000).default(100).describe('added to traffic into and out of these nodes'),
   jitterMs: z.int().min(0).max(10_000).default(0).describe('maximum deviation from ms; data stays in order'),
-  ports,
+  ports: portsSchema,
 };
 
 const DelayDuration = Duration.refine(
@@ -30,9 +30,9 @@ export const latency: FaultKind<InferSpec<typeof fields>> = {
   verbs: {
     // In a scenario file, the delay and the jitter are durations named `by` and `jitter`, such as `by: 200ms`. This
     // verb (a keyword of scenario files) converts them to the fields `ms` and `jitterMs`.
-    latency: faultVerb(
+    latency: createFaultVerb(
       {
-        ports,
+        ports: portsSchema,
         by: DelayDuration.refine((ms) => ms >= 1, 'must be at least 1ms').default(100),
         jitter: DelayDuration.default(0),
       },
@@ -53,5 +53,5 @@ export const latency: FaultKind<InferSpec<typeof fields>> = {
       'Data of the nodes was delayed. If the lab knows a request for them, its first byte also comes late.',
   },
   createExamples: (layout) => ({ '100 ± 20 ms': { nodes: [layout.nodes[0]], ms: 100, jitterMs: 20 } }),
-  create: (spec, { network }) => offered(network?.delay?.(spec)),
+  create: (spec, { network }) => requireCapability(network?.delay?.(spec)),
 };

@@ -8,13 +8,13 @@ import { Readable } from 'node:stream';
 import { setImmediate as nextTurn } from 'node:timers/promises';
 import { fileURLToPath } from 'node:url';
 import { TcpProxy } from '../backends/proxy/proxy.ts';
-import { NODE_FLAGS, RemoteProxy } from '../backends/proxy/remote-proxy.ts';
+import { PROXY_NODE_FLAGS, RemoteProxy } from '../backends/proxy/remote-proxy.ts';
 import { parseSpec } from '../core/fault-kind.ts';
 import type { LinkCondition } from '../core/link.ts';
 import { readScenarioFile } from '../core/scenario/file.ts';
 import { poll } from '../core/util/poll.ts';
 import { BUILT_IN_FAULTS } from './index.ts';
-import { conditionsOf } from './link.ts';
+import { createLinkConditionSelector } from './link.ts';
 import { POSIX_TCP, needs } from '../test/support/requirements.ts';
 
 const PROGRAM = fileURLToPath(new URL('../backends/proxy/proxy-program.ts', import.meta.url));
@@ -47,15 +47,17 @@ async function findFreePort(): Promise<number> {
 }
 
 async function asProgram(port: number): Promise<Front> {
-  const child = spawn(process.execPath, [...NODE_FLAGS, PROGRAM], { stdio: ['pipe', 'pipe', 'inherit'] });
+  const child = spawn(process.execPath, [...PROXY_NODE_FLAGS, PROGRAM], {
+    stdio: ['pipe', 'pipe', 'inherit'],
+  });
   cleanUps.push(() => child.kill());
   const remote = new RemoteProxy(child.stdin, child.stdout);
   const listen = await findFreePort();
   const route = { id: '', port, listen, sources: [HOST] };
-  await remote.set('standing', [{ ...route, sources: [], condition: {} }]);
+  await remote.setRoutes('standing', [{ ...route, sources: [], condition: {} }]);
   return {
     port: listen,
-    set: (condition) => remote.set('fault', condition ? [{ ...route, condition }] : []),
+    set: (condition) => remote.setRoutes('fault', condition ? [{ ...route, condition }] : []),
   };
 }
 
@@ -77,10 +79,13 @@ describe.each(Object.entries({ inThisProcess, asProgram }))('a link, %s', (_wher
     const front = await frontOf((server.address() as net.AddressInfo).port);
     const inject = (fields: object): Promise<void> => {
       const spec = parseSpec(BUILT_IN_FAULTS, { kind: 'link', nodes: ['db'], ...fields });
-      const selectCondition = conditionsOf(spec as never, async (_id, text) => text.length === 2);
+      const selectCondition = createLinkConditionSelector(
+        spec as never,
+        async (_id, text) => text.length === 2,
+      );
       return front.set({
         ...selectCondition({ from: 'api', to: 'db', role: 'sql' }),
-        hit: () => {
+        onHit: () => {
           seen.hits += 1;
         },
       });

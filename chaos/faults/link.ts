@@ -7,18 +7,18 @@
 import { z } from 'zod';
 import type { Network } from '../core/cluster.ts';
 import type { FaultKind } from '../core/fault-kind.ts';
-import { coversPort, nodes, ports } from '../core/fault-spec.ts';
+import { coversPort, nodesSchema, portsSchema } from '../core/fault-spec.ts';
 import type { InferSpec } from '../core/fault-spec.ts';
 import type { Fault } from '../core/fault.ts';
-import { FOR_EVER_MS, TEST } from '../core/link.ts';
-import type { Action, LinkCondition, LinkConditionSelector, Request } from '../core/link.ts';
+import { FOREVER_MS, TEST_PROCESS } from '../core/link.ts';
+import type { ProxyAction, LinkCondition, LinkConditionSelector, ProxiedRequest } from '../core/link.ts';
 import type { Layout } from '../core/scenario/scenario.ts';
-import { faultVerb } from '../core/scenario/verb.ts';
+import { createFaultVerb } from '../core/scenario/verb.ts';
 import type { Verb } from '../core/scenario/verb.ts';
 import type { SweepVariant } from '../core/search/variants.ts';
 import { Duration } from '../core/util/files.ts';
-import { offered } from './parts/offered.ts';
-import { withChecks } from './parts/on-top.ts';
+import { requireCapability } from './parts/required-capability.ts';
+import { addEvidenceChecks } from './parts/fault-extension.ts';
 
 /** The maximum number of different first words of requests that are listed when a fault has had no effect. */
 const MAX_SAMPLED_WORDS = 8;
@@ -73,7 +73,7 @@ const REQUEST_FILTERS = {
 
 /** The options that have the same schema in a scenario file and in a stored schedule. */
 const OPTIONS = {
-  ports,
+  ports: portsSchema,
   ...DATA_EFFECTS,
   ...MESSAGE_EFFECTS,
   jitter: Duration.optional().describe('maximum deviation from the latency'),
@@ -87,7 +87,11 @@ const OPTIONS = {
 };
 
 /** The schemas of the fault's options. */
-const fields = { nodes, from: nodes.optional().describe(`nodes, or ${TEST}; default: all`), ...OPTIONS };
+const fields = {
+  nodes: nodesSchema,
+  from: nodesSchema.optional().describe(`nodes, or ${TEST_PROCESS}; default: all`),
+  ...OPTIONS,
+};
 
 type LinkSpec = InferSpec<typeof fields>;
 type LinkOptions = z.output<z.ZodObject<typeof OPTIONS>>;
@@ -96,7 +100,7 @@ type LinkOptions = z.output<z.ZodObject<typeof OPTIONS>>;
  * Calls a function that a test has passed as `match`, and resolves to whether that function selects the request. The
  * function lives in the test's process, so a fault refers to it by an ID. The promise never rejects.
  */
-export type Predicates = (predicateId: number, requestText: string) => Promise<boolean>;
+export type PredicateEvaluator = (predicateId: number, requestText: string) => Promise<boolean>;
 
 /** The option `from` in a scenario file, which is either one name or a list of names. */
 const SourceNames = z.union([z.string(), z.array(z.string()).min(1)]).optional();
@@ -143,8 +147,8 @@ const SWEEP_VARIANTS: Readonly<Record<string, SweepVariant>> = {
 
 /** The verb (a keyword of scenario files) for this fault. Its option `from` also accepts the names of services. */
 const LINK_VERB: Verb = {
-  ...faultVerb(
-    { from: SourceNames.describe(`services, nodes, or ${TEST}; default: all`), ...OPTIONS },
+  ...createFaultVerb(
+    { from: SourceNames.describe(`services, nodes, or ${TEST_PROCESS}; default: all`), ...OPTIONS },
     (nodeNames, { from, ...options }, { layout }) => {
       const destination = { kind: 'link', nodes: nodeNames };
       if (from === undefined) return { ...destination, ...options };
@@ -158,7 +162,7 @@ const LINK_VERB: Verb = {
     const unknownSource = sources.find((source) => resolveSource(source, layout).length === 0);
     if (unknownSource === undefined) return findOptionsProblem(stepFields);
 
-    const validSources = [...layout.services.keys(), TEST].join(', ');
+    const validSources = [...layout.services.keys(), TEST_PROCESS].join(', ');
     return `from: ${unknownSource} is not one of ${validSources}`;
   },
 };
@@ -168,7 +172,7 @@ const LINK_VERB: Verb = {
  *
  * @param evaluatePredicate Calls the predicates of a running test. It is undefined if no test controls the run.
  */
-export function linkWith(evaluatePredicate?: Predicates): FaultKind<LinkSpec> {
+export function createLinkFaultKind(evaluatePredicate?: PredicateEvaluator): FaultKind<LinkSpec> {
   return {
     name: 'link',
     label: (spec) => `link: ${listChosenEffects(spec).join()}`,
@@ -201,26 +205,28 @@ export function linkWith(evaluatePredicate?: Predicates): FaultKind<LinkSpec> {
   };
 }
 
-export const link = linkWith();
+export const link = createLinkFaultKind();
 
 /** Creates the network's link fault, and extends its evidence with a hint for the case that it has had no effect. */
 function createLinkFault(
   spec: LinkSpec,
   network: Network | undefined,
-  evaluatePredicate?: Predicates,
+  evaluatePredicate?: PredicateEvaluator,
 ): Fault {
   const description = describeLinkSpec(spec);
   // With `reconnection`, the fault must hit twice: the selected request, and the first request of the next connection.
-  const summary = { kind: 'link', means: description, hitsMin: spec.reconnection ? 2 : 1 };
+  const summary = { kind: 'link', mechanism: description, minHits: spec.reconnection ? 2 : 1 };
   const sampledWords = new Set<string>();
-  const fault = offered(network?.link?.(summary, conditionsOf(spec, evaluatePredicate, sampledWords)));
+  const fault = requireCapability(
+    network?.link?.(summary, createLinkConditionSelector(spec, evaluatePredicate, sampledWords)),
+  );
 
   return {
     name: 'link',
-    means: description,
+    mechanism: description,
     inject: (options) => fault.inject(options),
-    evidence: async (options) => {
-      const evidence = await fault.evidence(options);
+    collectEvidence: async (options) => {
+      const evidence = await fault.collectEvidence(options);
       if (evidence.ok) return evidence;
 
       // Showing which requests the proxy has seen helps the user to correct a filter that matches nothing.
@@ -228,7 +234,7 @@ function createLinkFault(
         sampledWords.size === 0
           ? 'nothing was sent; `from` is who dials'
           : `requests began with ${[...sampledWords].join(', ')}`;
-      return withChecks(evidence, [{ claim: `${description}; ${hint}`, holds: false }]);
+      return addEvidenceChecks(evidence, [{ claim: `${description}; ${hint}`, holds: false }]);
     },
     lift: () => fault.lift(),
     heal: (options) => fault.heal(options),
@@ -242,9 +248,9 @@ function createLinkFault(
  * @param sampledWords An output parameter, to which the first word of each request is added until it holds
  *   `MAX_SAMPLED_WORDS` words.
  */
-export function conditionsOf(
+export function createLinkConditionSelector(
   spec: LinkSpec,
-  evaluatePredicate?: Predicates,
+  evaluatePredicate?: PredicateEvaluator,
   sampledWords = new Set<string>(),
 ): LinkConditionSelector {
   const action = findMessageAction(spec);
@@ -255,7 +261,7 @@ export function conditionsOf(
     const decideAction = createRequestDecider(action, spec, evaluatePredicate);
     condition = {
       fresh: spec.fresh,
-      decide: async (request) => {
+      decideAction: async (request) => {
         if (sampledWords.size < MAX_SAMPLED_WORDS) sampledWords.add(getFirstWord(request.text));
         return decideAction(request);
       },
@@ -279,7 +285,7 @@ function getFirstWord(requestText: string): string {
 function createDataCondition(options: LinkOptions): LinkCondition {
   return {
     only: options.on === undefined ? undefined : toDirection(options.on),
-    latencyMs: options['black-hole'] ? FOR_EVER_MS : options.latency,
+    latencyMs: options['black-hole'] ? FOREVER_MS : options.latency,
     jitterMs: options.jitter,
     rate: options.rate,
     slice: options.slice,
@@ -290,7 +296,7 @@ function createDataCondition(options: LinkOptions): LinkCondition {
 }
 
 /** Returns what the proxy does to a selected request or its response, or null if the options have no message effect. */
-function findMessageAction(options: LinkOptions): Action | null {
+function findMessageAction(options: LinkOptions): ProxyAction | null {
   const { lose, delay, status } = options;
   if (lose !== undefined) return { at: toDirection(lose), do: lose === 'half-response' ? 'halve' : 'lose' };
 
@@ -305,10 +311,10 @@ function findMessageAction(options: LinkOptions): Action | null {
  * that match the filters in `options`, and to null for a request that must pass undisturbed.
  */
 function createRequestDecider(
-  action: Action,
+  action: ProxyAction,
   options: LinkOptions,
-  evaluatePredicate?: Predicates,
-): (request: Request) => Promise<Action | null> {
+  evaluatePredicate?: PredicateEvaluator,
+): (request: ProxiedRequest) => Promise<ProxyAction | null> {
   const { predicate: predicateId, first: maxHits = 1 } = options;
   const patterns = createRequestPatterns(options);
   let remainingHits = maxHits === 'all' ? Infinity : maxHits;
@@ -362,7 +368,7 @@ function toRequestLinePattern(httpFilter: string): string {
 }
 
 /** Returns the direction in which a message travels: a request to the server, and anything else back to the client. */
-function toDirection(messageType: string): Action['at'] {
+function toDirection(messageType: string): ProxyAction['at'] {
   return messageType === 'request' ? 'toTarget' : 'toDialler';
 }
 
@@ -398,7 +404,7 @@ function resolveSource(name: string, layout: Layout): readonly string[] {
   const serviceNodes = layout.services.get(name);
   if (serviceNodes !== undefined) return serviceNodes;
 
-  const isKnown = name === TEST || layout.nodes.includes(name);
+  const isKnown = name === TEST_PROCESS || layout.nodes.includes(name);
   return isKnown ? [name] : [];
 }
 

@@ -5,14 +5,14 @@
 import { z } from 'zod';
 import type { FaultKind } from '../core/fault-kind.ts';
 import type { InferSpec } from '../core/fault-spec.ts';
-import { nodes, ports } from '../core/fault-spec.ts';
-import { offered } from './parts/offered.ts';
+import { nodesSchema, portsSchema } from '../core/fault-spec.ts';
+import { requireCapability } from './parts/required-capability.ts';
 
 /** The schemas of the fault's options. */
 const fields = {
-  nodes,
+  nodes: nodesSchema,
   percent: z.int().min(1).max(99).default(20).describe('of the packets that reach these nodes'),
-  ports,
+  ports: portsSchema,
 };
 
 export const loss: FaultKind<InferSpec<typeof fields>> = {
@@ -27,5 +27,5 @@ export const loss: FaultKind<InferSpec<typeof fields>> = {
     proof: 'About as many packets are dropped as the fault demands (within 4 standard deviations).',
   },
   createExamples: (layout) => ({ '20 %': { nodes: [layout.nodes[0]], percent: 20 } }),
-  create: (spec, { network }) => offered(network?.loss?.(spec)),
+  create: (spec, { network }) => requireCapability(network?.loss?.(spec)),
 };

@@ -6,44 +6,44 @@
  */
 import { z } from 'zod';
 import type { FaultKind } from '../core/fault-kind.ts';
-import type { FaultSpec, Grudges, InferSpec } from '../core/fault-spec.ts';
-import { grudges, nodes, ports } from '../core/fault-spec.ts';
+import type { FaultSpec, DropRules, InferSpec } from '../core/fault-spec.ts';
+import { dropRulesSchema, nodesSchema, portsSchema } from '../core/fault-spec.ts';
 import {
-  bridge,
-  halves,
-  isolate,
-  majoritiesRing,
-  minorityThird,
-  oneWay,
+  createBridgePartition,
+  splitIntoHalves,
+  isolateNode,
+  createMajoritiesRing,
+  splitOffMinorityThird,
+  cutIncomingTraffic,
   splitNodes,
-} from '../core/grudges.ts';
-import { ScenarioUnsupportedError } from '../core/lab.ts';
+} from '../core/partitions.ts';
+import { ScenarioUnsupportedError } from '../core/run-context.ts';
 import type { Verb } from '../core/scenario/verb.ts';
-import { faultVerb } from '../core/scenario/verb.ts';
-import { offered } from './parts/offered.ts';
+import { createFaultVerb } from '../core/scenario/verb.ts';
+import { requireCapability } from './parts/required-capability.ts';
 
 /** The schemas of the fault's options. */
 const fields = {
-  grudges,
-  ports,
+  grudges: dropRulesSchema,
+  ports: portsSchema,
   how: z
     .enum(['drop', 'reset'])
     .default('drop')
     .describe('drop: silence. reset: the sender gets a TCP reset'),
-  isolated: nodes.optional().describe("also cut off from the project's services that are no nodes"),
+  isolated: nodesSchema.optional().describe("also cut off from the project's services that are no nodes"),
 };
 
 /** In a ring of three nodes, every node is a neighbour of both others, so no link would be cut. */
 const MIN_RING_NODES = 4;
 
 /** The options that all partition verbs accept: which ports are cut, and whether packets are dropped or rejected. */
-const CUT_OPTIONS = { ports, how: z.enum(['drop', 'reset']).default('drop') };
+const CUT_OPTIONS = { ports: portsSchema, how: z.enum(['drop', 'reset']).default('drop') };
 type CutOptions = z.output<z.ZodObject<typeof CUT_OPTIONS>>;
 
 /** The verbs (keywords of scenario files) that create a partition. Each verb computes drop rules of its own shape. */
 const VERBS: Readonly<Record<string, Verb>> = {
   // Separates the selected nodes from all others, in both directions or in one.
-  isolate: faultVerb(
+  isolate: createFaultVerb(
     {
       ...CUT_OPTIONS,
       direction: z.enum(['in', 'out']).optional().describe('only packets to them, or from them'),
@@ -56,23 +56,23 @@ const VERBS: Readonly<Record<string, Verb>> = {
       }
 
       const droppingNodes = direction === 'in' ? selectedNodes : otherNodes;
-      return createPartitionSpec(oneWay(layout.nodes, ...droppingNodes), cutOptions);
+      return createPartitionSpec(cutIncomingTraffic(layout.nodes, ...droppingNodes), cutOptions);
     },
   ),
 
   // Splits the cluster into two halves, which can both still reach the selected node.
-  bridge: faultVerb(CUT_OPTIONS, (selectedNodes, cutOptions, context) => {
+  bridge: createFaultVerb(CUT_OPTIONS, (selectedNodes, cutOptions, context) => {
     const bridgeNode = selectedNodes[0] ?? '';
     const involvedNodes = new Set([...context.nodes, bridgeNode]);
-    return createPartitionSpec(bridge([...involvedNodes], bridgeNode), cutOptions);
+    return createPartitionSpec(createBridgePartition([...involvedNodes], bridgeNode), cutOptions);
   }),
 
   // Splits the cluster into two halves that cannot reach each other.
-  halves: createWholeClusterVerb(halves),
+  halves: createWholeClusterVerb(splitIntoHalves),
 
   // Arranges the nodes in a ring, in which every node reaches a different majority.
   ring: createWholeClusterVerb((nodeNames) => {
-    if (nodeNames.length >= MIN_RING_NODES) return majoritiesRing(nodeNames);
+    if (nodeNames.length >= MIN_RING_NODES) return createMajoritiesRing(nodeNames);
     throw new ScenarioUnsupportedError(
       `a ring of majorities needs ${MIN_RING_NODES} nodes, not ${nodeNames.length}`,
     );
@@ -107,20 +107,23 @@ export const partition: FaultKind<InferSpec<typeof fields>> = {
     const [firstNode = '', secondNode = ''] = nodeNames;
     const firstPortOnly = portRoles.slice(0, 1);
     const examplesPerPort = Object.fromEntries(
-      portRoles.map((role) => [`one, ${role}`, { grudges: isolate(nodeNames, firstNode), ports: [role] }]),
+      portRoles.map((role) => [
+        `one, ${role}`,
+        { grudges: isolateNode(nodeNames, firstNode), ports: [role] },
+      ]),
     );
 
     return {
       ...examplesPerPort,
-      one: { grudges: isolate(nodeNames, firstNode) },
-      'one-way, one port': { grudges: oneWay(nodeNames, firstNode), ports: firstPortOnly },
-      halves: { grudges: halves(nodeNames) },
-      'minority third': { grudges: minorityThird(nodeNames) },
-      'bridge, one port': { grudges: bridge(nodeNames, secondNode), ports: firstPortOnly },
-      'one, reset': { grudges: isolate(nodeNames, firstNode), how: 'reset' },
+      one: { grudges: isolateNode(nodeNames, firstNode) },
+      'one-way, one port': { grudges: cutIncomingTraffic(nodeNames, firstNode), ports: firstPortOnly },
+      halves: { grudges: splitIntoHalves(nodeNames) },
+      'minority third': { grudges: splitOffMinorityThird(nodeNames) },
+      'bridge, one port': { grudges: createBridgePartition(nodeNames, secondNode), ports: firstPortOnly },
+      'one, reset': { grudges: isolateNode(nodeNames, firstNode), how: 'reset' },
     };
   },
-  create: (spec, { network }) => offered(network?.cut?.(spec)),
+  create: (spec, { network }) => requireCapability(network?.cut?.(spec)),
 };
 
 /**
@@ -128,13 +131,13 @@ export const partition: FaultKind<InferSpec<typeof fields>> = {
  *
  * @param computeDropRules Receives the names of all nodes that clients use, shuffled by the run's seed.
  */
-function createWholeClusterVerb(computeDropRules: (nodeNames: readonly string[]) => Grudges): Verb {
-  const verb = faultVerb(CUT_OPTIONS, (_selectedNodes, cutOptions, context) =>
+function createWholeClusterVerb(computeDropRules: (nodeNames: readonly string[]) => DropRules): Verb {
+  const verb = createFaultVerb(CUT_OPTIONS, (_selectedNodes, cutOptions, context) =>
     createPartitionSpec(computeDropRules(context.nodes), cutOptions),
   );
-  return { ...verb, isForAll: true };
+  return { ...verb, isClusterWide: true };
 }
 
-function createPartitionSpec(dropRules: Grudges, cutOptions: CutOptions): FaultSpec {
+function createPartitionSpec(dropRules: DropRules, cutOptions: CutOptions): FaultSpec {
   return { kind: 'partition', grudges: dropRules, ...cutOptions };
 }

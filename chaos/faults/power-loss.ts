@@ -8,11 +8,11 @@
 import type { FaultKind } from '../core/fault-kind.ts';
 import type { NodesSpec } from '../core/fault-spec.ts';
 import type { EvidenceCheck } from '../core/fault.ts';
-import { allOrFirstError } from '../core/util/settle.ts';
+import { waitForAll } from '../core/util/promises.ts';
 import { kill } from './kill.ts';
-import { disksOf, whyNotOnDisks } from './parts/disks.ts';
-import type { UsedDisk } from './parts/disks.ts';
-import { extendFault } from './parts/on-top.ts';
+import { listAffectedDisks, findDiskFaultUnsupportedReason } from './parts/disks.ts';
+import type { AffectedDisk } from './parts/disks.ts';
+import { extendFault } from './parts/fault-extension.ts';
 
 export const powerLoss: FaultKind<NodesSpec> = {
   name: 'power-loss',
@@ -26,24 +26,24 @@ export const powerLoss: FaultKind<NodesSpec> = {
     proof: 'A file that was written but not flushed is gone.',
   },
   createExamples: (layout) => ({ 'all nodes': { nodes: layout.nodes } }),
-  findUnsupportedReason: (spec, { nodes }) => whyNotOnDisks(spec.nodes, nodes),
+  findUnsupportedReason: (spec, { nodes }) => findDiskFaultUnsupportedReason(spec.nodes, nodes),
   create: (spec, cluster) => {
-    const disks = disksOf(spec.nodes, cluster.nodes);
+    const disks = listAffectedDisks(spec.nodes, cluster.nodes);
     const killFault = kill.create(spec, cluster);
     return extendFault(killFault, {
       name: 'power-loss',
       means: 'the disks lose what was not flushed',
-      before: async () => {
+      prepare: async () => {
         await cluster.refuseOtherDiskUsers?.(spec.nodes);
-        await allOrFirstError(disks.map(async ({ disk }) => disk.writeUnflushed?.()));
+        await waitForAll(disks.map(async ({ disk }) => disk.writeUnflushed?.()));
       },
-      change: () => allOrFirstError(disks.map(cutPower)),
+      applyChange: () => waitForAll(disks.map(cutPower)),
     });
   },
 };
 
 /** Discards the unflushed data of a disk, and returns a check that passes if that data is really gone. */
-async function cutPower({ name, disk }: UsedDisk): Promise<EvidenceCheck> {
+async function cutPower({ name, disk }: AffectedDisk): Promise<EvidenceCheck> {
   const areUnflushedWritesGone = await disk.losePower();
   return { claim: `${name}: unflushed writes are gone`, holds: areUnflushedWritesGone };
 }

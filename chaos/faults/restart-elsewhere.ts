@@ -2,14 +2,14 @@
  * Defines the fault `restart-elsewhere`, which kills the selected nodes and restarts them at another address. The other
  * nodes know only the old address, so they must discover the new address.
  */
-import { ANSWER_LIMIT_MS } from '../core/cluster.ts';
+import { RESPONSE_LIMIT_MS } from '../core/cluster.ts';
 import type { ClusterNode } from '../core/cluster.ts';
 import type { FaultKind } from '../core/fault-kind.ts';
 import type { NodesSpec } from '../core/fault-spec.ts';
 import type { EvidenceCheck } from '../core/fault.ts';
-import { offered } from './parts/offered.ts';
-import { StepFault } from './parts/steps.ts';
-import { createFaultPerNode } from './parts/together.ts';
+import { requireCapability } from './parts/required-capability.ts';
+import { StepFault } from './parts/step-fault.ts';
+import { createFaultPerNode } from './parts/composite-fault.ts';
 
 export const restartElsewhere: FaultKind<NodesSpec> = {
   name: 'restart-elsewhere',
@@ -35,7 +35,7 @@ function createAddressChangeFault(node: ClusterNode): StepFault {
   let addresses = { from: '', to: '' };
 
   const checkRunsAtNewAddress = async (): Promise<EvidenceCheck> => {
-    const portReaction = (await node.probe?.(ANSWER_LIMIT_MS)) ?? null;
+    const portReaction = (await node.probe?.(RESPONSE_LIMIT_MS)) ?? null;
     if (portReaction === null) {
       // The lab has no request with which to probe this node, so the restart alone proves the fault. Whether the node
       // also becomes ready is a result of the test, which the checkers report.
@@ -48,7 +48,7 @@ function createAddressChangeFault(node: ClusterNode): StepFault {
     name: 'restart-elsewhere',
     means: `SIGKILL to ${node.name}, and a restart at another address`,
     inject: async () => {
-      addresses = await offered(node.startElsewhere?.());
+      addresses = await requireCapability(node.startElsewhere?.());
     },
     checkActive: async () => {
       const addressCheck = {

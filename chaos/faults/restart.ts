@@ -5,13 +5,13 @@
 import { z } from 'zod';
 import type { FaultKind } from '../core/fault-kind.ts';
 import type { InferSpec } from '../core/fault-spec.ts';
-import { nodes } from '../core/fault-spec.ts';
-import { onProcesses } from './parts/process.ts';
-import type { ProcessSteps } from './parts/process.ts';
+import { nodesSchema } from '../core/fault-spec.ts';
+import { createProcessFault } from './parts/process-fault.ts';
+import type { ProcessSteps } from './parts/process-fault.ts';
 
 /** The schemas of the fault's options. */
 const fields = {
-  nodes,
+  nodes: nodesSchema,
   how: z.enum(['sigterm', 'sigkill']).describe('asked to end, or killed'),
 };
 
@@ -32,15 +32,15 @@ export const restart: FaultKind<InferSpec<typeof fields>> = {
     asked: { nodes: [layout.nodes[0]], how: 'sigterm' },
     killed: { nodes: [layout.nodes[0]], how: 'sigkill' },
   }),
-  create: (spec, cluster) => onProcesses(spec.nodes, cluster, createRestartSteps(spec)),
+  create: (spec, cluster) => createProcessFault(spec.nodes, cluster, createRestartSteps(spec)),
 };
 
 function createRestartSteps({ how }: InferSpec<typeof fields>): ProcessSteps {
   return {
     kind: 'restart',
-    means: `${how === 'sigkill' ? 'SIGKILL' : 'SIGTERM'} and a restart of`,
+    descriptionPrefix: `${how === 'sigkill' ? 'SIGKILL' : 'SIGTERM'} and a restart of`,
     inject: async (node, time) => {
-      const beganAt = time.epochMs();
+      const beganAt = time.getEpochMs();
       if (how === 'sigkill') await node.kill();
       else await node.stop();
 
@@ -52,16 +52,16 @@ function createRestartSteps({ how }: InferSpec<typeof fields>): ProcessSteps {
       const { launchedAt } = await node.start();
       return launchedAt;
     },
-    check: (nodeName, status, statusBefore) => {
+    checkStatus: (nodeName, status, statusBefore) => {
       // Each start of a process has its own ID, which is null while the process does not run.
-      const isRunning = status.life !== null;
-      const wasRunning = statusBefore.life !== null;
-      const isNewProcess = status.life !== statusBefore.life;
+      const isRunning = status.incarnation !== null;
+      const wasRunning = statusBefore.incarnation !== null;
+      const isNewProcess = status.incarnation !== statusBefore.incarnation;
       return {
         claim: `${nodeName}: its process started after the fault`,
         holds: isRunning && wasRunning && isNewProcess,
       };
     },
-    port: { wanted: 'answered' },
+    portProbe: { expectedReaction: 'answered' },
   };
 }

@@ -49,7 +49,7 @@ needs(POSIX_SHELL).it.each(['torn', 'flipped'] as const)(
       if (readFileSync(file, 'utf8') !== 'old') throw new NodeStartError('a', 'damaged', '');
     });
     await picky.inject();
-    expect(await picky.evidence()).toMatchObject({ ok: true });
+    expect(await picky.collectEvidence()).toMatchObject({ ok: true });
     expect(await picky.heal()).toMatchObject({
       checks: [{ claim: 'a runs again' }, { claim: expect.stringContaining('refused to start') }],
     });
@@ -63,7 +63,7 @@ needs(POSIX_SHELL).it.each(['torn', 'flipped'] as const)(
 async function isProven(kind: 'wipe' | 'backup' | 'restore'): Promise<boolean> {
   const fault = faultOf({ kind, nodes: ['a'] });
   await fault.inject();
-  return (await fault.evidence()).ok;
+  return (await fault.collectEvidence()).ok;
 }
 
 /** @param start what the node does when it is started again */
@@ -80,7 +80,7 @@ function faultOf(spec: FaultSpec, start = (): void => undefined): Fault {
     freezeMethods: ['sigstop'],
     runInStateDirectory,
     changeState: (change: StateChange) => changeFiles({ runInStateDirectory }, change),
-    status: async () => ({ state }),
+    readStatus: async () => ({ state }),
     kill: become('stopped'),
     freeze: become('frozen'),
     start: async () => {

@@ -7,11 +7,11 @@ import type { ClusterNode, StateChange, StateChecksums } from '../core/cluster.t
 import type { FaultKind } from '../core/fault-kind.ts';
 import type { NodesSpec } from '../core/fault-spec.ts';
 import type { EvidenceCheck } from '../core/fault.ts';
-import { allOrFirstError } from '../core/util/settle.ts';
+import { waitForAll } from '../core/util/promises.ts';
 import { freeze } from './freeze.ts';
 import { kill } from './kill.ts';
-import { offered } from './parts/offered.ts';
-import { extendFault } from './parts/on-top.ts';
+import { requireCapability } from './parts/required-capability.ts';
+import { extendFault } from './parts/fault-extension.ts';
 
 /** The properties in which the three faults differ. */
 interface StateFaultDefinition {
@@ -55,7 +55,7 @@ function createStateFaultKind(name: StateChange, definition: StateFaultDefinitio
   const { label, baseKind, description, proof, isProven } = definition;
 
   const changeStateAndCheck = async (node: ClusterNode): Promise<EvidenceCheck> => {
-    const checksums = await offered(node.changeState?.(name));
+    const checksums = await requireCapability(node.changeState?.(name));
     const beforeText = formatChecksum(checksums.before);
     const afterText = formatChecksum(checksums.after);
     const backupText = formatChecksum(checksums.backup);
@@ -83,7 +83,7 @@ function createStateFaultKind(name: StateChange, definition: StateFaultDefinitio
       return extendFault(baseKind.create(spec, cluster), {
         name,
         means: description,
-        change: () => allOrFirstError(affectedNodes.map(changeStateAndCheck)),
+        applyChange: () => waitForAll(affectedNodes.map(changeStateAndCheck)),
       });
     },
   };

@@ -4,17 +4,17 @@
  * is healed, a node that has ended is started again.
  */
 import { z } from 'zod';
-import { FILE_CALLS } from '../core/cluster.ts';
+import { FILE_SYSCALLS } from '../core/cluster.ts';
 import type { FaultKind } from '../core/fault-kind.ts';
-import { nodes } from '../core/fault-spec.ts';
+import { nodesSchema } from '../core/fault-spec.ts';
 import type { InferSpec } from '../core/fault-spec.ts';
-import { offered } from './parts/offered.ts';
-import { onProcesses } from './parts/process.ts';
+import { requireCapability } from './parts/required-capability.ts';
+import { createProcessFault } from './parts/process-fault.ts';
 
 /** The schemas of the fault's options. */
 const fields = {
-  nodes,
-  call: z.enum(FILE_CALLS),
+  nodes: nodesSchema,
+  call: z.enum(FILE_SYSCALLS),
   file: z
     .string()
     .regex(/^\/[\w./*@+-]{1,500}$/, 'must be an absolute path of letters, digits and ._@+-*')
@@ -46,21 +46,21 @@ export const syscall: FaultKind<InferSpec<typeof fields>> = {
   }),
   create: (spec, cluster) => {
     const interceptedNodes = new Set<string>();
-    return onProcesses(spec.nodes, cluster, {
+    return createProcessFault(spec.nodes, cluster, {
       kind: 'syscall',
-      means: `strace: ${spec.how} at ${spec.call} on ${spec.file} of`,
+      descriptionPrefix: `strace: ${spec.how} at ${spec.call} on ${spec.file} of`,
       inject: async (node, time) => {
-        const beganAt = time.epochMs();
-        const wasIntercepted = await offered(node.syscalls).hit(spec, spec.how);
+        const beganAt = time.getEpochMs();
+        const wasIntercepted = await requireCapability(node.syscalls).injectFailure(spec, spec.how);
         if (wasIntercepted) interceptedNodes.add(node.name);
         return beganAt;
       },
       heal: async (node) => {
-        await node.awaitRestart?.();
+        await node.waitForRestart?.();
         await node.start();
         return Date.now();
       },
-      check: (nodeName) => ({
+      checkStatus: (nodeName) => ({
         claim: `${nodeName} has made that call`,
         holds: interceptedNodes.has(nodeName),
       }),

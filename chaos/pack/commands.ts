@@ -13,14 +13,14 @@ import path from 'node:path';
 import type { Target } from '../core/target.ts';
 import { UsageError } from '../core/util/usage-error.ts';
 import { EXIT_CODES } from '../core/verdict.ts';
-import { oneLine } from '../report/text.ts';
+import { toSafeLine } from '../report/text.ts';
 import { findRun, readRunOrGate } from '../core/run/run-directory.ts';
-import { unjudgedIn } from './judge-again.ts';
-import { loadKey } from './key.ts';
-import { PackRefusedError } from './open.ts';
-import { renderVerified } from './text.ts';
-import { verifyPack } from './verify.ts';
-import { writePack } from './write.ts';
+import { listUnevaluatedScenarios } from './reevaluation.ts';
+import { loadOrCreateSigningKey } from './key.ts';
+import { PackRefusedError } from './pack-reader.ts';
+import { renderVerificationReport } from './verification-report.ts';
+import { verifyPack } from './verification.ts';
+import { writePack } from './pack-writer.ts';
 
 export interface PackOptions {
   /** The run or gate to pack, given as a directory, as an ID, or as `latest`. */
@@ -51,7 +51,7 @@ export async function packEvidence(options: PackOptions): Promise<number> {
   const realPackPath = resolveRealPath(packPath);
   checkPaths(runDirectory, resolveRealPath(options.key), realPackPath);
 
-  const key = loadKey(options.key);
+  const key = loadOrCreateSigningKey(options.key);
   if (key.isNew) console.log(`created a new key: ${options.key}`);
 
   const results = readRunOrGate(runDirectory);
@@ -64,7 +64,7 @@ export async function packEvidence(options: PackOptions): Promise<number> {
     // The rename is asynchronous on purpose. It lets the event loop handle a Ctrl-C that was pressed during the
     // synchronous packing, before the exit code is chosen.
     await rename(temporaryPath, realPackPath);
-    console.log(`${oneLine(packPath)}: ${fileCount} files, signed by\n${key.fingerprint}`);
+    console.log(`${toSafeLine(packPath)}: ${fileCount} files, signed by\n${key.fingerprint}`);
     return EXIT_CODES.pass;
   } finally {
     await rm(temporaryPath, { force: true });
@@ -76,7 +76,7 @@ export async function packEvidence(options: PackOptions): Promise<number> {
  *
  * @param target The verifier's own definition of the system under test, or null if the verifier has none.
  */
-export async function performVerify(options: VerifyOptions, target: Target | null): Promise<number> {
+export async function runVerifyCommand(options: VerifyOptions, target: Target | null): Promise<number> {
   const { pack: packPath, trust: trustedFingerprint, needsWholeGate, needsSameTarget } = options;
   if (!existsSync(packPath)) throw new UsageError(`there is no file ${packPath}`);
 
@@ -89,7 +89,7 @@ export async function performVerify(options: VerifyOptions, target: Target | nul
       );
 
     const isSignerTrusted = trustedFingerprint !== null;
-    process.stdout.write(renderVerified(verifiedPack, isSignerTrusted, target));
+    process.stdout.write(renderVerificationReport(verifiedPack, isSignerTrusted, target));
 
     const lacksRequiredScenarios = needsWholeGate && !verifiedPack.isWholeGate;
     if (lacksRequiredScenarios)
@@ -97,7 +97,9 @@ export async function performVerify(options: VerifyOptions, target: Target | nul
 
     // A run that appears to have ended early may be a failed run whose history the pack's author has truncated. The
     // exit code must not report such a pack as a pass.
-    const hasUnevaluatedScenarios = verifiedPack.runs.some(({ results }) => unjudgedIn(results).length > 0);
+    const hasUnevaluatedScenarios = verifiedPack.runs.some(
+      ({ results }) => listUnevaluatedScenarios(results).length > 0,
+    );
     const isConclusive = isSignerTrusted && !lacksRequiredScenarios && !hasUnevaluatedScenarios;
     return isConclusive ? EXIT_CODES.pass : EXIT_CODES.inconclusive;
   } catch (error) {

@@ -33,7 +33,7 @@ const GROUP_AND_OTHER_PERMISSIONS = 0o077;
  *
  * @throws KeyUnusableError if other users can access the file, or if it does not hold an Ed25519 private key.
  */
-export function loadKey(file: string): SigningKey {
+export function loadOrCreateSigningKey(file: string): SigningKey {
   const isNew = !existsSync(file);
   if (isNew) createKeyFile(file);
 
@@ -45,14 +45,14 @@ export function loadKey(file: string): SigningKey {
 
   const privateKey = readPrivateKey(file);
   const publicKey = createPublicKey(privateKey);
-  return { privateKey, publicKey, fingerprint: fingerprintOf(publicKey), isNew };
+  return { privateKey, publicKey, fingerprint: computeKeyFingerprint(publicKey), isNew };
 }
 
 /**
  * Returns the SHA-256 hash of the public key in SubjectPublicKeyInfo format, as a hexadecimal string. The command
  * `openssl pkey -pubin -in signer.pem -outform DER | sha256sum` prints the same value.
  */
-export function fingerprintOf(publicKey: KeyObject): string {
+export function computeKeyFingerprint(publicKey: KeyObject): string {
   const encodedKey = publicKey.export({ type: 'spki', format: 'der' });
   return createHash('sha256').update(encodedKey).digest('hex');
 }

@@ -9,15 +9,19 @@ import { z } from 'zod';
 import { Verdict } from '../core/verdict.ts';
 
 /** The names of the three files that every pack contains in addition to the results. */
-export const MANIFEST = { text: 'manifest.json', signature: 'manifest.sig', signer: 'signer.pem' } as const;
+export const MANIFEST_FILES = {
+  manifest: 'manifest.json',
+  signature: 'manifest.sig',
+  publicKey: 'signer.pem',
+} as const;
 
-export const MANIFEST_FORM = { format: 'aethel-evidence-pack', version: 2 } as const;
-export const FILES_MAX = 2_000;
+export const MANIFEST_FORMAT = { format: 'aethel-evidence-pack', version: 2 } as const;
+export const MAX_PACKED_FILES = 2_000;
 /**
  * The maximum uncompressed size of a pack. The commands `pack` and `verify` each keep two copies of the archive in
  * memory.
  */
-export const PACK_BYTES_MAX = 2 ** 31;
+export const MAX_PACK_BYTES = 2 ** 31;
 
 /**
  * Matches a file name that is preceded by at most one directory, because each run of a gate has its own directory. The
@@ -27,7 +31,7 @@ const SAFE_PATH_PATTERN = /^(?:[A-Za-z0-9][A-Za-z0-9_-]{0,99}\/)?[A-Za-z0-9][A-Z
 
 /** Returns whether a result file with this relative path may be stored in a pack. */
 export function isPackable(relativePath: string): boolean {
-  const isReservedName = Object.values<string>(MANIFEST).includes(relativePath);
+  const isReservedName = Object.values<string>(MANIFEST_FILES).includes(relativePath);
   return SAFE_PATH_PATTERN.test(relativePath) && !relativePath.includes('..') && !isReservedName;
 }
 
@@ -37,8 +41,8 @@ const PackedFile = z.strictObject({
 });
 
 export const Manifest = z.strictObject({
-  format: z.literal(MANIFEST_FORM.format),
-  version: z.literal(MANIFEST_FORM.version, 'is from another lab; this one reads version 2'),
+  format: z.literal(MANIFEST_FORMAT.format),
+  version: z.literal(MANIFEST_FORMAT.version, 'is from another lab; this one reads version 2'),
   /** The ID of the packed run or gate. */
   run: z.string().max(120),
   verdict: Verdict,
@@ -48,13 +52,18 @@ export const Manifest = z.strictObject({
   commit: z.string().max(64).nullable(),
   /** Whether the checkout had uncommitted changes. */
   dirty: z.boolean(),
-  files: z.array(PackedFile).min(1).max(FILES_MAX).readonly().refine(hasUniquePaths, 'names a file twice'),
+  files: z
+    .array(PackedFile)
+    .min(1)
+    .max(MAX_PACKED_FILES)
+    .readonly()
+    .refine(hasUniquePaths, 'names a file twice'),
 });
 export type Manifest = z.infer<typeof Manifest>;
 
 /** Returns the content of manifest.json, which is the exact sequence of bytes that is signed. */
-export function renderManifest(manifest: Omit<Manifest, 'format' | 'version'>): Buffer {
-  const json = JSON.stringify({ ...MANIFEST_FORM, ...manifest }, null, 2);
+export function serializeManifest(manifest: Omit<Manifest, 'format' | 'version'>): Buffer {
+  const json = JSON.stringify({ ...MANIFEST_FORMAT, ...manifest }, null, 2);
   return Buffer.from(`${json}\n`);
 }
 

@@ -5,11 +5,11 @@ import path from 'node:path';
 import { gunzipSync, gzipSync } from 'node:zlib';
 import fc from 'fast-check';
 import { Header } from 'tar';
-import { loadKey } from './key.ts';
+import { loadOrCreateSigningKey } from './key.ts';
 import type { SigningKey } from './key.ts';
-import { Manifest, MANIFEST_FORM, renderManifest } from './manifest.ts';
-import { openPack, PackRefusedError } from './open.ts';
-import { writePack } from './write.ts';
+import { Manifest, MANIFEST_FORMAT, serializeManifest } from './manifest.ts';
+import { openPack, PackRefusedError } from './pack-reader.ts';
+import { writePack } from './pack-writer.ts';
 import { newDirectory } from '../test/support/directory.ts';
 import { checkProgram, FILE_MODES, needs, OPENSSL, SYMBOLIC_LINKS } from '../test/support/requirements.ts';
 import { expectFileMode } from '../test/support/file-mode.ts';
@@ -34,7 +34,7 @@ beforeAll(() => {
   for (const [name, text] of Object.entries(FILES)) writeFileSync(path.join(run, name), text);
   writeFileSync(path.join(run, 'below', 'results.json'), 'deeper');
   if (SYMBOLIC_LINKS.isMet) symlinkSync('/etc/hostname', path.join(run, 'link.json'));
-  key = loadKey(path.join(place, 'keys', 'key.pem'));
+  key = loadOrCreateSigningKey(path.join(place, 'keys', 'key.pem'));
   packFile = path.join(place, 'run.tar.gz');
   writePack(run, RUN, key, packFile);
   bytes = gunzipSync(readFileSync(packFile));
@@ -169,17 +169,17 @@ describe('a pack that a stranger has signed', () => {
 });
 
 it('says of a manifest in another form that another lab wrote it', () => {
-  const [issue] = Manifest.safeParse({ ...MANIFEST_FORM, version: 3, more: true }).error?.issues ?? [];
+  const [issue] = Manifest.safeParse({ ...MANIFEST_FORMAT, version: 3, more: true }).error?.issues ?? [];
   expect(issue?.message).toBe('is from another lab; this one reads version 2');
 });
 
 describe('the key', () => {
   it('is made once, for its owner alone', () => {
     const file = path.join(place, 'once', 'key.pem');
-    const first = loadKey(file);
+    const first = loadOrCreateSigningKey(file);
     expect(first.isNew).toBe(true);
     expectFileMode(file, 0o600);
-    expect(loadKey(file)).toMatchObject({ isNew: false, fingerprint: first.fingerprint });
+    expect(loadOrCreateSigningKey(file)).toMatchObject({ isNew: false, fingerprint: first.fingerprint });
   });
 
   needs(checkProgram('git')).it.each(['key.pem', '#key [1].pem'])(
@@ -188,8 +188,8 @@ describe('the key', () => {
       const cwd = fresh();
       execFileSync('git', ['init', '--quiet'], { cwd });
       for (const file of ['.gitignore', 'ignored', 'kept']) writeFileSync(path.join(cwd, file), 'ignored');
-      loadKey(path.join(cwd, name));
-      loadKey(path.join(cwd, '.aethel', name));
+      loadOrCreateSigningKey(path.join(cwd, name));
+      loadOrCreateSigningKey(path.join(cwd, '.aethel', name));
       const seen = execFileSync('git', ['ls-files', '--others', '--exclude-per-directory=.gitignore'], {
         cwd,
       });
@@ -200,11 +200,11 @@ describe('the key', () => {
   needs(FILE_MODES).it('is refused when others can read it, or when it is none', () => {
     const open = path.join(place, 'open.pem');
     writeFileSync(open, 'x', { mode: 0o644 });
-    expect(() => loadKey(open)).toThrow('can be read by others');
+    expect(() => loadOrCreateSigningKey(open)).toThrow('can be read by others');
     const rsa = path.join(place, 'rsa.pem');
     const { privateKey } = generateKeyPairSync('rsa', { modulusLength: 1024 });
     writeFileSync(rsa, privateKey.export({ type: 'pkcs8', format: 'pem' }), { mode: 0o600 });
-    expect(() => loadKey(rsa)).toThrow('of type rsa');
+    expect(() => loadOrCreateSigningKey(rsa)).toThrow('of type rsa');
   });
 });
 
@@ -235,7 +235,7 @@ function forged(
   holds: Readonly<Record<string, string>>,
   more: Uint8Array = new Uint8Array(),
 ): Buffer {
-  const manifest = renderManifest({
+  const manifest = serializeManifest({
     run: 'run-1',
     verdict: 'pass',
     packedAt: '2026-01-01T00:00:00.000Z',

@@ -6,12 +6,12 @@
  * An "attempt" is one run within the gate. A run may consist of "chapters", which are scenarios that share one cluster.
  */
 import path from 'node:path';
-import { failedChapters } from '../core/run/results.ts';
-import type { Attempt, Gate, Results } from '../core/run/results.ts';
-import { FILES } from '../core/run/run-directory.ts';
-import { tablesOf, totalOf, verdictLineOf } from './gate.ts';
-import type { Cell } from './gate.ts';
-import { oneLine, table } from './text.ts';
+import { listFailedChapters } from '../core/run/results.ts';
+import type { GateAttempt, CompletedGate, RunResults } from '../core/run/results.ts';
+import { RUN_FILES } from '../core/run/run-directory.ts';
+import { createGateTables, describeGateTotals, formatGateVerdict } from './gate-tables.ts';
+import type { TableCell } from './gate-tables.ts';
+import { toSafeLine, renderTextTable } from './text.ts';
 
 // A single bug often makes many checks fail many times, so the terminal shows only the first few failures.
 // The HTML report shows all of them.
@@ -19,22 +19,22 @@ const MAX_SHOWN_CHECKS = 4;
 const MAX_SHOWN_VIOLATIONS_PER_CHECK = 2;
 const MAX_SHOWN_REASONS = 4;
 
-export function renderGateOutcome(gate: Gate, options: { readonly verbose?: boolean } = {}): string {
+export function renderGateOutcome(gate: CompletedGate, options: { readonly verbose?: boolean } = {}): string {
   const tableLines = options.verbose === true ? renderTables(gate) : [];
   const lines = [
     '',
     ...describeProblems(gate),
     ...tableLines,
-    totalOf(gate),
+    describeGateTotals(gate),
     ...describeScenariosNotRun(gate),
     `reports in ${gate.directory}`,
-    `verdict: ${verdictLineOf(gate)}`,
+    `verdict: ${formatGateVerdict(gate)}`,
   ];
   return `${lines.join('\n')}\n`;
 }
 
 /** Returns a headline for each attempt that has not passed, then the path of the report, and then the details. */
-function describeProblems({ attempts, directory }: Gate): readonly string[] {
+function describeProblems({ attempts, directory }: CompletedGate): readonly string[] {
   const problems = attempts.filter(isReportableProblem);
   if (problems.length === 0) return [];
 
@@ -45,7 +45,7 @@ function describeProblems({ attempts, directory }: Gate): readonly string[] {
   });
   return [
     ...problems.map(createHeadline),
-    `report: ${path.join(directory, FILES.report)}`,
+    `report: ${path.join(directory, RUN_FILES.report)}`,
     '',
     ...details,
     '',
@@ -57,49 +57,49 @@ function describeProblems({ attempts, directory }: Gate): readonly string[] {
  * an inconclusive attempt that was repeated. A replay, which runs a failed chapter alone on a new cluster, is reported
  * together with the attempt before it.
  */
-function isReportableProblem(attempt: Attempt): boolean {
+function isReportableProblem(attempt: GateAttempt): boolean {
   if (attempt.verdict === 'unsupported' || attempt.isRepeated || attempt.isReplay === true) return false;
   // The reasons explain why an attempt has not passed, so a passing attempt has none.
   return attempt.reasons.length > 0;
 }
 
 /** Returns a line such as `FAIL: no-lost-writes in node-kill, restarts`. */
-function createHeadline(attempt: Attempt): string {
+function createHeadline(attempt: GateAttempt): string {
   const checkers = listFailedChecks(attempt).map(({ checker }) => checker);
   const checkerPrefix = checkers.length === 0 ? '' : `${checkers.join(', ')} in `;
-  return oneLine(
+  return toSafeLine(
     `${attempt.verdict.toUpperCase()}: ${checkerPrefix}${describeAffectedScenarios(attempt.results)}`,
   );
 }
 
 /** Explains why an attempt has not passed, with its failed checks if there are any, and otherwise with its reasons. */
-function describeReasons(attempt: Attempt): readonly string[] {
+function describeReasons(attempt: GateAttempt): readonly string[] {
   const { results, reasons, verdict } = attempt;
   const failedChecks = listFailedChecks(attempt);
   if (failedChecks.length === 0) {
-    const lines = reasons.slice(0, MAX_SHOWN_REASONS).map((reason) => `  ${oneLine(reason)}`);
-    const heading = oneLine(`${results.scenario}: ${verdict}`);
+    const lines = reasons.slice(0, MAX_SHOWN_REASONS).map((reason) => `  ${toSafeLine(reason)}`);
+    const heading = toSafeLine(`${results.scenario}: ${verdict}`);
     return [heading, ...lines, ...describeOmitted(reasons.length - MAX_SHOWN_REASONS, 'reasons')];
   }
 
   const lines = failedChecks.slice(0, MAX_SHOWN_CHECKS).flatMap((check) => {
     const resultsOfThisCheck = { ...results, checks: [check] };
     const scenarios = describeAffectedScenarios(resultsOfThisCheck);
-    const heading = oneLine(`${check.checker} in ${scenarios}, broken claim: ${check.claim}`);
+    const heading = toSafeLine(`${check.checker} in ${scenarios}, broken claim: ${check.claim}`);
 
     const shownViolations = check.violations.slice(0, MAX_SHOWN_VIOLATIONS_PER_CHECK);
     const details =
       shownViolations.length > 0 ? shownViolations.map((violation) => violation.what) : [check.detail];
-    return [heading, ...details.map((detail) => `  ${oneLine(detail)}`)];
+    return [heading, ...details.map((detail) => `  ${toSafeLine(detail)}`)];
   });
   return [...lines, ...describeOmitted(failedChecks.length - MAX_SHOWN_CHECKS, 'failed checks')];
 }
 
 /** Returns the checks that make the attempt a failure. A check that the gate expects to fail is not among them. */
-function listFailedChecks(attempt: Attempt): Results['checks'] {
+function listFailedChecks(attempt: GateAttempt): RunResults['checks'] {
   if (attempt.verdict !== 'fail') return [];
 
-  const checkersKnownToFail = attempt.breaks;
+  const checkersKnownToFail = attempt.knownFailures;
   return attempt.results.checks.filter(
     (check) => check.verdict === 'fail' && !checkersKnownToFail.includes(check.checker),
   );
@@ -109,19 +109,19 @@ function listFailedChecks(attempt: Attempt): Results['checks'] {
  * Names the scenarios of a run in which the checks have found violations. Some violations, such as a wrong final state,
  * cannot be attributed to a scenario. The text then refers to all scenarios of the run.
  */
-function describeAffectedScenarios(results: Results): string {
+function describeAffectedScenarios(results: RunResults): string {
   const executedChapters = results.chapters?.filter(({ skipped }) => skipped === undefined) ?? [];
   const [firstChapter] = executedChapters;
   if (firstChapter === undefined) return results.scenario;
   if (executedChapters.length === 1) return firstChapter.name;
 
-  const failedNames = results.verdict === 'fail' ? failedChapters(results) : [];
+  const failedNames = results.verdict === 'fail' ? listFailedChapters(results) : [];
   if (failedNames.length > 0) return failedNames.join(', ');
   return `the ${executedChapters.length} scenarios of the cluster "${results.scenario}"`;
 }
 
-function describeReplay({ results, verdict }: Attempt): string {
-  return oneLine(
+function describeReplay({ results, verdict }: GateAttempt): string {
+  return toSafeLine(
     `Alone on a new cluster, the verdict of ${describeAffectedScenarios(results)} is ${verdict.toUpperCase()}.`,
   );
 }
@@ -131,21 +131,21 @@ function describeOmitted(omittedCount: number, pluralNoun: string): readonly str
   return omittedCount > 0 ? [`The report has more ${pluralNoun}: ${omittedCount}.`] : [];
 }
 
-function describeScenariosNotRun(gate: Gate): readonly string[] {
+function describeScenariosNotRun(gate: CompletedGate): readonly string[] {
   const { notRun, scope } = gate.results;
   if (notRun.length === 0) return [];
 
-  const line = oneLine(`left out (${notRun.length}): ${notRun.join(', ')}`);
+  const line = toSafeLine(`left out (${notRun.length}): ${notRun.join(', ')}`);
   return scope === 'quick' ? [line, 'To run the whole gate, as CI should: npm run chaos:full'] : [line];
 }
 
-function renderTables(gate: Gate): readonly string[] {
-  const toTexts = (cells: readonly Cell[]): readonly string[] => cells.map(({ text }) => text);
+function renderTables(gate: CompletedGate): readonly string[] {
+  const toTexts = (cells: readonly TableCell[]): readonly string[] => cells.map(({ text }) => text);
 
-  return tablesOf(gate).flatMap(({ title, note, head, rows }) => {
+  return createGateTables(gate).flatMap(({ title, note, header, rows }) => {
     const noteSuffix = note === undefined ? '' : ` (${note})`;
-    const explainedColumns = head.filter((cell) => cell.means !== undefined);
-    const legendLines = explainedColumns.map((cell) => `  ${cell.text}: ${cell.means}`);
-    return [`${title}${noteSuffix}`, ...legendLines, ...table(toTexts(head), rows.map(toTexts))];
+    const explainedColumns = header.filter((cell) => cell.explanation !== undefined);
+    const legendLines = explainedColumns.map((cell) => `  ${cell.text}: ${cell.explanation}`);
+    return [`${title}${noteSuffix}`, ...legendLines, ...renderTextTable(toTexts(header), rows.map(toTexts))];
   });
 }

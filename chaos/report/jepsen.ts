@@ -10,7 +10,7 @@ const NANOSECONDS_PER_MILLISECOND = 1e6;
 const KEYWORD_PATTERN = /^[a-z][\w-]*$/i;
 
 /** Returns one line of EDN for each operation, sorted by time. Jepsen expects the times in nanoseconds. */
-export function ednOf(ops: readonly Op[]): readonly string[] {
+export function formatHistoryAsEdn(ops: readonly Op[]): readonly string[] {
   return ops.toSorted(compareOps).map((op, index) => {
     // `f` is Jepsen's name for the function that an operation performs, such as a read or a write.
     const { time, type, process, f, ...otherFields } = op;

@@ -1,5 +1,5 @@
 import { renderJunit } from './junit.ts';
-import { abortOf } from '../core/run/abort.ts';
+import { createAbort } from '../core/run/abort.ts';
 import { sampleProofs, sampleResults } from '../test/support/sample-results.ts';
 
 const HOSTILE = '</testcase><script>alert(1)</script> & "\'\u0000\ud800 ]]>';
@@ -36,7 +36,7 @@ describe('junit.xml', () => {
     ['unsupported', 0],
     ['inconclusive', 1],
   ] as const)('gives a skipped run that counts as %s %d errors', (verdict, errors) => {
-    const aborts = [abortOf('unsupported', 'no disk').said];
+    const aborts = [createAbort('unsupported', 'no disk').message];
     const results = { ...sampleResults(), checks: [], aborts, verdict };
     expect(renderJunit([{ results, proofs: [] }])).toContain(`errors="${errors}" skipped="1"`);
   });

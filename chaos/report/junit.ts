@@ -3,12 +3,12 @@
  * suite has one test case for each claim that the run has checked, and one for each check that a fault took effect or
  * was healed.
  */
-import type { Attempt, Gate, Proof, Results } from '../core/run/results.ts';
-import { readAbort } from '../core/run/abort.ts';
+import type { GateAttempt, CompletedGate, Proof, RunResults } from '../core/run/results.ts';
+import { parseAbort } from '../core/run/abort.ts';
 
 /** The data of a run that its test suite is built from. */
-export interface Judged {
-  readonly results: Results;
+export interface JunitRun {
+  readonly results: RunResults;
   /** The checks which show that each fault took effect, and that it was healed. */
   readonly proofs: readonly Proof[];
   /** Whether a second attempt has replaced this run. If so, all its cases that did not pass are reported as skipped. */
@@ -37,7 +37,7 @@ const INVERTED_CHECK_VERDICTS = { pass: 'fail', fail: 'pass', unknown: 'unknown'
 const TIMESTAMP_LENGTH = 19;
 
 /** Formats all runs of a gate (a set of scenarios that must all pass), with the verdicts that count for the gate. */
-export function renderGateJunit(gate: Gate): string {
+export function renderGateJunit(gate: CompletedGate): string {
   const { allowedSkips, error: gateError } = gate.results;
   const runs = gate.attempts.map((attempt) => applyGateRules(attempt, allowedSkips));
 
@@ -49,7 +49,7 @@ export function renderGateJunit(gate: Gate): string {
 }
 
 /** Returns the complete XML document for the given runs. */
-export function renderJunit(runs: readonly Judged[]): string {
+export function renderJunit(runs: readonly JunitRun[]): string {
   const suites = runs.map(createSuite);
   return [
     '<?xml version="1.0" encoding="UTF-8"?>',
@@ -64,8 +64,8 @@ export function renderJunit(runs: readonly Judged[]): string {
  * Adjusts the results of a run to how the gate counts them. A checker that is expected to fail passes if it has failed,
  * and a skipped scenario is inconclusive unless the gate allows that skip.
  */
-function applyGateRules(attempt: Attempt, allowedSkips: readonly string[]): Judged {
-  const { results, proofs, isRepeated, breaks: checkersKnownToFail } = attempt;
+function applyGateRules(attempt: GateAttempt, allowedSkips: readonly string[]): JunitRun {
+  const { results, proofs, isRepeated, knownFailures: checkersKnownToFail } = attempt;
   const checks = results.checks.map((check) => {
     if (!checkersKnownToFail.includes(check.checker)) return check;
     return {
@@ -81,8 +81,8 @@ function applyGateRules(attempt: Attempt, allowedSkips: readonly string[]): Judg
 }
 
 /** Creates an artificial run that reports an error of the gate itself. Its other fields come from the last real run. */
-function createGateErrorRun(gateError: string, lastAttempt: Attempt): Judged {
-  const results: Results = {
+function createGateErrorRun(gateError: string, lastAttempt: GateAttempt): JunitRun {
+  const results: RunResults = {
     ...lastAttempt.results,
     scenario: 'the gate',
     verdict: 'error',
@@ -93,7 +93,7 @@ function createGateErrorRun(gateError: string, lastAttempt: Attempt): Judged {
   return { results, proofs: [] };
 }
 
-function createSuite(run: Judged): TestSuite {
+function createSuite(run: JunitRun): TestSuite {
   const { results, isRepeated = false } = run;
   const name = `${results.scenario} on ${results.backend}${isRepeated ? ', first attempt' : ''}`;
   const allCases = listTestCases(run);
@@ -116,7 +116,7 @@ function createSuite(run: Judged): TestSuite {
   return { xml: lines.join('\n'), cases, durationSeconds };
 }
 
-function listTestCases({ results, proofs }: Judged): readonly TestCase[] {
+function listTestCases({ results, proofs }: JunitRun): readonly TestCase[] {
   const cases = [
     ...results.checks.map(createClaimCase),
     ...proofs.flatMap(createFaultProofCases),
@@ -132,7 +132,7 @@ function listTestCases({ results, proofs }: Judged): readonly TestCase[] {
 }
 
 /** Returns whether the run has not passed, although none of its test cases reveals that. */
-function isVerdictHidden(results: Results, cases: readonly TestCase[]): boolean {
+function isVerdictHidden(results: RunResults, cases: readonly TestCase[]): boolean {
   if (results.verdict === 'pass') return false;
 
   // CI systems accept skipped cases, so a skipped case is not enough to reveal that a run is inconclusive.
@@ -145,7 +145,7 @@ function markSkippedUnlessPassed(testCase: TestCase): TestCase {
   return testCase.outcome === 'passed' ? testCase : { ...testCase, outcome: 'skipped' };
 }
 
-function createClaimCase({ claim, verdict, detail, violations }: Results['checks'][number]): TestCase {
+function createClaimCase({ claim, verdict, detail, violations }: RunResults['checks'][number]): TestCase {
   const details = [detail, ...violations.map((violation) => violation.what)].join('\n');
   const outcomeByVerdict = { pass: 'passed', fail: 'failure', unknown: 'error' } as const;
   return { name: claim, outcome: outcomeByVerdict[verdict], details };
@@ -160,12 +160,12 @@ function createFaultProofCases({ what: faultDescription, evidence }: Proof): rea
 }
 
 /** Creates cases for the problems that are unrelated to any claim: aborts, a failed clean-up, and an interruption. */
-function createLabProblemCases(results: Results): readonly TestCase[] {
+function createLabProblemCases(results: RunResults): readonly TestCase[] {
   const leftoverMessages = results.cleanUp.leftovers.map((resource) => `left behind: ${resource}`);
   const messages = [...results.aborts, ...leftoverMessages];
   const cases = messages.map((message): TestCase => ({
     name: 'the lab',
-    outcome: readAbort(message).kind === 'unsupported' ? 'skipped' : 'error',
+    outcome: parseAbort(message).kind === 'unsupported' ? 'skipped' : 'error',
     details: message,
   }));
 
@@ -173,7 +173,7 @@ function createLabProblemCases(results: Results): readonly TestCase[] {
   return cases;
 }
 
-function renderMeasurementProperty(measurement: Results['measurements'][number]): string {
+function renderMeasurementProperty(measurement: RunResults['measurements'][number]): string {
   const name = `${measurement.what}, round ${measurement.round}`;
   const duration = measurement.ms === null ? 'never' : `${Math.round(measurement.ms)} ms`;
   return `      <property name="${escapeXml(name)}" value="${duration}"/>`;

@@ -3,7 +3,7 @@
  * such as `{name}` stands for a part that varies. Each target (system under test) supplies the translations of its own
  * texts. See translation.ts for how a text is looked up.
  */
-export const PORTUGUESE: Readonly<Record<string, string>> = {
+export const PORTUGUESE_TRANSLATIONS: Readonly<Record<string, string>> = {
   // The claims that the built-in checkers evaluate.
   'no step exceeds its hard time limit': 'nenhuma etapa excede seu limite máximo de tempo',
   'no node crashes': 'nenhum nó para por erro próprio',

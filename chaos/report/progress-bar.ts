@@ -3,10 +3,10 @@
  * The library cli-progress draws the bar, and progress.ts supplies its state.
  */
 import cliProgress from 'cli-progress';
-import type { Output } from '../core/util/terminal.ts';
+import type { OutputStream } from '../core/util/terminal.ts';
 
 /** What the bar shows at one moment. */
-export interface BarState {
+export interface ProgressBarState {
   /** The fraction of the work that is finished, from 0 to 1. */
   readonly shareDone: number;
   /** The number of the current scenario and the number of all scenarios, such as `2/4`. */
@@ -36,7 +36,7 @@ export class ProgressBar {
    *
    * @param getState Called before each redraw, to get the values to show.
    */
-  constructor(output: Output, getState: () => BarState) {
+  constructor(output: OutputStream, getState: () => ProgressBarState) {
     // Unlike SingleBar, MultiBar can print lines above the bar.
     this.#multiBar = new cliProgress.MultiBar(
       {

@@ -11,17 +11,17 @@ import path from 'node:path';
 import { FAULT_EVENT, LAB_EVENTS } from '../core/history/events.ts';
 import type { Op } from '../core/history/op.ts';
 import type { GateObserver, GateOptions, PlannedRun, RunStart } from '../core/run/gate.ts';
-import type { Attempt } from '../core/run/results.ts';
-import { FILES } from '../core/run/run-directory.ts';
+import type { GateAttempt } from '../core/run/results.ts';
+import { RUN_FILES } from '../core/run/run-directory.ts';
 import type { GateEntry, ScenarioSummarizer } from '../core/target.ts';
-import { terminalOf } from '../core/util/terminal.ts';
-import type { Output, Terminal } from '../core/util/terminal.ts';
+import { detectTerminalFeatures } from '../core/util/terminal.ts';
+import type { OutputStream, TerminalFeatures } from '../core/util/terminal.ts';
 import type { Verdict } from '../core/verdict.ts';
-import { describeChecks } from './gate.ts';
+import { describeChecks } from './gate-tables.ts';
 import { ProgressBar } from './progress-bar.ts';
-import type { BarState } from './progress-bar.ts';
-import { oneLine } from './text.ts';
-import { TimeEstimate } from './time-estimate.ts';
+import type { ProgressBarState } from './progress-bar.ts';
+import { toSafeLine } from './text.ts';
+import { RemainingTimeEstimator } from './remaining-time-estimator.ts';
 
 export interface ProgressOptions extends GateOptions {
   /** Whether to also print the step log and the tables of the report. The default is false. */
@@ -65,11 +65,11 @@ interface RunningScenario {
 }
 
 /** Receives the events of a running gate, and turns them into terminal output and into the step log. */
-export class Progress implements GateObserver {
-  readonly #output: Output;
-  readonly #terminal: Terminal;
+export class GateProgressReporter implements GateObserver {
+  readonly #output: OutputStream;
+  readonly #terminal: TerminalFeatures;
   readonly #options: ProgressOptions;
-  readonly #timeEstimator: TimeEstimate;
+  readonly #timeEstimator: RemainingTimeEstimator;
   readonly #startedAt = performance.now();
   /** The progress bar, or null if none is shown. */
   #bar: ProgressBar | null = null;
@@ -85,22 +85,26 @@ export class Progress implements GateObserver {
   #scenarioNumber = 1;
   #lastStep = '';
 
-  constructor(output: Output, env: Readonly<Record<string, string | undefined>>, options: ProgressOptions) {
+  constructor(
+    output: OutputStream,
+    env: Readonly<Record<string, string | undefined>>,
+    options: ProgressOptions,
+  ) {
     this.#output = output;
-    this.#terminal = terminalOf(output, env);
+    this.#terminal = detectTerminalFeatures(output, env);
     this.#options = options;
-    this.#timeEstimator = new TimeEstimate(options);
+    this.#timeEstimator = new RemainingTimeEstimator(options);
   }
 
-  gateStarted(directory: string, runs: readonly PlannedRun[]): void {
-    this.#stepLogFile = path.join(directory, FILES.stepLog);
+  onGateStarted(directory: string, runs: readonly PlannedRun[]): void {
+    this.#stepLogFile = path.join(directory, RUN_FILES.stepLog);
     this.#gateEntries = runs.flatMap((run) => run.parts);
 
-    const isInteractive = this.#terminal.live;
+    const isInteractive = this.#terminal.canRedraw;
     if (isInteractive) this.#bar = new ProgressBar(this.#output, () => this.#getBarState());
   }
 
-  runStarted({ run, laterRuns, reason }: RunStart): void {
+  onRunStarted({ run, laterRuns, reason }: RunStart): void {
     const { target } = this.#options;
     // A null count selects the target's default number of nodes.
     const nodeCount = this.#options.nodes ?? run.nodes ?? null;
@@ -110,7 +114,7 @@ export class Progress implements GateObserver {
     this.#scenarioNumber = firstScenarioIndex + 1;
     this.#timeEstimator.startRun([run, ...laterRuns]);
 
-    this.step('starting');
+    this.onProgress('starting');
     const names = run.parts.map(({ scenario }) => scenario.name).join(', ');
     if (reason === 'repeat') this.#reportMessage(`Second and last attempt, on a new cluster: ${names}`);
     if (reason === 'replay')
@@ -118,14 +122,14 @@ export class Progress implements GateObserver {
   }
 
   /** Logs a step of the current run, such as the start of its cluster. */
-  step(line: string): void {
-    this.#lastStep = oneLine(line);
+  onProgress(line: string): void {
+    this.#lastStep = toSafeLine(line);
     const loggedLine = this.#appendToStepLog(`${this.#currentRun?.scenario.name ?? ''}: ${line}`);
     if (this.#options.verbose === true) this.#print(loggedLine);
   }
 
   /** Watches the operations in the run's history to detect when each scenario begins and ends. */
-  operationAdded(op: Op): void {
+  onOperationAdded(op: Op): void {
     this.#summarizer?.add(op);
     const run = this.#currentRun;
 
@@ -144,7 +148,7 @@ export class Progress implements GateObserver {
     }
   }
 
-  runEnded(attempt: Attempt): void {
+  onRunEnded(attempt: GateAttempt): void {
     const { verdict, reasons, results } = attempt;
     const scenario = this.#currentScenario;
     this.#currentScenario = null;
@@ -173,7 +177,7 @@ export class Progress implements GateObserver {
   /** Prints a permanent line that begins with the symbol of the verdict. */
   printResult(verdict: Verdict, text: string): void {
     const { symbol, colour } = VERDICT_SYMBOLS[verdict];
-    const styledSymbol = this.#terminal.colours ? `\u001b[${colour}m${symbol}\u001b[0m` : symbol;
+    const styledSymbol = this.#terminal.supportsColours ? `\u001b[${colour}m${symbol}\u001b[0m` : symbol;
     this.#print(`${styledSymbol} ${text}`);
   }
 
@@ -217,20 +221,20 @@ export class Progress implements GateObserver {
 
     const nameLengths = this.#gateEntries.map(({ scenario }) => scenario.name.length);
     const nameColumnWidth = Math.max(CHECKS_LABEL.length, ...nameLengths);
-    const paddedName = oneLine(name).padEnd(nameColumnWidth);
-    this.printResult(verdict, `${paddedName}  ${oneLine(text)}`);
+    const paddedName = toSafeLine(name).padEnd(nameColumnWidth);
+    this.printResult(verdict, `${paddedName}  ${toSafeLine(text)}`);
   }
 
   /** Logs a message and, unless the gate is preliminary, prints it. */
   #reportMessage(line: string): void {
     this.#appendToStepLog(line);
-    if (this.#options.isPreliminary !== true) this.#print(oneLine(line));
+    if (this.#options.isPreliminary !== true) this.#print(toSafeLine(line));
   }
 
   /** Appends a line to the step log, prefixed with the elapsed time, and returns the line as it was logged. */
   #appendToStepLog(line: string): string {
     const elapsedTime = formatSeconds(performance.now() - this.#startedAt);
-    const loggedLine = `${elapsedTime.padStart(TIME_COLUMN_WIDTH)}  ${oneLine(line)}`;
+    const loggedLine = `${elapsedTime.padStart(TIME_COLUMN_WIDTH)}  ${toSafeLine(line)}`;
     try {
       appendFileSync(this.#stepLogFile, `${loggedLine}\n`);
     } catch {
@@ -244,10 +248,10 @@ export class Progress implements GateObserver {
     else this.#bar.printLine(line);
   }
 
-  #getBarState(): BarState {
-    const activity = oneLine(this.#currentScenario?.entry.scenario.name ?? this.#lastStep);
+  #getBarState(): ProgressBarState {
+    const activity = toSafeLine(this.#currentScenario?.entry.scenario.name ?? this.#lastStep);
     const position = `${this.#scenarioNumber}/${this.#gateEntries.length}`;
-    const state = { ...this.#timeEstimator.compute(), position, activity };
+    const state = { ...this.#timeEstimator.computeEstimate(), position, activity };
     if (this.#options.isPreliminary !== true) return state;
 
     // The remaining time of a preliminary gate is hidden, because users would mistake it for that of the whole command.

@@ -2,13 +2,13 @@
  * Prints the results of a run as plain text, for a terminal or a CI log. This file also provides the helpers with which
  * the lab's commands format tables and make untrusted text safe to print.
  */
-import { diagnosisLines } from '../core/run/diagnosis.ts';
+import { formatDiagnosis } from '../core/run/diagnosis.ts';
 import { addToJson } from '../core/util/json-output.ts';
 import { EXIT_CODES } from '../core/verdict.ts';
-import type { Proof, Results, Run } from '../core/run/results.ts';
+import type { Proof, RunResults, Run } from '../core/run/results.ts';
 
 /** Prints the results of a run, adds them to the output of `--json`, and returns the exit code for the verdict. */
-export function told(run: Run): number {
+export function printRunResults(run: Run): number {
   process.stdout.write(renderRunResults(run));
   addToJson({ ...run.results, directory: run.directory });
   return EXIT_CODES[run.results.verdict];
@@ -21,9 +21,9 @@ export function told(run: Run): number {
  *   passed, so any such run makes the whole command end with an error.
  * @returns The exit code of the command.
  */
-export function toldShrunk(hasSmallerSchedule: boolean, runsWithLabErrors: readonly Run[]): number {
+export function printShrinkOutcome(hasSmallerSchedule: boolean, runsWithLabErrors: readonly Run[]): number {
   for (const { directory, results } of runsWithLabErrors)
-    console.error(oneLine(`chaos: the lab failed in ${directory}: ${results.reasons[0] ?? ''}`));
+    console.error(toSafeLine(`chaos: the lab failed in ${directory}: ${results.reasons[0] ?? ''}`));
   if (runsWithLabErrors.length > 0) return EXIT_CODES.error;
 
   if (!hasSmallerSchedule) console.log('No smaller schedule fails the same way.');
@@ -35,10 +35,13 @@ export function toldShrunk(hasSmallerSchedule: boolean, runsWithLabErrors: reado
  *
  * @returns The lines of the table followed by an empty line, or no lines at all if there are no rows.
  */
-export function table(header: readonly string[], rows: readonly (readonly string[])[]): readonly string[] {
+export function renderTextTable(
+  header: readonly string[],
+  rows: readonly (readonly string[])[],
+): readonly string[] {
   if (rows.length === 0) return [];
 
-  const safeRows = [header, ...rows].map((row) => row.map(oneLine));
+  const safeRows = [header, ...rows].map((row) => row.map(toSafeLine));
   const columnWidths = header.map((_title, column) => {
     const cellLengths = safeRows.map((row) => (row[column] ?? '').length);
     return Math.max(...cellLengths);
@@ -55,13 +58,13 @@ export function table(header: readonly string[], rows: readonly (readonly string
  * Makes untrusted text safe to print, by replacing each sequence of control characters and white space with one space.
  * The result cannot control the terminal, and cannot fake the start of a new line with a line break or with padding.
  */
-export function oneLine(text: string): string {
+export function toSafeLine(text: string): string {
   return text.replaceAll(/[\p{C}\s]+/gu, ' ');
 }
 
 /** Makes an untrusted multi-line text safe to print. The line breaks are kept, and each line begins with the prefix. */
-export function prefixed(prefix: string, text: string): string {
-  const prefixedLines = text.split('\n').map((line) => prefix + oneLine(line));
+export function toSafePrefixedLines(prefix: string, text: string): string {
+  const prefixedLines = text.split('\n').map((line) => prefix + toSafeLine(line));
   return prefixedLines.join('\n');
 }
 
@@ -76,20 +79,20 @@ function renderRunResults({ results, proofs, directory }: Run): string {
     // As in Jepsen, `info` is the outcome of a call that may or may not have taken effect.
     `calls: ${calls.ok} succeeded, ${calls.fail} failed, ${calls.info} unknown`,
     '',
-    ...table(['measured', 'took', 'budget', ''], createMeasurementRows(results)),
-    ...table(['claim', '', 'details'], claimRows),
-    ...table(['not checked', 'because'], disabledCheckerRows),
-    ...table(['evidence', '', ''], proofs.flatMap(createEvidenceRows)),
+    ...renderTextTable(['measured', 'took', 'budget', ''], createMeasurementRows(results)),
+    ...renderTextTable(['claim', '', 'details'], claimRows),
+    ...renderTextTable(['not checked', 'because'], disabledCheckerRows),
+    ...renderTextTable(['evidence', '', ''], proofs.flatMap(createEvidenceRows)),
     ...renderDiagnosisLines(results),
     describeCleanUp(results),
     `reports in ${directory}`,
     `verdict: ${results.verdict.toUpperCase()}`,
-    ...results.reasons.map((reason) => prefixed('  ', reason)),
+    ...results.reasons.map((reason) => toSafePrefixedLines('  ', reason)),
   ];
   return `${lines.join('\n')}\n`;
 }
 
-function describeRun(results: Results): string {
+function describeRun(results: RunResults): string {
   const parts = [
     `${results.scenario} on ${results.nodes.length} ${results.backend}`,
     results.rounds === 1 ? '1 round' : `${results.rounds} rounds`,
@@ -100,7 +103,7 @@ function describeRun(results: Results): string {
 }
 
 /** Returns a row for each measured duration, which compares the duration with its budget (its time limit). */
-function createMeasurementRows(results: Results): readonly (readonly string[])[] {
+function createMeasurementRows(results: RunResults): readonly (readonly string[])[] {
   return results.measurements.map((measurement) => [
     results.rounds === 1 ? measurement.what : `${measurement.round}. ${measurement.what}`,
     formatDuration(measurement.ms),
@@ -120,22 +123,22 @@ function createEvidenceRows({ what: faultDescription, evidence }: Proof): readon
 }
 
 /** Returns the diagnosis (the errors that nodes and clients have reported) of a run that has not passed. */
-function renderDiagnosisLines({ diagnosis, verdict }: Results): readonly string[] {
+function renderDiagnosisLines({ diagnosis, verdict }: RunResults): readonly string[] {
   if (diagnosis === undefined || verdict === 'pass') return [];
 
-  return diagnosisLines(diagnosis).map((line) => {
+  return formatDiagnosis(diagnosis).map((line) => {
     // Making a line safe collapses its indentation, so the indentation is added again as a prefix.
     const isIndented = line.startsWith(' ');
-    return isIndented ? prefixed('  ', line.trim()) : oneLine(line);
+    return isIndented ? toSafePrefixedLines('  ', line.trim()) : toSafeLine(line);
   });
 }
 
-function describeCleanUp({ cleanUp }: Results): string {
+function describeCleanUp({ cleanUp }: RunResults): string {
   if (cleanUp.leftovers.length === 0) return `clean-up: ${cleanUp.removed} removed, nothing left`;
   return `clean-up: LEFT BEHIND ${cleanUp.leftovers.join(', ')}`;
 }
 
-function describeBudgetStatus({ ms: durationMs, budgetMs }: Results['measurements'][number]): string {
+function describeBudgetStatus({ ms: durationMs, budgetMs }: RunResults['measurements'][number]): string {
   if (budgetMs === null) return '';
 
   const isWithinBudget = durationMs !== null && durationMs <= budgetMs;

@@ -7,7 +7,7 @@
  * labelled moment, such as a crash. All times are in ms on the history's clock.
  */
 import type { FaultSpec } from '../core/fault-spec.ts';
-import type { Lane } from '../core/lane.ts';
+import type { TimelineLane } from '../core/lane.ts';
 import type { TargetWorkload } from '../core/workload.ts';
 import type { Op, InferOp } from '../core/history/op.ts';
 import { CallTracker } from '../core/history/call.ts';
@@ -20,9 +20,9 @@ export interface Timeline {
   /** The time at which the timeline ends. */
   readonly to: number;
   /** All strips, ordered so that the strips of one node are adjacent. */
-  readonly strips: readonly Strip[];
-  readonly bands: readonly Band[];
-  readonly marks: readonly Mark[];
+  readonly strips: readonly TimelineStrip[];
+  readonly bands: readonly FaultBand[];
+  readonly marks: readonly TimelineMark[];
   /** The acknowledged writes, for the chart of how long writes take to become readable on all nodes. */
   readonly writes: readonly WriteLatency[];
   /** The limit for the 99th percentile of the writes' `tookMs`, or null if no workload measures that time. */
@@ -30,9 +30,9 @@ export interface Timeline {
 }
 
 /** The states of one node in one lane. Each state lasts until the next change. */
-export interface Strip {
+export interface TimelineStrip {
   readonly node: string;
-  readonly lane: Omit<Lane, 'findState'>;
+  readonly lane: Omit<TimelineLane, 'findState'>;
   readonly changes: readonly StateChange[];
 }
 
@@ -44,7 +44,7 @@ interface StateChange {
 }
 
 /** The period in which a fault was active. */
-export interface Band {
+export interface FaultBand {
   /** The time at which the fault began. */
   readonly from: number;
   /** The time at which the fault was lifted, or null if it was never lifted. */
@@ -55,7 +55,7 @@ export interface Band {
 }
 
 /** A labelled moment. */
-export interface Mark {
+export interface TimelineMark {
   /** The time of the event. */
   readonly at: number;
   readonly label: string;
@@ -78,7 +78,7 @@ interface TrackedWrite {
 }
 
 /** A band whose end is filled in when its fault is lifted. */
-interface TrackedBand extends Band {
+interface TrackedBand extends FaultBand {
   /** The ID of the fault. */
   readonly id: number;
   to: number | null;
@@ -98,16 +98,16 @@ type TimelineWorkload = Pick<TargetWorkload, 'lanes' | 'visibility' | 'findMark'
 
 export class TimelineBuilder {
   readonly #workloads: readonly TimelineWorkload[];
-  readonly #lanes: readonly Lane[];
+  readonly #lanes: readonly TimelineLane[];
   /** Recognises writes and their arrival on other nodes. It is undefined if no workload measures this. */
   readonly #visibility: TimelineWorkload['visibility'];
   /** The number of nodes that must show a write, which is all nodes except the node that has accepted the write. */
   readonly #otherNodeCount: number;
   readonly #callTracker = new CallTracker();
-  readonly #changesByNode: Map<string, Map<Lane, StateChange[]>>;
+  readonly #changesByNode: Map<string, Map<TimelineLane, StateChange[]>>;
   readonly #writesByKey = new Map<string, TrackedWrite>();
   readonly #bands: TrackedBand[] = [];
-  readonly #marks: Mark[] = [];
+  readonly #marks: TimelineMark[] = [];
   /** The time of the latest operation. It starts at 1 ms, so that the timeline never has a length of zero. */
   #endTime = 1;
 
@@ -156,8 +156,8 @@ export class TimelineBuilder {
     };
   }
 
-  #recordStateChange(node: string, lane: Lane, change: StateChange): void {
-    const changesByLane = this.#changesByNode.get(node) ?? new Map<Lane, StateChange[]>();
+  #recordStateChange(node: string, lane: TimelineLane, change: StateChange): void {
+    const changesByLane = this.#changesByNode.get(node) ?? new Map<TimelineLane, StateChange[]>();
     let changes = changesByLane.get(lane) ?? [];
     const currentState = changes.at(-1)?.state ?? '';
     if (change.state === currentState) return;
@@ -194,8 +194,8 @@ export class TimelineBuilder {
     if (seenKey !== null) this.#writesByKey.get(seenKey)?.seenTimes.push(op.time);
   }
 
-  #createStrips(): readonly Strip[] {
-    const strips: Strip[] = [];
+  #createStrips(): readonly TimelineStrip[] {
+    const strips: TimelineStrip[] = [];
     for (const [node, changesByLane] of this.#changesByNode) {
       for (const lane of this.#lanes) {
         const changes = changesByLane.get(lane);

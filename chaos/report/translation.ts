@@ -3,7 +3,7 @@
  * Claims, scenario descriptions and the summary tables have translations. Diagnostics and counterexamples have none,
  * and stay in English.
  */
-import { PORTUGUESE } from './portuguese.ts';
+import { PORTUGUESE_TRANSLATIONS } from './portuguese.ts';
 
 /**
  * Maps English texts to Portuguese texts. A placeholder such as `{name}` matches any text, which is translated
@@ -19,13 +19,13 @@ const MAX_MATCHED_TEXT_LENGTH = 400;
  *
  * @param targetTranslations The translations that the system under test supplies. They override the built-in ones.
  */
-export function inPortuguese(text: string, targetTranslations: Translations = {}): string {
-  for (const translations of [targetTranslations, PORTUGUESE]) {
+export function translateToPortuguese(text: string, targetTranslations: Translations = {}): string {
+  for (const translations of [targetTranslations, PORTUGUESE_TRANSLATIONS]) {
     if (Object.hasOwn(translations, text)) return translations[text] ?? text;
   }
   if (text.length > MAX_MATCHED_TEXT_LENGTH) return text;
 
-  const allTranslations = { ...PORTUGUESE, ...targetTranslations };
+  const allTranslations = { ...PORTUGUESE_TRANSLATIONS, ...targetTranslations };
   for (const [english, portuguese] of Object.entries(allTranslations)) {
     const hasPlaceholder = english.includes('{');
     if (!hasPlaceholder) continue;
@@ -34,7 +34,7 @@ export function inPortuguese(text: string, targetTranslations: Translations = {}
     if (placeholderValues === undefined) continue;
 
     return portuguese.replaceAll(/\{(\w+)\}/g, (_placeholder, name: string) =>
-      inPortuguese(placeholderValues[name] ?? '', targetTranslations),
+      translateToPortuguese(placeholderValues[name] ?? '', targetTranslations),
     );
   }
   return text;

@@ -12,7 +12,7 @@ import { RPC_OPTIONS } from '../api/protocol.ts';
 import type { Commands, TestFunctions } from '../api/protocol.ts';
 import { SharedCluster } from '../core/run/shared-cluster.ts';
 import { endProcess } from '../core/util/end-process.ts';
-import { errorMessage } from '../core/util/error-message.ts';
+import { getErrorMessage } from '../core/util/error-message.ts';
 import { UncaughtError } from '../core/util/interrupt.ts';
 import type { Invocation, InvocationResult } from '../workloads/custom/host.ts';
 import { Session } from './session.ts';
@@ -74,7 +74,7 @@ async function executeCommand(command: keyof Commands, args: readonly unknown[])
     return await Reflect.apply(session[command], session, args);
   } catch (cause) {
     // The protocol can send only an Error to the test, so any other thrown value is converted into one.
-    throw new Error(errorMessage(cause), { cause });
+    throw new Error(getErrorMessage(cause), { cause });
   }
 }
 

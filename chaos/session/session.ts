@@ -10,32 +10,32 @@ import { randomInt } from 'node:crypto';
 import { once } from 'node:events';
 import { readFileSync } from 'node:fs';
 import path from 'node:path';
-import { describe } from '../api/protocol.ts';
-import type { Commands, Request, UncheckedStep } from '../api/protocol.ts';
+import { formatFailureMessage } from '../api/protocol.ts';
+import type { Commands, LabRequest, UncheckedStep } from '../api/protocol.ts';
 import type { LabResult, SweepOptions, SweepResult } from '../api/types.ts';
-import type { Invoke } from '../workloads/custom/host.ts';
-import { handleOf } from '../workloads/custom/module.ts';
+import type { FunctionInvoker } from '../workloads/custom/host.ts';
+import { createNodeHandle } from '../workloads/custom/module.ts';
 import type { NodeHandle } from '../workloads/custom/types.ts';
 import type { Cluster } from '../core/cluster.ts';
 import { parseSpec } from '../core/fault-kind.ts';
 import { getNamedNodes } from '../core/fault-spec.ts';
 import { poll } from '../core/util/poll.ts';
 import type { WorkloadClients } from '../core/workload.ts';
-import type { RunContext } from '../core/lab.ts';
-import { specsOf } from '../core/nemesis/schedule.ts';
+import type { RunContext } from '../core/run-context.ts';
+import { listFaultSpecs } from '../core/nemesis/schedule.ts';
 import type { Schedule } from '../core/nemesis/schedule.ts';
 import type { InjectedFault, Nemesis } from '../core/nemesis/nemesis.ts';
-import { play } from '../core/nemesis/play.ts';
-import { diagnosisLines } from '../core/run/diagnosis.ts';
+import { runScheduledSteps } from '../core/nemesis/schedule-runner.ts';
+import { formatDiagnosis } from '../core/run/diagnosis.ts';
 import type { SharedCluster } from '../core/run/shared-cluster.ts';
-import type { Frame } from '../explore/written.ts';
-import { linkWith } from '../faults/link.ts';
-import { runAndReport } from '../report/write.ts';
+import type { CommonScenarioFields } from '../explore/failure-files.ts';
+import { createLinkFaultKind } from '../faults/link.ts';
+import { runAndReport } from '../report/reporting.ts';
 import type { Run } from '../core/run/results.ts';
-import { FILES } from '../core/run/run-directory.ts';
-import { scheduleOf } from '../core/run/run.ts';
+import { RUN_FILES } from '../core/run/run-directory.ts';
+import { createRunSchedule } from '../core/run/run.ts';
 import type { RunOptions } from '../core/run/run.ts';
-import { STABLE_MS, sweep } from '../sweep/command.ts';
+import { SWEEP_STABLE_MS, runSweep } from '../sweep/command.ts';
 import { createSubject } from './subject.ts';
 
 /** The parts of a started run that the commands use. */
@@ -67,7 +67,7 @@ const FAULT_SPEC_DURATION_MS = 5_000;
 
 export class Session implements Commands {
   readonly #reportProgress: (line: string) => void;
-  readonly #invokeTestFunction: Invoke;
+  readonly #invokeTestFunction: FunctionInvoker;
   readonly #sharedCluster: SharedCluster;
   readonly #abortController = new AbortController();
   /** Resolves when the test calls `finish`. The run waits for this before its final checks. */
@@ -91,7 +91,7 @@ export class Session implements Commands {
 
   constructor(
     reportProgress: (line: string) => void,
-    invokeTestFunction: Invoke,
+    invokeTestFunction: FunctionInvoker,
     sharedCluster: SharedCluster,
   ) {
     this.#sharedCluster = sharedCluster;
@@ -99,7 +99,7 @@ export class Session implements Commands {
     this.#reportProgress = reportProgress;
   }
 
-  async start(request: Request): ReturnType<Commands['start']> {
+  async start(request: LabRequest): ReturnType<Commands['start']> {
     const started = Promise.withResolvers<ActiveRun>();
     const seed = chooseSeed(request);
 
@@ -113,7 +113,7 @@ export class Session implements Commands {
     return { nodes: nodeNames, seed };
   }
 
-  sweep(request: Request, options: SweepOptions): Promise<SweepResult> {
+  sweep(request: LabRequest, options: SweepOptions): Promise<SweepResult> {
     if ('containers' in request.subject)
       throw new TypeError('a sweep needs a compose project, which it can start anew');
 
@@ -143,13 +143,13 @@ export class Session implements Commands {
   async heal(id: number): Promise<void> {
     const fault = this.#faultsById.get(id);
     const healResult = await this.#waitUnlessRunEnds(Promise.resolve(fault?.heal()));
-    await this.#waitUnlessRunEnds(this.#getActiveRun().nemesis.recover());
+    await this.#waitUnlessRunEnds(this.#getActiveRun().nemesis.waitForRecovery());
 
-    const failedVerifications = healResult?.doubts ?? [];
+    const failedVerifications = healResult?.failedChecks ?? [];
     if (failedVerifications.length === 0) return;
 
     const lines = ['the fault is not proven', ...failedVerifications.map((reason) => `  ${reason}`)];
-    throw new Error(describe(lines, await this.finish()));
+    throw new Error(formatFailureMessage(lines, await this.finish()));
   }
 
   run(requestedSteps: readonly UncheckedStep[]): Promise<void> {
@@ -157,7 +157,7 @@ export class Session implements Commands {
     const { nemesis } = this.#getActiveRun();
     if (!nemesis.isIdle) throw new TypeError('heal all faults before you call run()');
 
-    return this.#waitUnlessRunEnds(play(nemesis, steps));
+    return this.#waitUnlessRunEnds(runScheduledSteps(nemesis, steps));
   }
 
   /** Returns the name of the cluster's leader, or null if no leader is known. */
@@ -178,14 +178,14 @@ export class Session implements Commands {
     type NodeStatus = Awaited<ReturnType<Commands['status']>>;
 
     const { clients, context } = this.#getActiveRun();
-    const statusSource = clients.find((workloadClients) => workloadClients.status !== undefined);
+    const statusSource = clients.find((workloadClients) => workloadClients.fetchStatus !== undefined);
     if (statusSource === undefined) throw new TypeError('the nodes of this target have no status');
 
     const expectedFields = Object.entries(expectation?.waitFor ?? {});
     let lastStatus = null as NodeStatus;
     // `poll` calls this function again for as long as it returns null.
     const checkStatus = async (): Promise<true | null> => {
-      lastStatus = (await statusSource.status?.(nodeName)) as NodeStatus;
+      lastStatus = (await statusSource.fetchStatus?.(nodeName)) as NodeStatus;
       const isAsExpected = expectedFields.every(([field, value]) => lastStatus?.[field] === value);
       return isAsExpected ? true : null;
     };
@@ -246,28 +246,28 @@ export class Session implements Commands {
 
     const result = await this.#runResult?.catch(() => null);
     if (result?.verdict === 'interrupted' && result.reasons.length > 0)
-      throw new Error(describe(result.reasons, result));
+      throw new Error(formatFailureMessage(result.reasons, result));
   }
 
   abort(reason: Error): void {
     this.#abortController.abort(reason);
   }
 
-  async #executeSweep(request: Request, options: SweepOptions): Promise<SweepResult> {
+  async #executeSweep(request: LabRequest, options: SweepOptions): Promise<SweepResult> {
     const { resultsIn = 'chaos-results' } = request;
 
     await this.#sharedCluster.close();
-    const { target, nodes } = await this.#createSubject(request, STABLE_MS);
+    const { target, nodes } = await this.#createSubject(request, SWEEP_STABLE_MS);
 
-    return sweep(target, {
+    return runSweep(target, {
       ...options,
       nodes,
       seed: chooseSeed(request),
-      frame: getClaimsAndVariables(request) as Frame,
-      out: null,
-      resultsIn: path.resolve(resultsIn),
+      commonFields: getClaimsAndVariables(request) as CommonScenarioFields,
+      outputDirectory: null,
+      resultsDirectory: path.resolve(resultsIn),
       signal: this.#abortController.signal,
-      progress: this.#reportProgress,
+      reportProgress: this.#reportProgress,
     });
   }
 
@@ -276,7 +276,7 @@ export class Session implements Commands {
    *
    * @param onStarted Called when the test may begin to inject faults.
    */
-  async #executeRun(request: Request, seed: number, onStarted: (run: ActiveRun) => void): Promise<Run> {
+  async #executeRun(request: LabRequest, seed: number, onStarted: (run: ActiveRun) => void): Promise<Run> {
     const {
       isShared = false,
       prepareFor = [],
@@ -294,12 +294,12 @@ export class Session implements Commands {
     const options: RunOptions = {
       ...settings,
       scenario: parseScenario([], request, settings),
-      preparation: { faults: specsOf({ steps: announcedSteps }) },
+      preparation: { faults: listFaultSpecs({ steps: announcedSteps }) },
       backend,
-      resultsIn: path.resolve(resultsIn),
+      resultsDirectory: path.resolve(resultsIn),
       signal: this.#abortController.signal,
-      progress: this.#reportProgress,
-      act: (nemesis, clients) => {
+      reportProgress: this.#reportProgress,
+      runCustomSteps: (nemesis, clients) => {
         onStarted({ context: nemesis.lab, clients, nemesis, scheduleSteps });
         return this.#waitForFinishOrAbort(nemesis.signal);
       },
@@ -312,8 +312,8 @@ export class Session implements Commands {
   }
 
   /** Returns a version of the fault kind `link` that can call a test's predicates to select the requests to disturb. */
-  #createLinkFaultKind(): ReturnType<typeof linkWith> {
-    return linkWith(async (predicateId, text) => {
+  #createLinkFaultKind(): ReturnType<typeof createLinkFaultKind> {
+    return createLinkFaultKind(async (predicateId, text) => {
       const invocation = { path: ['predicates', String(predicateId)], context: { text } };
       const { value } = await this.#invokeTestFunction(invocation, this.#abortController.signal);
       return value === true;
@@ -326,15 +326,15 @@ export class Session implements Commands {
   }
 
   /** Builds the system under test, extended with the workloads, checks and faults that the test has defined. */
-  #createSubject(request: Request, stableMs?: number): ReturnType<typeof createSubject> {
+  #createSubject(request: LabRequest, stableMs?: number): ReturnType<typeof createSubject> {
     const { outline = { workloads: {}, checks: {}, faults: {} } } = request;
-    const createInvoker = (cluster: Cluster): Invoke => {
+    const createInvoker = (cluster: Cluster): FunctionInvoker => {
       this.#cluster = cluster;
       return this.#invokeTestFunction;
     };
 
-    const options = { signal: this.#abortController.signal, progress: this.#reportProgress };
-    return createSubject(request, { source: 'Lab', outline, invokerOn: createInvoker }, options, stableMs);
+    const options = { signal: this.#abortController.signal, reportProgress: this.#reportProgress };
+    return createSubject(request, { source: 'Lab', outline, createInvoker }, options, stableMs);
   }
 
   /** Waits for `work`. If the run ends first, throws an error with the run's verdict and reasons. */
@@ -343,7 +343,7 @@ export class Session implements Commands {
       const runResult = this.#runResult ?? Promise.reject(new Error('the lab has not started'));
       const result = await runResult;
       const lines = [`the run has ended: ${result.verdict}`, ...result.reasons.map((line) => `  ${line}`)];
-      throw new Error(describe(lines, result));
+      throw new Error(formatFailureMessage(lines, result));
     };
 
     // If the work fails because the run was aborted, the run's result explains more than the work's error.
@@ -378,7 +378,7 @@ export class Session implements Commands {
 
   #createNodeHandle(nodeName: string): NodeHandle {
     const cluster = this.#cluster ?? this.#getActiveRun().context.cluster;
-    return handleOf(cluster, nodeName);
+    return createNodeHandle(cluster, nodeName);
   }
 }
 
@@ -388,7 +388,7 @@ export class Session implements Commands {
  */
 function toScheduledSteps(
   steps: readonly UncheckedStep[],
-  request: Request,
+  request: LabRequest,
   settings: ScheduleSettings,
 ): Schedule['steps'] {
   const areFaultSpecs = steps.some((step) => 'kind' in step);
@@ -408,13 +408,13 @@ function toScheduledSteps(
     return usesSharedDelay ? { after: SHARED_PROJECT_FAULT_DELAY_MS, ...step } : step;
   });
   const scenario = parseScenario(timedSteps, request, settings);
-  return scheduleOf({ ...settings, scenario }).steps;
+  return createRunSchedule({ ...settings, scenario }).steps;
 }
 
 /** Returns a scenario with these steps, and with the claims and variables of the request. */
 function parseScenario(
   steps: readonly UncheckedStep[],
-  request: Request,
+  request: LabRequest,
   { target, nodes }: ScheduleSettings,
 ): RunOptions['scenario'] {
   const fields = {
@@ -427,12 +427,12 @@ function parseScenario(
 }
 
 /** Returns the request's claims and variables as fields of a scenario, and omits a field that the test has not set. */
-function getClaimsAndVariables({ claims, variables }: Request): Pick<Request, 'claims' | 'variables'> {
+function getClaimsAndVariables({ claims, variables }: LabRequest): Pick<LabRequest, 'claims' | 'variables'> {
   return { ...(claims ? { claims } : {}), ...(variables ? { variables } : {}) };
 }
 
 /** Returns the seed from the environment variable AETHEL_SEED, or else the test's seed, or else a random seed. */
-function chooseSeed(request: Request): number {
+function chooseSeed(request: LabRequest): number {
   const environmentSeed = process.env['AETHEL_SEED'] ?? '';
   const chosenSeed = environmentSeed === '' ? (request.seed ?? randomInt(MAX_SEED)) : environmentSeed;
 
@@ -453,9 +453,9 @@ function toLabResult(run: Run): LabResult {
       detail: check.detail,
       counterexamples: check.violations.map((violation) => violation.what),
     })),
-    diagnosis: diagnosis === undefined ? [] : diagnosisLines(diagnosis),
+    diagnosis: diagnosis === undefined ? [] : formatDiagnosis(diagnosis),
     seed,
-    report: path.join(run.directory, FILES.report),
+    report: path.join(run.directory, RUN_FILES.report),
   };
 }
 

@@ -1,14 +1,14 @@
 import { writeFileSync } from 'node:fs';
 import path from 'node:path';
 import { newDirectory } from '../test/support/directory.ts';
-import type { Hosted } from '../workloads/custom/module.ts';
+import type { UserFunctions } from '../workloads/custom/module.ts';
 import { createSubject } from './subject.ts';
 
-const OPTIONS = { signal: new AbortController().signal, progress: () => undefined };
-const NO_FUNCTIONS: Hosted = {
+const OPTIONS = { signal: new AbortController().signal, reportProgress: () => undefined };
+const NO_FUNCTIONS: UserFunctions = {
   source: 'the test',
   outline: { workloads: {}, checks: {}, faults: {} },
-  invokerOn: () => () => Promise.reject(new Error('the test has no functions')),
+  createInvoker: () => () => Promise.reject(new Error('the test has no functions')),
 };
 
 function writeProcessPlugin(): string {

@@ -4,23 +4,28 @@
  * files, or containers that are already running. ./session.ts then runs it.
  */
 import path from 'node:path';
-import type { Request } from '../api/protocol.ts';
+import type { LabRequest } from '../api/protocol.ts';
 import type { TargetFields } from '../api/types.ts';
 import type { Backend } from '../core/cluster.ts';
-import { defaultsOf, propertiesOf, readScenarioFile, toScenario } from '../core/scenario/file.ts';
+import {
+  collectDefaultClaims,
+  mergeStatedClaims,
+  readScenarioFile,
+  toScenario,
+} from '../core/scenario/file.ts';
 import { importTarget, isTargetModule } from '../core/target-module.ts';
 import type { Target } from '../core/target.ts';
-import { extend } from '../workloads/custom/index.ts';
+import { addUserExtensions } from '../workloads/custom/index.ts';
 import { importUserModule } from '../workloads/custom/module.ts';
-import type { Hosted } from '../workloads/custom/module.ts';
+import type { UserFunctions } from '../workloads/custom/module.ts';
 import type { RunOptions } from '../core/run/run.ts';
 import { connectEngine } from '../backends/docker/engine.ts';
-import { targetOf } from '../compose/open.ts';
+import { createComposeTarget } from '../compose/compose-target.ts';
 import { draftTarget } from '../compose/scaffold.ts';
-import { findSources, overrideOf } from '../compose/sources.ts';
-import { readDescription } from '../compose/target.ts';
-import type { Description } from '../compose/target.ts';
-import { NODES_MAX } from '../core/fault-spec.ts';
+import { findComposeSources, findOverrideFile } from '../compose/sources.ts';
+import { readTargetDescription } from '../compose/target.ts';
+import type { TargetDescription } from '../compose/target.ts';
+import { MAX_NODES } from '../core/fault-spec.ts';
 
 /** How long a shared project must keep serving after a fault to count as recovered. See `LabBuilder.shared`. */
 const SHARED_PROJECT_STABLE_MS = 1_500;
@@ -32,7 +37,7 @@ const MAX_TARGET_NAME_LENGTH = 40;
  */
 const inferredFieldsCache = new Map<string, object>();
 
-type StartOptions = Pick<RunOptions, 'signal' | 'progress'>;
+type StartOptions = Pick<RunOptions, 'signal' | 'reportProgress'>;
 
 type Subject = Pick<RunOptions, 'target' | 'nodes'>;
 
@@ -58,8 +63,8 @@ export interface PluginModule {
  * @throws TypeError, RangeError or BadFileError if the request is invalid.
  */
 export async function createSubject(
-  request: Request,
-  testFunctions: Hosted,
+  request: LabRequest,
+  testFunctions: UserFunctions,
   options: StartOptions,
   stableMs?: number,
 ): Promise<Subject> {
@@ -94,7 +99,7 @@ export async function createSubject(
 
   const description =
     'target' in subject
-      ? await readDescription(subject.target, undefined, [testFunctions])
+      ? await readTargetDescription(subject.target, undefined, [testFunctions])
       : await createDescription(subject, use ?? {}, testFunctions, options);
   if (isShared && description.adapter !== null)
     throw new TypeError("an adapter's checks need a project without data, so it cannot be shared");
@@ -105,10 +110,10 @@ export async function createSubject(
     // The target file's own scenarios are dropped, because they may name replicas that this scale does not have.
     gate: [],
     // The test chooses its faults only after the project has started.
-    isOpenEnded: true,
+    hasUnplannedFaults: true,
   };
   const defaultStableMs = isShared ? SHARED_PROJECT_STABLE_MS : undefined;
-  return { target: targetOf(testDescription, stableMs ?? defaultStableMs), nodes: null };
+  return { target: createComposeTarget(testDescription, stableMs ?? defaultStableMs), nodes: null };
 }
 
 function requireBackend({ name, backends = ['containers'] }: Target, backend: Backend): void {
@@ -118,9 +123,9 @@ function requireBackend({ name, backends = ['containers'] }: Target, backend: Ba
 
 /** Returns a copy of `services` with the requested numbers of replicas. */
 function scaleServices(
-  services: Description['services'],
+  services: TargetDescription['services'],
   replicasByService: Readonly<Record<string, number>>,
-): Description['services'] {
+): TargetDescription['services'] {
   const scaledServices = { ...services };
   for (const [name, replicas] of Object.entries(replicasByService)) {
     const service = scaledServices[name];
@@ -133,18 +138,18 @@ function scaleServices(
 }
 
 /** Extends the target of a plug-in with the test's own workloads, checks and faults. */
-function addTestFunctions({ target: pluginTarget, nodes }: Subject, testFunctions: Hosted): Subject {
+function addTestFunctions({ target: pluginTarget, nodes }: Subject, testFunctions: UserFunctions): Subject {
   const target: Target = {
     ...pluginTarget,
-    ...extend(pluginTarget, [testFunctions]),
+    ...addUserExtensions(pluginTarget, [testFunctions]),
     // The plug-in's own parser does not know the added checks and faults.
     parse: (source, { file }) => {
       const scenarioFile = readScenarioFile(file, target, nodes, source);
-      return toScenario(scenarioFile, propertiesOf([defaultsOf(target), scenarioFile]));
+      return toScenario(scenarioFile, mergeStatedClaims([collectDefaultClaims(target), scenarioFile]));
     },
   };
 
-  if (nodes !== null) validateReplicaCount(nodes, pluginTarget.nodesMin ?? 1);
+  if (nodes !== null) validateReplicaCount(nodes, pluginTarget.minNodes ?? 1);
   return { target, nodes };
 }
 
@@ -154,11 +159,11 @@ function addTestFunctions({ target: pluginTarget, nodes }: Subject, testFunction
  * @param testFields The target fields that the test gave to `use`. They override the defaults and the inferred fields.
  */
 async function createDescription(
-  subject: Exclude<Request['subject'], { readonly target: string }>,
+  subject: Exclude<LabRequest['subject'], { readonly target: string }>,
   testFields: TargetFields,
-  testFunctions: Hosted,
+  testFunctions: UserFunctions,
   options: StartOptions,
-): Promise<Description> {
+): Promise<TargetDescription> {
   const userModule =
     testFields.module === undefined ? null : await importUserModule(path.resolve(testFields.module));
 
@@ -174,7 +179,7 @@ async function createDescription(
   const explicitFields = hasAdapter ? { ...adapterDefaults, ...testFields } : testFields;
 
   if ('compose' in subject) {
-    const sources = findSources({ ...testFields, compose: subject.compose });
+    const sources = findComposeSources({ ...testFields, compose: subject.compose });
     const mainComposeFile = sources.compose[0] ?? '';
     warnIfOverrideFileIsIgnored(mainComposeFile, sources.compose);
 
@@ -218,16 +223,20 @@ async function createDescription(
 
 /** Warns if the main compose file has an override file next to it that the test has not listed. */
 function warnIfOverrideFileIsIgnored(mainComposeFile: string, composeFiles: readonly string[]): void {
-  const overrideFile = overrideOf(mainComposeFile);
+  const overrideFile = findOverrideFile(mainComposeFile);
   if (overrideFile === undefined || composeFiles.includes(overrideFile)) return;
   console.error(`aethel-chaos: not reading ${overrideFile}; name it too, or give Lab.compose the directory`);
 }
 
 /** Validates `fields` as if they were the content of a target file. The target is named after the project. */
-function parseDescription(projectName: string, fields: object, testFunctions: Hosted): Promise<Description> {
+function parseDescription(
+  projectName: string,
+  fields: object,
+  testFunctions: UserFunctions,
+): Promise<TargetDescription> {
   const words = projectName.toLowerCase().match(/[a-z0-9]+/g);
   const name = words === null ? 'project' : words.join('-').slice(0, MAX_TARGET_NAME_LENGTH);
-  return readDescription('use()', JSON.stringify({ name, ...fields }), [testFunctions]);
+  return readTargetDescription('use()', JSON.stringify({ name, ...fields }), [testFunctions]);
 }
 
 /**
@@ -269,6 +278,6 @@ async function readPublishedPorts(containerId: string): Promise<Readonly<Record<
 }
 
 function validateReplicaCount(replicas: number, minReplicas: number): void {
-  if (Number.isInteger(replicas) && replicas >= minReplicas && replicas <= NODES_MAX) return;
-  throw new RangeError(`the number of replicas must be from ${minReplicas} to ${NODES_MAX}, not ${replicas}`);
+  if (Number.isInteger(replicas) && replicas >= minReplicas && replicas <= MAX_NODES) return;
+  throw new RangeError(`the number of replicas must be from ${minReplicas} to ${MAX_NODES}, not ${replicas}`);
 }

@@ -1,5 +1,5 @@
 /**
- * Implements the `sweep` command of the command line and of the `Lab` API.
+ * Implements the `runSweep` command of the command line and of the `Lab` API.
  *
  * A sweep searches a compose project for bugs. It first records a run without faults to find the fault points, which
  * are the project's message types, its system calls on files, and its services. It then runs trials, each of which
@@ -14,38 +14,38 @@ import path from 'node:path';
 import { crc32 } from 'node:zlib';
 import type { SweepOptions, SweepResult } from '../api/types.ts';
 import { findBudgetMs } from '../core/history/properties.ts';
-import { NotSteadyError } from '../core/lab.ts';
-import { listCheckers } from '../core/run/judgement.ts';
-import { FILES, makeRunDirectory, newRunId, writeJson } from '../core/run/run-directory.ts';
+import { NotSteadyError } from '../core/run-context.ts';
+import { listCheckers } from '../core/run/history-evaluator.ts';
+import { RUN_FILES, makeRunDirectory, createRunId, writeJson } from '../core/run/run-directory.ts';
 import type { StepFields } from '../core/search/variants.ts';
 import type { Target } from '../core/target.ts';
-import { errorMessage } from '../core/util/error-message.ts';
+import { getErrorMessage } from '../core/util/error-message.ts';
 import { Duration, parseText } from '../core/util/files.ts';
 import { UsageError } from '../core/util/usage-error.ts';
 import { CheckerCategories } from '../explore/checker-categories.ts';
-import { code, createEmptyScenario, writeFailure } from '../explore/written.ts';
-import type { Frame } from '../explore/written.ts';
-import { linesOf, renderMap } from './map.ts';
-import { Player } from './player.ts';
-import type { PlayerOptions } from './player.ts';
-import { State, Sweep } from './sweep.ts';
-import type { Finding } from './sweep.ts';
+import { formatAsCode, createEmptyScenario, writeFailure } from '../explore/failure-files.ts';
+import type { CommonScenarioFields } from '../explore/failure-files.ts';
+import { formatSweepReport, renderSweepReport } from './sweep-report.ts';
+import { TrialRunner } from './trial-runner.ts';
+import type { TrialRunnerOptions } from './trial-runner.ts';
+import { SweepState, Sweep } from './sweep.ts';
+import type { SweepFinding } from './sweep.ts';
 import { getTrialKey, SweepVariants } from './trials.ts';
 import type { Trial } from './trials.ts';
 
-export interface SweepCommandOptions extends PlayerOptions, SweepOptions {
+export interface SweepCommandOptions extends TrialRunnerOptions, SweepOptions {
   readonly seed: number;
   /** The directory for the generated scenarios and tests. If it is null, none are written. */
-  readonly out: string | null;
+  readonly outputDirectory: string | null;
   /** The user's claims and variables, which apply to every run of the sweep. */
-  readonly frame?: Frame;
+  readonly commonFields?: CommonScenarioFields;
 }
 
 /**
  * How long the nodes must keep serving after a trial to count as recovered. The time can be short, because the next
  * trial would reveal a system that fails again.
  */
-export const STABLE_MS = 200;
+export const SWEEP_STABLE_MS = 200;
 
 const STATE_FILE = 'sweep.json';
 /** How often a failure is run again to measure how reliably it reproduces. */
@@ -75,8 +75,8 @@ const EXCLUDED_CLAIMS = {
  * @throws BadFileError if the claims or variables are invalid.
  * @throws BackendUnavailableError if containers cannot be started.
  */
-export async function sweep(target: Target, options: SweepCommandOptions): Promise<SweepResult> {
-  const { nodes, signal, resume: resumeDirectory, progress: reportProgress } = options;
+export async function runSweep(target: Target, options: SweepCommandOptions): Promise<SweepResult> {
+  const { nodes, signal, resume: resumeDirectory, reportProgress } = options;
 
   const savedState = resumeDirectory === undefined ? null : readState(resumeDirectory, target.name);
   const variants = new SweepVariants(target.faults);
@@ -84,10 +84,13 @@ export async function sweep(target: Target, options: SweepCommandOptions): Promi
   const budgetMs = parseBudgetMs(options.duration);
 
   // A scenario without steps shows which claims and checkers the runs will have. No call has been timed yet.
-  const emptyScenario = createEmptyScenario(target, frameOf(target, options, 0), { file: 'sweep', nodes });
+  const emptyScenario = createEmptyScenario(target, createCommonScenarioFields(target, options, 0), {
+    file: 'sweep',
+    nodes,
+  });
   const categories = new CheckerCategories(listCheckers(target, emptyScenario));
-  const directory = resumeDirectory ?? makeRunDirectory(options.resultsIn, `sweep-${newRunId()}`);
-  const runner = new Player(target, { ...options, categories, resultsIn: directory });
+  const directory = resumeDirectory ?? makeRunDirectory(options.resultsDirectory, `sweep-${createRunId()}`);
+  const runner = new TrialRunner(target, { ...options, categories, resultsDirectory: directory });
 
   const startedAt = performance.now();
   const getElapsedMs = (): number => performance.now() - startedAt;
@@ -107,31 +110,34 @@ export async function sweep(target: Target, options: SweepCommandOptions): Promi
   let notSteadyMessage: string | null = null;
   try {
     if (savedState === null) {
-      const recording = await runner.record(frameOf(target, options, null), state.seed);
+      const recording = await runner.recordFaultPoints(
+        createCommonScenarioFields(target, options, null),
+        state.seed,
+      );
       Object.assign(state, recording);
     }
 
-    const commonFields = frameOf(target, options, state.slowestMs);
+    const commonFields = createCommonScenarioFields(target, options, state.slowestMs);
     search = new Sweep(state, {
-      isOwn: (trial) => isTrialSelected(trial, options),
+      isSelected: (trial) => isTrialSelected(trial, options),
       categories,
       variants,
       repeats: options.repeats ?? DEFAULT_REPEATS,
       failFast: options.failFast ?? false,
       budgetMs,
-      now: getElapsedMs,
-      play: (trials, seed) => {
+      getElapsedMs,
+      runTrials: (trials, seed) => {
         // A run stops between two trials when the time is up. Runs that reproduce a failure must complete, however.
         // They are recognised by starting after the time is up, or by repeating a single trial.
         const mayStopEarly = hasTimeLeft() && new Set(trials).size > 1;
         const shouldContinue = (): boolean => !mayStopEarly || hasTimeLeft();
-        return runner.play(toSteps(trials), commonFields, seed, shouldContinue);
+        return runner.runTrials(toSteps(trials), commonFields, seed, shouldContinue);
       },
-      refresh: () => runner.close(),
-      save: () => writeJson(directory, STATE_FILE, state),
-      progress: reportProgress,
+      discardProject: () => runner.close(),
+      saveState: () => writeJson(directory, STATE_FILE, state),
+      reportProgress,
     });
-    if (savedState !== null && search.left.length === 0)
+    if (savedState !== null && search.pendingTrials.length === 0)
       throw new UsageError(`the sweep in ${directory} has played all these trials; start a new one`);
 
     const points = new Set(search.trials.map((trial) => trial.point));
@@ -149,30 +155,30 @@ export async function sweep(target: Target, options: SweepCommandOptions): Promi
   const builderCode = target.formatBuilder?.(nodes, 'containers') ?? null;
 
   /** Writes a scenario and a test that reproduce the finding, and returns the report's lines about them. */
-  const writeReproduction = (finding: Finding): readonly string[] => {
+  const writeReproduction = (finding: SweepFinding): readonly string[] => {
     const steps = mergeIdenticalSteps(toSteps(finding.steps));
-    const script = { ...finding, steps, words: variants.describeTrials(finding.steps) };
-    const inlineSteps = `steps: await lab.run(${code(steps)});`;
-    if (options.out === null) return [inlineSteps];
+    const script = { ...finding, steps, description: variants.describeTrials(finding.steps) };
+    const inlineSteps = `steps: await lab.run(${formatAsCode(steps)});`;
+    if (options.outputDirectory === null) return [inlineSteps];
 
     try {
-      const commonFields = frameOf(target, options, state.slowestMs);
-      const subject = { name: target.name, builder: builderCode, hasCommand: target.hasCommand };
-      const files = writeFailure(script, commonFields, subject, options.out);
+      const commonFields = createCommonScenarioFields(target, options, state.slowestMs);
+      const subject = { name: target.name, builderCode, hasCommand: target.hasCommand };
+      const files = writeFailure(script, commonFields, subject, options.outputDirectory);
 
       const fileLines = [`scenario: ${files.scenario}`];
       if (files.test !== null) fileLines.push(`test: ${files.test}`);
       return fileLines;
     } catch (error) {
-      return [`no test was written: ${errorMessage(error)}`, inlineSteps];
+      return [`no test was written: ${getErrorMessage(error)}`, inlineSteps];
     }
   };
 
   const verdict = decideVerdict(search, signal, leftovers);
   const problems = listProblems(search, notSteadyMessage, resumedOutcomeCount, leftovers);
   const report = { state, variants, trials: search?.trials ?? [], verdict, problems };
-  const reportPath = path.join(directory, FILES.report);
-  writeFileSync(reportPath, renderMap(report, directory));
+  const reportPath = path.join(directory, RUN_FILES.report);
+  writeFileSync(reportPath, renderSweepReport(report, directory));
   if (search !== null) writeJson(directory, STATE_FILE, state);
 
   const findings = state.findings.map((finding) => ({
@@ -182,8 +188,8 @@ export async function sweep(target: Target, options: SweepCommandOptions): Promi
     foundAtMs: finding.foundAtMs,
   }));
 
-  const lines = [...linesOf(report, writeReproduction)];
-  if (search !== null && search.left.length > 0) {
+  const lines = [...formatSweepReport(report, writeReproduction)];
+  if (search !== null && search.pendingTrials.length > 0) {
     const resumeHint = `sweep the same --target with --resume ${directory}`;
     lines.push(`to go on: ${resumeHint}`);
   }
@@ -199,12 +205,12 @@ export async function sweep(target: Target, options: SweepCommandOptions): Promi
  * @param slowestCallMs The duration of the slowest call in the fault-free run. Pass null for the fault-free run itself,
  *   which gets no additional time limits.
  */
-export function frameOf(
+export function createCommonScenarioFields(
   target: Target,
-  options: Pick<SweepCommandOptions, 'nodes' | 'frame'>,
+  options: Pick<SweepCommandOptions, 'nodes' | 'commonFields'>,
   slowestCallMs: number | null,
-): Frame {
-  const { nodes, frame: userFields = {} } = options;
+): CommonScenarioFields {
+  const { nodes, commonFields: userFields = {} } = options;
   const { claims } = createEmptyScenario(target, userFields, { file: 'sweep', nodes });
 
   const applicableExclusions = Object.entries(EXCLUDED_CLAIMS).filter(([claim]) => claim in claims);
@@ -212,7 +218,7 @@ export function frameOf(
   if (slowestCallMs === null) return { ...userFields, except };
 
   // A limit that the user has stated replaces the sweep's default. The default of a workload does not.
-  const explicitClaims = [...(target.stated ?? []), ...Object.keys(userFields.claims ?? {})];
+  const explicitClaims = [...(target.explicitClaims ?? []), ...Object.keys(userFields.claims ?? {})];
   const formatTimeLimit = (claim: string, defaultLimitMs: number): string => {
     const explicitLimitMs = explicitClaims.includes(claim) ? findBudgetMs(claims, claim) : null;
     const extendedLimitMs = (explicitLimitMs ?? defaultLimitMs) + SLOWEST_CALL_FACTOR * slowestCallMs;
@@ -275,11 +281,11 @@ function listProblems(
 
 /** If all steps are identical, replaces them with one step that repeats. Otherwise returns the steps unchanged. */
 function mergeIdenticalSteps(steps: readonly StepFields[]): readonly StepFields[] {
-  const areIdentical = steps.length > 1 && new Set(steps.map(code)).size === 1;
+  const areIdentical = steps.length > 1 && new Set(steps.map(formatAsCode)).size === 1;
   return areIdentical ? [{ ...steps[0], after: '0s', times: steps.length }] : steps;
 }
 
-function createInitialState(targetName: string, seed: number): State {
+function createInitialState(targetName: string, seed: number): SweepState {
   return {
     version: 1,
     target: targetName,
@@ -293,11 +299,11 @@ function createInitialState(targetName: string, seed: number): State {
 }
 
 /** Reads the state that an earlier sweep of the same target has saved in `directory`. */
-function readState(directory: string, targetName: string): State {
+function readState(directory: string, targetName: string): SweepState {
   const file = path.join(directory, STATE_FILE);
-  let state: State;
+  let state: SweepState;
   try {
-    state = parseText(readFileSync(file, 'utf8'), State, file);
+    state = parseText(readFileSync(file, 'utf8'), SweepState, file);
   } catch (error) {
     throw new UsageError(`cannot resume: ${(error as Error).message}`);
   }
@@ -308,8 +314,8 @@ function readState(directory: string, targetName: string): State {
 }
 
 /** Throws a UsageError if a saved finding uses a fault variant that the target no longer has. */
-function requireKnownVariants(savedState: State, variants: SweepVariants): void {
+function requireKnownVariants(savedState: SweepState, variants: SweepVariants): void {
   const trials = savedState.findings.flatMap((finding) => finding.steps);
   // The lookup throws for an unknown variant.
-  for (const trial of trials) variants.get(trial);
+  for (const trial of trials) variants.getVariant(trial);
 }

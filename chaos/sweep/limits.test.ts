@@ -1,9 +1,9 @@
 /** How long a sweep waits for calls. */
-import { targetOf } from '../compose/open.ts';
-import { readDescription } from '../compose/target.ts';
+import { createComposeTarget } from '../compose/compose-target.ts';
+import { readTargetDescription } from '../compose/target.ts';
 import { History } from '../core/history/history.ts';
-import { frameOf } from './command.ts';
-import { watchCalls } from './player.ts';
+import { createCommonScenarioFields } from './command.ts';
+import { watchForHangingCalls } from './trial-runner.ts';
 
 const TARGET = {
   name: 'a',
@@ -19,13 +19,19 @@ it.each([
   [{}, { 'calls-end': '60s' }, '63s'],
   [{ 'calls-end': '60s' }, { 'calls-end': '2s' }, '5s'],
 ])('with %j in the target and %j in the test, a call of 1 s may take %s', async (claims, own, limit) => {
-  const target = targetOf(await readDescription('t.yml', JSON.stringify({ ...TARGET, claims })));
-  expect(frameOf(target, { nodes: null, frame: { claims: own } }, 1_000).claims?.['calls-end']).toBe(limit);
+  const target = createComposeTarget(
+    await readTargetDescription('t.yml', JSON.stringify({ ...TARGET, claims })),
+  );
+  expect(
+    createCommonScenarioFields(target, { nodes: null, commonFields: { claims: own } }, 1_000).claims?.[
+      'calls-end'
+    ],
+  ).toBe(limit);
 });
 
 it('takes an open call for hanging only once a later one has succeeded', async () => {
   const history = new History(null);
-  const haveEnded = watchCalls({ history, signal: new AbortController().signal }, 0);
+  const haveEnded = watchForHangingCalls({ history, signal: new AbortController().signal }, 0);
   const callAt = (time: number) => history.invoke({ f: 'get', value: null }, time);
   const first = callAt(1);
   callAt(2).complete('fail');

@@ -1,10 +1,10 @@
 import { randomBytes } from 'node:crypto';
-import { callsIn } from '../backends/docker/strace.ts';
+import { parseFileCalls } from '../backends/docker/strace.ts';
 import { readScenarioFile } from '../core/scenario/file.ts';
 import { BUILT_IN_FAULTS } from '../faults/index.ts';
 import { kill } from '../faults/kill.ts';
-import { messagePoints, servicePoints, syscallPoints } from './points.ts';
-import type { Heard } from './points.ts';
+import { listMessagePoints, listServicePoints, listSyscallPoints } from './points.ts';
+import type { RecordedRequest } from './points.ts';
 import { SweepVariants } from './trials.ts';
 
 const NODES = ['api-1', 'api-2', 'db'];
@@ -47,8 +47,11 @@ it('puts no password, and no whole token, into a name or a pattern', () => {
 });
 
 it('aims at a handshake with fresh connections, and leaves out what only the closing has caused', () => {
-  const [hello, retry] = [heard('HELLO', 0), heard('retry', 30)].map((one) => ({ ...one, isFresh: true }));
-  expect(aimsOf(heard('ping', 50), hello as Heard, retry as Heard)).toEqual({
+  const [hello, retry] = [heard('HELLO', 0), heard('retry', 30)].map((one) => ({
+    ...one,
+    isAfterReconnect: true,
+  }));
+  expect(aimsOf(heard('ping', 50), hello as RecordedRequest, retry as RecordedRequest)).toEqual({
     'api → db: ping': { from: 'api', match: 'ping' },
     'api → db: HELLO (handshake)': { from: 'api', match: 'HELLO', fresh: true },
   });
@@ -72,12 +75,12 @@ it('names encrypted messages by their size, and counts the sizes that are too ra
     ...heard(String(randomBytes(200)), 10 + i),
     bytes: i < 3 ? 200 : 201,
   }));
-  expect(messagePoints(encrypted, LAYOUT).omitted).toBe(1);
+  expect(listMessagePoints(encrypted, LAYOUT).omittedCount).toBe(1);
   expect(aimsOf(...encrypted)).toEqual({ 'api → db: 200 bytes': { from: 'api', bytes: 200 } });
 });
 
 it('finds the calls on data files, with a pattern for the numbers in their names', () => {
-  expect(callsIn(TRACE)).toEqual([
+  expect(parseFileCalls(TRACE)).toEqual([
     { call: 'write', file: '/data/wal/*.wal' },
     { call: 'fdatasync', file: '/data/db' },
     { call: 'rename', file: '/data/a.tmp' },
@@ -85,12 +88,12 @@ it('finds the calls on data files, with a pattern for the numbers in their names
 });
 
 it('makes of each trial a step that a scenario takes', () => {
-  const { points } = messagePoints([heard('HELLO', 0), heard('ping', 50)], LAYOUT);
+  const { points } = listMessagePoints([heard('HELLO', 0), heard('ping', 50)], LAYOUT);
   const variants = new SweepVariants(BUILT_IN_FAULTS);
   const trials = variants.createTrials([
     ...points,
-    ...servicePoints(LAYOUT),
-    ...syscallPoints('db', callsIn(TRACE)),
+    ...listServicePoints(LAYOUT),
+    ...listSyscallPoints('db', parseFileCalls(TRACE)),
   ]);
   expect(trials).toHaveLength(2 * 5 + 2 * 5 + 3 * 3);
   const source = JSON.stringify({ name: 'all', steps: trials.map((trial) => variants.toStep(trial, 0)) });
@@ -104,7 +107,7 @@ it('tries the variants that a new kind of fault declares, after those with a ran
   } as const;
   const variants = new SweepVariants([{ ...kill, name: 'reboot', sweepVariants }, kill]);
 
-  const trials = variants.createTrials(servicePoints(LAYOUT)).filter(({ point }) => point.name === 'db');
+  const trials = variants.createTrials(listServicePoints(LAYOUT)).filter(({ point }) => point.name === 'db');
 
   expect(trials.map((trial) => variants.toStep(trial, 0))).toEqual([
     { kill: 'db', for: '0s' },
@@ -113,10 +116,10 @@ it('tries the variants that a new kind of fault declares, after those with a ran
   ]);
 });
 
-function heard(text: string, index: number): Heard {
-  return { from: 'api-1', to: 'db', role: 'sql', text, bytes: text.length, index, isFresh: false };
+function heard(text: string, index: number): RecordedRequest {
+  return { from: 'api-1', to: 'db', role: 'sql', text, bytes: text.length, index, isAfterReconnect: false };
 }
 
-function aimsOf(...all: readonly Heard[]): object {
-  return Object.fromEntries(messagePoints(all, LAYOUT).points.map(({ name, aim }) => [name, aim]));
+function aimsOf(...all: readonly RecordedRequest[]): object {
+  return Object.fromEntries(listMessagePoints(all, LAYOUT).points.map(({ name, aim }) => [name, aim]));
 }

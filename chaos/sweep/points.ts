@@ -6,12 +6,12 @@
  * first words, or else by their size.
  */
 import { z } from 'zod';
-import type { FileCall } from '../core/cluster.ts';
-import { TEST } from '../core/link.ts';
-import type { LinkEnds, Request } from '../core/link.ts';
+import type { FileSyscall } from '../core/cluster.ts';
+import { TEST_PROCESS } from '../core/link.ts';
+import type { LinkEnds, ProxiedRequest } from '../core/link.ts';
 import type { Layout } from '../core/scenario/scenario.ts';
 
-export const Point = z.strictObject({
+export const FaultPoint = z.strictObject({
   kind: z.enum(['message', 'syscall', 'service']),
   /** The name that reports show, such as `api → db: insert into orders`. */
   name: z.string(),
@@ -20,13 +20,13 @@ export const Point = z.strictObject({
   /** The options of a scenario step that restrict a fault to this point, such as a pattern for the message. */
   aim: z.record(z.string(), z.unknown()),
 });
-export type Point = z.infer<typeof Point>;
+export type FaultPoint = z.infer<typeof FaultPoint>;
 
 /** A request that a proxy has recorded. */
-export type Heard = LinkEnds &
-  Request & {
+export type RecordedRequest = LinkEnds &
+  ProxiedRequest & {
     /** Whether the request was recorded after the lab had closed all connections to provoke new handshakes. */
-    readonly isFresh: boolean;
+    readonly isAfterReconnect: boolean;
   };
 
 /** The options of a link fault that select the messages of one type. */
@@ -71,7 +71,7 @@ const HTTP_REQUEST_PATTERN = /^([A-Z]+ \/[^\s?]*)\S* HTTP\/1/;
 const VARIABLE_SEGMENT_PATTERN = /(?<=\/)(?!v\d+(?:\/|$))[^/]*(?:\d|redacted)[^/]*/g;
 
 /** Returns one point for each service. The replicas of a service are equivalent, so the point uses the first. */
-export function servicePoints({ services }: Layout): readonly Point[] {
+export function listServicePoints({ services }: Layout): readonly FaultPoint[] {
   return Array.from(services, ([name, replicas]) => ({
     kind: 'service',
     name,
@@ -81,7 +81,10 @@ export function servicePoints({ services }: Layout): readonly Point[] {
 }
 
 /** Returns one point for each of a node's system calls on files. */
-export function syscallPoints(nodeName: string, fileCalls: readonly FileCall[]): readonly Point[] {
+export function listSyscallPoints(
+  nodeName: string,
+  fileCalls: readonly FileSyscall[],
+): readonly FaultPoint[] {
   return fileCalls.map((fileCall) => ({
     kind: 'syscall',
     name: `${nodeName}: ${fileCall.call} ${fileCall.file}`,
@@ -96,10 +99,10 @@ export function syscallPoints(nodeName: string, fileCalls: readonly FileCall[]):
  *
  * @returns The points, and the number of rare message types that got no point.
  */
-export function messagePoints(
-  requests: readonly Heard[],
+export function listMessagePoints(
+  requests: readonly RecordedRequest[],
   { services }: Layout,
-): { points: readonly Point[]; omitted: number } {
+): { points: readonly FaultPoint[]; omittedCount: number } {
   const getServiceName = (nodeName: string): string => {
     for (const [serviceName, replicas] of services) if (replicas.includes(nodeName)) return serviceName;
     return nodeName;
@@ -109,14 +112,14 @@ export function messagePoints(
   const projectRequests = requests.filter((request) => !isWorkloadHttpRequest(request));
   const relevantRequests = projectRequests.length > 0 ? projectRequests : requests;
   const requestsWithKnownSender = relevantRequests.filter(
-    ({ from }) => from === TEST || services.has(getServiceName(from)),
+    ({ from }) => from === TEST_PROCESS || services.has(getServiceName(from)),
   );
   const requestsByLink = Map.groupBy(
     requestsWithKnownSender,
     ({ from, to, role }) => `${getServiceName(from)} ${getServiceName(to)} ${role}`,
   );
 
-  const points: Point[] = [];
+  const points: FaultPoint[] = [];
   let omittedCount = 0;
   for (const [linkKey, linkRequests] of requestsByLink) {
     // A point names the port only if the sender uses several ports of the receiver.
@@ -143,15 +146,15 @@ export function messagePoints(
       });
     }
   }
-  return { points, omitted: omittedCount };
+  return { points, omittedCount };
 }
 
-function isWorkloadHttpRequest({ from, text }: Heard): boolean {
-  return from === TEST && HTTP_REQUEST_PATTERN.test(text);
+function isWorkloadHttpRequest({ from, text }: RecordedRequest): boolean {
+  return from === TEST_PROCESS && HTTP_REQUEST_PATTERN.test(text);
 }
 
 /** Groups the requests of one link into message types. The most frequent type comes first. */
-function listMessageTypes(requests: readonly Heard[]): readonly MessageType[] {
+function listMessageTypes(requests: readonly RecordedRequest[]): readonly MessageType[] {
   const tokenCounts = countTokens(requests);
   const requestsByType = Map.groupBy(requests, (request) => computeTypeName(request, tokenCounts));
   const typeNames = [...requestsByType.keys()];
@@ -164,7 +167,7 @@ function listMessageTypes(requests: readonly Heard[]): readonly MessageType[] {
     if (sample === undefined) continue;
 
     // If all connections are short, every request is early, so being early does not suffice to identify a handshake.
-    const occursOnlyAfterReconnect = typeRequests.every((request) => request.isFresh);
+    const occursOnlyAfterReconnect = typeRequests.every((request) => request.isAfterReconnect);
     const isHandshake =
       typeRequests.every(isEarlyInConnection) && (hasLongConnections || occursOnlyAfterReconnect);
     if (occursOnlyAfterReconnect && !isHandshake) continue;
@@ -188,11 +191,11 @@ function listMessageTypes(requests: readonly Heard[]): readonly MessageType[] {
 }
 
 /** Returns whether a request came early enough on its connection to be part of a handshake. */
-function isEarlyInConnection(request: Heard): boolean {
+function isEarlyInConnection(request: RecordedRequest): boolean {
   return request.index < MAX_HANDSHAKE_REQUESTS;
 }
 
-function countTokens(requests: readonly Heard[]): TokenCounts {
+function countTokens(requests: readonly RecordedRequest[]): TokenCounts {
   const counts = new Map<string, number>();
   for (const { text } of requests) {
     const distinctTokens = new Set(text.match(/\w+/g));
@@ -202,7 +205,7 @@ function countTokens(requests: readonly Heard[]): TokenCounts {
 }
 
 /** Names the type of a request after its HTTP route, or else after its first words, or else after its size. */
-function computeTypeName(request: Heard, tokenCounts: TokenCounts): string {
+function computeTypeName(request: RecordedRequest, tokenCounts: TokenCounts): string {
   const route = findHttpRoute(request);
   if (route !== null) return route;
 
@@ -212,14 +215,14 @@ function computeTypeName(request: Heard, tokenCounts: TokenCounts): string {
 }
 
 /** Returns a route such as `GET /v1/orders/*`, with a wildcard for each id. Returns null for other protocols. */
-function findHttpRoute({ text }: Heard): string | null {
+function findHttpRoute({ text }: RecordedRequest): string | null {
   const methodAndPath = HTTP_REQUEST_PATTERN.exec(text)?.[1];
   if (methodAndPath === undefined) return null;
   return methodAndPath.replaceAll(VARIABLE_SEGMENT_PATTERN, '*');
 }
 
 /** Returns the first words of a request, such as `insert`, `into` and `orders`. Ids and secrets are left out. */
-function extractWords({ text }: Heard, tokenCounts: TokenCounts): readonly string[] {
+function extractWords({ text }: RecordedRequest, tokenCounts: TokenCounts): readonly string[] {
   // This removes white space, printable ASCII characters and zero bytes.
   const unprintableCharacters = text.replaceAll(/[\s -~\0]/g, '');
   const isText = unprintableCharacters.length < text.length * MAX_UNPRINTABLE_SHARE;
@@ -259,7 +262,7 @@ function isPipelinedCombination(words: readonly string[], typeNames: readonly st
  * Returns a regular expression that matches the words in this order. Word boundaries make the expression harder to
  * read, so they are added only if they change which of the link's requests match.
  */
-function createMatchPattern(words: readonly string[], linkRequests: readonly Heard[]): string {
+function createMatchPattern(words: readonly string[], linkRequests: readonly RecordedRequest[]): string {
   const simplePattern = words.join('.*');
   const boundedWords = words.map((word) => {
     // A word of this length may be the prefix of a hash, which does not end at a word boundary.

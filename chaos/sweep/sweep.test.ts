@@ -1,18 +1,23 @@
 /** The sweep against a model of a project, whose damage lasts until it is restarted. */
-import { recovery } from '../compose/times.ts';
-import { staysUp } from '../core/stays-up.ts';
+import { createRecoveryChecker } from '../compose/timing-checkers.ts';
+import { staysUpChecker } from '../core/stays-up-checker.ts';
 import { CheckerCategories } from '../explore/checker-categories.ts';
 import { BUILT_IN_FAULTS } from '../faults/index.ts';
-import { callClaims } from '../workloads/calls.ts';
-import { linesOf } from './map.ts';
-import type { Point } from './points.ts';
+import { callClaimsWorkload } from '../workloads/calls.ts';
+import { formatSweepReport } from './sweep-report.ts';
+import type { FaultPoint } from './points.ts';
 import { Sweep } from './sweep.ts';
-import type { Played, State, SweepOptions } from './sweep.ts';
+import type { TrialRunResult, SweepState, SweepLoopOptions } from './sweep.ts';
 import { getTrialKey, SweepVariants } from './trials.ts';
 import type { Trial } from './trials.ts';
 
 const variants = new SweepVariants(BUILT_IN_FAULTS);
-const POINTS = Array.from('abcdefghij', (name): Point => ({ kind: 'message', name, victim: 'db', aim: {} }));
+const POINTS = Array.from('abcdefghij', (name): FaultPoint => ({
+  kind: 'message',
+  name,
+  victim: 'db',
+  aim: {},
+}));
 
 /** @param since the keys of the trials since the project's start, this one last. @returns the checker that breaks */
 type Model = (since: readonly string[]) => string | null;
@@ -57,12 +62,12 @@ it('shrinks damage that builds up to the repetitions that it needs', async () =>
 it('makes a failure reliable that comes by chance, also if it shows only in the next trial', async () => {
   // The harm of b shows in the next trial. On its own it fails only by chance, which ends after the shrinking.
   let isLucky = true;
-  const progress = (line: string): void => {
+  const reportProgress = (line: string): void => {
     isLucky &&= !line.startsWith('repeat');
   };
   const late: Model = (since) =>
     since.at(-2) === 'lose-answer b' || (isLucky && since.join() === 'lose-answer b') ? 'stays-up' : null;
-  const { lines } = await swept(late, { failFast: true, progress });
+  const { lines } = await swept(late, { failFast: true, reportProgress });
   expect(lines.join('\n')).toMatch(/^stays-up fails 5 of 5 times: \[b\] its answer is lost, 3 times/m);
 });
 
@@ -96,7 +101,7 @@ it('does not pass when its time is over, and goes on from its state', async () =
   let looks = 0;
   const first = await swept(() => null, {
     budgetMs: 2,
-    now: () => {
+    getElapsedMs: () => {
       looks += 1;
       return looks;
     },
@@ -109,25 +114,25 @@ it('does not pass when its time is over, and goes on from its state', async () =
 
 it('gives up if the lab keeps failing', async () => {
   const { sweep } = await swept(() => null, {
-    play: async () => ({ ...PASSED, verdict: 'error', isWhole: false }),
+    runTrials: async () => ({ ...PASSED, verdict: 'error', hasRunAllChecks: false }),
   });
   expect(sweep.verdict).toBe('error');
 });
 
-const PASSED: Played = {
+const PASSED: TrialRunResult = {
   verdict: 'pass',
-  failed: [],
+  failedCheckers: [],
   outcomes: [],
-  blamed: 0,
-  isWhole: true,
+  suspectIndex: 0,
+  hasRunAllChecks: true,
   reasons: [],
   symptom: '',
-  logged: null,
-  report: '',
+  firstLoggedError: null,
+  reportPath: '',
 };
 
 /** The point j never recurs. A missed recovery ends its run at once. */
-async function swept(model: Model, options: Partial<SweepOptions> = {}, earlier?: State) {
+async function swept(model: Model, options: Partial<SweepLoopOptions> = {}, earlier?: SweepState) {
   const state = earlier ?? {
     version: 1,
     target: 'shop',
@@ -141,7 +146,7 @@ async function swept(model: Model, options: Partial<SweepOptions> = {}, earlier?
   const played: string[] = [];
   let since = [] as string[];
   let starts = 0;
-  const play = async (trials: readonly Trial[]): Promise<Played> => {
+  const runTrials = async (trials: readonly Trial[]): Promise<TrialRunResult> => {
     starts += Number(since.length === 0);
     const broken: (string | null)[] = [];
     for (const key of trials.map(getTrialKey)) {
@@ -150,43 +155,49 @@ async function swept(model: Model, options: Partial<SweepOptions> = {}, earlier?
       broken.push(model(since));
     }
     const outcomes = broken.map((_, i) => (trials[i]?.point.name === 'j' ? 'not reached' : 'held'));
-    const blamed = broken.findIndex(Boolean);
-    const checker = broken[blamed];
+    const suspectIndex = broken.findIndex(Boolean);
+    const checker = broken[suspectIndex];
     if (!checker) return { ...PASSED, outcomes };
     since = [];
     return {
       ...PASSED,
       verdict: 'fail',
-      failed: [checker],
+      failedCheckers: [checker],
       outcomes,
-      blamed,
-      isWhole: checker !== 'recovery',
+      suspectIndex,
+      hasRunAllChecks: checker !== 'recovery',
       symptom: checker,
     };
   };
   const nothing = (): undefined => undefined;
-  const fixed = { isOwn: () => true, repeats: 5, failFast: false, budgetMs: Infinity, now: () => 0 };
-  const refresh = async (): Promise<unknown> => {
+  const fixed = {
+    isSelected: () => true,
+    repeats: 5,
+    failFast: false,
+    budgetMs: Infinity,
+    getElapsedMs: () => 0,
+  };
+  const discardProject = async (): Promise<unknown> => {
     since = [];
     return since;
   };
   const categories = new CheckerCategories([
-    recovery(null),
-    staysUp,
-    ...callClaims.createCheckers({ 'calls-end': 1 }),
+    createRecoveryChecker(null),
+    staysUpChecker,
+    ...callClaimsWorkload.createCheckers({ 'calls-end': 1 }),
   ]);
   const sweep = new Sweep(state, {
     ...fixed,
     categories,
     variants,
-    play,
-    refresh,
-    save: nothing,
-    progress: nothing,
+    runTrials,
+    discardProject,
+    saveState: nothing,
+    reportProgress: nothing,
     ...options,
   });
   await sweep.run();
-  const lines = linesOf(
+  const lines = formatSweepReport(
     { state, variants, trials: sweep.trials, verdict: sweep.verdict, problems: [] },
     () => [],
   );

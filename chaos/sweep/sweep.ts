@@ -11,41 +11,45 @@
 import { z } from 'zod';
 import type { Verdict } from '../core/verdict.ts';
 import type { CheckerCategories } from '../explore/checker-categories.ts';
-import { FailureReproducer, RELIABLE_SHARE, shareOf } from '../core/search/reproducer.ts';
-import type { Failure, Judged } from '../core/search/reproducer.ts';
-import { Point } from './points.ts';
+import {
+  FailureReproducer,
+  MIN_RELIABLE_FAILURE_RATE,
+  computeFailureRate,
+} from '../core/search/reproducer.ts';
+import type { Failure, AttemptOutcome } from '../core/search/reproducer.ts';
+import { FaultPoint } from './points.ts';
 import { getTrialKey, Trial } from './trials.ts';
 import type { SweepVariants } from './trials.ts';
 
 /** The result of one run with one or more trials. */
-export interface Played extends Judged {
+export interface TrialRunResult extends AttemptOutcome {
   /** One outcome for each trial that the run has begun. If a checker has failed, the outcomes are provisional. */
   readonly outcomes: readonly ('held' | 'not reached' | 'unsupported')[];
   /** The index of the trial during which the first violation happened. */
-  readonly blamed: number;
+  readonly suspectIndex: number;
   /** Whether the run got far enough for all of its checkers, including those that need the final data. */
-  readonly isWhole: boolean;
+  readonly hasRunAllChecks: boolean;
   /** A description of the failure, followed by its first counterexample. */
   readonly reasons: readonly string[];
   /** A text that is equal for failures that look the same. */
   readonly symptom: string;
   /** The first error that a node logged after the fault and never before it, or null if there is none. */
-  readonly logged: string | null;
+  readonly firstLoggedError: string | null;
   /** The path of the run's HTML report. */
-  readonly report: string;
+  readonly reportPath: string;
 }
 
 /** A sequence of trials that has made a checker fail, together with the run in which that happened. */
-type TrialFailure = Failure<Trial, Played>;
+type TrialFailure = Failure<Trial, TrialRunResult>;
 
 /** `not reached` means that the fault had no verifiable effect, or that its run was inconclusive. */
-const Outcome = z.enum(['held', 'broke', 'not reached', 'unsupported']);
-export type Outcome = z.infer<typeof Outcome>;
+const TrialOutcome = z.enum(['held', 'broke', 'not reached', 'unsupported']);
+export type TrialOutcome = z.infer<typeof TrialOutcome>;
 
 /** How many runs `failed`, out `of` how many. */
 const FailureCount = z.strictObject({ failed: z.int(), of: z.int() });
 
-const Finding = z.strictObject({
+const SweepFinding = z.strictObject({
   checker: z.string(),
   /** The shortest known sequence of trials that makes the checker fail. */
   steps: z.array(Trial).readonly(),
@@ -69,27 +73,27 @@ const Finding = z.strictObject({
   /** The time from the start of the sweep to the first failure. */
   foundAtMs: z.number(),
 });
-export type Finding = z.infer<typeof Finding>;
+export type SweepFinding = z.infer<typeof SweepFinding>;
 
 /** The content of sweep.json, which is everything that is needed to resume a sweep. */
-export const State = z.strictObject({
+export const SweepState = z.strictObject({
   version: z.literal(1),
   target: z.string(),
   seed: z.int(),
   /** The duration of the slowest call in the fault-free run. */
   slowestMs: z.number(),
-  points: z.array(Point).readonly(),
+  points: z.array(FaultPoint).readonly(),
   /** The outcomes so far, keyed by `getTrialKey`. */
-  outcomes: z.record(z.string(), Outcome),
-  findings: z.array(Finding),
+  outcomes: z.record(z.string(), TrialOutcome),
+  findings: z.array(SweepFinding),
   /** Remarks for the report, such as points that were left out and failures that could not be reproduced. */
   notes: z.array(z.string()),
 });
-export type State = z.infer<typeof State>;
+export type SweepState = z.infer<typeof SweepState>;
 
-export interface SweepOptions {
+export interface SweepLoopOptions {
   /** Returns whether this sweep should run the trial. A sweep may be limited to one shard of all trials. */
-  readonly isOwn: (trial: Trial) => boolean;
+  readonly isSelected: (trial: Trial) => boolean;
   readonly variants: SweepVariants;
   readonly categories: CheckerCategories;
   /** How often a failure is run again to measure how reliably it reproduces. */
@@ -99,14 +103,14 @@ export interface SweepOptions {
   /** No new batch begins after this much time has elapsed, but a failure is still examined. */
   readonly budgetMs: number;
   /** Returns the time since the start of the sweep. */
-  readonly now: () => number;
+  readonly getElapsedMs: () => number;
   /** Executes the trials in one run, and throws if the sweep is interrupted. A failed run's project is not reused. */
-  readonly play: (trials: readonly Trial[], seed: number) => Promise<Played>;
+  readonly runTrials: (trials: readonly Trial[], seed: number) => Promise<TrialRunResult>;
   /** Removes the running project, so that the next run starts a fresh one. */
-  readonly refresh: () => Promise<unknown>;
+  readonly discardProject: () => Promise<unknown>;
   /** Called whenever the state has changed. */
-  readonly save: () => void;
-  readonly progress: (line: string) => void;
+  readonly saveState: () => void;
+  readonly reportProgress: (line: string) => void;
 }
 
 /** The limits for the number of trials in one run. Larger batches are faster, but a failure wastes more trials. */
@@ -132,21 +136,21 @@ export class Sweep {
   readonly errors: string[] = [];
   /** All selected trials, including those that already have an outcome. */
   readonly trials: readonly Trial[];
-  readonly #state: State;
-  readonly #options: SweepOptions;
-  readonly #reproducer: FailureReproducer<Trial, Played>;
+  readonly #state: SweepState;
+  readonly #options: SweepLoopOptions;
+  readonly #reproducer: FailureReproducer<Trial, TrialRunResult>;
 
   /** @param state The sweep records its outcomes, findings and notes by modifying this object. */
-  constructor(state: State, options: SweepOptions) {
+  constructor(state: SweepState, options: SweepLoopOptions) {
     this.#state = state;
     this.#options = options;
     this.#reproducer = new FailureReproducer({
       repeats: options.repeats,
-      progress: options.progress,
+      reportProgress: options.reportProgress,
       describe: (trials) => this.#describeTrials(trials),
-      attempt: (trials, seed) => this.#runOnFreshProject(trials, seed),
+      runAttempt: (trials, seed) => this.#runOnFreshProject(trials, seed),
     });
-    this.trials = options.variants.createTrials(state.points).filter(options.isOwn);
+    this.trials = options.variants.createTrials(state.points).filter(options.isSelected);
   }
 
   /** A sweep without findings passes only if all trials were run, and at least half of them passed. */
@@ -156,11 +160,11 @@ export class Sweep {
 
     const passedTrials = this.trials.filter((trial) => this.#state.outcomes[getTrialKey(trial)] === 'held');
     const haveEnoughPassed = passedTrials.length > 0 && passedTrials.length >= this.trials.length / 2;
-    return this.left.length === 0 && haveEnoughPassed ? 'pass' : 'inconclusive';
+    return this.pendingTrials.length === 0 && haveEnoughPassed ? 'pass' : 'inconclusive';
   }
 
   /** The selected trials that have no outcome yet. */
-  get left(): readonly Trial[] {
+  get pendingTrials(): readonly Trial[] {
     return this.trials.filter((trial) => !Object.hasOwn(this.#state.outcomes, getTrialKey(trial)));
   }
 
@@ -173,30 +177,34 @@ export class Sweep {
     let totalRunMs = 0;
     let executedTrialCount = 0;
 
-    while (this.left.length > 0 && options.now() < options.budgetMs && this.errors.length < MAX_RUN_ERRORS) {
+    while (
+      this.pendingTrials.length > 0 &&
+      options.getElapsedMs() < options.budgetMs &&
+      this.errors.length < MAX_RUN_ERRORS
+    ) {
       if (options.failFast && findings.length > initialFindingCount) return;
 
-      const batch = this.left.slice(0, batchSize);
-      const startedAtMs = options.now();
-      const result = await options.play(batch, seed);
-      totalRunMs += options.now() - startedAtMs;
+      const batch = this.pendingTrials.slice(0, batchSize);
+      const startedAtMs = options.getElapsedMs();
+      const result = await options.runTrials(batch, seed);
+      totalRunMs += options.getElapsedMs() - startedAtMs;
       executedTrialCount += result.outcomes.length;
 
-      const hasFailed = result.failed.length > 0;
-      const isUsable = result.outcomes.length > 0 && (hasFailed || result.isWhole);
+      const hasFailed = result.failedCheckers.length > 0;
+      const isUsable = result.outcomes.length > 0 && (hasFailed || result.hasRunAllChecks);
       if (!isUsable) {
         this.errors.push(result.reasons[0] ?? result.verdict);
         continue;
       }
 
       this.#recordFinalOutcomes(batch, result);
-      options.save();
+      options.saveState();
       if (hasFailed) await this.#examineFailure(batch.slice(0, result.outcomes.length), result);
-      options.save();
+      options.saveState();
 
       // After a failure, the next batch has as many trials as preceded the suspect. Otherwise the size doubles.
       batchSize = hasFailed
-        ? Math.max(MIN_BATCH_SIZE, result.blamed)
+        ? Math.max(MIN_BATCH_SIZE, result.suspectIndex)
         : Math.min(MAX_BATCH_SIZE, 2 * batchSize);
       this.#reportBatchProgress(totalRunMs, executedTrialCount);
     }
@@ -206,35 +214,35 @@ export class Sweep {
    * Records the outcomes that need no further examination. After a failure, those are the outcomes of the trials before
    * the suspect, and only if all checkers were able to run.
    */
-  #recordFinalOutcomes(batch: readonly Trial[], result: Played): void {
+  #recordFinalOutcomes(batch: readonly Trial[], result: TrialRunResult): void {
     let finalOutcomes = result.outcomes;
-    if (result.failed.length > 0)
-      finalOutcomes = result.isWhole ? result.outcomes.slice(0, result.blamed) : [];
+    if (result.failedCheckers.length > 0)
+      finalOutcomes = result.hasRunAllChecks ? result.outcomes.slice(0, result.suspectIndex) : [];
 
     for (const [index, outcome] of finalOutcomes.entries()) this.#setOutcome(batch[index] as Trial, outcome);
   }
 
-  #setOutcome(trial: Trial, outcome: Outcome): void {
+  #setOutcome(trial: Trial, outcome: TrialOutcome): void {
     this.#state.outcomes[getTrialKey(trial)] = outcome;
   }
 
   /** Reports the counts so far, and estimates the remaining time from the average duration of a trial. */
   #reportBatchProgress(totalRunMs: number, executedTrialCount: number): void {
     const totalCount = this.trials.length;
-    const pendingCount = this.left.length;
+    const pendingCount = this.pendingTrials.length;
     const doneCount = totalCount - pendingCount;
     const findingCount = this.#state.findings.length;
     const remainingSeconds = Math.round((totalRunMs * pendingCount) / executedTrialCount / 1_000);
-    this.#options.progress(
+    this.#options.reportProgress(
       `${doneCount} of ${totalCount} trials, ${findingCount} findings; about ${remainingSeconds} s left`,
     );
   }
 
   /** Tries to reproduce the failure of a run, and records it as a finding unless it was only timing noise. */
-  async #examineFailure(executedTrials: readonly Trial[], result: Played): Promise<void> {
+  async #examineFailure(executedTrials: readonly Trial[], result: TrialRunResult): Promise<void> {
     const { findings, notes } = this.#state;
-    const suspect = executedTrials[result.blamed] as Trial;
-    const checker = result.failed[0] ?? '';
+    const suspect = executedTrials[result.suspectIndex] as Trial;
+    const checker = result.failedCheckers[0] ?? '';
 
     const knownFinding = findings.find((finding) => finding.cause === formatCause(suspect, result));
     if (knownFinding !== undefined && !isWorthReexamining(knownFinding)) {
@@ -243,8 +251,8 @@ export class Sweep {
       return;
     }
 
-    const foundAtMs = this.#options.now();
-    this.#options.progress(`${checker} broke: ${this.#describeTrials([suspect])}`);
+    const foundAtMs = this.#options.getElapsedMs();
+    this.#options.reportProgress(`${checker} broke: ${this.#describeTrials([suspect])}`);
 
     // Each finding has its own seed, because the seed is part of the names of its generated files.
     const seed = (this.#state.seed + findings.length) % SEED_MODULUS;
@@ -262,7 +270,7 @@ export class Sweep {
     const hasOtherCheckerFailed = reproduced !== null && reproduced.checker !== checker;
     if (isTimingNoise || hasOtherCheckerFailed) {
       const description = this.#describeTrials([suspect]);
-      notes.push(`${checker} broke at ${description}, but not on a fresh project; see ${result.report}`);
+      notes.push(`${checker} broke at ${description}, but not on a fresh project; see ${result.reportPath}`);
     }
     if (isTimingNoise) {
       this.#setOutcome(suspect, 'held');
@@ -273,7 +281,7 @@ export class Sweep {
     for (const trial of failedTrials) this.#setOutcome(trial, 'broke');
 
     // A failure that cannot be noise is reported even if it did not recur, with all trials up to the suspect.
-    const failure = reproduced ?? { ...original, steps: executedTrials.slice(0, result.blamed + 1) };
+    const failure = reproduced ?? { ...original, steps: executedTrials.slice(0, result.suspectIndex + 1) };
     const storedFinding = this.#mergeFinding(createFinding(failure, suspect, foundAtMs), suspect);
     if (storedFinding !== null && reproduced !== null)
       storedFinding.contrast = await this.#runControlTrials(reproduced);
@@ -284,7 +292,7 @@ export class Sweep {
    *
    * @returns The stored finding, or null if an earlier finding was kept instead.
    */
-  #mergeFinding(finding: Finding, suspect: Trial): Finding | null {
+  #mergeFinding(finding: SweepFinding, suspect: Trial): SweepFinding | null {
     const { findings } = this.#state;
     const earlierFinding = findings.find(({ cause }) => cause === finding.cause);
     if (earlierFinding === undefined) {
@@ -292,7 +300,7 @@ export class Sweep {
       return finding;
     }
 
-    if (shareOf(finding) <= shareOf(earlierFinding)) {
+    if (computeFailureRate(finding) <= computeFailureRate(earlierFinding)) {
       earlierFinding.alike.push(getTrialKey(suspect));
       return null;
     }
@@ -314,9 +322,10 @@ export class Sweep {
     let mostReliable: TrialFailure | null = null;
     for await (const candidate of this.#generateCandidates(original, suspect)) {
       const measured = await this.#reproducer.repeat(candidate);
-      if (mostReliable === null || shareOf(measured) > shareOf(mostReliable)) mostReliable = measured;
+      if (mostReliable === null || computeFailureRate(measured) > computeFailureRate(mostReliable))
+        mostReliable = measured;
 
-      const isFullyReliable = shareOf(mostReliable) === 1;
+      const isFullyReliable = computeFailureRate(mostReliable) === 1;
       if (isFullyReliable) break;
     }
     return mostReliable;
@@ -357,7 +366,7 @@ export class Sweep {
     const failure = await this.#findFailure(original, repeatTrial(MAX_REPETITIONS));
     if (failure === null) return false;
 
-    const neededRepetitions = Math.max(MIN_REPETITIONS, failure.attempt.blamed + 1);
+    const neededRepetitions = Math.max(MIN_REPETITIONS, failure.attempt.suspectIndex + 1);
     if (neededRepetitions < MAX_REPETITIONS) yield { ...failure, steps: repeatTrial(neededRepetitions) };
     yield failure;
     return true;
@@ -369,14 +378,14 @@ export class Sweep {
    * @returns The failure, which may be of another checker than the original failure. Returns null if nothing failed.
    */
   async #findFailure(original: TrialFailure, trials: readonly Trial[]): Promise<TrialFailure | null> {
-    const result = await this.#reproducer.play({ ...original, steps: trials }, 'on a fresh project');
-    const [checker] = result.failed;
+    const result = await this.#reproducer.runOnce({ ...original, steps: trials }, 'on a fresh project');
+    const [checker] = result.failedCheckers;
     return checker === undefined ? null : { ...original, checker, attempt: result, steps: trials };
   }
 
-  async #runOnFreshProject(trials: readonly Trial[], seed: number): Promise<Played> {
-    await this.#options.refresh();
-    return this.#options.play(trials, seed);
+  async #runOnFreshProject(trials: readonly Trial[], seed: number): Promise<TrialRunResult> {
+    await this.#options.discardProject();
+    return this.#options.runTrials(trials, seed);
   }
 
   /**
@@ -386,23 +395,25 @@ export class Sweep {
    *
    * @returns Null if there is no similar fault, or if it does not always pass.
    */
-  async #runControlTrials({ steps, seed }: TrialFailure): Promise<Finding['contrast']> {
+  async #runControlTrials({ steps, seed }: TrialFailure): Promise<SweepFinding['contrast']> {
     const { repeats, variants } = this.#options;
-    const controlTrials = steps.flatMap((trial) => variants.findContrast(trial) ?? []);
+    const controlTrials = steps.flatMap((trial) => variants.findControlTrial(trial) ?? []);
     const [firstControlTrial] = controlTrials;
     const hasDifferentTrials = new Set(steps.map(getTrialKey)).size > 1;
     if (firstControlTrial === undefined || hasDifferentTrials) return null;
 
     for (let runNumber = 1; runNumber <= repeats; runNumber += 1) {
-      const result = await this.#options.play(controlTrials, seed);
-      const hasPassed = result.failed.length === 0 && result.outcomes.includes('held');
+      const result = await this.#options.runTrials(controlTrials, seed);
+      const hasPassed = result.failedCheckers.length === 0 && result.outcomes.includes('held');
 
       const description = this.#describeTrials(controlTrials);
       const outcomeText = hasPassed ? 'holds' : 'does not hold';
-      this.#options.progress(`for contrast, ${runNumber} of ${repeats}: ${description}: ${outcomeText}`);
+      this.#options.reportProgress(
+        `for contrast, ${runNumber} of ${repeats}: ${description}: ${outcomeText}`,
+      );
       if (!hasPassed) return null;
     }
-    return { failed: 0, of: repeats, says: variants.get(firstControlTrial).description };
+    return { failed: 0, of: repeats, says: variants.getVariant(firstControlTrial).description };
   }
 
   #describeTrials(trials: readonly Trial[]): string {
@@ -411,11 +422,11 @@ export class Sweep {
 }
 
 /** Returns whether another trial with the finding's cause should be examined, because it might fail more reliably. */
-function isWorthReexamining(finding: Finding): boolean {
-  return shareOf(finding) < RELIABLE_SHARE && finding.alike.length < MAX_REEXAMINATIONS;
+function isWorthReexamining(finding: SweepFinding): boolean {
+  return computeFailureRate(finding) < MIN_RELIABLE_FAILURE_RATE && finding.alike.length < MAX_REEXAMINATIONS;
 }
 
-function createFinding(failure: TrialFailure, suspect: Trial, foundAtMs: number): Finding {
+function createFinding(failure: TrialFailure, suspect: Trial, foundAtMs: number): SweepFinding {
   const failedRun = failure.attempt;
   return {
     checker: failure.checker,
@@ -424,8 +435,8 @@ function createFinding(failure: TrialFailure, suspect: Trial, foundAtMs: number)
     repeated: failure.repeated,
     cause: formatCause(suspect, failedRun),
     reasons: failedRun.reasons,
-    logged: failedRun.logged,
-    report: failedRun.report,
+    logged: failedRun.firstLoggedError,
+    report: failedRun.reportPath,
     foundAtMs,
     contrast: null,
     alike: [],
@@ -433,6 +444,6 @@ function createFinding(failure: TrialFailure, suspect: Trial, foundAtMs: number)
 }
 
 /** Two failures count as having the same cause if their faults hit the same service and their symptoms are equal. */
-function formatCause(suspect: Trial, result: Played): string {
+function formatCause(suspect: Trial, result: TrialRunResult): string {
   return `${suspect.point.victim} ${result.symptom}`;
 }

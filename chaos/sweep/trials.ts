@@ -8,10 +8,10 @@ import type { FaultKind } from '../core/fault-kind.ts';
 import { listVariants } from '../core/search/variants.ts';
 import type { ListedVariant, StepFields, SweepVariant } from '../core/search/variants.ts';
 import { UsageError } from '../core/util/usage-error.ts';
-import { Point } from './points.ts';
+import { FaultPoint } from './points.ts';
 
 export const Trial = z.strictObject({
-  point: Point,
+  point: FaultPoint,
   /** The name of the fault variant. The field keeps this name because it is stored in sweep.json. */
   way: z.string(),
 });
@@ -34,7 +34,7 @@ export class SweepVariants {
   }
 
   /** Combines each point with each variant that applies to it. The most promising variants come first. */
-  createTrials(points: readonly Point[]): readonly Trial[] {
+  createTrials(points: readonly FaultPoint[]): readonly Trial[] {
     const variants = [...this.#variantsByName.values()];
     return variants.flatMap((variant) => {
       const applicablePoints = points.filter((point) => point.kind === variant.point);
@@ -43,8 +43,8 @@ export class SweepVariants {
   }
 
   /** Returns the trial that has the same point and the most similar variant, or null if no variant is similar. */
-  findContrast(trial: Trial): Trial | null {
-    const similarVariantName = this.get(trial).contrast;
+  findControlTrial(trial: Trial): Trial | null {
+    const similarVariantName = this.getVariant(trial).contrast;
     return similarVariantName === undefined ? null : { point: trial.point, way: similarVariantName };
   }
 
@@ -57,7 +57,7 @@ export class SweepVariants {
    */
   toStep(trial: Trial, messageIntervalMs: number, latencyLimitMs = 0): StepFields {
     const { point } = trial;
-    const { verb, fields, holdMs = 0, outlastsCalls = false } = this.get(trial);
+    const { verb, fields, holdMs = 0, outlastsCalls = false } = this.getVariant(trial);
 
     let durationMs = holdMs;
     if (point.kind === 'message') durationMs += MESSAGE_WAIT_FACTOR * messageIntervalMs;
@@ -69,7 +69,7 @@ export class SweepVariants {
 
   /** Describes a sequence of trials for the user. */
   describeTrials(trials: readonly Trial[]): string {
-    const descriptions = trials.map((trial) => `[${trial.point.name}] ${this.get(trial).description}`);
+    const descriptions = trials.map((trial) => `[${trial.point.name}] ${this.getVariant(trial).description}`);
     const isRepetition = trials.length > 1 && new Set(trials.map(getTrialKey)).size === 1;
     return isRepetition ? `${descriptions[0]}, ${trials.length} times` : descriptions.join('; then ');
   }
@@ -79,7 +79,7 @@ export class SweepVariants {
    *
    * @throws UsageError if the trial comes from a resumed sweep, and its variant no longer exists.
    */
-  get(trial: Trial): ListedVariant<SweepVariant, FaultKind> {
+  getVariant(trial: Trial): ListedVariant<SweepVariant, FaultKind> {
     const variantName = trial.way;
     const variant = this.#variantsByName.get(variantName);
     if (variant === undefined) throw new UsageError(`cannot resume: this target has no fault ${variantName}`);

@@ -15,10 +15,10 @@ import { FAULT_EVENT, LAB_EVENTS } from '../core/history/events.ts';
 import type { Op } from '../core/history/op.ts';
 import { findBudgetMs } from '../core/history/properties.ts';
 import { Budget } from '../core/util/files.ts';
-import { quantile } from '../core/util/quantile.ts';
+import { computeQuantile } from '../core/util/quantile.ts';
 import type { TargetWorkload } from '../core/workload.ts';
-import { operationOf } from './adapter/adapter-lines.ts';
-import { isCustom } from './custom/history.ts';
+import { toAdapterOperation } from './adapter/operations.ts';
+import { isCustomCall } from './custom/history.ts';
 
 /** Parses a text like `5%` into a fraction like 0.05. */
 const Percentage = z
@@ -71,7 +71,7 @@ const CLAIMS = {
  * A workload that has only checkers, and no clients of its own. It checks the calls of the built-in clients (including
  * their health probes) and the calls of a user's workloads.
  */
-export const callClaims: TargetWorkload = {
+export const callClaimsWorkload: TargetWorkload = {
   name: 'calls',
   claims: Object.fromEntries(Object.entries(CLAIMS).map(([name, { schema }]) => [name, schema])),
   createCheckers: (claims) => {
@@ -127,9 +127,9 @@ class CallLog {
 
   /** @param call Null if the operation has not completed a call. */
   #addCompletedCall(call: Call | null): void {
-    const adapterOperation = operationOf(call);
+    const adapterOperation = toAdapterOperation(call);
     if (!this.#hasReachedSteadyState || call === null) return;
-    if (!isCustom(call) && adapterOperation === null) return;
+    if (!isCustomCall(call) && adapterOperation === null) return;
 
     // A compare-and-swap that finds an unexpected value has worked correctly, so it is not an error.
     const outcome = adapterOperation?.isMismatch === true ? 'ok' : call.outcome;
@@ -189,7 +189,7 @@ function checkLatency({ calls }: CallLog, limitMs: number): Finding {
 
 /** Checks the 99th percentile of the calls' durations. If it exceeds the limit, the slowest calls are reported. */
 function checkP99Latency(log: CallLog, limitMs: number): Finding {
-  const p99Ms = log.calls.length === 0 ? 0 : quantile(log.calls.map(getDurationMs), 0.99);
+  const p99Ms = log.calls.length === 0 ? 0 : computeQuantile(log.calls.map(getDurationMs), 0.99);
   const finding = p99Ms > limitMs ? checkLatency(log, limitMs) : createFinding([], '');
   return { ...finding, detail: `p99 of ${log.calls.length} calls: ${p99Ms} ms, limit ${limitMs} ms` };
 }

@@ -11,26 +11,26 @@
 import { useCallback, useEffect, useMemo, useState } from 'preact/hooks';
 import type { Command } from '../room/commands.ts';
 import { Controls } from './controls.tsx';
-import { Finder } from './finder.tsx';
-import { figuresOf } from './format.ts';
+import { NodeSearch } from './node-search.tsx';
+import { createNumberFormatter } from './number-formatter.ts';
 import { Graph } from './graph.tsx';
 import { Header } from './header.tsx';
 import { Legend } from './legend.tsx';
-import { Announcer, Log } from './log.tsx';
-import { CALM_ABOVE } from './look.ts';
+import { ScreenReaderAnnouncer, EventLog } from './event-log.tsx';
+import { LARGE_CLUSTER_THRESHOLD } from './node-appearance.ts';
 import { PageContext } from './page-context.ts';
-import type { Page } from './page-context.ts';
-import { ENGLISH } from './page-words.en.ts';
-import { PORTUGUESE } from './page-words.pt.ts';
-import { Pauses } from './pauses.tsx';
+import type { PageContextValue } from './page-context.ts';
+import { ENGLISH } from './page-texts.en.ts';
+import { PORTUGUESE } from './page-texts.pt.ts';
+import { LongestPauses } from './longest-pauses.tsx';
 import { useSettings } from './settings.ts';
-import { useShown } from './store.ts';
-import type { Room } from './store.ts';
-import { Story } from './story.tsx';
+import { useRoomState } from './room-store.ts';
+import type { RoomStore } from './room-store.ts';
+import { PaymentsView } from './payments-view.tsx';
 import { TableView } from './table-view.tsx';
 import { Toast } from './toast.tsx';
-import { TourStrip } from './tour.tsx';
-import { Traffic } from './traffic.tsx';
+import { TourCaption } from './tour-caption.tsx';
+import { TrafficChart } from './traffic-chart.tsx';
 
 const TEXTS_BY_LANGUAGE = { en: ENGLISH, pt: PORTUGUESE };
 
@@ -39,11 +39,11 @@ const TABS = ['payments', 'lattice', 'table'] as const;
 type Tab = (typeof TABS)[number];
 
 interface AppProps {
-  readonly room: Room;
+  readonly store: RoomStore;
 }
 
-export function App({ room }: AppProps) {
-  const { view, isStale } = useShown(room);
+export function App({ store }: AppProps) {
+  const { view, isStale } = useRoomState(store);
   const settings = useSettings();
   const [activeTab, setActiveTab] = useState<Tab>('payments');
   const [selectedNode, selectNode] = useState<string | null>(null);
@@ -53,7 +53,7 @@ export function App({ room }: AppProps) {
   const [commandError, setCommandError] = useState<string | null>(null);
 
   const texts = TEXTS_BY_LANGUAGE[settings.language];
-  const formatter = useMemo(() => figuresOf(settings.language), [settings.language]);
+  const formatter = useMemo(() => createNumberFormatter(settings.language), [settings.language]);
 
   const startDrawing = (): void => {
     setActiveTab('lattice');
@@ -61,20 +61,20 @@ export function App({ room }: AppProps) {
   };
   const endDrawing = useCallback(() => setIsDrawing(false), []);
 
-  const sendCommandAndWait = useCallback<Room['send']>(
+  const sendCommandAndWait = useCallback<RoomStore['sendCommand']>(
     async (command) => {
-      const error = await room.send(command);
+      const error = await store.sendCommand(command);
       setCommandError(error);
       return error;
     },
-    [room],
+    [store],
   );
   const sendCommand = (command: Command): void => {
     void sendCommandAndWait(command);
   };
 
   useEffect(() => {
-    document.title = `Aethel Lattice · ${texts.room}`;
+    document.title = `Aethel Lattice · ${texts.pageTitle}`;
   }, [texts]);
 
   // When the guided tour announces a step, the page switches to the tab that shows the step's effect.
@@ -87,29 +87,29 @@ export function App({ room }: AppProps) {
 
   if (view === null) return <p class="connecting">{texts.connecting}</p>;
 
-  const page: Page = {
-    room,
+  const page: PageContextValue = {
+    store,
     view,
     isStale,
     language: settings.language,
-    words: texts,
-    figures: formatter,
-    selected: selectedNode,
-    select: selectNode,
-    search: searchText,
+    texts,
+    formatter,
+    selectedNode,
+    selectNode,
+    searchText,
     sendCommand,
-    act: sendCommandAndWait,
+    sendCommandAndWait,
   };
-  const isSearchVisible = activeTab !== 'payments' && view.cluster.nodes.length > CALM_ABOVE;
+  const isSearchVisible = activeTab !== 'payments' && view.cluster.nodes.length > LARGE_CLUSTER_THRESHOLD;
 
   return (
     <PageContext.Provider value={page}>
       <div class={`room${isStale ? ' is-stale' : ''}`}>
         <Header settings={settings} />
         <main>
-          <section class="panel stage" aria-label={texts.views}>
+          <section class="panel stage" aria-label={texts.tabsLabel}>
             <div class="stage-head">
-              <div class="tabs" role="group" aria-label={texts.views}>
+              <div class="tabs" role="group" aria-label={texts.tabsLabel}>
                 {TABS.map((tab) => (
                   <button
                     key={tab}
@@ -123,19 +123,19 @@ export function App({ room }: AppProps) {
               </div>
               {activeTab === 'lattice' && <Legend />}
             </div>
-            {isSearchVisible && <Finder setSearch={setSearchText} />}
-            <TourStrip />
+            {isSearchVisible && <NodeSearch setSearchText={setSearchText} />}
+            <TourCaption />
             {activeTab === 'lattice' && <Graph isDrawing={isDrawing} endDrawing={endDrawing} />}
-            {activeTab === 'payments' && <Story />}
+            {activeTab === 'payments' && <PaymentsView />}
             {activeTab === 'table' && <TableView />}
             {isDrawing && <p class="drawing-hint">{texts.drawHint}</p>}
           </section>
-          <Traffic />
-          <Pauses />
-          <Controls draw={startDrawing} />
-          <Log />
+          <TrafficChart />
+          <LongestPauses />
+          <Controls startDrawing={startDrawing} />
+          <EventLog />
         </main>
-        <Announcer />
+        <ScreenReaderAnnouncer />
         <Toast text={commandError} close={() => setCommandError(null)} />
       </div>
     </PageContext.Provider>

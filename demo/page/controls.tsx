@@ -5,11 +5,11 @@
  * A lung is one of a node's two transports, P2P or HTTP. Cutting a lung blocks the traffic on that transport.
  */
 import { useState } from 'preact/hooks';
-import { faultsInForce } from '../room/reduce.ts';
+import { listActiveFaults } from '../room/reducer.ts';
 import type { CutLung, FaultView } from '../room/model.ts';
-import { zonesOf } from '../room/zones.ts';
+import { listZones } from '../room/zones.ts';
 import type { ZoneView } from '../room/zones.ts';
-import { ConflictCard } from './conflict.tsx';
+import { ConflictCard } from './conflict-card.tsx';
 import { usePage } from './page-context.ts';
 import { PartitionForm } from './partition-form.tsx';
 import { WriteForm } from './write-form.tsx';
@@ -23,29 +23,29 @@ type FormName = 'partition' | 'write';
 
 interface ControlsProps {
   /** Lets the visitor draw a partition as a line across the graph. */
-  readonly draw: () => void;
+  readonly startDrawing: () => void;
 }
 
-export function Controls({ draw }: ControlsProps) {
-  const { view, words, selected, sendCommand, isStale } = usePage();
+export function Controls({ startDrawing }: ControlsProps) {
+  const { view, texts, selectedNode, sendCommand, isStale } = usePage();
   const [openForm, setOpenForm] = useState<FormName | null>(null);
 
   const nodeNames = view.cluster.nodes.map((node) => node.name);
-  const targetNodes = selected === null ? nodeNames : [selected];
-  const activeFaults = faultsInForce(view);
+  const targetNodes = selectedNode === null ? nodeNames : [selectedNode];
+  const activeFaults = listActiveFaults(view);
 
   const toggleForm = (form: FormName): void => setOpenForm(openForm === form ? null : form);
   const closeForm = (): void => setOpenForm(null);
 
   return (
-    <section class="panel controls" aria-label={words.target}>
+    <section class="panel controls" aria-label={texts.target}>
       <fieldset disabled={isStale}>
         <NodeSelector nodeNames={nodeNames} />
         <div class="actions">
           <LungCutButtons targetNodes={targetNodes} />
           <ProcessButtons targetNodes={targetNodes} />
           <span class="actions-name" id="actions-network">
-            {words.network}
+            {texts.networkHeading}
           </span>
           <div class="button-row" role="group" aria-labelledby="actions-network">
             <button
@@ -54,7 +54,7 @@ export function Controls({ draw }: ControlsProps) {
               aria-expanded={openForm === 'partition'}
               onClick={() => toggleForm('partition')}
             >
-              {words.partition}
+              {texts.partitionButton}
             </button>
             <button
               type="button"
@@ -62,12 +62,12 @@ export function Controls({ draw }: ControlsProps) {
               disabled={activeFaults.length === 0}
               onClick={() => sendCommand({ do: 'heal-all' })}
             >
-              {words.healAll}
+              {texts.healAllButton}
             </button>
           </div>
           <ZoneCutButtons />
           <span class="actions-name" id="actions-data">
-            {words.data}
+            {texts.dataHeading}
           </span>
           <div class="button-row" role="group" aria-labelledby="actions-data">
             <button
@@ -76,20 +76,22 @@ export function Controls({ draw }: ControlsProps) {
               aria-expanded={openForm === 'write'}
               onClick={() => toggleForm('write')}
             >
-              {words.write}
+              {texts.writeButton}
             </button>
             <button type="button" class="button" onClick={() => sendCommand({ do: 'conflict' })}>
-              {words.conflict}
+              {texts.createConflictButton}
             </button>
           </div>
         </div>
-        {openForm === 'partition' && <PartitionForm names={nodeNames} draw={draw} close={closeForm} />}
-        {openForm === 'write' && <WriteForm names={nodeNames} close={closeForm} />}
+        {openForm === 'partition' && (
+          <PartitionForm nodeNames={nodeNames} startDrawing={startDrawing} close={closeForm} />
+        )}
+        {openForm === 'write' && <WriteForm nodeNames={nodeNames} close={closeForm} />}
       </fieldset>
       <ConflictCard />
-      <h2 class="panel-title">{words.faults}</h2>
+      <h2 class="panel-title">{texts.activeFaultsHeading}</h2>
       {activeFaults.length === 0 ? (
-        <p class="quiet">{words.noFaults}</p>
+        <p class="quiet">{texts.noFaults}</p>
       ) : (
         <ul class="faults">
           {activeFaults.map((fault) => (
@@ -103,16 +105,16 @@ export function Controls({ draw }: ControlsProps) {
 
 /** Lets the visitor choose whether the fault buttons apply to one node or to all nodes. */
 function NodeSelector({ nodeNames }: { readonly nodeNames: readonly string[] }) {
-  const { words, selected, select } = usePage();
+  const { texts, selectedNode, selectNode } = usePage();
 
   if (nodeNames.length > MAX_NODE_BUTTONS) {
     // The option for all nodes has an empty value.
-    const selectOption = (value: string): void => select(value === '' ? null : value);
+    const selectOption = (value: string): void => selectNode(value === '' ? null : value);
     return (
       <label class="target-list">
-        {words.target}
-        <select value={selected ?? ''} onChange={(event) => selectOption(event.currentTarget.value)}>
-          <option value="">{words.everyNode}</option>
+        {texts.target}
+        <select value={selectedNode ?? ''} onChange={(event) => selectOption(event.currentTarget.value)}>
+          <option value="">{texts.allNodes}</option>
           {nodeNames.map((name) => (
             <option key={name}>{name}</option>
           ))}
@@ -124,16 +126,16 @@ function NodeSelector({ nodeNames }: { readonly nodeNames: readonly string[] }) 
   // The choice null stands for all nodes.
   const choices = [null, ...nodeNames];
   return (
-    <div class="chips" role="group" aria-label={words.target}>
+    <div class="chips" role="group" aria-label={texts.target}>
       {choices.map((name) => (
         <button
           key={name ?? ''}
           type="button"
           class="chip"
-          aria-pressed={selected === name}
-          onClick={() => select(name)}
+          aria-pressed={selectedNode === name}
+          onClick={() => selectNode(name)}
         >
-          {name ?? words.everyNode}
+          {name ?? texts.allNodes}
         </button>
       ))}
     </div>
@@ -142,11 +144,11 @@ function NodeSelector({ nodeNames }: { readonly nodeNames: readonly string[] }) 
 
 /** Shows the buttons that cut one lung, or both lungs, of the target nodes. */
 function LungCutButtons({ targetNodes }: { readonly targetNodes: readonly string[] }) {
-  const { words, sendCommand } = usePage();
+  const { texts, sendCommand } = usePage();
   return (
     <>
       <span class="actions-name" id="actions-cut">
-        {words.cut}
+        {texts.cutHeading}
       </span>
       <div class="button-row" role="group" aria-labelledby="actions-cut">
         {LUNG_CHOICES.map((lung) => (
@@ -156,7 +158,7 @@ function LungCutButtons({ targetNodes }: { readonly targetNodes: readonly string
             class={`button is-${lung}`}
             onClick={() => sendCommand({ do: 'cut', nodes: [...targetNodes], lung })}
           >
-            {words.cutLung[lung]}
+            {texts.lungButtons[lung]}
           </button>
         ))}
       </div>
@@ -166,14 +168,14 @@ function LungCutButtons({ targetNodes }: { readonly targetNodes: readonly string
 
 /** Shows the buttons that kill, freeze or restart a node. They are enabled only if exactly one node is the target. */
 function ProcessButtons({ targetNodes }: { readonly targetNodes: readonly string[] }) {
-  const { words, sendCommand } = usePage();
+  const { texts, sendCommand } = usePage();
   const [targetNode] = targetNodes;
   const hasSingleTarget = targetNodes.length === 1 && targetNode !== undefined;
 
   return (
     <>
       <span class="actions-name" id="actions-process">
-        {words.process}
+        {texts.processHeading}
       </span>
       <div class="button-row" role="group" aria-labelledby="actions-process">
         {PROCESS_ACTIONS.map((action) => (
@@ -186,7 +188,7 @@ function ProcessButtons({ targetNodes }: { readonly targetNodes: readonly string
               if (hasSingleTarget) sendCommand({ do: action, node: targetNode });
             }}
           >
-            {words[action]}
+            {texts[action]}
           </button>
         ))}
       </div>
@@ -196,17 +198,17 @@ function ProcessButtons({ targetNodes }: { readonly targetNodes: readonly string
 
 /** Shows one button for each zone (a site or rack). The button cuts both lungs between the zone and all other nodes. */
 function ZoneCutButtons() {
-  const { view, words, sendCommand } = usePage();
-  const zones = zonesOf(view.cluster.nodes).filter((zone) => zone.others.length > 0);
+  const { view, texts, sendCommand } = usePage();
+  const zones = listZones(view.cluster.nodes).filter((zone) => zone.otherNodes.length > 0);
   if (zones.length === 0) return null;
 
   const isolateZone = (zone: ZoneView): void =>
-    sendCommand({ do: 'partition', groups: [[...zone.nodes], [...zone.others]], lung: 'both' });
+    sendCommand({ do: 'partition', groups: [[...zone.nodes], [...zone.otherNodes]], lung: 'both' });
 
   return (
     <>
       <span class="actions-name" id="actions-zone">
-        {words.cutZone}
+        {texts.isolateZoneHeading}
       </span>
       <div class="button-row" role="group" aria-labelledby="actions-zone">
         {zones.map((zone) => (
@@ -221,23 +223,23 @@ function ZoneCutButtons() {
 
 /** Shows an active fault with its age, whether its effect has been verified, and a button that heals it. */
 function FaultListItem({ fault }: { readonly fault: FaultView }) {
-  const { room, words, figures, sendCommand } = usePage();
+  const { store, texts, formatter, sendCommand } = usePage();
   const { means: mechanism, from: injectedAt, dropped: droppedCount } = fault;
-  const ageMs = room.now() - injectedAt;
+  const ageMs = store.getServerTime() - injectedAt;
   const hasBeenChecked = fault.proven !== null;
   const isVerified = fault.proven === true;
 
   return (
     <li class="fault">
       <div>
-        <strong title={mechanism}>{words.faultName(fault.request)}</strong>
+        <strong title={mechanism}>{texts.describeFault(fault.request)}</strong>
         <span class="quiet">
-          {figures.clock(ageMs)}
-          {droppedCount > 0 && ` · ${words.keptBack(figures.count(droppedCount))}`}
+          {formatter.formatElapsedTime(ageMs)}
+          {droppedCount > 0 && ` · ${texts.describeDroppedCount(formatter.formatCount(droppedCount))}`}
           {hasBeenChecked && (
             <span class={isVerified ? 'is-good' : 'is-bad'}>
               {' · '}
-              {isVerified ? `✓ ${words.proven}` : words.unproven}
+              {isVerified ? `✓ ${texts.verified}` : texts.notVerified}
             </span>
           )}
         </span>
@@ -247,7 +249,7 @@ function FaultListItem({ fault }: { readonly fault: FaultView }) {
         class="button is-heal"
         onClick={() => sendCommand({ do: 'heal', fault: fault.id })}
       >
-        {words.heal}
+        {texts.healButton}
       </button>
     </li>
   );

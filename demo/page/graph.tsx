@@ -7,16 +7,22 @@
  * view offers the same information as this graph.
  */
 import { useEffect, useMemo, useState } from 'preact/hooks';
-import { linksOf } from '../room/links.ts';
+import { computePairLinks } from '../room/links.ts';
 import type { PairLink } from '../room/links.ts';
-import { inZoneOrder, zonesOf } from '../room/zones.ts';
-import { Glyph } from './glyph.tsx';
-import { pathsOf, sidesOf, stageOf } from './layout.ts';
-import type { Point, Stage } from './layout.ts';
-import { CALM_ABOVE, COLOURS, getCurrentStatus, letterOf, looksOf } from './look.ts';
-import type { Look } from './look.ts';
+import { listNodeNamesByZone, listZones } from '../room/zones.ts';
+import { NodeGlyph } from './node-glyph.tsx';
+import { createEdgePaths, splitNodesByLine, computeGraphLayout } from './layout.ts';
+import type { Point, GraphLayout } from './layout.ts';
+import {
+  LARGE_CLUSTER_THRESHOLD,
+  GROUP_COLOUR_COUNT,
+  getCurrentStatus,
+  getGroupLetter,
+  computeNodeAppearances,
+} from './node-appearance.ts';
+import type { NodeAppearance } from './node-appearance.ts';
 import { usePage } from './page-context.ts';
-import { Sparks } from './sparks.tsx';
+import { WriteAnimation } from './write-animation.tsx';
 import { useSize } from './use-size.ts';
 import { ZoneBands } from './zone-bands.tsx';
 
@@ -50,12 +56,14 @@ export function Graph({ isDrawing, endDrawing }: GraphProps) {
     return () => window.removeEventListener('keydown', cancelOnEscape);
   }, [isDrawing, endDrawing]);
 
-  const layout = stageOf(inZoneOrder(view.cluster.nodes), size.width, size.height);
-  const appearances = looksOf(view);
-  const isLargeCluster = appearances.length > CALM_ABOVE;
-  const onlineNodes = appearances.filter((appearance) => !appearance.isOut);
+  const layout = computeGraphLayout(listNodeNamesByZone(view.cluster.nodes), size.width, size.height);
+  const appearances = computeNodeAppearances(view);
+  const isLargeCluster = appearances.length > LARGE_CLUSTER_THRESHOLD;
+  const onlineNodes = appearances.filter((appearance) => !appearance.isOffline);
   const onlineNames = new Set(onlineNodes.map(({ node }) => node.name));
-  const links = linksOf(view.cluster).filter((link) => onlineNames.has(link.a) && onlineNames.has(link.b));
+  const links = computePairLinks(view.cluster).filter(
+    (link) => onlineNames.has(link.firstNode) && onlineNames.has(link.secondNode),
+  );
 
   const getPointerPosition = (event: PointerEvent): Point => {
     const bounds = containerRef.current?.getBoundingClientRect();
@@ -68,7 +76,7 @@ export function Graph({ isDrawing, endDrawing }: GraphProps) {
 
   const partitionAlongLine = (): void => {
     if (line === null) return;
-    const sides = sidesOf(layout, line.start, line.end);
+    const sides = splitNodesByLine(layout, line.start, line.end);
     setLine(null);
     endDrawing();
 
@@ -77,20 +85,20 @@ export function Graph({ isDrawing, endDrawing }: GraphProps) {
     sendCommand({ do: 'partition', groups: [[...leftNodes], [...rightNodes]], lung: 'both' });
   };
 
-  const renderGlyph = (appearance: Look) => {
+  const renderGlyph = (appearance: NodeAppearance) => {
     const { name, said: status } = appearance.node;
-    const position = layout.places.get(name);
+    const position = layout.positions.get(name);
     if (position === undefined) return null;
 
     // In a large cluster, a node keeps links to only some of the other nodes.
     const peerCount = isLargeCluster ? (status?.links.length ?? 0) : appearances.length - 1;
     return (
-      <Glyph
+      <NodeGlyph
         key={name}
-        look={appearance}
-        place={position}
-        radius={layout.radius}
-        others={Math.max(1, peerCount)}
+        appearance={appearance}
+        position={position}
+        radius={layout.discRadius}
+        peerCount={Math.max(1, peerCount)}
       />
     );
   };
@@ -107,7 +115,7 @@ export function Graph({ isDrawing, endDrawing }: GraphProps) {
       onPointerMove={extendLine}
       onPointerUp={partitionAlongLine}
     >
-      <ZoneBands stage={layout} zones={zonesOf(view.cluster.nodes)} />
+      <ZoneBands layout={layout} zones={listZones(view.cluster.nodes)} />
       <Edges layout={layout} links={links} />
       <svg
         class={`graph-picture${isLargeCluster ? ' is-calm' : ''}`}
@@ -121,7 +129,7 @@ export function Graph({ isDrawing, endDrawing }: GraphProps) {
           <line class="cut-line" x1={line.start.x} y1={line.start.y} x2={line.end.x} y2={line.end.y} />
         )}
       </svg>
-      <Sparks stage={layout} links={links} />
+      <WriteAnimation layout={layout} links={links} />
       {appearances.map((appearance) => (
         <NodeButton
           key={appearance.node.name}
@@ -135,29 +143,29 @@ export function Graph({ isDrawing, endDrawing }: GraphProps) {
 }
 
 interface NodeButtonProps {
-  readonly appearance: Look;
-  readonly layout: Stage;
+  readonly appearance: NodeAppearance;
+  readonly layout: GraphLayout;
   readonly isDrawing: boolean;
 }
 
 /** Places a button over a node's disc. The button selects the node, and describes it for screen readers. */
 function NodeButton({ appearance, layout, isDrawing }: NodeButtonProps) {
-  const { words, selected, select } = usePage();
-  const { node, group, condition } = appearance;
-  const position = layout.places.get(node.name);
+  const { texts, selectedNode, selectNode } = usePage();
+  const { node, groupIndex, condition } = appearance;
+  const position = layout.positions.get(node.name);
   if (position === undefined) return null;
 
   const status = getCurrentStatus(appearance);
-  const label = words.nodeLabel({
-    name: node.zone === null ? node.name : `${node.name}, ${words.zone} ${node.zone}`,
+  const label = texts.describeNode({
+    name: node.zone === null ? node.name : `${node.name}, ${texts.zone} ${node.zone}`,
     mode: status?.mode ?? '',
-    letter: letterOf(group),
-    p2p: status?.aliveP2p ?? 0,
-    http: status?.aliveHttp ?? 0,
-    condition: condition === null ? null : words.conditions[condition],
+    groupLetter: getGroupLetter(groupIndex),
+    p2pPeerCount: status?.aliveP2p ?? 0,
+    httpPeerCount: status?.aliveHttp ?? 0,
+    condition: condition === null ? null : texts.conditions[condition],
   });
-  const buttonRadius = layout.radius + BUTTON_MARGIN_PX;
-  const isSelected = selected === node.name;
+  const buttonRadius = layout.discRadius + BUTTON_MARGIN_PX;
+  const isSelected = selectedNode === node.name;
 
   return (
     <button
@@ -172,13 +180,13 @@ function NodeButton({ appearance, layout, isDrawing }: NodeButtonProps) {
       }}
       aria-pressed={isSelected}
       aria-label={label}
-      onClick={() => select(isSelected ? null : node.name)}
+      onClick={() => selectNode(isSelected ? null : node.name)}
     />
   );
 }
 
 interface EdgesProps {
-  readonly layout: Stage;
+  readonly layout: GraphLayout;
   readonly links: readonly PairLink[];
 }
 
@@ -189,13 +197,14 @@ interface EdgesProps {
  * A large cluster shows only the edges that carry data, and highlights the P2P edges of the selected node.
  */
 function Edges({ layout, links }: EdgesProps) {
-  const { selected } = usePage();
-  const isLargeCluster = layout.places.size > CALM_ABOVE;
-  const paths = pathsOf(layout, links);
+  const { selectedNode } = usePage();
+  const isLargeCluster = layout.positions.size > LARGE_CLUSTER_THRESHOLD;
+  const paths = createEdgePaths(layout, links);
 
-  const touchesSelectedNode = (link: PairLink): boolean => link.a === selected || link.b === selected;
+  const touchesSelectedNode = (link: PairLink): boolean =>
+    link.firstNode === selectedNode || link.secondNode === selectedNode;
   const highlightedLinks = isLargeCluster ? links.filter(touchesSelectedNode) : [];
-  const highlightedPath = pathsOf(layout, highlightedLinks).p2p;
+  const highlightedPath = createEdgePaths(layout, highlightedLinks).p2p;
 
   return useMemo(
     () => (
@@ -237,7 +246,7 @@ function FillPatterns() {
   ];
   return (
     <defs>
-      {Array.from({ length: COLOURS }, (_, index) => (
+      {Array.from({ length: GROUP_COLOUR_COUNT }, (_, index) => (
         <pattern key={index} id={`state-${index}`} width="10" height="10" patternUnits="userSpaceOnUse">
           <rect width="10" height="10" fill={`var(--state-${index})`} />
           <g class="pattern-mark">{patternShapes[index]}</g>

@@ -5,14 +5,14 @@
  */
 import { useState } from 'preact/hooks';
 import type { RoomView } from '../room/model.ts';
-import { groupsOf } from '../room/groups.ts';
-import { isResponding } from '../view.ts';
-import type { NodeView } from '../view.ts';
+import { groupNodesByState } from '../room/groups.ts';
+import { isResponding } from '../cluster-view.ts';
+import type { NodeView } from '../cluster-view.ts';
 import { usePage } from './page-context.ts';
 import type { Settings } from './settings.ts';
 
 export function Header({ settings }: { readonly settings: Settings }) {
-  const { view, words, isStale, sendCommand, act } = usePage();
+  const { view, texts, isStale, sendCommand, sendCommandAndWait } = usePage();
   const [isAuditing, setIsAuditing] = useState(false);
 
   const isTourRunning = view.tour?.running === true;
@@ -22,7 +22,7 @@ export function Header({ settings }: { readonly settings: Settings }) {
 
   const auditAndDownloadEvidence = async (): Promise<void> => {
     setIsAuditing(true);
-    const error = await act({ do: 'audit' });
+    const error = await sendCommandAndWait({ do: 'audit' });
     setIsAuditing(false);
     if (error === null) downloadEvidence();
   };
@@ -32,7 +32,7 @@ export function Header({ settings }: { readonly settings: Settings }) {
       <h1>
         <Logo />
         <span class="brand">Aethel Lattice</span>
-        <span class="brand-room">{words.room}</span>
+        <span class="brand-room">{texts.pageTitle}</span>
       </h1>
       <StatusSummary />
       <div class="header-tools">
@@ -42,7 +42,7 @@ export function Header({ settings }: { readonly settings: Settings }) {
           disabled={isStale}
           onClick={() => sendCommand({ do: isTourRunning ? 'stop-tour' : 'tour' })}
         >
-          {isTourRunning ? words.stopTour : words.tour}
+          {isTourRunning ? texts.stopTourButton : texts.startTourButton}
         </button>
         <button
           type="button"
@@ -52,13 +52,13 @@ export function Header({ settings }: { readonly settings: Settings }) {
             void auditAndDownloadEvidence();
           }}
         >
-          {isAuditing ? words.auditing : words.evidence}
+          {isAuditing ? texts.auditing : texts.evidenceButton}
         </button>
         <button
           type="button"
           class="button is-quiet"
-          aria-label={`${otherLanguage.toUpperCase()} · ${words.language}`}
-          title={words.language}
+          aria-label={`${otherLanguage.toUpperCase()} · ${texts.languageButton}`}
+          title={texts.languageButton}
           onClick={() => settings.setLanguage(otherLanguage)}
         >
           {otherLanguage.toUpperCase()}
@@ -66,8 +66,8 @@ export function Header({ settings }: { readonly settings: Settings }) {
         <button
           type="button"
           class="button is-quiet"
-          aria-label={words.theme[settings.theme]}
-          title={words.theme[settings.theme]}
+          aria-label={texts.themeButton[settings.theme]}
+          title={texts.themeButton[settings.theme]}
           onClick={() => settings.setTheme(otherTheme)}
         >
           <ThemeIcon />
@@ -86,11 +86,11 @@ function downloadEvidence(): void {
 }
 
 function StatusSummary() {
-  const { view, words, isStale } = usePage();
+  const { view, texts, isStale } = usePage();
   const { nodes } = view.cluster;
   const respondingNodes = nodes.filter(isResponding);
   // Nodes that hold the same records form one group, so a single group means that the cluster is in sync.
-  const groupCount = groupsOf(view.cluster).length;
+  const groupCount = groupNodesByState(view.cluster).length;
   const isHealthy = groupCount === 1 && respondingNodes.length === nodes.length;
   const healthClass = isHealthy ? ' is-well' : ' is-hurt';
 
@@ -98,13 +98,15 @@ function StatusSummary() {
     <p class={`standing${isStale ? ' is-stale' : healthClass}`}>
       <span class="standing-mark" aria-hidden="true" />
       {isStale ? (
-        words.stale
+        texts.connectionLost
       ) : (
         <>
-          <strong>{isLedgerOpen(view) ? words.paying(listStalledSites(view)) : words.auditing}</strong>
-          <span>{words.states(groupCount)}</span>
-          <span>{words.answering(respondingNodes.length, nodes.length)}</span>
-          <span>{words.carries[summarizeTransports(respondingNodes)]}</span>
+          <strong>
+            {isLedgerOpen(view) ? texts.describePaymentStatus(listStalledSites(view)) : texts.auditing}
+          </strong>
+          <span>{texts.describeSyncStatus(groupCount)}</span>
+          <span>{texts.describeNodesUp(respondingNodes.length, nodes.length)}</span>
+          <span>{texts.activeTransport[summarizeTransports(respondingNodes)]}</span>
         </>
       )}
     </p>

@@ -9,13 +9,13 @@ export interface Point {
   readonly y: number;
 }
 
-export interface Stage {
+export interface GraphLayout {
   readonly width: number;
   readonly height: number;
   /** The radius of each node's disc. */
-  readonly radius: number;
+  readonly discRadius: number;
   /** The centre of each node's disc, keyed by the node's name. */
-  readonly places: ReadonlyMap<string, Point>;
+  readonly positions: ReadonlyMap<string, Point>;
 }
 
 /** A disc with a smaller radius counts as small. It is drawn with less detail and with tighter spacing. */
@@ -46,7 +46,7 @@ const SMALL_DISC_OFFSET_SCALE = 0.4;
 const EDGE_GAP = { smallDisc: 2, fullSizeDisc: 9 };
 
 /** Places the nodes clockwise on an ellipse that fits the given size. The first node is at the top. */
-export function stageOf(nodeNames: readonly string[], width: number, height: number): Stage {
+export function computeGraphLayout(nodeNames: readonly string[], width: number, height: number): GraphLayout {
   const nodeCount = nodeNames.length;
   const hasLabels = nodeCount <= MAX_NODES_WITH_LABELS;
   const maxRadiusForWidth = Math.max(MIN_DISC_RADIUS, width / DISC_SIZE_DIVISORS.width);
@@ -70,7 +70,7 @@ export function stageOf(nodeNames: readonly string[], width: number, height: num
     const angle = -Math.PI / 2 + (2 * Math.PI * index) / nodeCount;
     positions.set(name, { x: centre.x + radiusX * Math.cos(angle), y: centre.y + radiusY * Math.sin(angle) });
   }
-  return { width, height, radius: discRadius, places: positions };
+  return { width, height, discRadius, positions };
 }
 
 function getPreferredDiscRadius(nodeCount: number): number {
@@ -93,14 +93,14 @@ function computeLowestNodeDepth(nodeCount: number): number {
  *
  * @returns The start and end of the edge, or null if a node has no position or both nodes have the same position.
  */
-export function laneOf(
-  layout: Stage,
+export function computeEdge(
+  layout: GraphLayout,
   fromNode: string,
   toNode: string,
   lung: 'p2p' | 'http',
 ): readonly [Point, Point] | null {
-  const from = layout.places.get(fromNode);
-  const to = layout.places.get(toNode);
+  const from = layout.positions.get(fromNode);
+  const to = layout.positions.get(toNode);
   if (from === undefined || to === undefined) return null;
 
   const deltaX = to.x - from.x;
@@ -112,7 +112,7 @@ export function laneOf(
 
   // The two lungs are shifted to opposite sides of the line between the nodes. The sign also depends on the order of
   // the names, so that each lung stays on its side whichever node is passed first.
-  const isSmallDisc = layout.radius < MIN_FULL_SIZE_RADIUS;
+  const isSmallDisc = layout.discRadius < MIN_FULL_SIZE_RADIUS;
   const lungOffset = lung === 'p2p' ? EDGE_OFFSET : -EDGE_OFFSET;
   const orderSign = fromNode < toNode ? 1 : -1;
   const scale = isSmallDisc ? SMALL_DISC_OFFSET_SCALE : 1;
@@ -122,7 +122,7 @@ export function laneOf(
     x: point.x + directionX * forwardOffset - directionY * sideOffset,
     y: point.y + directionY * forwardOffset + directionX * sideOffset,
   });
-  const distanceFromCentre = layout.radius + (isSmallDisc ? EDGE_GAP.smallDisc : EDGE_GAP.fullSizeDisc);
+  const distanceFromCentre = layout.discRadius + (isSmallDisc ? EDGE_GAP.smallDisc : EDGE_GAP.fullSizeDisc);
   return [shiftPoint(from, distanceFromCentre), shiftPoint(to, -distanceFromCentre)];
 }
 
@@ -139,10 +139,13 @@ export type EdgeKind = 'p2p' | 'http' | 'warm' | 'cut';
  * Creates one SVG path for all edges of each kind, so that the number of DOM elements does not grow with the number of
  * node pairs.
  */
-export function pathsOf(layout: Stage, links: readonly PairLink[]): Readonly<Record<EdgeKind, string>> {
+export function createEdgePaths(
+  layout: GraphLayout,
+  links: readonly PairLink[],
+): Readonly<Record<EdgeKind, string>> {
   const paths: Record<EdgeKind, string> = { p2p: '', http: '', warm: '', cut: '' };
   const addEdge = (kind: EdgeKind, link: PairLink, lung: 'p2p' | 'http'): void => {
-    const edge = laneOf(layout, link.a, link.b, lung);
+    const edge = computeEdge(layout, link.firstNode, link.secondNode, lung);
     if (edge === null) return;
     const [start, end] = edge;
     paths[kind] +=
@@ -150,26 +153,26 @@ export function pathsOf(layout: Stage, links: readonly PairLink[]): Readonly<Rec
   };
 
   for (const link of links) {
-    addEdge(link.p2p ? 'p2p' : 'cut', link, 'p2p');
+    addEdge(link.isP2pConnected ? 'p2p' : 'cut', link, 'p2p');
     addEdge(getHttpEdgeKind(link), link, 'http');
   }
   return paths;
 }
 
 function getHttpEdgeKind(link: PairLink): EdgeKind {
-  if (link.carrier === 'http') return 'http';
-  return link.http ? 'warm' : 'cut';
+  if (link.activeLung === 'http') return 'http';
+  return link.isHttpConnected ? 'warm' : 'cut';
 }
 
 /** Returns the names of the nodes on each side of the line through two points, or null if one side has no nodes. */
-export function sidesOf(
-  layout: Stage,
+export function splitNodesByLine(
+  layout: GraphLayout,
   from: Point,
   to: Point,
 ): readonly [readonly string[], readonly string[]] | null {
   const leftNodes: string[] = [];
   const rightNodes: string[] = [];
-  for (const [name, position] of layout.places) {
+  for (const [name, position] of layout.positions) {
     // The sign of the cross product shows on which side of the line the node is.
     const crossProduct = (to.x - from.x) * (position.y - from.y) - (to.y - from.y) * (position.x - from.x);
     if (crossProduct < 0) leftNodes.push(name);
@@ -181,7 +184,7 @@ export function sidesOf(
 }
 
 /** Creates the SVG path of a circular arc. Angles are measured clockwise, and 0 degrees points to the right. */
-export function arc(centre: Point, radius: number, fromDegrees: number, toDegrees: number): string {
+export function createArcPath(centre: Point, radius: number, fromDegrees: number, toDegrees: number): string {
   const formatPoint = (degrees: number): string => {
     const radians = (degrees * Math.PI) / 180;
     const x = centre.x + radius * Math.cos(radians);

@@ -5,7 +5,7 @@ import { usePage } from './page-context.ts';
 const EDGE_KINDS = ['p2p', 'http', 'warm'] as const;
 
 export function Legend() {
-  const { words } = usePage();
+  const { texts } = usePage();
   return (
     <ul class="legend">
       {EDGE_KINDS.map((kind) => {
@@ -16,13 +16,13 @@ export function Legend() {
             <svg width="26" height="8" aria-hidden="true">
               <path class={`edge edge-${kind}`} d="M1 4H25" />
             </svg>
-            {words.legend[textKey]}
+            {texts.legend[textKey]}
           </li>
         );
       })}
       <li>
         <span class="legend-state" aria-hidden="true" />
-        {words.legend.colour}
+        {texts.legend.colour}
       </li>
     </ul>
   );

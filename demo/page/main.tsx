@@ -1,7 +1,7 @@
 /** The entry point of the demo's web page (the control room). It connects to the demo's server and renders `App`. */
 import { render } from 'preact';
 import { App } from './app.tsx';
-import { openRoom } from './store.ts';
+import { createRoomStore } from './room-store.ts';
 import './base.css';
 import './stage.css';
 import './story.css';
@@ -10,6 +10,6 @@ import './screens.css';
 
 const container = document.querySelector('#room');
 if (container !== null) {
-  const store = openRoom();
-  render(<App room={store} />, container);
+  const store = createRoomStore();
+  render(<App store={store} />, container);
 }

@@ -8,35 +8,35 @@ import { useContext } from 'preact/hooks';
 import type { Command } from '../room/commands.ts';
 import type { RoomView } from '../room/model.ts';
 import type { Language } from '../language.ts';
-import type { Figures } from './format.ts';
-import type { Room } from './store.ts';
-import type { PageWords } from './page-words.ts';
+import type { NumberFormatter } from './number-formatter.ts';
+import type { RoomStore } from './room-store.ts';
+import type { PageTexts } from './page-texts.ts';
 
-export interface Page {
-  readonly room: Room;
+export interface PageContextValue {
+  readonly store: RoomStore;
   readonly view: RoomView;
   /** Whether the server has been silent for so long that `view` is probably outdated. */
   readonly isStale: boolean;
   readonly language: Language;
-  readonly words: PageWords;
-  readonly figures: Figures;
+  readonly texts: PageTexts;
+  readonly formatter: NumberFormatter;
   /** The name of the node to which the controls apply, or null if they apply to all nodes. */
-  readonly selected: string | null;
-  readonly select: (nodeName: string | null) => void;
+  readonly selectedNode: string | null;
+  readonly selectNode: (nodeName: string | null) => void;
   /** The text that the visitor has typed to search for nodes. An empty text matches all nodes. */
-  readonly search: string;
+  readonly searchText: string;
   /** Sends a command to the server, and shows an error message if the command fails. */
   readonly sendCommand: (command: Command) => void;
   /**
    * Works like `sendCommand`, but resolves when the server has responded. The result is the error message, or null if
    * the command succeeded.
    */
-  readonly act: Room['send'];
+  readonly sendCommandAndWait: RoomStore['sendCommand'];
 }
 
-export const PageContext = createContext<Page | null>(null);
+export const PageContext = createContext<PageContextValue | null>(null);
 
-export function usePage(): Page {
+export function usePage(): PageContextValue {
   const page = useContext(PageContext);
   if (page === null) throw new Error('used outside of the page');
   return page;

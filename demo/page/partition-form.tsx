@@ -6,17 +6,17 @@ import { useState } from 'preact/hooks';
 import { usePage } from './page-context.ts';
 
 interface PartitionFormProps {
-  readonly names: readonly string[];
+  readonly nodeNames: readonly string[];
   /** Lets the visitor draw the partition on the graph instead. */
-  readonly draw: () => void;
+  readonly startDrawing: () => void;
   readonly close: () => void;
 }
 
-export function PartitionForm({ names, draw, close }: PartitionFormProps) {
-  const { words, sendCommand } = usePage();
-  const firstHalf = names.slice(0, Math.floor(names.length / 2));
+export function PartitionForm({ nodeNames, startDrawing, close }: PartitionFormProps) {
+  const { texts, sendCommand } = usePage();
+  const firstHalf = nodeNames.slice(0, Math.floor(nodeNames.length / 2));
   const [firstSide, setFirstSide] = useState<ReadonlySet<string>>(new Set(firstHalf));
-  const secondSide = names.filter((name) => !firstSide.has(name));
+  const secondSide = nodeNames.filter((name) => !firstSide.has(name));
   const hasEmptySide = firstSide.size === 0 || secondSide.length === 0;
 
   const moveToOtherSide = (name: string): void => {
@@ -34,30 +34,30 @@ export function PartitionForm({ names, draw, close }: PartitionFormProps) {
 
   const switchToDrawing = (): void => {
     close();
-    draw();
+    startDrawing();
   };
 
   return (
     <div class="form">
       <p class="quiet" id="sides">
-        {words.sides}
+        {texts.partitionHint}
       </p>
       <div class="sides" role="group" aria-labelledby="sides">
-        {names.map((name) => (
+        {nodeNames.map((name) => (
           <button key={name} type="button" class="chip" onClick={() => moveToOtherSide(name)}>
-            {name} <b>{words.side(firstSide.has(name) ? 0 : 1)}</b>
+            {name} <b>{texts.getSideName(firstSide.has(name) ? 0 : 1)}</b>
           </button>
         ))}
       </div>
       <div class="button-row">
         <button type="button" class="button is-primary" disabled={hasEmptySide} onClick={applyPartition}>
-          {words.apply}
+          {texts.applyPartitionButton}
         </button>
         <button type="button" class="button" onClick={switchToDrawing}>
-          {words.draw}
+          {texts.drawButton}
         </button>
         <button type="button" class="button is-quiet" onClick={close}>
-          {words.cancel}
+          {texts.cancelButton}
         </button>
       </div>
     </div>

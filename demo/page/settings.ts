@@ -7,7 +7,7 @@
  * 3. The preferences of the browser and the operating system.
  */
 import { useEffect, useState } from 'preact/hooks';
-import { languageOf } from '../language.ts';
+import { getLanguageForLocale } from '../language.ts';
 import type { Language } from '../language.ts';
 
 type Theme = 'dark' | 'light';
@@ -46,7 +46,7 @@ function readInitialLanguage(): Language {
   const chosenLanguage = readQueryParameter('lang') ?? readSavedSetting('language');
   if (chosenLanguage === 'pt' || chosenLanguage === 'en') return chosenLanguage;
 
-  return languageOf(navigator.language);
+  return getLanguageForLocale(navigator.language);
 }
 
 function readInitialTheme(): Theme {

@@ -2,9 +2,15 @@
  * The table tab of the demo's page. It lists the cluster's nodes with the same information as the graph, in a form that
  * suits screen readers and large clusters.
  */
-import { isFound } from '../room/search.ts';
-import { COLOURS, findableOf, getCurrentStatus, letterOf, looksOf } from './look.ts';
-import type { Look } from './look.ts';
+import { matchesSearch } from '../room/search.ts';
+import {
+  GROUP_COLOUR_COUNT,
+  toSearchableNode,
+  getCurrentStatus,
+  getGroupLetter,
+  computeNodeAppearances,
+} from './node-appearance.ts';
+import type { NodeAppearance } from './node-appearance.ts';
 import { usePage } from './page-context.ts';
 
 /** The content of a cell whose value is unknown. */
@@ -13,26 +19,28 @@ const NO_VALUE = '–';
 const ROOT_PREFIX_LENGTH = 12;
 
 export function TableView() {
-  const { view, words, search } = usePage();
-  const matchingNodes = looksOf(view).filter((appearance) => isFound(findableOf(appearance, words), search));
+  const { view, texts, searchText } = usePage();
+  const matchingNodes = computeNodeAppearances(view).filter((appearance) =>
+    matchesSearch(toSearchableNode(appearance, texts), searchText),
+  );
   const hasZones = view.cluster.nodes.some((node) => node.zone !== null);
 
-  const zoneHeadings = hasZones ? [words.zone] : [];
+  const zoneHeadings = hasZones ? [texts.zone] : [];
   const headings = [
-    words.node,
+    texts.node,
     ...zoneHeadings,
-    words.mode,
-    words.state,
-    words.root,
-    words.peers,
-    words.keys,
-    words.writes,
-    words.arrivals,
-    words.condition,
+    texts.mode,
+    texts.state,
+    texts.root,
+    texts.peers,
+    texts.keys,
+    texts.writes,
+    texts.arrivals,
+    texts.condition,
   ];
 
   return (
-    <div class="table-view" tabIndex={0} role="group" aria-label={words.table}>
+    <div class="table-view" tabIndex={0} role="group" aria-label={texts.table}>
       <table class="grid">
         <thead>
           <tr>
@@ -54,26 +62,26 @@ export function TableView() {
 }
 
 interface NodeRowProps {
-  readonly appearance: Look;
+  readonly appearance: NodeAppearance;
   readonly hasZoneColumn: boolean;
 }
 
 function NodeRow({ appearance, hasZoneColumn }: NodeRowProps) {
-  const { words, figures, selected, select } = usePage();
-  const { node, group, condition, isOut } = appearance;
+  const { texts, formatter, selectedNode, selectNode } = usePage();
+  const { node, groupIndex, condition, isOffline } = appearance;
   const status = getCurrentStatus(appearance);
-  const isSelected = selected === node.name;
+  const isSelected = selectedNode === node.name;
   // These numbers count how often the node has received records by each of the three replication mechanisms.
   const { gossip, push, sync } = node.arrivals;
 
   return (
-    <tr class={isOut ? 'is-out' : ''}>
+    <tr class={isOffline ? 'is-out' : ''}>
       <th scope="row">
         <button
           type="button"
           class="chip"
           aria-pressed={isSelected}
-          onClick={() => select(isSelected ? null : node.name)}
+          onClick={() => selectNode(isSelected ? null : node.name)}
         >
           {node.name}
         </button>
@@ -87,22 +95,24 @@ function NodeRow({ appearance, hasZoneColumn }: NodeRowProps) {
         )}
       </td>
       <td>
-        <GroupBadge groupIndex={group} />
+        <GroupBadge groupIndex={groupIndex} />
       </td>
       <td>
         <code>{status?.root.slice(0, ROOT_PREFIX_LENGTH) ?? NO_VALUE}</code>
       </td>
       <td>{status === null ? NO_VALUE : `${status.aliveP2p} / ${status.aliveHttp}`}</td>
-      <td>{status === null ? NO_VALUE : figures.count(status.size)}</td>
+      <td>{status === null ? NO_VALUE : formatter.formatCount(status.size)}</td>
       <td>
-        {figures.count(node.writes.acknowledged)}
-        {node.writes.failed > 0 && <span class="is-bad"> ({figures.count(node.writes.failed)} ✗)</span>}
+        {formatter.formatCount(node.writes.acknowledged)}
+        {node.writes.failed > 0 && (
+          <span class="is-bad"> ({formatter.formatCount(node.writes.failed)} ✗)</span>
+        )}
       </td>
       <td>
-        {figures.count(gossip)} / {figures.count(push)} / {figures.count(sync)}
+        {formatter.formatCount(gossip)} / {formatter.formatCount(push)} / {formatter.formatCount(sync)}
       </td>
       <td class={condition === null ? '' : 'is-bad'}>
-        {condition === null ? '' : words.conditions[condition]}
+        {condition === null ? '' : texts.conditions[condition]}
       </td>
     </tr>
   );
@@ -112,6 +122,6 @@ function NodeRow({ appearance, hasZoneColumn }: NodeRowProps) {
 function GroupBadge({ groupIndex }: { readonly groupIndex: number | null }) {
   if (groupIndex === null) return null;
 
-  const colourIndex = Math.min(groupIndex, COLOURS - 1);
-  return <span class={`state-mark state-${colourIndex}`}>{letterOf(groupIndex)}</span>;
+  const colourIndex = Math.min(groupIndex, GROUP_COLOUR_COUNT - 1);
+  return <span class={`state-mark state-${colourIndex}`}>{getGroupLetter(groupIndex)}</span>;
 }

@@ -11,7 +11,7 @@ interface ToastProps {
 }
 
 export function Toast({ text, close }: ToastProps) {
-  const { words } = usePage();
+  const { texts } = usePage();
 
   useEffect(() => {
     if (text === null) return undefined;
@@ -25,7 +25,7 @@ export function Toast({ text, close }: ToastProps) {
         <p class="toast">
           {text}
           <button type="button" class="button is-quiet" onClick={close}>
-            {words.close}
+            {texts.closeButton}
           </button>
         </p>
       )}

@@ -6,18 +6,18 @@ const MAX_KEY_LENGTH = 200;
 const MAX_VALUE_LENGTH = 1000;
 
 interface WriteFormProps {
-  readonly names: readonly string[];
+  readonly nodeNames: readonly string[];
   readonly close: () => void;
 }
 
-export function WriteForm({ names, close }: WriteFormProps) {
-  const { words, sendCommand, selected } = usePage();
-  const [node, setNode] = useState(selected ?? names[0] ?? '');
+export function WriteForm({ nodeNames, close }: WriteFormProps) {
+  const { texts, sendCommand, selectedNode } = usePage();
+  const [node, setNode] = useState(selectedNode ?? nodeNames[0] ?? '');
   const [key, setKey] = useState('greeting');
   const [value, setValue] = useState('');
 
   // The submit button has the same label as the button that opens this form, but without the ellipsis.
-  const submitLabel = words.write.replace(' …', '');
+  const submitLabel = texts.writeButton.replace(' …', '');
 
   const handleSubmit = (event: Event): void => {
     event.preventDefault();
@@ -28,15 +28,15 @@ export function WriteForm({ names, close }: WriteFormProps) {
   return (
     <form class="form write-form" onSubmit={handleSubmit}>
       <label>
-        {words.node}
+        {texts.node}
         <select value={node} onChange={(event) => setNode(event.currentTarget.value)}>
-          {names.map((name) => (
+          {nodeNames.map((name) => (
             <option key={name}>{name}</option>
           ))}
         </select>
       </label>
       <label>
-        {words.key}
+        {texts.key}
         <input
           required
           maxLength={MAX_KEY_LENGTH}
@@ -45,7 +45,7 @@ export function WriteForm({ names, close }: WriteFormProps) {
         />
       </label>
       <label>
-        {words.value}
+        {texts.value}
         <input
           required
           maxLength={MAX_VALUE_LENGTH}
@@ -58,7 +58,7 @@ export function WriteForm({ names, close }: WriteFormProps) {
           {submitLabel}
         </button>
         <button type="button" class="button is-quiet" onClick={close}>
-          {words.cancel}
+          {texts.cancelButton}
         </button>
       </div>
     </form>

@@ -5,8 +5,8 @@
  * milliseconds, and two nodes rarely have the same root at the same instant. Nodes therefore form a group if they have
  * shared a root within the last `ROOT_WINDOW_MS`. A node that is cut off leaves its group after that time.
  */
-import { isResponding } from '../view.ts';
-import type { ClusterView, NodeView } from '../view.ts';
+import { isResponding } from '../cluster-view.ts';
+import type { ClusterView, NodeView } from '../cluster-view.ts';
 
 /**
  * The window is far longer than a write needs to reach all nodes, but short enough to show a divergence soon. According
@@ -14,7 +14,7 @@ import type { ClusterView, NodeView } from '../view.ts';
  */
 const ROOT_WINDOW_MS = 3000;
 
-export interface Group {
+export interface NodeGroup {
   /** The names of the group's nodes. */
   readonly nodes: readonly string[];
 }
@@ -23,7 +23,7 @@ export interface Group {
  * Groups the responding nodes, and returns the largest group first. Groups of equal size are ordered by the position of
  * their first node in the cluster.
  */
-export function groupsOf(view: ClusterView): readonly Group[] {
+export function groupNodesByState(view: ClusterView): readonly NodeGroup[] {
   const nodes = view.nodes.filter(isResponding);
 
   // The groups are kept in a union-find structure over the indexes of the nodes. A node that is its own parent is the
@@ -54,7 +54,7 @@ export function groupsOf(view: ClusterView): readonly Group[] {
   }
 
   // The map holds the groups in the order of their first nodes, and the sort keeps that order for equal sizes.
-  const groups = Array.from(namesByRepresentative.values(), (names): Group => ({ nodes: names }));
+  const groups = Array.from(namesByRepresentative.values(), (names): NodeGroup => ({ nodes: names }));
   return groups.toSorted((a, b) => b.nodes.length - a.nodes.length);
 }
 

@@ -6,16 +6,16 @@
  * pair, and HTTP does otherwise (see docs/explanation/architecture.md). The result depends only on the pair's own
  * links, and not on the overall mode that either node reports.
  */
-import { isResponding } from '../view.ts';
-import type { ClusterView, NodeView } from '../view.ts';
+import { isResponding } from '../cluster-view.ts';
+import type { ClusterView, NodeView } from '../cluster-view.ts';
 
 export interface PairLink {
-  readonly a: string;
-  readonly b: string;
-  readonly p2p: boolean;
-  readonly http: boolean;
+  readonly firstNode: string;
+  readonly secondNode: string;
+  readonly isP2pConnected: boolean;
+  readonly isHttpConnected: boolean;
   /** The lung that carries the data between the two nodes, or null if they are not connected. */
-  readonly carrier: 'p2p' | 'http' | null;
+  readonly activeLung: 'p2p' | 'http' | null;
 }
 
 /** The state of one node's link to a peer on each lung, such as `alive` or `dead`. */
@@ -25,7 +25,7 @@ interface PeerLinkStates {
 }
 
 /** Returns one link for each pair of responding nodes, in the order of the nodes. */
-export function linksOf(view: ClusterView): readonly PairLink[] {
+export function computePairLinks(view: ClusterView): readonly PairLink[] {
   const nodes = view.nodes.filter(isResponding);
   const peerLinksByNode = new Map(nodes.map((node) => [node, indexLinksByPeerId(node)]));
 
@@ -43,11 +43,11 @@ export function linksOf(view: ClusterView): readonly PairLink[] {
       const isHttpConnected = forwardLink?.http === 'alive' && backwardLink?.http === 'alive';
 
       links.push({
-        a: first.name,
-        b: second.name,
-        p2p: isP2pConnected,
-        http: isHttpConnected,
-        carrier: selectActiveLung(isP2pConnected, isHttpConnected),
+        firstNode: first.name,
+        secondNode: second.name,
+        isP2pConnected,
+        isHttpConnected,
+        activeLung: selectActiveLung(isP2pConnected, isHttpConnected),
       });
     }
   }

@@ -16,7 +16,7 @@
  * Unless a field states otherwise, times are milliseconds since the epoch, and amounts of money are in cents.
  */
 import type { SyncMode } from '../../node/protocol/events.ts';
-import type { ClusterView, ViewEvent } from '../view.ts';
+import type { ClusterView, ViewEvent } from '../cluster-view.ts';
 
 export interface RoomView {
   readonly cluster: ClusterView;
@@ -33,9 +33,9 @@ export interface RoomView {
   /** The progress of the latest tour, or null if no tour has been started. */
   readonly tour: TourView | null;
   /** The state of the ledger, or null until the first session has opened. */
-  readonly books: BooksView | null;
+  readonly books: LedgerView | null;
   /** The latest payments of Zeca, the payer whom visitors control. It is null until he has tried to pay. */
-  readonly zeca: ZecaView | null;
+  readonly zeca: SpendingView | null;
   /** The latest conflict that a visitor has created, or null if there has been none. */
   readonly conflict: ConflictView | null;
 }
@@ -87,7 +87,7 @@ export interface FaultView {
 }
 
 /** The content of one line of the event log. */
-export type LogFact =
+export type LogEntry =
   /** The demo has started with this number of nodes. */
   | { readonly type: 'started'; readonly nodes: number }
   /** These nodes have switched the lung that carries their data. */
@@ -140,7 +140,7 @@ export interface LogLine {
   readonly id: number;
   /** The time of the logged event. */
   readonly at: number;
-  readonly fact: LogFact;
+  readonly fact: LogEntry;
 }
 
 /** The steps of the tour, in order. demo/server/tour.ts implements and explains each step. */
@@ -191,7 +191,7 @@ interface TourView {
 }
 
 /** The state of the ledger, as its payers experience it. */
-export interface BooksView {
+export interface LedgerView {
   readonly sites: readonly SiteView[];
   /** The name of the one node that both sites use to confirm their payments. */
   readonly shared: string;
@@ -241,7 +241,7 @@ export interface CheckView {
  * Returns the two groups of a partition between the sites. The first group has the first site's own nodes, and the
  * second group has all other nodes.
  */
-export function sidesIn(room: RoomView): [string[], string[]] {
+export function splitNodesBySite(room: RoomView): [string[], string[]] {
   const { books: ledger, cluster } = room;
   const firstSiteNodes = ledger?.sites[0]?.nodes ?? [];
   const allNodes = cluster.nodes.map((node) => node.name);
@@ -250,17 +250,17 @@ export function sidesIn(room: RoomView): [string[], string[]] {
 }
 
 /** The progress of a `spend` command, in which the payer Zeca tries to spend his whole balance. */
-export interface ZecaView {
+export interface SpendingView {
   /** `far` pays at the site that does not hold his money, and `twice` pays at both sites at once. */
   readonly kind: 'far' | 'twice';
   readonly amount: number;
-  readonly attempts: readonly Attempt[];
+  readonly attempts: readonly PaymentAttempt[];
   /** Whether all attempts have ended. */
   readonly isOver: boolean;
 }
 
 /** Zeca's payment at one site. */
-export interface Attempt {
+export interface PaymentAttempt {
   readonly site: string;
   /** The account that receives the money. */
   readonly to: string;
@@ -315,8 +315,8 @@ type RoomChange =
   | { readonly type: 'ended'; readonly id: number }
   // Each of the next four events replaces the field of `RoomView` that has the same name.
   | { readonly type: 'tour'; readonly tour: TourView }
-  | { readonly type: 'books'; readonly books: BooksView }
-  | { readonly type: 'zeca'; readonly zeca: ZecaView }
+  | { readonly type: 'books'; readonly books: LedgerView }
+  | { readonly type: 'zeca'; readonly zeca: SpendingView }
   | { readonly type: 'conflict'; readonly conflict: ConflictView }
   /** Adds a line to the event log. */
-  | { readonly type: 'fact'; readonly fact: LogFact };
+  | { readonly type: 'fact'; readonly fact: LogEntry };

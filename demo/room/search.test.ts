@@ -1,9 +1,9 @@
-import { countLabels, isFound, type Findable } from './search.ts';
+import { countLabels, matchesSearch, type SearchableNode } from './search.ts';
 
-const NODES: readonly Findable[] = [
-  { name: 'node1', labels: ['dc2', 'P2P'], codes: ['12D3KooWabcd', 'f00dcafe'] },
-  { name: 'node2', labels: ['dc1', 'P2P cut'], codes: ['12D3KooWwxyz', 'f00dcafe'] },
-  { name: 'node12', labels: ['dc1', 'killed'], codes: [] },
+const NODES: readonly SearchableNode[] = [
+  { name: 'node1', labels: ['dc2', 'P2P'], identifiers: ['12D3KooWabcd', 'f00dcafe'] },
+  { name: 'node2', labels: ['dc1', 'P2P cut'], identifiers: ['12D3KooWwxyz', 'f00dcafe'] },
+  { name: 'node12', labels: ['dc1', 'killed'], identifiers: [] },
 ];
 
 describe('the search for nodes', () => {
@@ -16,7 +16,7 @@ describe('the search for nodes', () => {
     ['f00d', 'node1 node2'],
     ['nobody', ''],
   ])('finds for "%s": %s', (search, names) => {
-    expect(NODES.flatMap((node) => (isFound(node, search) ? node.name : [])).join(' ')).toBe(names);
+    expect(NODES.flatMap((node) => (matchesSearch(node, search) ? node.name : [])).join(' ')).toBe(names);
   });
 
   it('counts zones first, then states', () => {

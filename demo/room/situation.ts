@@ -4,8 +4,8 @@
  * The payers use a payment ledger that runs on the cluster at two sites. A lung is one of a node's two transports, P2P
  * or HTTP.
  */
-import type { BooksView, CutLung, FaultRequest, RoomView } from './model.ts';
-import { faultsInForce } from './reduce.ts';
+import type { LedgerView, CutLung, FaultRequest, RoomView } from './model.ts';
+import { listActiveFaults } from './reducer.ts';
 
 /** The possible situations, from the most serious to the least serious. */
 export type Situation =
@@ -27,7 +27,7 @@ export type Situation =
   | { readonly type: 'well' };
 
 /** Returns the most serious situation that currently applies. */
-export function situationOf(view: RoomView, ledger: BooksView): Situation {
+export function determineSituation(view: RoomView, ledger: LedgerView): Situation {
   const { sites } = ledger;
   if (ledger.isClosed) return { type: 'closed' };
 
@@ -45,7 +45,7 @@ export function situationOf(view: RoomView, ledger: BooksView): Situation {
   const ledgerProcesses = sites.flatMap((site) => site.processes);
   if (ledgerProcesses.some(({ isServing }) => !isServing)) return { type: 'process' };
 
-  for (const { request } of faultsInForce(view)) {
+  for (const { request } of listActiveFaults(view)) {
     if ('lung' in request && request.lung !== 'both') return { type: 'lung', lung: request.lung };
   }
 
@@ -53,24 +53,26 @@ export function situationOf(view: RoomView, ledger: BooksView): Situation {
 }
 
 /** Returns whether the active faults cut both lungs between two nodes. */
-export function areApart(view: RoomView, firstNode: string, secondNode: string): boolean {
-  const cutLungs = faultsInForce(view).map((fault) => findCutLung(fault.request, firstNode, secondNode));
+export function areNodesDisconnected(view: RoomView, firstNode: string, secondNode: string): boolean {
+  const cutLungs = listActiveFaults(view).map((fault) => findCutLung(fault.request, firstNode, secondNode));
   if (cutLungs.includes('both')) return true;
   return cutLungs.includes('p2p') && cutLungs.includes('http');
 }
 
 /** Returns whether every node of the first site is disconnected from every node of the second site. */
-function areSitesDisconnected(view: RoomView, ledger: BooksView): boolean {
+function areSitesDisconnected(view: RoomView, ledger: LedgerView): boolean {
   const firstSiteNodes = ledger.sites[0]?.nodes ?? [];
   const secondSiteNodes = ledger.sites[1]?.nodes ?? [];
   return firstSiteNodes.every((firstNode) =>
-    secondSiteNodes.every((secondNode) => areApart(view, firstNode, secondNode)),
+    secondSiteNodes.every((secondNode) => areNodesDisconnected(view, firstNode, secondNode)),
   );
 }
 
 /** Returns whether the node is disconnected from all other nodes. */
 function isIsolated(view: RoomView, nodeName: string): boolean {
-  return view.cluster.nodes.every((other) => other.name === nodeName || areApart(view, nodeName, other.name));
+  return view.cluster.nodes.every(
+    (other) => other.name === nodeName || areNodesDisconnected(view, nodeName, other.name),
+  );
 }
 
 /** Returns the lung or lungs that a fault cuts between two nodes, or null if the fault does not separate them. */

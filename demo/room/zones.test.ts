@@ -1,4 +1,4 @@
-import { inZoneOrder, zonesOf } from './zones.ts';
+import { listNodeNamesByZone, listZones } from './zones.ts';
 
 const NODES = [
   { name: 'node1', zone: 'b' },
@@ -8,12 +8,12 @@ const NODES = [
 ];
 
 it('sets each zone against all other nodes, also those without a zone', () => {
-  expect(zonesOf(NODES)).toEqual([
-    { name: 'a', nodes: ['node3'], others: ['node1', 'node2', 'node4'] },
-    { name: 'b', nodes: ['node1', 'node4'], others: ['node2', 'node3'] },
+  expect(listZones(NODES)).toEqual([
+    { name: 'a', nodes: ['node3'], otherNodes: ['node1', 'node2', 'node4'] },
+    { name: 'b', nodes: ['node1', 'node4'], otherNodes: ['node2', 'node3'] },
   ]);
 });
 
 it('puts the nodes of a zone side by side', () => {
-  expect(inZoneOrder(NODES)).toEqual(['node3', 'node1', 'node4', 'node2']);
+  expect(listNodeNamesByZone(NODES)).toEqual(['node3', 'node1', 'node4', 'node2']);
 });

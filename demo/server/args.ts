@@ -2,11 +2,11 @@
  * Parses the command line of `npm run demo`. The parser is a pure function, so that every usage error can be tested.
  */
 import { parseArgs } from 'node:util';
-import { errorMessage } from '../../chaos/core/util/error-message.ts';
-import { languageOf } from '../language.ts';
+import { getErrorMessage } from '../../chaos/core/util/error-message.ts';
+import { getLanguageForLocale } from '../language.ts';
 import type { Language } from '../language.ts';
-import { DEMO_WORDS } from './demo-words.ts';
-import { hostNameOf } from './guard.ts';
+import { TERMINAL_TEXTS } from './terminal-texts.ts';
+import { parseHostName } from './request-guard.ts';
 import { LEDGER_NODES_MIN } from '../../gate/ledger/layout.ts';
 
 const CLUSTER_KINDS = ['processes', 'containers', 'compose'] as const;
@@ -85,7 +85,7 @@ export function parseDemoArgs(argv: readonly string[], env: Environment): DemoAr
       allowPositionals: false,
     }).values;
   } catch (error) {
-    return createUsageError(errorMessage(error), systemLanguage);
+    return createUsageError(getErrorMessage(error), systemLanguage);
   }
 
   const language = flags.lang ?? systemLanguage;
@@ -99,7 +99,7 @@ export function parseDemoArgs(argv: readonly string[], env: Environment): DemoAr
 /** Returns the language of the first locale variable that is set, in the order of precedence that POSIX defines. */
 function getSystemLanguage(env: Environment): Language {
   const locales = [env['LC_ALL'], env['LC_MESSAGES'], env['LANG']];
-  return languageOf(locales.find((locale) => locale !== undefined && locale !== ''));
+  return getLanguageForLocale(locales.find((locale) => locale !== undefined && locale !== ''));
 }
 
 /** Validates the flags that configure a run of the demo. */
@@ -107,7 +107,7 @@ function parseRunFlags(flags: Flags, language: Language): DemoArgs {
   const nodeCountText = flags.nodes ?? String(DEFAULT_NODE_COUNT);
   const nodeCount = parseNodeCount(nodeCountText);
   const maxNodes = flags.cluster === 'containers' ? MAX_CONTAINER_NODES : MAX_PROCESS_NODES;
-  if (nodeCount < LEDGER_NODES_MIN) return createUsageError(DEMO_WORDS[language].tooFewNodes, language);
+  if (nodeCount < LEDGER_NODES_MIN) return createUsageError(TERMINAL_TEXTS[language].tooFewNodes, language);
   if (Number.isNaN(nodeCount) || nodeCount > maxNodes) {
     return createUsageError(`--nodes ${nodeCountText}: ${LEDGER_NODES_MIN}–${maxNodes}`, language);
   }
@@ -129,7 +129,7 @@ function parseRunFlags(flags: Flags, language: Language): DemoArgs {
   }
 
   const requestedHosts = flags['allow-host'] ?? [];
-  const allowedHosts = requestedHosts.map((host) => hostNameOf(host)).filter((name) => name !== null);
+  const allowedHosts = requestedHosts.map((host) => parseHostName(host)).filter((name) => name !== null);
   const hasInvalidHost = allowedHosts.length < requestedHosts.length;
   if (hasInvalidHost)
     return createUsageError(`--allow-host ${requestedHosts.join(' ')}: demo.example.org`, language);

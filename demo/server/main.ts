@@ -13,23 +13,23 @@ import { randomBytes } from 'node:crypto';
 import { NodeStartError } from 'aethel-chaos/plugin';
 import type { Death } from 'aethel-chaos/plugin';
 import { endProcess } from '../../chaos/core/util/end-process.ts';
-import { errorMessage } from '../../chaos/core/util/error-message.ts';
+import { getErrorMessage } from '../../chaos/core/util/error-message.ts';
 import { listenForInterrupts } from '../../chaos/core/util/interrupt.ts';
-import { figuresOf } from '../page/format.ts';
+import { createNumberFormatter } from '../page/number-formatter.ts';
 import { buildPage } from '../build.ts';
 import type { PageFiles } from '../build.ts';
 import type { RealCluster } from '../../gate/cluster/open.ts';
-import { openCluster, withFaults } from '../../gate/cluster/open.ts';
+import { openCluster, attachFaultInjector } from '../../gate/cluster/open.ts';
 import { LEDGER_NODES_MIN } from '../../gate/ledger/layout.ts';
 import { parseDemoArgs } from './args.ts';
 import type { DemoArgs } from './args.ts';
-import { gather } from './gathering.ts';
-import { isCrowd, settingsFor } from './pace.ts';
-import { playTour } from './once.ts';
-import { openRoom } from './open.ts';
-import { Sessions } from './sessions.ts';
-import { DEMO_WORDS } from './demo-words.ts';
-import type { DemoWords } from './demo-words.ts';
+import { waitForClusterLinks } from './cluster-links.ts';
+import { isLargeCluster, getNodeEnvironment } from './load-limits.ts';
+import { runHeadlessTour } from './headless-tour.ts';
+import { serveControlRoom } from './room-launcher.ts';
+import { SessionRunner } from './session-runner.ts';
+import { TERMINAL_TEXTS } from './terminal-texts.ts';
+import type { TerminalTexts } from './terminal-texts.ts';
 
 type RunArgs = Extract<DemoArgs, { kind: 'run' }>;
 
@@ -37,7 +37,7 @@ const EXIT_CODE_BY_VERDICT = { pass: 0, fail: 1, inconclusive: 2 } as const;
 /** The exit code for an invalid command line or an error of the demo itself. */
 const ERROR_EXIT_CODE = 3;
 
-/** Dispatches a `died` event whenever a node exits unexpectedly. */
+/** Dispatches a `onDeath` event whenever a node exits unexpectedly. */
 const nodeDeaths = new EventTarget();
 
 const demoArgs = parseDemoArgs(process.argv.slice(2), process.env);
@@ -45,27 +45,31 @@ endProcess(await main(demoArgs));
 
 /** Does what the command line requests, and returns the exit code. */
 async function main(args: DemoArgs): Promise<number> {
-  const texts = DEMO_WORDS[args.language];
+  const texts = TERMINAL_TEXTS[args.language];
   switch (args.kind) {
     case 'help':
       process.stdout.write(`${texts.help}\n`);
       return 0;
     case 'mistake':
-      process.stderr.write(`${texts.mistake(args.message)}\n`);
+      process.stderr.write(`${texts.formatUsageError(args.message)}\n`);
       return ERROR_EXIT_CODE;
     case 'run':
       return runDemo(args, texts);
   }
 }
 
-async function runDemo(args: RunArgs, texts: DemoWords): Promise<number> {
+async function runDemo(args: RunArgs, texts: TerminalTexts): Promise<number> {
   const interrupt = listenForInterrupts();
   const startedAt = performance.now();
   let cluster: RealCluster | null = null;
   let exitCode = ERROR_EXIT_CODE;
 
   try {
-    print(args.cluster === 'compose' ? texts.adopting : texts.starting[args.cluster](args.nodes));
+    print(
+      args.cluster === 'compose'
+        ? texts.searchingForComposeNodes
+        : texts.formatStarting[args.cluster](args.nodes),
+    );
 
     // The page is built while the nodes start. The empty handler prevents an unhandled rejection until the build is
     // awaited below.
@@ -75,21 +79,22 @@ async function runDemo(args: RunArgs, texts: DemoWords): Promise<number> {
 
     // If the wait for a large cluster times out, the control room opens anyway and shows which nodes lack their links.
     const nodeCount = cluster.nodes.length;
-    if (args.cluster === 'containers' && isCrowd(nodeCount)) {
-      const printProgress = (linkedCount: number): void => print(texts.linked(linkedCount, nodeCount));
-      await gather(cluster, printProgress, interrupt.signal);
+    if (args.cluster === 'containers' && isLargeCluster(nodeCount)) {
+      const printProgress = (linkedCount: number): void =>
+        print(texts.formatLinkProgress(linkedCount, nodeCount));
+      await waitForClusterLinks(cluster, printProgress, interrupt.signal);
     }
     interrupt.signal.throwIfAborted();
 
-    const formatter = figuresOf(args.language);
-    print(texts.started(formatter.duration(performance.now() - startedAt)));
+    const formatter = createNumberFormatter(args.language);
+    print(texts.formatStarted(formatter.formatDuration(performance.now() - startedAt)));
 
     const pageFiles = await pageBuild;
     exitCode = await runControlRoom(cluster, pageFiles, args, interrupt.signal);
   } catch (error) {
-    if (!interrupt.signal.aborted) print(texts.broken(describeFailure(error)));
+    if (!interrupt.signal.aborted) print(texts.formatError(describeFailure(error)));
   }
-  if (interrupt.signal.aborted) exitCode = interrupt.exitCode();
+  if (interrupt.signal.aborted) exitCode = interrupt.getExitCode();
 
   const leftoverCount = await closeCluster(cluster, texts);
   if (leftoverCount === 0) return exitCode;
@@ -111,19 +116,19 @@ async function startCluster(
       return openCluster(args.cluster, {
         nodes: args.nodes,
         zones: args.zones,
-        env: settingsFor(args.nodes),
+        env: getNodeEnvironment(args.nodes),
         runId,
-        progress: onProgress,
+        reportProgress: onProgress,
         signal,
         onDeath: reportNodeDeath,
       });
     case 'compose': {
       // This module is imported only here, so that a start without Docker does not have to load it.
-      const { adoptComposeCluster } = await import('../../gate/cluster/containers/adopted.ts');
+      const { adoptComposeCluster } = await import('../../gate/cluster/containers/adopted-cluster.ts');
       const { COMPOSE_PROJECT_NAME: projectName = '' } = process.env;
       const project = projectName === '' ? null : projectName;
-      const cluster = await adoptComposeCluster({ project, runId, died: reportNodeDeath });
-      return withFaults(cluster);
+      const cluster = await adoptComposeCluster({ project, runId, onDeath: reportNodeDeath });
+      return attachFaultInjector(cluster);
     }
   }
 }
@@ -145,30 +150,30 @@ async function runControlRoom(
   signal: AbortSignal,
 ): Promise<number> {
   const { port, allowedHosts, language } = args;
-  const texts = DEMO_WORDS[language];
+  const texts = TERMINAL_TEXTS[language];
   if (cluster.nodes.length < LEDGER_NODES_MIN) throw new Error(texts.tooFewNodes);
 
-  const dependencies = { cluster, sessions: new Sessions(cluster, nodeDeaths) };
+  const dependencies = { cluster, sessions: new SessionRunner(cluster, nodeDeaths) };
   if (pageFiles === null) {
-    const verdict = await playTour(dependencies, { language, print }, signal);
+    const verdict = await runHeadlessTour(dependencies, { language, print }, signal);
     return EXIT_CODE_BY_VERDICT[verdict];
   }
 
   // With Docker Compose, the demo itself runs in a container and must listen on all of its interfaces. Docker publishes
   // the port only on the host's 127.0.0.1.
   const host = args.cluster === 'compose' ? '0.0.0.0' : '127.0.0.1';
-  await openRoom(dependencies, { words: texts, print, page: pageFiles, port, host, allowedHosts }, signal);
+  await serveControlRoom(dependencies, { texts, print, pageFiles, port, host, allowedHosts }, signal);
   return EXIT_CODE_BY_VERDICT.pass;
 }
 
 /** Closes the cluster, if it was started, and returns the number of resources that could not be removed. */
-async function closeCluster(cluster: RealCluster | null, texts: DemoWords): Promise<number> {
+async function closeCluster(cluster: RealCluster | null, texts: TerminalTexts): Promise<number> {
   if (cluster === null) return 0;
 
   print(texts.stopping);
   const { leftovers } = await cluster.close();
 
-  for (const leftover of leftovers) print(texts.leftover(leftover));
+  for (const leftover of leftovers) print(texts.formatLeftover(leftover));
   if (leftovers.length === 0) print(texts.stopped);
   return leftovers.length;
 }
@@ -179,5 +184,5 @@ function print(line: string): void {
 
 function describeFailure(error: unknown): string {
   if (error instanceof NodeStartError) return `${error.message}\n${error.detail}`;
-  return errorMessage(error);
+  return getErrorMessage(error);
 }

@@ -1,25 +1,25 @@
 /** The room, its faults and its tour when commands come at a bad moment. The nodes and faults are stand-ins. */
 import type { FaultSpec } from '../../chaos/core/fault-spec.ts';
-import type { BooksView, RoomEvent, RoomView, TourStepName } from '../room/model.ts';
-import { emptyRoom, faultsInForce } from '../room/reduce.ts';
+import type { LedgerView, RoomEvent, RoomView, TourStepName } from '../room/model.ts';
+import { createEmptyRoomView, listActiveFaults } from '../room/reducer.ts';
 import { FAULT_EVENT } from '../../chaos/core/history/events.ts';
 import { History } from '../../chaos/core/history/history.ts';
 import { Nemesis } from '../../chaos/core/nemesis/nemesis.ts';
-import { standaloneLab } from '../../chaos/core/standalone-lab.ts';
+import { createStandaloneContext } from '../../chaos/core/standalone-context.ts';
 import type { RealCluster } from '../../gate/cluster/open.ts';
-import { Faults } from './faults.ts';
+import { FaultController } from './fault-controller.ts';
 import { Room } from './room.ts';
-import type { RoomModules } from './room.ts';
+import type { RoomDependencies } from './room.ts';
 import { RoomRefusal } from './server.ts';
-import { NEMESIS_OPTIONS, type Session } from './sessions.ts';
+import { NEMESIS_OPTIONS, type Session } from './session-runner.ts';
 import { Tour } from './tour.ts';
-import type { TourModules } from './tour.ts';
-import { until } from './patience.ts';
+import type { TourDependencies } from './tour.ts';
+import { waitUntil } from './wait-helpers.ts';
 
 describe('the room', () => {
   it('starts one tour when a second command comes while it lifts the faults, and can stop it then', async () => {
     const room = new Room(standIns().modules, () => undefined, {
-      pace: { readMs: 0, transfers: 1, budgetMs: 0 },
+      pace: { readingTimeMs: 0, paymentsPerStep: 1, timeoutMs: 0 },
     });
     const ended = new AbortController();
     const running = room.run(ended.signal);
@@ -31,7 +31,7 @@ describe('the room', () => {
     ]);
     expect(first.status).toBe('fulfilled');
     expect(second).toMatchObject({ reason: expect.any(RoomRefusal) });
-    await until(() => room.view.tour?.running === false, { everyMs: 5, budgetMs: 10_000 });
+    await waitUntil(() => room.view.tour?.running === false, { everyMs: 5, budgetMs: 10_000 });
     expect(room.view.tour?.steps.map(({ state }) => state)).toEqual(Array(10).fill('skipped'));
     ended.abort();
     await running;
@@ -56,10 +56,10 @@ describe('the room', () => {
     await room.execute({ do: 'freeze', node: 'node2' });
     stuck.add('kill');
     await expect(room.execute({ do: 'heal-all' })).rejects.toThrow('kill is stuck');
-    expect(faultsInForce(room.view).map(({ request }) => request.kind)).toEqual(['kill']);
+    expect(listActiveFaults(room.view).map(({ request }) => request.kind)).toEqual(['kill']);
     stuck.clear();
     await room.execute({ do: 'heal-all' });
-    expect(faultsInForce(room.view)).toEqual([]);
+    expect(listActiveFaults(room.view)).toEqual([]);
   });
 
   it('keeps its faults and accepts new ones after a node did not restart, and records what happened', async () => {
@@ -83,7 +83,7 @@ describe('the room', () => {
     failing.add('kill');
     await expect(room.execute({ do: 'kill', node: 'node1' })).rejects.toThrow('kill has failed');
     await room.execute({ do: 'freeze', node: 'node2' });
-    expect(faultsInForce(room.view).map(({ request }) => request.kind)).toEqual(['freeze']);
+    expect(listActiveFaults(room.view).map(({ request }) => request.kind)).toEqual(['freeze']);
   });
 });
 
@@ -92,9 +92,9 @@ describe('a path between two nodes', () => {
     const { faults } = standIns();
     await faults.cut(['node1'], 'p2p');
     await faults.cut(['node3'], 'http');
-    expect(faults.leavesPath('node1', 'node3')).toBe(true);
+    expect(faults.hasPathBetween('node1', 'node3')).toBe(true);
     await faults.inject({ kind: 'kill', node: 'node2' });
-    expect(faults.leavesPath('node1', 'node3')).toBe(false);
+    expect(faults.hasPathBetween('node1', 'node3')).toBe(false);
   });
 });
 
@@ -151,7 +151,7 @@ function standIns() {
       if (spec.kind !== 'kill' && spec.kind !== 'freeze') return;
       for (const node of nodes) if (spec.nodes?.includes(node.name)) node.state = state;
     };
-    const evidence = async () => ({ ok: true, checks: [], dropped: 0 });
+    const collectEvidence = async () => ({ ok: true, checks: [], dropped: 0 });
     const inject = async () => {
       if (failing.has(spec.kind)) throw new Error(`${spec.kind} has failed`);
       set(spec.kind === 'kill' ? 'stopped' : 'frozen');
@@ -162,7 +162,7 @@ function standIns() {
       set('running');
       return 0;
     };
-    return { inject, evidence, lift, heal: () => lift().then(evidence) };
+    return { inject, collectEvidence, lift, heal: () => lift().then(collectEvidence) };
   };
   const describe = (spec: FaultSpec) => ({ spec, nodes: [] });
   const cluster = {
@@ -174,8 +174,8 @@ function standIns() {
   } as unknown as RealCluster;
   const history = new History(null);
   const phases: string[] = [];
-  history.listen((op) => FAULT_EVENT.is(op) && phases.push(`${op.value.id} ${op.value.phase}`));
-  const lab = standaloneLab(cluster, history);
+  history.addListener((op) => FAULT_EVENT.is(op) && phases.push(`${op.value.id} ${op.value.phase}`));
+  const lab = createStandaloneContext(cluster, history);
   const payers = {
     gateways: [],
     reports: new Map(),
@@ -187,12 +187,12 @@ function standIns() {
     payers,
     openedAt: Infinity,
   } as unknown as Session;
-  const run: RoomModules['sessions']['run'] = async ({ opening, opened }) => {
-    opening(lab);
-    opened(current);
+  const run: RoomDependencies['sessions']['run'] = async ({ onOpening, onOpened }) => {
+    onOpening(lab);
+    onOpened(current);
   };
   const events: RoomEvent[] = [];
-  const faults = new Faults(
+  const faults = new FaultController(
     cluster,
     () => current,
     (event) => events.push(event),
@@ -204,7 +204,7 @@ function standIns() {
     phases,
     events,
     faults,
-    modules: { cluster, sessions: { current, run } } as RoomModules,
+    modules: { cluster, sessions: { current, run } } as RoomDependencies,
   };
 }
 
@@ -215,10 +215,10 @@ function tourOn(
   transfersPerLook = 1,
 ) {
   const stop = new AbortController();
-  const books = { sites: [{ name: 'north', nodes: ['node1'], processes: [] }] } as unknown as BooksView;
-  let view: RoomView = { ...emptyRoom(0, 'processes'), books };
+  const books = { sites: [{ name: 'north', nodes: ['node1'], processes: [] }] } as unknown as LedgerView;
+  let view: RoomView = { ...createEmptyRoomView(0, 'processes'), books };
   let settled = 0;
-  const apply = (event: RoomEvent): void => {
+  const applyEvent = (event: RoomEvent): void => {
     events.push(event);
     if (event.type !== 'tour') return;
     view = { ...view, tour: event.tour };
@@ -226,26 +226,26 @@ function tourOn(
   };
   const check = { verdict: 'unknown' };
   const modules = {
-    books: {
-      check: () => [check],
-      stopwatch: () => () => 0,
-      settledAt: () => {
+    ledgerMonitor: {
+      runCheckers: () => [check],
+      startPauseMeasurement: () => () => 0,
+      getSettledCount: () => {
         settled += transfersPerLook;
         return settled;
       },
     },
-    zeca: { spend: () => undefined },
-    activeProcess: () => 'north-1',
-    audit: async () => ({ results: { verdict: 'pass', checks: [] } }),
+    payer: { spend: () => undefined },
+    getActiveProcessName: () => 'north-1',
+    runAudit: async () => ({ results: { verdict: 'pass', checks: [] } }),
     faults,
-    view: () => view,
-    apply,
+    getView: () => view,
+    applyEvent,
   };
   const tour = new Tour(
-    modules as unknown as TourModules,
-    { readMs: 0, transfers: 100, budgetMs: 0 },
+    modules as unknown as TourDependencies,
+    { readingTimeMs: 0, paymentsPerStep: 100, timeoutMs: 0 },
     stop.signal,
   );
   const step = (name: TourStepName) => view.tour?.steps.find((one) => one.name === name);
-  return { events, stop, step, check, play: () => tour.play() };
+  return { events, stop, step, check, play: () => tour.run() };
 }

@@ -1,8 +1,8 @@
 import { randomBytes } from 'node:crypto';
-import { sidesIn, TOUR_STEPS, type ZecaView } from '../room/model.ts';
-import { faultsInForce } from '../room/reduce.ts';
-import { situationOf } from '../room/situation.ts';
-import { verifyPack } from '../../chaos/pack/verify.ts';
+import { splitNodesBySite, TOUR_STEPS, type SpendingView } from '../room/model.ts';
+import { listActiveFaults } from '../room/reducer.ts';
+import { determineSituation } from '../room/situation.ts';
+import { verifyPack } from '../../chaos/pack/verification.ts';
 import { poll } from '../../chaos/core/util/poll.ts';
 import type { RealCluster } from '../../gate/cluster/open.ts';
 import { openCluster } from '../../gate/cluster/open.ts';
@@ -10,13 +10,13 @@ import { SPARE } from '../../gate/ledger/payers.ts';
 import { LATTICE } from '../../gate/target.ts';
 import { Room } from './room.ts';
 import { RoomRefusal } from './server.ts';
-import { Sessions } from './sessions.ts';
+import { SessionRunner } from './session-runner.ts';
 
 const BUDGET_MS = 60_000;
 
 describe('the control room on real nodes', () => {
   let cluster: RealCluster;
-  let sessions: Sessions;
+  let sessions: SessionRunner;
   let room: Room;
   let running: Promise<void>;
   const ended = new AbortController();
@@ -27,12 +27,12 @@ describe('the control room on real nodes', () => {
       zones: ['a', 'b'],
       runId: `room-${randomBytes(4).toString('hex')}`,
     });
-    sessions = new Sessions(cluster, new EventTarget());
+    sessions = new SessionRunner(cluster, new EventTarget());
     room = new Room({ cluster, sessions }, () => undefined, {
-      pace: { readMs: 0, transfers: 10 },
+      pace: { readingTimeMs: 0, paymentsPerStep: 10 },
     });
     running = room.run(ended.signal);
-    await room.opened;
+    await room.firstSessionReady;
     await seen(() => room.view.cluster.nodes.every(({ said }) => said?.mode === 'P2P'));
   }, 3 * BUDGET_MS);
   afterAll(async () => {
@@ -52,10 +52,10 @@ describe('the control room on real nodes', () => {
       await expect(room.execute({ do: 'tour' })).rejects.toThrow(RoomRefusal);
       await seen(() => room.view.tour?.running === false, 3 * BUDGET_MS);
       expect(room.view.tour?.steps).toMatchObject(TOUR_STEPS.map((name) => ({ name, state: 'pass' })));
-      const { runs } = await verifyPack(room.pack ?? '', null, LATTICE);
+      const { runs } = await verifyPack(room.evidencePackPath ?? '', null, LATTICE);
       expect(runs.map(({ results }) => results.verdict)).toEqual(['pass']);
       await seen(() => room.view.books?.isClosed === false);
-      expect(faultsInForce(room.view)).toEqual([]);
+      expect(listActiveFaults(room.view)).toEqual([]);
       expect(cluster.nodes.every(({ state }) => state === 'running')).toBe(true);
     },
     4 * BUDGET_MS,
@@ -70,7 +70,7 @@ describe('the control room on real nodes', () => {
           report?.accounts.some(({ name, shares }) => name === SPARE && shares[site]),
         );
       const cutAndHeal = async (): Promise<void> => {
-        await room.execute({ do: 'partition', groups: sidesIn(room.view), lung: 'both' });
+        await room.execute({ do: 'partition', groups: splitNodesBySite(room.view), lung: 'both' });
         expect(await spend('far')).toEqual(['funds-unreachable']);
         await seen(() => south().every((report) => report?.sites.some(({ frozen }) => frozen)));
         await seen(() => room.view.books?.isFrozen === true);
@@ -94,7 +94,7 @@ describe('the control room on real nodes', () => {
       await room.execute({ do: 'cut', nodes: ['node2'], lung: 'p2p' });
       await expect(room.execute({ do: 'cut', nodes: ['node2'], lung: 'p2p' })).rejects.toThrow(RoomRefusal);
       await seen(() => mode('node1') === 'HTTP' && mode('node2') === 'HTTP');
-      await room.execute({ do: 'heal', fault: faultsInForce(room.view)[1]?.id ?? 0 });
+      await room.execute({ do: 'heal', fault: listActiveFaults(room.view)[1]?.id ?? 0 });
       await seen(() => mode('node2') === 'P2P' && mode('node1') === 'HTTP');
       const links = room.view.cluster.nodes[0]?.said?.links ?? [];
       expect(links.every(({ p2p }) => p2p !== 'alive')).toBe(true);
@@ -112,7 +112,7 @@ describe('the control room on real nodes', () => {
       await seen(() => room.view.cluster.nodes[2]?.reach === 'down');
       await room.execute({ do: 'restart', node: 'node3' });
       await seen(() => room.view.cluster.nodes[2]?.reach === 'up' && mode('node3') === 'P2P');
-      expect(faultsInForce(room.view)).toEqual([]);
+      expect(listActiveFaults(room.view)).toEqual([]);
     },
     BUDGET_MS,
   );
@@ -149,18 +149,18 @@ describe('the control room on real nodes', () => {
       expect(room.view.books?.sites.map(({ isPaying }) => isPaying)).toEqual([false, true]);
       expect(room.view.books?.sites[0]?.longestPauseMs).toBeGreaterThan(2_000);
       await room.execute({ do: 'audit' });
-      const { runs } = await verifyPack(room.pack ?? '', null, LATTICE);
+      const { runs } = await verifyPack(room.evidencePackPath ?? '', null, LATTICE);
       expect(runs.flatMap(({ checks }) => checks.filter(({ verdict }) => verdict === 'fail'))).toEqual([]);
-      expect(faultsInForce(room.view)).toEqual([]);
+      expect(listActiveFaults(room.view)).toEqual([]);
     },
     3 * BUDGET_MS,
   );
 
   function situation(): string | null {
-    return room.view.books && situationOf(room.view, room.view.books).type;
+    return room.view.books && determineSituation(room.view, room.view.books).type;
   }
 
-  async function spend(kind: ZecaView['kind']): Promise<readonly string[] | undefined> {
+  async function spend(kind: SpendingView['kind']): Promise<readonly string[] | undefined> {
     await room.execute({ do: 'spend', kind });
     await seen(() => room.view.zeca?.isOver === true);
     return room.view.zeca?.attempts.map(({ outcome }) => outcome);

@@ -13,26 +13,26 @@
  */
 import assert from 'node:assert/strict';
 import { type RunContext } from 'aethel-chaos/plugin';
-import { errorMessage } from '../../chaos/core/util/error-message.ts';
+import { getErrorMessage } from '../../chaos/core/util/error-message.ts';
 import { poll } from '../../chaos/core/util/poll.ts';
 import type { LatticeNode } from '../../gate/cluster/cluster.ts';
 import type { Command } from '../room/commands.ts';
-import type { ConflictView, LogFact, RoomEvent, RoomView } from '../room/model.ts';
-import { emptyRoom, reduceRoom } from '../room/reduce.ts';
-import type { StatusSnapshot } from '../view.ts';
+import type { ConflictView, LogEntry, RoomEvent, RoomView } from '../room/model.ts';
+import { createEmptyRoomView, reduceRoom } from '../room/reducer.ts';
+import type { StatusSnapshot } from '../cluster-view.ts';
 import type { RealCluster } from '../../gate/cluster/open.ts';
 import type { EntryResponse } from '../../node/http/schemas.ts';
-import { Books } from './books.ts';
-import { Clients } from './clients.ts';
-import { pause, until } from './patience.ts';
-import { watchCluster } from './watch.ts';
-import { Faults } from './faults.ts';
+import { LedgerMonitor } from './ledger-monitor.ts';
+import { NodeClients } from './node-clients.ts';
+import { sleep, waitUntil } from './wait-helpers.ts';
+import { watchCluster } from './cluster-watcher.ts';
+import { FaultController } from './fault-controller.ts';
 import { RoomRefusal } from './server.ts';
 import type { RoomHandlers } from './server.ts';
-import type { Closed, Session, Sessions } from './sessions.ts';
-import { PITCH_PACE, Tour } from './tour.ts';
-import type { TourModules, TourPace } from './tour.ts';
-import { Zeca } from './zeca.ts';
+import type { SessionResult, Session, SessionRunner } from './session-runner.ts';
+import { PRESENTATION_PACE, Tour } from './tour.ts';
+import type { TourDependencies, TourPace } from './tour.ts';
+import { DemoPayer } from './demo-payer.ts';
 
 /** How often the room publishes a clock event, which shows the pages that the server is alive. */
 const TICK_INTERVAL_MS = 500;
@@ -55,16 +55,16 @@ const REPLICATION_POLL_OPTIONS = { budgetMs: COMMAND_TIMEOUT_MS, everyMs: 50 } a
  */
 const MAX_SESSION_AGE_MS = { calm: 1_800_000, busy: 7_200_000 };
 
-export interface RoomModules {
+export interface RoomDependencies {
   readonly cluster: RealCluster;
-  readonly sessions: Sessions;
+  readonly sessions: SessionRunner;
 }
 
 export interface RoomOptions {
   /** The pace of the tour. The default suits a live audience. */
   readonly pace?: TourPace;
   /** The maximum number of sessions to open, one after another. By default, there is no limit. */
-  readonly sessions?: number;
+  readonly maxSessions?: number;
 }
 
 interface RunningTour {
@@ -76,11 +76,11 @@ type StatusEvent = Extract<RoomEvent, { readonly type: 'status' }>;
 
 export class Room implements RoomHandlers {
   readonly #cluster: RealCluster;
-  readonly #sessions: Sessions;
-  readonly #clients: Clients;
+  readonly #sessions: SessionRunner;
+  readonly #clients: NodeClients;
   /** Clients with a longer timeout, for the writes that commands make. */
-  readonly #writeClients: Clients;
-  readonly #faults: Faults;
+  readonly #writeClients: NodeClients;
+  readonly #faults: FaultController;
   readonly #options: RoomOptions;
   readonly #publish: (event: RoomEvent) => void;
   /** The last published status of each node as JSON, so that an unchanged status is not published again. */
@@ -88,7 +88,7 @@ export class Room implements RoomHandlers {
   readonly #firstSessionOpened = Promise.withResolvers<void>();
   #view: RoomView;
   /** The objects that belong to the latest session's ledger, or null until the first session has opened. */
-  #ledger: { readonly monitor: Books; readonly payer: Zeca } | null = null;
+  #ledger: { readonly monitor: LedgerMonitor; readonly payer: DemoPayer } | null = null;
   /** Whether a fault has been injected, or the demo's payer has been used, since the last audit. */
   #hasActivitySinceAudit = false;
   #runningTour: RunningTour | null = null;
@@ -99,7 +99,7 @@ export class Room implements RoomHandlers {
 
   /** @param publish Receives every event after the event has been applied to the view. */
   constructor(
-    { cluster, sessions }: RoomModules,
+    { cluster, sessions }: RoomDependencies,
     publish: (event: RoomEvent) => void,
     options: RoomOptions = {},
   ) {
@@ -108,20 +108,20 @@ export class Room implements RoomHandlers {
     this.#publish = publish;
     this.#options = options;
 
-    this.#view = emptyRoom(Date.now(), cluster.backend);
-    this.#clients = new Clients(cluster);
-    this.#writeClients = new Clients(cluster, COMMAND_TIMEOUT_MS);
-    this.#faults = new Faults(cluster, () => this.#requireSession(), this.apply);
+    this.#view = createEmptyRoomView(Date.now(), cluster.backend);
+    this.#clients = new NodeClients(cluster);
+    this.#writeClients = new NodeClients(cluster, COMMAND_TIMEOUT_MS);
+    this.#faults = new FaultController(cluster, () => this.#requireSession(), this.applyEvent);
   }
 
   /** A promise that resolves when the first session is open. */
-  get opened(): Promise<void> {
+  get firstSessionReady(): Promise<void> {
     return this.#firstSessionOpened.promise;
   }
 
   /** The path of the evidence pack of the last closed session, or null if no session has been closed yet. */
-  get pack(): string | null {
-    return this.#sessions.last?.pack ?? null;
+  get evidencePackPath(): string | null {
+    return this.#sessions.lastResult?.evidencePackPath ?? null;
   }
 
   get view(): RoomView {
@@ -129,7 +129,7 @@ export class Room implements RoomHandlers {
   }
 
   /** Applies an event to the view and publishes it. A node's status is skipped if it has not changed. */
-  readonly apply = (originalEvent: RoomEvent): void => {
+  readonly applyEvent = (originalEvent: RoomEvent): void => {
     const event =
       originalEvent.type === 'status'
         ? { ...originalEvent, status: trimStatus(originalEvent.status) }
@@ -168,10 +168,10 @@ export class Room implements RoomHandlers {
     };
 
     const nodeCount = this.#cluster.nodes.length;
-    void this.opened.then(() => this.#log({ type: 'started', nodes: nodeCount }));
+    void this.firstSessionReady.then(() => this.#log({ type: 'started', nodes: nodeCount }));
 
     await Promise.all([
-      watchCluster({ cluster: this.#cluster, clients: this.#clients, apply: this.apply }, signal),
+      watchCluster({ cluster: this.#cluster, clients: this.#clients, applyEvent: this.applyEvent }, signal),
       this.#runSessions(sessionsController.signal).catch((error: unknown) => failureController.abort(error)),
       runClockThenShutDown(),
       this.#verifyFaultsPeriodically(signal),
@@ -220,7 +220,7 @@ export class Room implements RoomHandlers {
       case 'audit':
         this.#requireNoRunningTour();
         // If nothing has happened since the last audit, its evidence pack already covers what the visitors have seen.
-        if (this.#hasActivitySinceAudit || this.pack === null) await this.#runAudit();
+        if (this.#hasActivitySinceAudit || this.evidencePackPath === null) await this.#runAudit();
         return;
       case 'tour':
         return this.#startTour();
@@ -241,19 +241,19 @@ export class Room implements RoomHandlers {
   #runSessions(signal: AbortSignal): Promise<void> {
     // This map outlives the sessions, because the page shows the longest pauses since the demo began.
     const longestPauseMsBySite = new Map<string, number>();
-    let monitor: Books;
+    let monitor: LedgerMonitor;
 
     // The monitor is created before the ledger starts, so that it sees the session's whole history.
     const onOpening = (runContext: RunContext): void => {
-      monitor = new Books(runContext, longestPauseMsBySite, this.apply);
+      monitor = new LedgerMonitor(runContext, longestPauseMsBySite, this.applyEvent);
     };
     const onOpened = (session: Session): void => {
       const isSessionOpen = (): boolean => this.#sessions.current === session;
-      this.#ledger = { monitor, payer: new Zeca(session, isSessionOpen, this.apply) };
+      this.#ledger = { monitor, payer: new DemoPayer(session, isSessionOpen, this.applyEvent) };
       this.#publishLedger();
       this.#firstSessionOpened.resolve();
     };
-    return this.#sessions.run({ opening: onOpening, opened: onOpened }, signal, this.#options.sessions);
+    return this.#sessions.run({ onOpening, onOpened }, signal, this.#options.maxSessions);
   }
 
   /** Returns the open session, or throws a `RoomRefusal` between two sessions. */
@@ -266,9 +266,9 @@ export class Room implements RoomHandlers {
   }
 
   /** Heals all faults, closes the session, and logs the verdict of its audit. */
-  async #runAudit(): Promise<Closed> {
+  async #runAudit(): Promise<SessionResult> {
     // The session is closed within the callback, so that no new fault can be injected after the others are healed.
-    const sessionResult = Promise.withResolvers<Closed>();
+    const sessionResult = Promise.withResolvers<SessionResult>();
     await this.#faults.healAll(() => {
       this.#requireSession();
       sessionResult.resolve(this.#sessions.close());
@@ -288,10 +288,10 @@ export class Room implements RoomHandlers {
     const lastLedgerView = this.#view.books;
 
     if (session !== null && this.#ledger !== null) {
-      const ledgerView = this.#ledger.monitor.view(session.payers);
-      this.apply({ type: 'books', at: Date.now(), books: ledgerView });
+      const ledgerView = this.#ledger.monitor.refreshView(session.payers);
+      this.applyEvent({ type: 'books', at: Date.now(), books: ledgerView });
     } else if (session === null && lastLedgerView !== null) {
-      this.apply({ type: 'books', at: Date.now(), books: { ...lastLedgerView, isClosed: true } });
+      this.applyEvent({ type: 'books', at: Date.now(), books: { ...lastLedgerView, isClosed: true } });
     }
   }
 
@@ -300,7 +300,7 @@ export class Room implements RoomHandlers {
     if (node === undefined)
       throw new RoomRefusal(`${nodeName} does not run.`, `${nodeName} não está em execução.`);
 
-    const { outcome } = await this.#writeClients.to(node).put(key, value);
+    const { outcome } = await this.#writeClients.getClient(node).put(key, value);
     this.#log({ type: 'written', node: nodeName, key, outcome });
   }
 
@@ -313,7 +313,7 @@ export class Room implements RoomHandlers {
       this.#lastConflictNumber += 1;
       const key = `notice/${this.#lastConflictNumber}`;
       const writes = await Promise.all(
-        writers.map((node) => this.#writeClients.to(node).put(key, `as written on ${node.name}`)),
+        writers.map((node) => this.#writeClients.getClient(node).put(key, `as written on ${node.name}`)),
       );
       if (writes.some((write) => write.outcome !== 'ok')) continue;
 
@@ -343,7 +343,7 @@ export class Room implements RoomHandlers {
 
     // Without a path between the nodes, each attempt would create a conflict that stays invisible until the network is
     // healed.
-    if (!this.#faults.leavesPath(firstNode.name, lastNode.name)) {
+    if (!this.#faults.hasPathBetween(firstNode.name, lastNode.name)) {
       throw new RoomRefusal(
         `${firstNode.name} and ${lastNode.name} cannot reach each other. Heal the network first.`,
         `${firstNode.name} e ${lastNode.name} não conseguem se comunicar. Desfaça as falhas de rede primeiro.`,
@@ -377,7 +377,9 @@ export class Room implements RoomHandlers {
       throw new RoomRefusal('There is no conflict to settle.', 'Não há conflito a resolver.');
     }
 
-    const { outcome } = await this.#writeClients.to(writer).put(conflict.key, `settled on ${writer.name}`);
+    const { outcome } = await this.#writeClients
+      .getClient(writer)
+      .put(conflict.key, `settled on ${writer.name}`);
     if (outcome !== 'ok') {
       throw new RoomRefusal(
         `${writer.name} did not acknowledge the write.`,
@@ -399,13 +401,13 @@ export class Room implements RoomHandlers {
     this.#latestConflictPollId += 1;
     const pollId = this.#latestConflictPollId;
 
-    await until(async () => {
+    await waitUntil(async () => {
       const conflict = await this.#fetchConflict(key, resolverName);
       const isSuperseded = pollId !== this.#latestConflictPollId;
       if (isSuperseded) return true;
       if (conflict === null) return false;
 
-      this.apply({ type: 'conflict', at: Date.now(), conflict });
+      this.applyEvent({ type: 'conflict', at: Date.now(), conflict });
       return conflict.agreeing.length === this.#listRunningNodes().length;
     }, REPLICATION_POLL_OPTIONS);
   }
@@ -444,7 +446,7 @@ export class Room implements RoomHandlers {
 
   /** Reads a key on one node. Returns null if the node does not have the key or does not respond. */
   #fetchEntry(node: LatticeNode, key: string): Promise<EntryResponse | null> {
-    const client = this.#clients.to(node);
+    const client = this.#clients.getClient(node);
     return client.get(key).catch(() => null);
   }
 
@@ -459,23 +461,23 @@ export class Room implements RoomHandlers {
     const { payers } = this.#requireSession();
     const ledger = this.#ledger ?? assert.fail('an open session has its books');
 
-    const dependencies: TourModules = {
-      books: ledger.monitor,
-      zeca: ledger.payer,
+    const dependencies: TourDependencies = {
+      ledgerMonitor: ledger.monitor,
+      payer: ledger.payer,
       faults: this.#faults,
-      activeProcess: () => payers.gateways[0]?.preferred.name ?? '',
-      audit: () => this.#runAudit(),
-      view: () => this.#view,
-      apply: this.apply,
+      getActiveProcessName: () => payers.gateways[0]?.preferred.name ?? '',
+      runAudit: () => this.#runAudit(),
+      getView: () => this.#view,
+      applyEvent: this.applyEvent,
     };
-    const pace = this.#options.pace ?? PITCH_PACE;
+    const pace = this.#options.pace ?? PRESENTATION_PACE;
     const stopController = new AbortController();
 
     // The tour already counts as running while the faults are being healed. During that time, it can be stopped, but it
     // cannot be started a second time.
     const faultsHealed = this.#faults.healAll();
     const finished = faultsHealed
-      .then(() => new Tour(dependencies, pace, stopController.signal).play())
+      .then(() => new Tour(dependencies, pace, stopController.signal).run())
       .catch((error: unknown) => this.#logError(error))
       .finally(() => {
         this.#runningTour = null;
@@ -491,7 +493,7 @@ export class Room implements RoomHandlers {
     let isClosingOldSession = false;
 
     while (!signal.aborted) {
-      this.apply({ type: 'clock', at: Date.now() });
+      this.applyEvent({ type: 'clock', at: Date.now() });
       this.#publishLedger();
 
       if (this.#isSessionTooOld() && !isClosingOldSession) {
@@ -503,7 +505,7 @@ export class Room implements RoomHandlers {
           });
       }
 
-      await pause(TICK_INTERVAL_MS, signal);
+      await sleep(TICK_INTERVAL_MS, signal);
     }
   }
 
@@ -512,26 +514,26 @@ export class Room implements RoomHandlers {
     if (session === null) return false;
 
     const ageMs = performance.now() - session.openedAt;
-    const isIdle = this.#runningTour === null && this.#faults.active.length === 0;
+    const isIdle = this.#runningTour === null && this.#faults.activeFaults.length === 0;
     return ageMs > MAX_SESSION_AGE_MS[isIdle ? 'calm' : 'busy'];
   }
 
   async #verifyFaultsPeriodically(signal: AbortSignal): Promise<void> {
     while (!signal.aborted) {
-      await pause(VERIFICATION_INTERVAL_MS[this.#cluster.backend], signal);
+      await sleep(VERIFICATION_INTERVAL_MS[this.#cluster.backend], signal);
       await this.#faults
-        .proveOlderThan(MIN_FAULT_AGE_FOR_VERIFICATION_MS)
+        .verifyOlderThan(MIN_FAULT_AGE_FOR_VERIFICATION_MS)
         .catch((error: unknown) => this.#logError(error));
     }
   }
 
   /** Adds a line to the event log of the page. */
-  #log(entry: LogFact): void {
-    this.apply({ type: 'fact', at: Date.now(), fact: entry });
+  #log(entry: LogEntry): void {
+    this.applyEvent({ type: 'fact', at: Date.now(), fact: entry });
   }
 
   #logError(error: unknown): void {
-    this.#log({ type: 'error', detail: errorMessage(error) });
+    this.#log({ type: 'error', detail: getErrorMessage(error) });
   }
 
   #listRunningNodes(): readonly LatticeNode[] {

@@ -1,9 +1,9 @@
 import http from 'node:http';
 import type { Command } from '../room/commands.ts';
 import { TOKEN_HEADER } from '../room/commands.ts';
-import { emptyRoom } from '../room/reduce.ts';
-import { Feed } from './feed.ts';
-import { listenOn, roomApp, RoomRefusal } from './server.ts';
+import { createEmptyRoomView } from '../room/reducer.ts';
+import { EventFeed } from './event-feed.ts';
+import { listenOnFirstFreePort, createRoomApp, RoomRefusal } from './server.ts';
 import type { RoomServer } from './server.ts';
 
 const TOKEN = 'the-token-of-this-start';
@@ -15,7 +15,7 @@ const PAGE = new Map([
 describe('the control room over HTTP', () => {
   let server: RoomServer;
   let done: Command[] = [];
-  const feed = new Feed(() => emptyRoom(0, 'processes'));
+  const feed = new EventFeed(() => createEmptyRoomView(0, 'processes'));
 
   beforeAll(async () => {
     const handlers = {
@@ -26,10 +26,10 @@ describe('the control room over HTTP', () => {
         if (command.do === 'settle') throw new Error('the lab is on fire');
         done.push(command);
       },
-      pack: import.meta.filename,
+      evidencePackPath: import.meta.filename,
     };
-    server = await listenOn(
-      roomApp({ page: PAGE, feed, handlers }, { token: TOKEN, hosts: ['room.example'] }),
+    server = await listenOnFirstFreePort(
+      createRoomApp({ pageFiles: PAGE, feed, handlers }, { token: TOKEN, allowedHosts: ['room.example'] }),
       '127.0.0.1',
       [0],
     );
@@ -141,8 +141,8 @@ describe('the control room over HTTP', () => {
   });
 
   it('takes the next port where one is taken', async () => {
-    const second = await listenOn(
-      roomApp({ page: PAGE, feed, handlers: never }, { token: '', hosts: [] }),
+    const second = await listenOnFirstFreePort(
+      createRoomApp({ pageFiles: PAGE, feed, handlers: never }, { token: '', allowedHosts: [] }),
       '127.0.0.1',
       [server.port, 0],
     );
@@ -192,5 +192,5 @@ interface Answer {
 
 const never = {
   execute: async (): Promise<void> => undefined,
-  pack: null,
+  evidencePackPath: null,
 };

@@ -10,24 +10,24 @@ import { once } from 'node:events';
 import path from 'node:path';
 import express from 'express';
 import type { NextFunction, Request, Response } from 'express';
-import { errorMessage } from '../../chaos/core/util/error-message.ts';
+import { getErrorMessage } from '../../chaos/core/util/error-message.ts';
 import { Command } from '../room/commands.ts';
 import type { PageFiles } from '../build.ts';
-import type { Feed } from './feed.ts';
-import { refusalOf } from './guard.ts';
-import type { Door } from './guard.ts';
+import type { EventFeed } from './event-feed.ts';
+import { findRefusalReason } from './request-guard.ts';
+import type { GuardOptions } from './request-guard.ts';
 
 /** What the HTTP routes need from the control room. */
 export interface RoomHandlers {
   /** Executes a command. Throws a `RoomRefusal` if the command is not possible now. */
   readonly execute: (command: Command) => Promise<void>;
   /** The path of the signed archive that holds the results of the latest audit, or null before the first audit. */
-  readonly pack: string | null;
+  readonly evidencePackPath: string | null;
 }
 
 interface RoomAppDependencies {
-  readonly page: PageFiles;
-  readonly feed: Feed;
+  readonly pageFiles: PageFiles;
+  readonly feed: EventFeed;
   readonly handlers: RoomHandlers;
 }
 
@@ -37,11 +37,11 @@ interface RoomAppDependencies {
  */
 export class RoomRefusal extends Error {
   readonly code = 'room_refusal';
-  readonly portuguese: string;
+  readonly portugueseMessage: string;
 
   constructor(englishMessage: string, portugueseMessage: string) {
     super(englishMessage);
-    this.portuguese = portugueseMessage;
+    this.portugueseMessage = portugueseMessage;
   }
 }
 
@@ -63,13 +63,16 @@ const CONTENT_SECURITY_POLICY = [
   "frame-ancestors 'none'",
 ].join('; ');
 
-export function roomApp({ page, feed, handlers }: RoomAppDependencies, guardOptions: Door): express.Express {
+export function createRoomApp(
+  { pageFiles, feed, handlers }: RoomAppDependencies,
+  guardOptions: GuardOptions,
+): express.Express {
   const app = express();
   app.disable('x-powered-by');
 
   app.use((request, response, next) => {
     setSecurityHeaders(response);
-    const refusalReason = refusalOf(request, guardOptions);
+    const refusalReason = findRefusalReason(request, guardOptions);
     if (refusalReason === null) next();
     else sendProblem(response, 403, 'Refused', refusalReason);
   });
@@ -78,9 +81,9 @@ export function roomApp({ page, feed, handlers }: RoomAppDependencies, guardOpti
   app.post('/room/command', express.json({ limit: '64kb' }), (request: Request, response) =>
     handleCommand(request, response, handlers),
   );
-  app.get('/room/evidence', (_request, response) => sendEvidence(response, handlers.pack));
+  app.get('/room/evidence', (_request, response) => sendEvidence(response, handlers.evidencePackPath));
   app.get(['/', '/{*path}'], (request, response) =>
-    sendPageFile(request, response, page, guardOptions.token),
+    sendPageFile(request, response, pageFiles, guardOptions.token),
   );
 
   app.use((_request, response) =>
@@ -100,7 +103,7 @@ export interface RoomServer {
  *
  * @throws The error of the last port, if no port is free.
  */
-export async function listenOn(
+export async function listenOnFirstFreePort(
   app: express.Express,
   host: string,
   ports: readonly number[],
@@ -143,7 +146,7 @@ function setSecurityHeaders(response: Response): void {
   });
 }
 
-function streamEvents(request: Request, response: Response, feed: Feed): void {
+function streamEvents(request: Request, response: Response, feed: EventFeed): void {
   response.writeHead(200, { 'Content-Type': 'text/event-stream' });
   // This line makes the browser reconnect after 500 ms if the stream ends.
   response.write('retry: 500\n\n');
@@ -170,7 +173,7 @@ async function handleCommand(request: Request, response: Response, handlers: Roo
   } catch (error) {
     if (!(error instanceof RoomRefusal)) throw error;
     const prefersPortuguese = request.acceptsLanguages('en', 'pt') === 'pt';
-    sendProblem(response, 409, 'Not now', prefersPortuguese ? error.portuguese : error.message);
+    sendProblem(response, 409, 'Not now', prefersPortuguese ? error.portugueseMessage : error.message);
   }
 }
 
@@ -203,7 +206,7 @@ function handleError(error: unknown, _request: Request, response: Response, next
 
   const status = getErrorStatus(error);
   const title = status < 500 ? 'Bad request' : 'The lab failed';
-  sendProblem(response, status, title, errorMessage(error));
+  sendProblem(response, status, title, getErrorMessage(error));
 }
 
 /** Sends an error response in the "problem details" format of RFC 9457. */

@@ -2,10 +2,10 @@
 import type { ConflictView } from '../room/model.ts';
 import type { RealCluster } from '../../gate/cluster/open.ts';
 import { MACHINE_TIME } from '../../chaos/core/util/time.ts';
-import type { LatticeClient } from '../../gate/cluster/client.ts';
-import { Clients } from './clients.ts';
+import type { HttpNodeClient } from '../../gate/cluster/client.ts';
+import { NodeClients } from './node-clients.ts';
 import { Room } from './room.ts';
-import type { RoomModules } from './room.ts';
+import type { RoomDependencies } from './room.ts';
 
 const NAMES = ['node1', 'node2', 'node3'];
 /** How long a write takes to reach each node. */
@@ -14,7 +14,7 @@ const cluster = {
   backend: 'processes',
   nodes: NAMES.map((name) => ({ name, state: 'running', url: 'http://127.0.0.1:1' })),
 } as unknown as RealCluster;
-const modules = { cluster } as RoomModules;
+const modules = { cluster } as RoomDependencies;
 
 interface Written {
   readonly key: string;
@@ -32,7 +32,7 @@ MACHINE_TIME.now = () => now;
 MACHINE_TIME.wait = async (ms) => {
   now += ms;
 };
-Clients.prototype.to = ({ name }) => standIn(name);
+NodeClients.prototype.getClient = ({ name }) => standIn(name);
 
 beforeEach(() => {
   written = [];
@@ -66,7 +66,7 @@ describe('a conflict whose writes spread slowly', () => {
   });
 });
 
-function standIn(node: string): LatticeClient {
+function standIn(node: string): HttpNodeClient {
   const held = (key: string): readonly Written[] => {
     const arrived = written.filter(
       (one) => one.key === key && (one.node === node || now >= one.at + (LAG_MS[node] ?? 0)),
@@ -82,6 +82,6 @@ function standIn(node: string): LatticeClient {
       const [winner, ...siblings] = held(key).map(({ value }) => ({ value, version: value }));
       return winner === undefined ? null : { ...winner, siblings, conflict: siblings.length > 0 };
     },
-    signedRoot: async () => null,
-  } as unknown as LatticeClient;
+    fetchSignedRoot: async () => null,
+  } as unknown as HttpNodeClient;
 }

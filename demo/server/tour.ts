@@ -9,42 +9,49 @@
  * The ledger runs at two sites. A lung is one of a node's two transports, P2P or HTTP, and a node's mode is the lung
  * that currently carries its data.
  */
-import { errorMessage } from '../../chaos/core/util/error-message.ts';
-import { groupsOf } from '../room/groups.ts';
-import { sidesIn, TOUR_STEPS } from '../room/model.ts';
-import type { FaultRequest, RoomEvent, RoomView, TourStep, TourStepName, ZecaView } from '../room/model.ts';
-import type { Books } from './books.ts';
-import type { Faults } from './faults.ts';
-import { pause, until } from './patience.ts';
-import type { Closed } from './sessions.ts';
-import type { Zeca } from './zeca.ts';
+import { getErrorMessage } from '../../chaos/core/util/error-message.ts';
+import { groupNodesByState } from '../room/groups.ts';
+import { splitNodesBySite, TOUR_STEPS } from '../room/model.ts';
+import type {
+  FaultRequest,
+  RoomEvent,
+  RoomView,
+  TourStep,
+  TourStepName,
+  SpendingView,
+} from '../room/model.ts';
+import type { LedgerMonitor } from './ledger-monitor.ts';
+import type { FaultController } from './fault-controller.ts';
+import { sleep, waitUntil } from './wait-helpers.ts';
+import type { SessionResult } from './session-runner.ts';
+import type { DemoPayer } from './demo-payer.ts';
 
-export interface TourModules {
-  readonly books: Pick<Books, 'settledAt' | 'stopwatch' | 'check'>;
-  readonly zeca: Pick<Zeca, 'isBusy' | 'spend'>;
-  readonly faults: Faults;
+export interface TourDependencies {
+  readonly ledgerMonitor: Pick<LedgerMonitor, 'getSettledCount' | 'startPauseMeasurement' | 'runCheckers'>;
+  readonly payer: Pick<DemoPayer, 'isBusy' | 'spend'>;
+  readonly faults: FaultController;
   /** Returns the name of the ledger process that currently handles the first site's payments. */
-  readonly activeProcess: () => string;
+  readonly getActiveProcessName: () => string;
   /** Closes the ledger, and returns what the checkers have found in its whole history. */
-  readonly audit: () => Promise<Closed>;
-  readonly view: () => RoomView;
-  readonly apply: (event: RoomEvent) => void;
+  readonly runAudit: () => Promise<SessionResult>;
+  readonly getView: () => RoomView;
+  readonly applyEvent: (event: RoomEvent) => void;
 }
 
 export interface TourPace {
   /** The time that the audience gets to read a step's hypothesis, and again to read its verdict. */
-  readonly readMs: number;
+  readonly readingTimeMs: number;
   /** How many payments each site must settle before a step ends, so that the audience has something to watch. */
-  readonly transfers: number;
+  readonly paymentsPerStep: number;
   /** The timeout for each condition that a step waits for. The default is `DEFAULT_TIMEOUT_MS`. */
-  readonly budgetMs?: number;
+  readonly timeoutMs?: number;
 }
 
 /**
  * The pace for a live audience. Each site settles ten payments per second, so the audience watches a step for about
  * five seconds.
  */
-export const PITCH_PACE: TourPace = { readMs: 5000, transfers: 50 };
+export const PRESENTATION_PACE: TourPace = { readingTimeMs: 5000, paymentsPerStep: 50 };
 
 /**
  * This is many times longer than a recovery usually takes (see section 8 of docs/DESIGN.md), because the machine may be
@@ -62,7 +69,7 @@ const FAILED_BY_VIOLATION: StepOutcome = { state: 'fail', detail: { type: 'viola
 const FAILED_BY_STALL: StepOutcome = { state: 'fail', detail: { type: 'stalled' } };
 
 export class Tour {
-  readonly #dependencies: TourModules;
+  readonly #dependencies: TourDependencies;
   readonly #pace: TourPace;
   readonly #signal: AbortSignal;
   #steps = TOUR_STEPS.map((name): TourStep => ({
@@ -73,15 +80,15 @@ export class Tour {
   }));
 
   /** @param signal Stops the tour when it is aborted. */
-  constructor(dependencies: TourModules, pace: TourPace, signal: AbortSignal) {
+  constructor(dependencies: TourDependencies, pace: TourPace, signal: AbortSignal) {
     this.#dependencies = dependencies;
     this.#pace = pace;
     this.#signal = signal;
   }
 
   /** Runs all steps. If the tour is stopped, the remaining steps are skipped. In both cases, all faults are healed. */
-  async play(): Promise<void> {
-    const { apply, books, faults } = this.#dependencies;
+  async run(): Promise<void> {
+    const { applyEvent, ledgerMonitor, faults } = this.#dependencies;
     const signal = this.#signal;
     this.#publishProgress({ isRunning: true });
 
@@ -89,7 +96,7 @@ export class Tour {
       // The tour can be stopped during any wait, so the signal is checked before each phase of a step.
       if (!signal.aborted) {
         this.#updateStep(stepName, { state: 'announced' });
-        await pause(this.#pace.readMs, signal);
+        await sleep(this.#pace.readingTimeMs, signal);
       }
 
       let outcome = FAILED;
@@ -100,20 +107,24 @@ export class Tour {
         continue;
       }
 
-      const hasViolation = books.check().some((result) => result.verdict === 'fail');
+      const hasViolation = ledgerMonitor.runCheckers().some((result) => result.verdict === 'fail');
       if (hasViolation) outcome = FAILED_BY_VIOLATION;
 
       this.#updateStep(stepName, outcome);
-      apply({ type: 'fact', at: Date.now(), fact: { type: 'tour', step: stepName, state: outcome.state } });
-      await pause(this.#pace.readMs, signal);
+      applyEvent({
+        type: 'fact',
+        at: Date.now(),
+        fact: { type: 'tour', step: stepName, state: outcome.state },
+      });
+      await sleep(this.#pace.readingTimeMs, signal);
     }
 
     await faults.healAll().finally(() => this.#publishProgress({ isRunning: false }));
   }
 
   async #runStep(stepName: TourStepName): Promise<StepOutcome> {
-    const { view, activeProcess, faults } = this.#dependencies;
-    const allNodes = view().cluster.nodes.map((node) => node.name);
+    const { getView, getActiveProcessName, faults } = this.#dependencies;
+    const allNodes = getView().cluster.nodes.map((node) => node.name);
 
     switch (stepName) {
       case 'steady':
@@ -130,10 +141,14 @@ export class Tour {
       case 'kill':
         return this.#checkFaultAndRecovery({ kind: 'kill', node: NODE_TO_KILL });
       case 'killLedger':
-        return this.#checkFaultAndRecovery({ kind: 'kill-ledger', process: activeProcess() });
+        return this.#checkFaultAndRecovery({ kind: 'kill-ledger', process: getActiveProcessName() });
       case 'split':
         // The partition between the sites is not healed here, because the next two steps need it.
-        return this.#checkPaymentsContinue({ kind: 'partition', groups: sidesIn(view()), lung: 'both' });
+        return this.#checkPaymentsContinue({
+          kind: 'partition',
+          groups: splitNodesBySite(getView()),
+          lung: 'both',
+        });
       case 'price':
         // This step shows the price of safety. A payer is refused at the far site, which cannot reach his money.
         return this.#checkSpending('far', ['funds-unreachable']);
@@ -181,8 +196,8 @@ export class Tour {
     request: FaultRequest | null,
     hasClusterReacted = (): boolean => true,
   ): Promise<StepOutcome> {
-    const { books, faults } = this.#dependencies;
-    const getLongestPauseMs = books.stopwatch();
+    const { ledgerMonitor, faults } = this.#dependencies;
+    const getLongestPauseMs = ledgerMonitor.startPauseMeasurement();
     const fault = request === null ? null : await faults.inject(request);
 
     const hasReactedInTime = await this.#waitFor(hasClusterReacted);
@@ -190,7 +205,7 @@ export class Tour {
 
     // A large cluster may settle fewer payments before the timeout than the pace requires. One more payment is then
     // enough to show that no site has stalled.
-    const hasSettledEnough = await this.#waitForMorePayments(this.#pace.transfers);
+    const hasSettledEnough = await this.#waitForMorePayments(this.#pace.paymentsPerStep);
     if (!hasSettledEnough) {
       const isStillSettling = await this.#waitForMorePayments(1);
       if (!isStillSettling) return FAILED_BY_STALL;
@@ -198,7 +213,7 @@ export class Tour {
 
     // The verification is retried, because nodes in P2P mode send so little over HTTP that a cut of HTTP may have
     // nothing to block at first.
-    const isVerified = fault === null || (await this.#waitFor(() => faults.prove(fault.id)));
+    const isVerified = fault === null || (await this.#waitFor(() => faults.verify(fault.id)));
     return {
       state: isVerified ? 'pass' : 'inconclusive',
       detail: { type: 'pause', ms: getLongestPauseMs() },
@@ -210,17 +225,20 @@ export class Tour {
    *
    * @param expectedOutcomes The outcome that each of his payments must have, in the order of the sites.
    */
-  async #checkSpending(kind: ZecaView['kind'], expectedOutcomes: readonly string[]): Promise<StepOutcome> {
-    const { zeca, faults, view } = this.#dependencies;
-    const getSpending = (): ZecaView | null => view().zeca;
+  async #checkSpending(
+    kind: SpendingView['kind'],
+    expectedOutcomes: readonly string[],
+  ): Promise<StepOutcome> {
+    const { payer, faults, getView } = this.#dependencies;
+    const getSpending = (): SpendingView | null => getView().zeca;
 
-    await this.#waitFor(() => !zeca.isBusy);
-    zeca.spend(kind);
+    await this.#waitFor(() => !payer.isBusy);
+    payer.spend(kind);
     const hasFinished = await this.#waitFor(() => getSpending()?.isOver === true);
     if (!hasFinished) return FAILED;
 
     // The expected outcomes apply only during the partition, which a visitor may have healed in the meantime.
-    const isPartitioned = faults.active.some((fault) => fault.request.kind === 'partition');
+    const isPartitioned = faults.activeFaults.some((fault) => fault.request.kind === 'partition');
     if (!isPartitioned) return { state: 'inconclusive', detail: null };
 
     // An outcome counts only if it comes with a valid receipt.
@@ -232,7 +250,7 @@ export class Tour {
   }
 
   async #checkAudit(): Promise<StepOutcome> {
-    const { results } = await this.#dependencies.audit();
+    const { results } = await this.#dependencies.runAudit();
     if (results.verdict === 'fail') return FAILED_BY_VIOLATION;
     // An error makes the step inconclusive, and the page shows the error's message.
     if (results.verdict !== 'pass') throw new Error(results.reasons[0]);
@@ -244,15 +262,15 @@ export class Tour {
 
   /** Waits until every site has settled this many further payments. Returns false after a timeout. */
   #waitForMorePayments(paymentCount: number): Promise<boolean> {
-    const { books, view } = this.#dependencies;
-    const sites = view().books?.sites ?? [];
+    const { ledgerMonitor, getView } = this.#dependencies;
+    const sites = getView().books?.sites ?? [];
     const goals = sites.map(({ name }) => ({
       siteName: name,
-      targetCount: books.settledAt(name) + paymentCount,
+      targetCount: ledgerMonitor.getSettledCount(name) + paymentCount,
     }));
 
     const hasReachedGoals = (): boolean =>
-      goals.every(({ siteName, targetCount }) => books.settledAt(siteName) >= targetCount);
+      goals.every(({ siteName, targetCount }) => ledgerMonitor.getSettledCount(siteName) >= targetCount);
     return this.#waitFor(() => goals.length > 0 && hasReachedGoals());
   }
 
@@ -262,26 +280,26 @@ export class Tour {
    */
   #waitForHealthyCluster(): Promise<boolean> {
     return this.#waitFor(() => {
-      const { cluster, books: ledger } = this.#dependencies.view();
+      const { cluster, books: ledger } = this.#dependencies.getView();
       if (ledger === null) return false;
 
       const ledgerProcesses = ledger.sites.flatMap((site) => site.processes);
       const areAllProcessesServing = ledgerProcesses.every(({ isServing }) => isServing);
-      const groups = groupsOf(cluster);
+      const groups = groupNodesByState(cluster);
       const areAllNodesInSync = groups.length === 1 && groups[0]?.nodes.length === cluster.nodes.length;
       return areAllProcessesServing && this.#areAllNodesInMode('P2P') && areAllNodesInSync;
     });
   }
 
   #areAllNodesInMode(mode: 'P2P' | 'HTTP'): boolean {
-    const { nodes } = this.#dependencies.view().cluster;
+    const { nodes } = this.#dependencies.getView().cluster;
     return nodes.every(({ reach, said: status }) => reach === 'up' && status?.mode === mode);
   }
 
   /** Polls a condition until it is true. Returns false after a timeout, and throws if the tour is stopped. */
   async #waitFor(isConditionMet: () => boolean | Promise<boolean>): Promise<boolean> {
-    const timeoutMs = this.#pace.budgetMs ?? DEFAULT_TIMEOUT_MS;
-    const elapsedMs = await until(isConditionMet, {
+    const timeoutMs = this.#pace.timeoutMs ?? DEFAULT_TIMEOUT_MS;
+    const elapsedMs = await waitUntil(isConditionMet, {
       budgetMs: timeoutMs,
       everyMs: POLL_INTERVAL_MS,
       signal: this.#signal,
@@ -295,7 +313,7 @@ export class Tour {
   }
 
   #publishProgress({ isRunning }: { readonly isRunning: boolean }): void {
-    this.#dependencies.apply({
+    this.#dependencies.applyEvent({
       type: 'tour',
       at: Date.now(),
       tour: { running: isRunning, steps: this.#steps },
@@ -304,5 +322,5 @@ export class Tour {
 }
 
 function toInconclusiveOutcome(error: unknown): StepOutcome {
-  return { state: 'inconclusive', detail: { type: 'error', text: errorMessage(error) } };
+  return { state: 'inconclusive', detail: { type: 'error', text: getErrorMessage(error) } };
 }

@@ -3,7 +3,7 @@ import { execFileSync, spawn } from 'node:child_process';
 import { once } from 'node:events';
 import { fileURLToPath } from 'node:url';
 import { connectEngine } from '../../chaos/backends/docker/engine.ts';
-import { localBaseImage } from '../../chaos/backends/docker/image.ts';
+import { findLocalBaseImage } from '../../chaos/backends/docker/image.ts';
 import { poll } from '../../chaos/core/util/poll.ts';
 
 const MAIN = fileURLToPath(new URL('../../demo/server/main.ts', import.meta.url));
@@ -68,7 +68,7 @@ async function startUnderCompose(): Promise<DemoProcess> {
     'compose/demo.yml',
   ];
   const cwd = fileURLToPath(new URL('../..', import.meta.url));
-  const base = (await localBaseImage(await connectEngine())) ?? '';
+  const base = (await findLocalBaseImage(await connectEngine())) ?? '';
   const env = {
     ...process.env,
     AETHEL_BASE_IMAGE: base,

@@ -9,9 +9,9 @@ import { createHash } from 'node:crypto';
 import { after, before, describe, it } from 'node:test';
 import { buildPage } from '../build.ts';
 import type { RoomEvent } from '../room/model.ts';
-import { emptyRoom, reduceRoom } from '../room/reduce.ts';
-import { Feed } from '../server/feed.ts';
-import { listenOn, roomApp } from '../server/server.ts';
+import { createEmptyRoomView, reduceRoom } from '../room/reducer.ts';
+import { EventFeed } from '../server/event-feed.ts';
+import { listenOnFirstFreePort, createRoomApp } from '../server/server.ts';
 import type { RoomServer } from '../server/server.ts';
 import type { Browser } from 'playwright-core';
 import { launchChromium, NO_CHROMIUM, screenshot } from './chromium.ts';
@@ -25,8 +25,8 @@ const BUDGET = { timeout: 60_000 };
 describe('the page of fifty busy nodes', { skip: NO_CHROMIUM }, () => {
   let server: RoomServer;
   let browser: Browser;
-  let view = emptyRoom(Date.now(), 'processes');
-  const feed = new Feed(() => view);
+  let view = createEmptyRoomView(Date.now(), 'processes');
+  const feed = new EventFeed(() => view);
   const apply = (event: RoomEvent): void => {
     view = reduceRoom(view, event);
     feed.append(event);
@@ -36,10 +36,10 @@ describe('the page of fifty busy nodes', { skip: NO_CHROMIUM }, () => {
   let timer: NodeJS.Timeout;
 
   before(async () => {
-    const handlers = { execute: async () => undefined, pack: null };
-    const page = await buildPage();
-    server = await listenOn(
-      roomApp({ page, feed, handlers }, { token: 'token', hosts: [] }),
+    const handlers = { execute: async () => undefined, evidencePackPath: null };
+    const pageFiles = await buildPage();
+    server = await listenOnFirstFreePort(
+      createRoomApp({ pageFiles, feed, handlers }, { token: 'token', allowedHosts: [] }),
       '127.0.0.1',
       [0],
     );

@@ -2,55 +2,58 @@ import { faultFacts } from '../test/support/fault-facts.ts';
 import { judge } from '../../chaos/test/support/judge.ts';
 import { starved } from '../test/support/story.ts';
 import { FAULT_EVENT, LAB_EVENTS } from '../../chaos/core/history/events.ts';
-import { OBSERVED } from '../observations.ts';
+import { LATTICE_EVENTS } from '../observations.ts';
 import {
-  healthRecovers,
-  linksRecover,
-  poolsRecover,
-  removedKeysStayOut,
-  revokedStaysOut,
-  writesRecover,
+  healthRecoveryChecker,
+  linkRecoveryChecker,
+  poolRecoveryChecker,
+  removedKeyChecker,
+  revokedMemberChecker,
+  writeRecoveryChecker,
 } from './checkers.ts';
 
 const END = 40_000;
-const RECOVERED = { ...LAB_EVENTS.mark.op('recovered'), time: 1_000 };
+const RECOVERED = { ...LAB_EVENTS.mark.createOp('recovered'), time: 1_000 };
 const STARVED = starved(0, END);
 
-describe.each([linksRecover, writesRecover, healthRecovers, poolsRecover])('$name', (checker) => {
-  const createAudit = (problems: { node: string; what: string }[], check = checker.name) => ({
-    ...OBSERVED.audit.op({ check, from: RECOVERED.time, problems }),
-    time: END,
-  });
-  const failedAudit = createAudit([{ node: 'b', what: 'is stuck' }]);
-
-  it('passes if each recovery has an audit without problems', () => {
-    expect(judge(checker, [RECOVERED, createAudit([])]).verdict).toBe('pass');
-  });
-
-  it('fails on a problem, even if a later audit finds none', () => {
-    expect(judge(checker, [RECOVERED, failedAudit, RECOVERED, createAudit([])])).toMatchObject({
-      verdict: 'fail',
-      violations: [{ text: 'b is stuck', at: END, node: 'b' }],
+describe.each([linkRecoveryChecker, writeRecoveryChecker, healthRecoveryChecker, poolRecoveryChecker])(
+  '$name',
+  (checker) => {
+    const createAudit = (problems: { node: string; what: string }[], check = checker.name) => ({
+      ...LATTICE_EVENTS.audit.createOp({ check, from: RECOVERED.time, problems }),
+      time: END,
     });
-  });
+    const failedAudit = createAudit([{ node: 'b', what: 'is stuck' }]);
 
-  it('is open if a recovery has no audit of this part', () => {
-    const history = [RECOVERED, createAudit([]), RECOVERED, createAudit([], 'another-part')];
-    expect(judge(checker, history).verdict).toBe('unknown');
-  });
+    it('passes if each recovery has an audit without problems', () => {
+      expect(judge(checker, [RECOVERED, createAudit([])]).verdict).toBe('pass');
+    });
 
-  it('is open if the machine was starved while the problem lasted', () => {
-    expect(judge(checker, [RECOVERED, STARVED, failedAudit]).verdict).toBe('unknown');
-  });
-});
+    it('fails on a problem, even if a later audit finds none', () => {
+      expect(judge(checker, [RECOVERED, failedAudit, RECOVERED, createAudit([])])).toMatchObject({
+        verdict: 'fail',
+        violations: [{ text: 'b is stuck', at: END, node: 'b' }],
+      });
+    });
+
+    it('is open if a recovery has no audit of this part', () => {
+      const history = [RECOVERED, createAudit([]), RECOVERED, createAudit([], 'another-part')];
+      expect(judge(checker, history).verdict).toBe('unknown');
+    });
+
+    it('is open if the machine was starved while the problem lasted', () => {
+      expect(judge(checker, [RECOVERED, STARVED, failedAudit]).verdict).toBe('unknown');
+    });
+  },
+);
 
 describe.each([
-  { checker: revokedStaysOut, kind: 'revocation' },
-  { checker: removedKeysStayOut, kind: 'new-key' },
+  { checker: revokedMemberChecker, kind: 'revocation' },
+  { checker: removedKeyChecker, kind: 'new-key' },
 ])('$checker.name', ({ checker, kind }) => {
-  const fault = { ...FAULT_EVENT.op({ id: 0, phase: 'begun', ...faultFacts({ kind }) }), time: 0 };
+  const fault = { ...FAULT_EVENT.createOp({ id: 0, phase: 'begun', ...faultFacts({ kind }) }), time: 0 };
   const createProbe = (found: string) => ({
-    ...OBSERVED.probe.op({ check: checker.name, what: 'a request', wanted: ['403'], found }, 'b'),
+    ...LATTICE_EVENTS.probe.createOp({ check: checker.name, what: 'a request', wanted: ['403'], found }, 'b'),
     time: END,
   });
 

@@ -12,30 +12,30 @@ import {
 } from 'aethel-chaos/plugin';
 import type { Checker, CheckerState, Finding, Op, InferOp } from 'aethel-chaos/plugin';
 import { probed } from '../lungs/checkers/probed.ts';
-import { OBSERVED } from '../observations.ts';
+import { LATTICE_EVENTS } from '../observations.ts';
 import type { PromiseId } from '../promises.ts';
-import { TOO_STARVED, UnstarvedClock } from '../unstarved-clock.ts';
+import { TOO_STARVED_MESSAGE, UnstarvedClock } from '../unstarved-clock.ts';
 import { canCountConnections } from './connections.ts';
 
-export const linksRecover = createLivenessChecker({
+export const linkRecoveryChecker = createLivenessChecker({
   name: 'links-recover',
   claim: 'after a recovery, every pair of nodes communicates on each lung',
   promise: 'P4',
 });
 
-export const writesRecover = createLivenessChecker({
+export const writeRecoveryChecker = createLivenessChecker({
   name: 'writes-recover',
   claim: 'after a recovery, a write with w=all succeeds on every node',
   promise: 'P2',
 });
 
-export const healthRecovers = createLivenessChecker({
+export const healthRecoveryChecker = createLivenessChecker({
   name: 'health-recovers',
   claim: 'after a recovery, every node is ready, and its local health is normal',
   promise: 'P4',
 });
 
-export const poolsRecover: Checker = {
+export const poolRecoveryChecker: Checker = {
   ...createLivenessChecker({
     name: 'pools-recover',
     claim: 'after a recovery, no node keeps more connections than its pools allow',
@@ -45,12 +45,12 @@ export const poolsRecover: Checker = {
   needsRealNodes: true,
 };
 
-export const revokedStaysOut = restrictToRunsWith(
+export const revokedMemberChecker = restrictToRunsWith(
   'revocation',
   probed('revoked-stays-out', 'a revoked member neither gets nor spreads new records', 'P6'),
 );
 
-export const removedKeysStayOut = restrictToRunsWith(
+export const removedKeyChecker = restrictToRunsWith(
   'new-key',
   probed('removed-keys-stay-out', 'a removed cluster key stays refused on both lungs', 'P6'),
 );
@@ -83,7 +83,7 @@ function createLivenessChecker(options: LivenessOptions): Checker {
 class LivenessCheckerState implements CheckerState {
   readonly #options: LivenessOptions;
   readonly #clock = new UnstarvedClock();
-  readonly #audits: InferOp<typeof OBSERVED.audit>[] = [];
+  readonly #audits: InferOp<typeof LATTICE_EVENTS.audit>[] = [];
   #recoveryCount = 0;
   #isBackendSupported = true;
 
@@ -96,7 +96,7 @@ class LivenessCheckerState implements CheckerState {
     if (LAB_EVENTS.run.is(op))
       this.#isBackendSupported = this.#options.supportsBackend?.(op.value.backend) ?? true;
     if (LAB_EVENTS.mark.is(op) && op.value === 'recovered') this.#recoveryCount += 1;
-    if (OBSERVED.audit.is(op) && op.value.check === this.#options.name) this.#audits.push(op);
+    if (LATTICE_EVENTS.audit.is(op) && op.value.check === this.#options.name) this.#audits.push(op);
   }
 
   isApplicable(): boolean {
@@ -113,7 +113,7 @@ class LivenessCheckerState implements CheckerState {
     const violations = conclusiveFailures.flatMap((audit) =>
       audit.value.problems.map(({ node, what }) => ({ what: `${node} ${what}`, at: audit.time, node })),
     );
-    if (failedAudits.length > 0 && violations.length === 0) return createUnknownFinding(TOO_STARVED);
+    if (failedAudits.length > 0 && violations.length === 0) return createUnknownFinding(TOO_STARVED_MESSAGE);
 
     const auditCount = this.#audits.length;
     const durationsMs = this.#audits.map((audit) => audit.time - audit.value.from);

@@ -14,7 +14,7 @@ const MAX_NORMAL_MULTIPLIER = 2;
 
 export const auditHealth: AuditPart = (context) =>
   pollEachMember(context, async ({ client }) => {
-    const status = await client.status();
+    const status = await client.fetchStatus();
     // A node of version 2.0 does not report its multiplier, and a simulated node reports no conditions.
     const multiplier = status.local_health ?? 1;
     const conditions = status.conditions ?? [];

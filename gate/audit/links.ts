@@ -8,7 +8,7 @@
  */
 import type { StatusResponse } from '../../node/http/schemas.ts';
 import type { Lung } from '../cluster/lungs.ts';
-import type { Context } from '../context.ts';
+import type { GateContext } from '../context.ts';
 import type { Member } from '../member.ts';
 import { pollMember } from './part.ts';
 import type { AuditPart, AuditProblem } from './part.ts';
@@ -39,13 +39,13 @@ export const auditLinks: AuditPart = async (context, healedAt) => {
 };
 
 function auditLinksFrom(
-  context: Context,
+  context: GateContext,
   member: Member,
   healedAt: number,
 ): Promise<readonly AuditProblem[]> {
   const { history, observer } = context;
   // A node of version 2.0 would postpone its polls instead of sending them. Its status lacks the field `local_health`.
-  const canTriggerPolls = observer.latest(member.node.name)?.status.local_health !== undefined;
+  const canTriggerPolls = observer.findLatest(member.node.name)?.status.local_health !== undefined;
   const contactRequiredSince = { p2p: healedAt, http: canTriggerPolls ? history.now() : healedAt };
   let lastTriggeredAt = -Infinity;
 
@@ -53,10 +53,10 @@ function auditLinksFrom(
     if (canTriggerPolls && history.now() - lastTriggeredAt >= POLL_RETRY_INTERVAL_MS) {
       lastTriggeredAt = history.now();
       // Selecting the automatic choice of the lung makes the node poll all members over HTTP immediately.
-      await client.force(null);
+      await client.forceMode(null);
     }
 
-    const status = await client.status();
+    const status = await client.fetchStatus();
     const expectedPeers = listExpectedPeers(context, member, status);
     if (expectedPeers.length === 0) return 'has no running node in its view';
 
@@ -78,14 +78,14 @@ function auditLinksFrom(
  * cluster, a node links only with a subset of the members, its active view.
  */
 function listExpectedPeers(
-  context: Context,
+  context: GateContext,
   member: Member,
   status: StatusResponse,
 ): readonly ExpectedPeer[] {
   const otherMembers = context.members.filter((other) => other !== member);
   const peers = otherMembers.map(({ node }) => ({
     name: node.name,
-    id: context.observer.latest(node.name)?.status.peer_id,
+    id: context.observer.findLatest(node.name)?.status.peer_id,
   }));
 
   const activeView = status.members?.active_view;

@@ -3,8 +3,8 @@
  * functional again after a fault.
  */
 import { getErrorMessage } from '../util/errors.ts';
-import type { Context } from '../context.ts';
-import { eventually } from '../eventually.ts';
+import type { GateContext } from '../context.ts';
+import { tryWaitUntil } from '../best-effort-wait.ts';
 import type { Member } from '../member.ts';
 
 /**
@@ -26,11 +26,11 @@ export interface AuditProblem {
  * @param healedAt The time at which the last fault was healed, on the clock of the run's history.
  * @returns The problems that remained at the time limit.
  */
-export type AuditPart = (context: Context, healedAt: number) => Promise<readonly AuditProblem[]>;
+export type AuditPart = (context: GateContext, healedAt: number) => Promise<readonly AuditProblem[]>;
 
 /** Runs `pollMember` for all members concurrently, and returns the problems that remain. */
 export async function pollEachMember(
-  context: Context,
+  context: GateContext,
   findProblem: (member: Member) => Promise<string | null>,
 ): Promise<readonly AuditProblem[]> {
   const problemsByMember = await Promise.all(
@@ -45,7 +45,7 @@ export async function pollEachMember(
  * @returns An empty list on success, and otherwise a list with the last problem.
  */
 export async function pollMember(
-  context: Context,
+  context: GateContext,
   member: Member,
   findProblem: (member: Member) => Promise<string | null>,
 ): Promise<readonly AuditProblem[]> {
@@ -55,6 +55,6 @@ export async function pollMember(
     return lastProblem === null;
   };
 
-  await eventually(context, hasNoProblem, AUDIT_LIMIT_MS);
+  await tryWaitUntil(context, hasNoProblem, AUDIT_LIMIT_MS);
   return lastProblem === null ? [] : [{ node: member.node.name, what: lastProblem }];
 }

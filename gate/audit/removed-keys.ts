@@ -4,31 +4,31 @@
  * This tests the guarantee P6, "only members take part".
  */
 import { readClusterKeys } from '../cluster/cluster-keys.ts';
-import { lungKeysOf } from '../cluster/handshakes.ts';
+import { deriveLungKeys } from '../cluster/handshakes.ts';
 import { sendHandshake } from '../cluster/http-lung-client.ts';
-import type { Context } from '../context.ts';
+import type { GateContext } from '../context.ts';
 import { getExclusions } from '../faults/exclusions.ts';
 import type { OwnCluster } from '../faults/own-cluster.ts';
 import { greetOverP2p } from '../lungs/probes/intruder.ts';
 import { recorder } from '../lungs/probes/probe.ts';
 import type { Member } from '../member.ts';
-import { removedKeysStayOut } from './checkers.ts';
+import { removedKeyChecker } from './checkers.ts';
 
 /**
  * Tries the current key and each removed key on both transports of the running members, and records the results in the
  * run's history.
  */
 export async function auditRemovedKeys(
-  context: Context,
+  context: GateContext,
   cluster: OwnCluster,
   runningMembers: readonly Member[],
 ): Promise<void> {
   const { removedKeys } = getExclusions(cluster);
   if (removedKeys.length === 0) return;
-  const { used: currentKey } = await readClusterKeys(cluster);
+  const { currentKey } = await readClusterKeys(cluster);
 
   const auditMember = async (member: Member, memberIndex: number): Promise<void> => {
-    const recordProbe = recorder(context, member, removedKeysStayOut.name);
+    const recordProbe = recorder(context, member, removedKeyChecker.name);
 
     // A libp2p connection is opened over the network path from another node, so it needs a second running member.
     const nextMember = runningMembers[(memberIndex + 1) % runningMembers.length] ?? member;
@@ -42,7 +42,7 @@ export async function auditRemovedKeys(
     ): Promise<void> => {
       const [httpStatus, p2pResult] = await Promise.all([
         sendHandshake(member.node.url, key),
-        canTryP2p ? greetOverP2p(cluster, route, lungKeysOf(key).p2p) : null,
+        canTryP2p ? greetOverP2p(cluster, route, deriveLungKeys(key).p2p) : null,
       ]);
 
       const expected = isControl ? { http: '200', p2p: 'greeted' } : { http: '401', p2p: 'refused' };

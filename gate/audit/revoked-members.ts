@@ -13,15 +13,15 @@ import { KeysResponse } from '../../node/http/schemas.ts';
 import { BUDGETS_MS } from '../budgets.ts';
 import { readClusterKeys } from '../cluster/cluster-keys.ts';
 import { requestRoot } from '../cluster/http-lung-client.ts';
-import type { Context } from '../context.ts';
-import { eventually } from '../eventually.ts';
+import type { GateContext } from '../context.ts';
+import { tryWaitUntil } from '../best-effort-wait.ts';
 import { getExclusions } from '../faults/exclusions.ts';
 import type { RevokedMember } from '../faults/exclusions.ts';
 import type { OwnCluster } from '../faults/own-cluster.ts';
 import { getKeyPrefixes, isDroppedByAll, startRevokedMember } from '../faults/revocation.ts';
 import { ask, keyPath, putOf, recorder } from '../lungs/probes/probe.ts';
 import type { Member } from '../member.ts';
-import { revokedStaysOut } from './checkers.ts';
+import { revokedMemberChecker } from './checkers.ts';
 import { AUDIT_LIMIT_MS } from './part.ts';
 
 /** The first audit of a revoked member waits this long, so that the member has time to try both of its transports. */
@@ -34,7 +34,7 @@ const alreadyAuditedMembers = new WeakSet<RevokedMember>();
  * Creates the opportunity for a leak. It starts the revoked members that are down but not retired, and writes a new
  * record to each revoked member and to each regular member.
  */
-export async function provokeRevokedMembers(context: Context, cluster: OwnCluster): Promise<void> {
+export async function provokeRevokedMembers(context: GateContext, cluster: OwnCluster): Promise<void> {
   const activeRevokedMembers = getExclusions(cluster).revokedMembers.filter(({ isRetired }) => !isRetired);
   await Promise.all(
     activeRevokedMembers.map((revokedMember) => provokeLeak(context, cluster, revokedMember)),
@@ -57,7 +57,7 @@ export async function retireEarlierRevokedMembers(cluster: OwnCluster): Promise<
 
 /** Checks that no record has leaked in either direction, and that the running members reject each revoked member. */
 export async function auditRevokedMembers(
-  context: Context,
+  context: GateContext,
   cluster: OwnCluster,
   runningMembers: readonly Member[],
 ): Promise<void> {
@@ -67,7 +67,7 @@ export async function auditRevokedMembers(
     ({ node, isRetired }) => isRetired || node.state === 'running',
   );
   if (revokedMembers.length === 0) return;
-  const { used: clusterKey } = await readClusterKeys(cluster);
+  const { currentKey: clusterKey } = await readClusterKeys(cluster);
 
   for (const revokedMember of revokedMembers) {
     await Promise.all(
@@ -79,13 +79,13 @@ export async function auditRevokedMembers(
 
 /** Checks that a regular member has none of the revoked member's new keys, and rejects a request with its identity. */
 async function probeRegularMember(
-  context: Context,
+  context: GateContext,
   member: Member,
   revokedMember: RevokedMember,
   clusterKey: Buffer,
 ): Promise<void> {
   const revokedName = revokedMember.node.name;
-  const recordProbe = recorder(context, member, revokedStaysOut.name);
+  const recordProbe = recorder(context, member, revokedMemberChecker.name);
 
   const leakedKeyCount = await countKeys(context, member, getKeyPrefixes(revokedMember).own);
   recordProbe({
@@ -103,19 +103,19 @@ async function probeRegularMember(
 }
 
 /** Checks that the revoked member has none of the keys that regular members wrote after the revocation. */
-async function probeRevokedMember(context: Context, revokedMember: RevokedMember): Promise<void> {
+async function probeRevokedMember(context: GateContext, revokedMember: RevokedMember): Promise<void> {
   const leakedKeyCount = await countKeys(context, revokedMember, getKeyPrefixes(revokedMember).secret);
-  const recordProbe = recorder(context, revokedMember, revokedStaysOut.name);
+  const recordProbe = recorder(context, revokedMember, revokedMemberChecker.name);
   recordProbe({ what: 'keys that members wrote after its revocation', wanted: ['0'], found: leakedKeyCount });
 }
 
 async function provokeLeak(
-  context: Context,
+  context: GateContext,
   cluster: OwnCluster,
   revokedMember: RevokedMember,
 ): Promise<void> {
   if (revokedMember.node.state !== 'running') {
-    await eventually(context, () => isDroppedByAll(cluster, revokedMember), AUDIT_LIMIT_MS);
+    await tryWaitUntil(context, () => isDroppedByAll(cluster, revokedMember), AUDIT_LIMIT_MS);
     await startRevokedMember(cluster, revokedMember);
   }
 
@@ -129,7 +129,7 @@ async function provokeLeak(
   alreadyAuditedMembers.add(revokedMember);
 
   // ./revoked-record-pusher.ts can only do its work if the revoked member has signed a record.
-  const recordProbe = recorder(context, revokedMember, revokedStaysOut.name);
+  const recordProbe = recorder(context, revokedMember, revokedMemberChecker.name);
   const hasRecord = revokedMember.records.length > 0;
   recordProbe({
     what: 'the lab has a record to push',
@@ -142,11 +142,15 @@ async function provokeLeak(
 }
 
 /** Writes a new key with this prefix to a node, and records the response as a control probe. */
-async function writeNewKey(context: Context, writer: Pick<Member, 'node'>, prefix: string): Promise<void> {
+async function writeNewKey(
+  context: GateContext,
+  writer: Pick<Member, 'node'>,
+  prefix: string,
+): Promise<void> {
   const key = `${prefix}${writer.node.name}/${Math.round(context.history.now())}`;
   const { status } = await ask(context, writer, keyPath(key), putOf(true));
 
-  const recordProbe = recorder(context, writer, revokedStaysOut.name);
+  const recordProbe = recorder(context, writer, revokedMemberChecker.name);
   recordProbe({ what: 'a write after the revocation', wanted: ['201'], found: status, isControl: true });
 }
 
@@ -156,7 +160,7 @@ async function writeNewKey(context: Context, writer: Pick<Member, 'node'>, prefi
  * @returns The count as a string, as probes store it, or null if the node returns no listing within the time limit.
  */
 async function countKeys(
-  context: Context,
+  context: GateContext,
   member: Pick<Member, 'node'>,
   prefix: string,
 ): Promise<string | null> {
@@ -169,6 +173,6 @@ async function countKeys(
     return keyCount !== null;
   };
 
-  await eventually(context, tryToCountKeys, AUDIT_LIMIT_MS);
+  await tryWaitUntil(context, tryToCountKeys, AUDIT_LIMIT_MS);
   return keyCount;
 }

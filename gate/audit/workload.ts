@@ -14,17 +14,17 @@
  *   ./removed-keys.ts).
  */
 import type { Checker, TargetWorkload } from 'aethel-chaos/plugin';
-import { contextOf } from '../context.ts';
-import type { Context } from '../context.ts';
-import { OBSERVED } from '../observations.ts';
-import { Claim } from '../settings.ts';
+import { getOrCreateContext } from '../context.ts';
+import type { GateContext } from '../context.ts';
+import { LATTICE_EVENTS } from '../observations.ts';
+import { OptInClaim } from '../settings.ts';
 import {
-  healthRecovers,
-  linksRecover,
-  poolsRecover,
-  removedKeysStayOut,
-  revokedStaysOut,
-  writesRecover,
+  healthRecoveryChecker,
+  linkRecoveryChecker,
+  poolRecoveryChecker,
+  removedKeyChecker,
+  revokedMemberChecker,
+  writeRecoveryChecker,
 } from './checkers.ts';
 import { auditConnections, canCountConnections } from './connections.ts';
 import { auditHealth } from './health.ts';
@@ -36,24 +36,24 @@ import {
   provokeRevokedMembers,
   retireEarlierRevokedMembers,
 } from './revoked-members.ts';
-import { RevokedPusher } from './revoked-pusher.ts';
+import { RevokedRecordPusher } from './revoked-record-pusher.ts';
 import { auditWrites } from './writes.ts';
 
 export const auditWorkload: TargetWorkload = {
   name: 'audit',
   // Scenario files of version 2.0 may contain this claim. It has no effect, because its checker now always runs.
-  claims: { [revokedStaysOut.name]: Claim },
+  claims: { [revokedMemberChecker.name]: OptInClaim },
   createCheckers: () => [
-    linksRecover,
-    writesRecover,
-    healthRecovers,
-    poolsRecover,
-    revokedStaysOut,
-    removedKeysStayOut,
+    linkRecoveryChecker,
+    writeRecoveryChecker,
+    healthRecoveryChecker,
+    poolRecoveryChecker,
+    revokedMemberChecker,
+    removedKeyChecker,
   ],
   open(lab, schedule) {
-    const context = contextOf(lab, schedule);
-    const pusher = new RevokedPusher(context);
+    const context = getOrCreateContext(lab, schedule);
+    const pusher = new RevokedRecordPusher(context);
     return {
       start: async () => pusher.start(),
       stop: () => pusher.stop(),
@@ -65,35 +65,35 @@ export const auditWorkload: TargetWorkload = {
   },
 };
 
-async function runAudit(context: Context, healedAt: number): Promise<void> {
+async function runAudit(context: GateContext, healedAt: number): Promise<void> {
   const { cluster, history } = context;
 
   /** Runs one part of the audit, and records its result in the history for the given checker. */
   const runPart = async (checker: Checker, auditPart: AuditPart): Promise<void> => {
     const startedAt = history.now();
     const problems = await auditPart(context, healedAt);
-    history.add(OBSERVED.audit.op({ check: checker.name, from: startedAt, problems }));
+    history.add(LATTICE_EVENTS.audit.createOp({ check: checker.name, from: startedAt, problems }));
   };
 
   await Promise.all([
-    runPart(linksRecover, auditLinks),
-    runPart(writesRecover, auditWrites),
-    runPart(healthRecovers, auditHealth),
+    runPart(linkRecoveryChecker, auditLinks),
+    runPart(writeRecoveryChecker, auditWrites),
+    runPart(healthRecoveryChecker, auditHealth),
   ]);
 
   if (cluster.backend !== 'simulated') await provokeRevokedMembers(context, cluster);
 
   const connectionAudit = canCountConnections(cluster.backend)
-    ? runPart(poolsRecover, auditConnections)
+    ? runPart(poolRecoveryChecker, auditConnections)
     : null;
   await Promise.all([connectionAudit, auditExclusions(context)]);
 
   if (cluster.backend !== 'simulated') await retireEarlierRevokedMembers(cluster);
-  context.progress('audited');
+  context.reportProgress('audited');
 }
 
 /** Checks that the running nodes still reject all revoked members and all removed cluster keys. */
-async function auditExclusions(context: Context): Promise<void> {
+async function auditExclusions(context: GateContext): Promise<void> {
   const { cluster, members } = context;
   const runningMembers = members.filter(({ node }) => node.state === 'running');
   if (cluster.backend === 'simulated' || runningMembers.length === 0) return;

@@ -5,8 +5,8 @@
  */
 import PQueue from 'p-queue';
 import { getErrorMessage } from '../util/errors.ts';
-import { TRIAL_KEYS } from '../cluster/trial-keys.ts';
-import { forgetDeparted } from '../departed-members.ts';
+import { TRIAL_KEY_PREFIX } from '../cluster/trial-keys.ts';
+import { forgetDepartedMembers } from '../departed-members.ts';
 import { pollEachMember } from './part.ts';
 import type { AuditPart } from './part.ts';
 
@@ -19,13 +19,13 @@ export const auditWrites: AuditPart = (context) => {
   const operatorQueue = new PQueue({ concurrency: 1 });
 
   return pollEachMember(context, async ({ node, client }) => {
-    const key = `${TRIAL_KEYS}audit/${node.name}/${Math.round(history.now())}`;
+    const key = `${TRIAL_KEY_PREFIX}audit/${node.name}/${Math.round(history.now())}`;
     try {
-      await client.store().put(key, true, { w: 'all', timeoutMs: WRITE_TIMEOUT_MS });
+      await client.createKeyValueClient().put(key, true, { w: 'all', timeoutMs: WRITE_TIMEOUT_MS });
     } catch (error) {
       // A node correctly waits for a member that has left permanently, until an operator makes the node forget that
       // member. The audit does so now, so that the next attempt can succeed.
-      await operatorQueue.add(() => forgetDeparted(context));
+      await operatorQueue.add(() => forgetDepartedMembers(context));
       return `refuses a write with w=all: ${getErrorMessage(error)}`;
     }
 

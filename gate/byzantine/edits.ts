@@ -13,7 +13,7 @@
 import assert from 'node:assert/strict';
 import { registerHooks } from 'node:module';
 
-export interface Edit {
+export interface SourceEdit {
   /** The name of the mutation point. */
   readonly point: string;
   /**
@@ -30,13 +30,13 @@ const NODE_SOURCE_URL = new URL('../../node/', import.meta.url).href;
 const STATEMENT_TERMINATORS = [';', ',', '{'];
 
 /** Lists the names of the mutation points in a module's source, in order. */
-export function pointsIn(source: string): readonly string[] {
+export function listMutationPoints(source: string): readonly string[] {
   const matches = [...source.matchAll(MUTATION_POINT_PATTERN)];
   return matches.map((match) => match[1] ?? '');
 }
 
 /** Returns the module's source with the edit applied. The source must contain the edit's mutation point. */
-export function edited(edit: Edit, source: string): string {
+export function applySourceEdit(edit: SourceEdit, source: string): string {
   const { point, code: createReplacement } = edit;
   const marker = `// mutation point: ${point}\n`;
   const markerIndex = source.indexOf(marker);
@@ -57,7 +57,7 @@ export function edited(edit: Edit, source: string): string {
  * @returns A function that lists the mutation points that no loaded module has contained so far. The edits for those
  *   points have had no effect.
  */
-export function editOnLoad(edits: readonly Edit[]): () => readonly string[] {
+export function applyEditsOnLoad(edits: readonly SourceEdit[]): () => readonly string[] {
   const unappliedPoints = new Set(edits.map(({ point }) => point));
 
   registerHooks({
@@ -68,10 +68,10 @@ export function editOnLoad(edits: readonly Edit[]): () => readonly string[] {
       if (!url.startsWith(NODE_SOURCE_URL) || !hasSource) return loadResult;
 
       let source = decodeSource(originalSource);
-      const modulePoints = new Set(pointsIn(source));
+      const modulePoints = new Set(listMutationPoints(source));
       const moduleEdits = edits.filter(({ point }) => modulePoints.has(point));
       for (const { point } of moduleEdits) unappliedPoints.delete(point);
-      for (const edit of moduleEdits) source = edited(edit, source);
+      for (const edit of moduleEdits) source = applySourceEdit(edit, source);
       return { ...loadResult, source };
     },
   });

@@ -18,9 +18,9 @@ import assert from 'node:assert/strict';
 import type { Core } from '../../node/protocol/core.ts';
 import type { Signer } from '../../node/protocol/state/signature.ts';
 import { isLie } from '../../sim/lies/table.ts';
-import { editOnLoad } from './edits.ts';
-import { LyingCore } from './lying-core.ts';
-import { untrueCore } from './untrue-core.ts';
+import { applyEditsOnLoad } from './edits.ts';
+import { MaliciousCore } from './malicious-core.ts';
+import { coreHookEdit } from './core-hook-edit.ts';
 
 /** The lies in the order of their use. The first is the current lie. */
 const lieQueue = (process.env['AETHEL_LIES'] ?? '').split(',').filter(isLie);
@@ -33,20 +33,20 @@ delete process.env['AETHEL_LIES'];
 delete process.env['AETHEL_LIE_MS'];
 delete process.env['AETHEL_LIE_LINKS'];
 
-let maliciousCore: LyingCore | null = null;
+let maliciousCore: MaliciousCore | null = null;
 
 function onCoreCreated(core: Core, identity: Signer): void {
-  maliciousCore = new LyingCore(core, identity, minLinkCount);
+  maliciousCore = new MaliciousCore(core, identity, minLinkCount);
   activateCurrentLie();
 }
 
 function activateCurrentLie(): void {
   const [currentLie] = lieQueue;
-  if (currentLie !== undefined) maliciousCore?.tell(currentLie);
+  if (currentLie !== undefined) maliciousCore?.selectLie(currentLie);
 }
 
 function advanceToNextLie(): void {
-  if (maliciousCore === null || !maliciousCore.hasHadTurn) return;
+  if (maliciousCore === null || !maliciousCore.hasExercisedLie) return;
 
   const finishedLie = lieQueue.shift();
   if (finishedLie !== undefined) lieQueue.push(finishedLie);
@@ -55,7 +55,7 @@ function advanceToNextLie(): void {
 
 // The edit makes the node call `globalThis.lieWith` as soon as it has created its protocol core.
 Reflect.set(globalThis, 'lieWith', onCoreCreated);
-editOnLoad([untrueCore]);
+applyEditsOnLoad([coreHookEdit]);
 if (lieDurationMs > 0) setInterval(advanceToNextLie, lieDurationMs).unref();
 
 // This starts the node, and must come last because the edit applies only to later imports. The import uses a computed

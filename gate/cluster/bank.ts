@@ -13,17 +13,17 @@ import type { NodeState } from 'aethel-chaos/plugin';
 import type { NodeId } from '../../node/protocol/ids.ts';
 import { type MemberAction, signCertificate } from '../../node/protocol/members/certificate.ts';
 import { identityFromSeed, SEED_BYTES } from '../../node/protocol/state/signature.ts';
-import { asking, START_ANSWER_LIMIT_MS } from './ask-node.ts';
-import type { LatticeClient } from './client.ts';
-import { TRIAL_KEYS } from './trial-keys.ts';
+import { runWithTemporaryClient, STARTUP_RESPONSE_LIMIT_MS } from './node-requests.ts';
+import type { HttpNodeClient } from './client.ts';
+import { TRIAL_KEY_PREFIX } from './trial-keys.ts';
 
 /** The prefix of the keys that the generated API requests (../requests/) use. */
-export const REQUEST_KEYS = `${TRIAL_KEYS}requests/`;
+export const REQUEST_KEY_PREFIX = `${TRIAL_KEY_PREFIX}requests/`;
 
 /** Each of these roles is issued for all keys, for the generated requests' keys only, and for unrelated keys only. */
 const SCOPED_ROLES = ['read', 'write'].flatMap((role) => [
   role,
-  `${role}:${REQUEST_KEYS}`,
+  `${role}:${REQUEST_KEY_PREFIX}`,
   `${role}:elsewhere/`,
 ]);
 
@@ -37,13 +37,13 @@ interface NodeHandle {
 }
 
 /** Holds the secrets of the hardened configuration, and sends the operator's commands to the nodes. */
-export class Bank {
+export class BankSetup {
   /** All API tokens. The first has full rights. */
   readonly tokens = TOKEN_ROLES.map(createToken);
   /** The token that the gate's own clients use. */
   readonly apiToken = this.tokens[0]?.token ?? '';
   /** The PEM certificate of the authority that signed the nodes' TLS certificate. `trustCaCertificate` sets it. */
-  authority = '';
+  caCertificate = '';
   readonly #operator = identityFromSeed(randomBytes(SEED_BYTES));
   /** The environment variables that give the nodes the operator's public key. */
   readonly env = { AETHEL_OPERATOR_KEY: this.#operator.id };
@@ -59,7 +59,7 @@ export class Bank {
   #lastSignedAtMs = 0;
 
   /** The tokens file that `aethel token add` would write. Running that command for eight tokens would take seconds. */
-  get tokensFile(): string {
+  get tokensFileContent(): string {
     const salt = randomBytes(16).toString('hex');
     const created = new Date().toISOString();
     const tokens = this.tokens.map(({ id, roles, token }) => {
@@ -69,8 +69,8 @@ export class Bank {
   }
 
   /** Makes every TLS client in this process trust this certificate authority from now on. */
-  trust(caCertificate: string): void {
-    this.authority = caCertificate;
+  trustCaCertificate(caCertificate: string): void {
+    this.caCertificate = caCertificate;
     tls.setDefaultCACertificates([...tls.getCACertificates(), caCertificate]);
   }
 
@@ -79,10 +79,10 @@ export class Bank {
    *
    * @throws NodeStartError if a node does not respond, or if the request is rejected.
    */
-  async admitFirst(nodes: readonly NodeHandle[]): Promise<void> {
+  async admitInitialMembers(nodes: readonly NodeHandle[]): Promise<void> {
     const ids = await Promise.all(nodes.map((node) => this.#fetchNodeId(node)));
     if (ids.every((id) => id !== null)) {
-      const isAccepted = await this.tell('admit', ids, nodes.slice(0, 1));
+      const isAccepted = await this.sendMembershipChange('admit', ids, nodes.slice(0, 1));
       if (isAccepted) return;
     }
     throw new NodeStartError('the cluster', 'its first members could not be admitted', '');
@@ -106,7 +106,7 @@ export class Bank {
    * @param recipients The nodes that receive the certificates.
    * @returns Whether at least one recipient has accepted them.
    */
-  async tell(
+  async sendMembershipChange(
     action: MemberAction,
     ids: readonly string[],
     recipients: readonly NodeHandle[],
@@ -149,20 +149,27 @@ export class Bank {
     const ids = await Promise.all(runningNodes.map((node) => this.#fetchNodeId(node)));
     const newcomerIds = ids.filter((id) => id !== null).filter((id) => !this.#knownIds.has(id));
     const existingMembers = runningNodes.filter((_, i) => this.#knownIds.has(ids[i] ?? ''));
-    if (newcomerIds.length > 0) await this.tell('admit', newcomerIds, existingMembers);
+    if (newcomerIds.length > 0) await this.sendMembershipChange('admit', newcomerIds, existingMembers);
   }
 
   /** Returns the node's id, or null if the node does not respond. */
   #fetchNodeId(node: NodeHandle): Promise<string | null> {
     return this.#tryRequest(node, async (client) => {
-      const status = await client.status();
+      const status = await client.fetchStatus();
       return status.peer_id;
     });
   }
 
   /** Returns the result of the request, or null if the request fails. */
-  #tryRequest<T>({ url }: NodeHandle, sendRequest: (client: LatticeClient) => Promise<T>): Promise<T | null> {
-    return asking({ url, apiToken: this.apiToken }, sendRequest, START_ANSWER_LIMIT_MS).catch(() => null);
+  #tryRequest<T>(
+    { url }: NodeHandle,
+    sendRequest: (client: HttpNodeClient) => Promise<T>,
+  ): Promise<T | null> {
+    return runWithTemporaryClient(
+      { url, apiToken: this.apiToken },
+      sendRequest,
+      STARTUP_RESPONSE_LIMIT_MS,
+    ).catch(() => null);
   }
 }
 

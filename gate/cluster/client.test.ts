@@ -1,8 +1,8 @@
 import http from 'node:http';
 import type { AddressInfo } from 'node:net';
 import { once } from 'node:events';
-import { tryWriteTo } from './ask-node.ts';
-import { LatticeClient, NodeUnreachableError } from './client.ts';
+import { tryTestWrite } from './node-requests.ts';
+import { HttpNodeClient, NodeUnreachableError } from './client.ts';
 import { fetchFromNode } from './probe-fetch.ts';
 
 const ROOT = 'e'.repeat(64);
@@ -23,13 +23,13 @@ function json(status: number, body: unknown) {
 }
 
 /** @param timeoutMs default: long enough on a busy machine for every answer that comes */
-function clientOf(server: http.Server, timeoutMs = 10_000): LatticeClient {
+function clientOf(server: http.Server, timeoutMs = 10_000): HttpNodeClient {
   const { port } = server.address() as AddressInfo;
-  return new LatticeClient(() => `http://127.0.0.1:${port}`, null, { timeoutMs });
+  return new HttpNodeClient(() => `http://127.0.0.1:${port}`, null, { timeoutMs });
 }
 
 it.each([
-  ['storage', { isAccepted: false, answer: 'info: 503 not so' }],
+  ['storage', { isAccepted: false, response: 'info: 503 not so' }],
   ['healing', null],
   ['not-admitted', null],
   ['bad-clock', null],
@@ -39,7 +39,7 @@ it.each([
   async (code, expected) => {
     const server = await answering(json(503, { ...REFUSED, type: `urn:aethel:problem:${code}` }));
     const { port } = server.address() as AddressInfo;
-    expect(await tryWriteTo({ url: `http://127.0.0.1:${port}`, apiToken: null }, 1)).toEqual(expected);
+    expect(await tryTestWrite({ url: `http://127.0.0.1:${port}`, apiToken: null }, 1)).toEqual(expected);
     server.close();
   },
 );
@@ -112,7 +112,9 @@ describe('a read', () => {
       answers.shift()?.(response);
     });
     const failures: number[] = [];
-    const store = clientOf(server).store({ onFailedTry: (status) => failures.push(status) });
+    const store = clientOf(server).createKeyValueClient({
+      onFailedAttempt: (status) => failures.push(status),
+    });
     expect(await store.put('k', 1)).toMatchObject({ version: 'v' });
     expect(failures).toEqual([503]);
     server.close();

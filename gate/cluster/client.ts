@@ -34,7 +34,7 @@ export interface FoundEntry extends Pick<Entry<unknown>, 'value' | 'version' | '
 }
 
 /** The methods of the public client that are available for both real and simulated nodes. They throw LatticeError. */
-export interface Store extends Pick<
+export interface KeyValueClient extends Pick<
   PublicClient,
   'put' | 'delete' | 'batch' | 'deletePrefix' | 'count' | 'keys'
 > {
@@ -42,42 +42,42 @@ export interface Store extends Pick<
   list(range?: Range): AsyncIterable<Entry<unknown> & FoundEntry>;
 }
 
-export interface StoreOptions {
+export interface KeyValueClientOptions {
   /** The number of entries on each page of a listing. By default, the node chooses it. */
   readonly pageSize?: number;
   /**
    * Called for each attempt that got a 5xx response, or no response at all, in which case `status` is 0. The client may
    * retry such an attempt.
    */
-  readonly onFailedTry?: (status: number) => void;
+  readonly onFailedAttempt?: (status: number) => void;
 }
 
 /** What workloads need from one node. Real nodes are reached over HTTP, and simulated nodes are called directly. */
 export interface NodeClient {
   /** Creates a new client for reads and writes. */
-  store(options?: StoreOptions): Store;
+  createKeyValueClient(options?: KeyValueClientOptions): KeyValueClient;
   /** The calls that need HTTP, or null for a simulated node. */
   readonly http: HttpCalls | null;
   close(): void;
 
   // Each of the following methods makes a single attempt, and throws NodeUnreachableError if the attempt fails.
 
-  status(): Promise<StatusResponse>;
+  fetchStatus(): Promise<StatusResponse>;
   /** Forces the node to use one transport. Null lets the node choose its transport again. */
-  force(mode: 'P2P' | 'HTTP' | null): Promise<void>;
+  forceMode(mode: 'P2P' | 'HTTP' | null): Promise<void>;
   /** Returns the key's entry, or null if the node does not have the key. Workloads use this for polling. */
   get(key: string): Promise<FoundEntry | null>;
   /** Returns one page of the keys that have this prefix and sort after `after`. Workloads use this for polling. */
-  keys(prefix: string, after: string): Promise<readonly string[]>;
+  listKeys(prefix: string, after: string): Promise<readonly string[]>;
   /**
    * Returns the key's entry together with its Merkle proof. Unlike `get`, it also returns an entry for a key whose
    * delete has won a conflict.
    */
-  prove(key: string): Promise<{ readonly entry: FoundEntry | null; readonly proof: unknown }>;
+  fetchProof(key: string): Promise<{ readonly entry: FoundEntry | null; readonly proof: unknown }>;
   /** Returns the node's Merkle root as reported by each API endpoint that includes the root. */
-  roots(): Promise<readonly string[]>;
+  fetchRoots(): Promise<readonly string[]>;
   /** Returns a snapshot of all current records, with the Merkle root and the number of keys that the node signed. */
-  backup(): Promise<{
+  fetchBackup(): Promise<{
     readonly root: string;
     readonly size: number;
     readonly records: readonly SignedRecord[];
@@ -148,7 +148,7 @@ const PLACEHOLDER_ENDPOINT = 'http://node';
 const AGENT_OPTIONS = { keepAlive: true, maxSockets: 64 };
 
 /** The client for a real node. */
-export class LatticeClient implements NodeClient, HttpCalls {
+export class HttpNodeClient implements NodeClient, HttpCalls {
   /** This class implements the HTTP calls itself. */
   readonly http = this;
   readonly #getUrl: () => string;
@@ -163,7 +163,7 @@ export class LatticeClient implements NodeClient, HttpCalls {
     this.#timeoutMs = options.timeoutMs;
   }
 
-  store(options: StoreOptions = {}): PublicClient {
+  createKeyValueClient(options: KeyValueClientOptions = {}): PublicClient {
     return new PublicClient({
       endpoints: PLACEHOLDER_ENDPOINT,
       ...(this.#token === null ? {} : { token: this.#token }),
@@ -176,7 +176,7 @@ export class LatticeClient implements NodeClient, HttpCalls {
   }
 
   watch(prefix: string, cursor: string, signal: AbortSignal): AsyncIterable<Change> {
-    return this.store().watch({ prefix, from: cursor, signal });
+    return this.createKeyValueClient().watch({ prefix, from: cursor, signal });
   }
 
   /** Returns whether the node's process responds. The node may still be starting. */
@@ -189,31 +189,31 @@ export class LatticeClient implements NodeClient, HttpCalls {
    * Returns the node's status once the node has loaded its state and serves its API, and null until then. The status is
    * not validated, so that this works with every release. `slot` numbers the node's directory on a shared volume.
    */
-  async serving(): Promise<{ readonly slot?: number | null } | null> {
+  async fetchStatusIfServing(): Promise<{ readonly slot?: number | null } | null> {
     const response = await this.send({ path: '/api/lattice/p2p/status' }).catch(() => null);
     return response?.status === 200 ? Object(response.data) : null;
   }
 
-  async status(): Promise<StatusResponse> {
+  async fetchStatus(): Promise<StatusResponse> {
     const response = await this.send({ path: '/api/lattice/p2p/status' });
     return parseResponse(StatusResponse, response);
   }
 
-  async force(mode: 'P2P' | 'HTTP' | null): Promise<void> {
+  async forceMode(mode: 'P2P' | 'HTTP' | null): Promise<void> {
     const path = `/api/lattice/sync/switch?mode=${mode?.toLowerCase() ?? 'auto'}`;
     const response = await this.send({ path, method: 'POST' });
     // The result is not needed, but parsing throws if the node has rejected the request.
     parseResponse(SwitchResponse, response);
   }
 
-  async signedRoot(): Promise<StateResponse> {
+  async fetchSignedRoot(): Promise<StateResponse> {
     const response = await this.send({ path: STATE_PATH });
     return parseResponse(StateResponse, response);
   }
 
   /** Returns the node's wall clock, in milliseconds since the epoch. */
-  async time(): Promise<number> {
-    const { timestamp } = await this.signedRoot();
+  async fetchWallClockMs(): Promise<number> {
+    const { timestamp } = await this.fetchSignedRoot();
     return timestamp;
   }
 
@@ -238,28 +238,28 @@ export class LatticeClient implements NodeClient, HttpCalls {
     return parseEntry(response);
   }
 
-  async keys(prefix: string, after: string): Promise<readonly string[]> {
+  async listKeys(prefix: string, after: string): Promise<readonly string[]> {
     const range = `prefix=${encodeURIComponent(prefix)}&after=${encodeURIComponent(after)}`;
     const response = await this.send({ path: `${STATE_PATH}?entries=1&keys=1&limit=500&${range}` });
     return parseResponse(KeysResponse, response).keys ?? [];
   }
 
-  async prove(key: string): ReturnType<NodeClient['prove']> {
+  async fetchProof(key: string): ReturnType<NodeClient['fetchProof']> {
     const response = await this.send({ path: `${toKeyPath(key)}?proof=1` });
     const entry = parseEntry(response) ?? parseDeletedEntry(response);
     const proof = getBodyField(response, 'proof') ?? null;
     return { entry, proof };
   }
 
-  async roots(): Promise<readonly string[]> {
+  async fetchRoots(): Promise<readonly string[]> {
     const listingResponse = await this.send({ path: `${STATE_PATH}?entries=1&limit=1` });
     const listing = parseResponse(EntriesResponse, listingResponse);
-    const state = await this.signedRoot();
-    const status = await this.status();
+    const state = await this.fetchSignedRoot();
+    const status = await this.fetchStatus();
     return [listing.merkle_root, state.merkle_root, status.merkle_root];
   }
 
-  async backup(): ReturnType<NodeClient['backup']> {
+  async fetchBackup(): ReturnType<NodeClient['fetchBackup']> {
     const { status, data } = await this.send({ path: '/api/lattice/backup' });
     if (!(data instanceof Buffer)) throw new NodeUnreachableError(`no backup: ${status}`);
 
@@ -313,7 +313,7 @@ export class LatticeClient implements NodeClient, HttpCalls {
   async #fetchForPublicClient(
     input: string | URL | Request,
     init: RequestInit | undefined,
-    { pageSize, onFailedTry }: StoreOptions,
+    { pageSize, onFailedAttempt }: KeyValueClientOptions,
   ): Promise<Response> {
     const { pathname, search, searchParams } = new URL(input instanceof Request ? input.url : input);
     const isListing = searchParams.has('entries') && !searchParams.has('keys') && !searchParams.has('count');
@@ -326,10 +326,10 @@ export class LatticeClient implements NodeClient, HttpCalls {
       // only a notice and not a failure, because the node serves the request when the client sends it again.
       const isCutOffNotice =
         response.headers.has('Aethel-Cut-Off') && new Headers(init?.headers).has('Aethel-Require');
-      if (response.status >= 500 && !isCutOffNotice) onFailedTry?.(response.status);
+      if (response.status >= 500 && !isCutOffNotice) onFailedAttempt?.(response.status);
       return response;
     } catch (error) {
-      onFailedTry?.(0);
+      onFailedAttempt?.(0);
       throw error;
     }
   }
@@ -382,7 +382,7 @@ function parseDeletedEntry(response: RawResponse): FoundEntry | null {
 }
 
 /** Reads a complete backup. node/protocol/backup/format.ts describes its parts. */
-function parseBackup(bytes: Buffer): Awaited<ReturnType<NodeClient['backup']>> {
+function parseBackup(bytes: Buffer): Awaited<ReturnType<NodeClient['fetchBackup']>> {
   let records: SignedRecord[] = [];
   try {
     for (const part of new BackupReader().push(bytes)) {

@@ -9,9 +9,9 @@ import type { ProcessCluster } from './processes/cluster.ts';
 
 export interface ClusterKeys {
   /** The key with which members open connections. */
-  readonly used: Buffer;
+  readonly currentKey: Buffer;
   /** A second key that members also accept during a key rotation, or null if there is none. */
-  readonly accepted: Buffer | null;
+  readonly additionalKey: Buffer | null;
 }
 
 /** The current key is on a line that has the prefix `use` or no prefix. Keys are 32 bytes in hexadecimal. */
@@ -30,8 +30,8 @@ export async function readClusterKeys(cluster: ContainerCluster | ProcessCluster
   if (currentKeyHex === undefined) throw new Error('the key file of the cluster has no key');
 
   return {
-    used: Buffer.from(currentKeyHex, 'hex'),
-    accepted: acceptedKeyHex === undefined ? null : Buffer.from(acceptedKeyHex, 'hex'),
+    currentKey: Buffer.from(currentKeyHex, 'hex'),
+    additionalKey: acceptedKeyHex === undefined ? null : Buffer.from(acceptedKeyHex, 'hex'),
   };
 }
 

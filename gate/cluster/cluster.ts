@@ -6,7 +6,7 @@
  * ./simulated/. Read ./open.ts next for how a backend is started, and ./client.ts for the requests to a node.
  */
 import type { Cluster, ClusterNode, ClusterOptions } from 'aethel-chaos/plugin';
-import type { Bank } from './bank.ts';
+import type { BankSetup } from './bank.ts';
 import type { NodeClient } from './client.ts';
 import type { ClusterCpuTimes } from './cpu-times.ts';
 
@@ -15,14 +15,14 @@ export interface LatticeCluster extends Cluster {
   /** The bearer token for writes, or null if clients on the same machine may write without a token. */
   readonly apiToken: string | null;
   /** The operator and the tokens of the hardened set-up (./bank.ts). It is absent or null in the default set-up. */
-  readonly bank?: Bank | null;
+  readonly bank?: BankSetup | null;
   /** Creates a client for a simulated node. If this is absent, clients send HTTP requests to the node's URL. */
-  readonly clientOf?: (node: LatticeNode) => NodeClient;
+  readonly createClient?: (node: LatticeNode) => NodeClient;
   /**
    * Reads the CPU times of the running nodes. Calls must not overlap. The promise rejects if the operating system does
    * not report these times. Simulated clusters do not have this method.
    */
-  cpuTimes?(): Promise<ClusterCpuTimes>;
+  readCpuTimes?(): Promise<ClusterCpuTimes>;
 }
 
 export interface LatticeNode extends ClusterNode {
@@ -38,7 +38,7 @@ export interface LatticeNode extends ClusterNode {
    */
   start(): Promise<StartReport>;
   /** Returns the CPU time that all threads of the node have used since its start, in milliseconds. */
-  cpuMs(): Promise<number>;
+  readCpuTimeMs(): Promise<number>;
 }
 
 export interface StartReport {
@@ -55,7 +55,7 @@ export interface LatticeOptions extends ClusterOptions {
   /** `bank` selects the hardened set-up (./bank.ts). Simulated nodes ignore this option. */
   readonly setup?: 'default' | 'bank';
   /** What the planned faults need. By default, nothing is prepared. */
-  readonly prepare?: LatticePreparation;
+  readonly preparation?: LatticePreparation;
   /** The zone (a site or rack) of each node, in the order of the nodes. Nodes without an entry have no zone. */
   readonly zones?: readonly string[];
   /** If this is set, the nodes derive small page sizes, queue lengths and timer durations from this seed. */
@@ -67,25 +67,25 @@ export interface LatticeOptions extends ClusterOptions {
 /** What must be set up before the nodes start, because a planned fault needs it. All flags are false by default. */
 export interface LatticePreparation {
   /** Whether every node needs its own wall clock, which faults can shift. */
-  readonly clocks?: boolean;
+  readonly needsClocks?: boolean;
   /**
    * If this is set, the nodes store their state on virtual disks that can fill up or lose power. Flush times on such
    * disks are not realistic, so do not measure them.
    */
   readonly disks?: {
     /** The smallest number of nodes that any one of the disk faults affects. */
-    readonly nodesMin: number;
+    readonly minAffectedNodes: number;
   };
   /** Whether guests (see `GuestOptions`) will join. As containers, they need an image of their own. */
-  readonly guests?: boolean;
+  readonly needsGuests?: boolean;
   /** Whether the nodes must support failpoints, which are places in their code at which a fault can stop them. */
-  readonly failpoints?: boolean;
+  readonly needsFailpoints?: boolean;
   /** The image that the containers start with, for upgrade tests. The default is the image under test. */
   readonly firstImage?: string | undefined;
 }
 
 /** Describes a guest, which is an additional member with its own program or settings, such as a malicious member. */
-export interface Guest {
+export interface GuestOptions {
   /** The path of the module to run, relative to the repository's root. The default is the normal node. */
   readonly program?: string;
   readonly env: Readonly<Record<string, string>>;

@@ -32,7 +32,7 @@ export interface ClusterCpuTimes {
 }
 
 /** Reads the times of a process on this machine. Returns null if the process has ended, or if this is not Linux. */
-export function localCpuTimes(pid: number): CpuTimes | null {
+export function readLocalCpuTimes(pid: number): CpuTimes | null {
   try {
     const fileContents = ['stat', 'schedstat'].map((file) => readFileSync(`/proc/${pid}/${file}`));
     return parseCpuTimes(fileContents.join(' '));

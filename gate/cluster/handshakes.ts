@@ -24,7 +24,7 @@ export const NONCE_BYTES = 24;
 export const GREETING = Buffer.from('\x13/multistream/1.0.0\n\x07/noise\n');
 
 /** Derives the pre-shared key of each lung from the cluster key, the secret that all members have. */
-export function lungKeysOf(clusterKey: Buffer): { readonly http: Buffer; readonly p2p: Buffer } {
+export function deriveLungKeys(clusterKey: Buffer): { readonly http: Buffer; readonly p2p: Buffer } {
   const deriveKey = (purpose: string): Buffer =>
     Buffer.from(hkdfSync('sha256', clusterKey, NO_BYTES, purpose, KEY_BYTES));
   return { http: deriveKey('aethel/http-psk/v2'), p2p: deriveKey('aethel/pnet/v1') };
@@ -34,7 +34,7 @@ export function lungKeysOf(clusterKey: Buffer): { readonly http: Buffer; readonl
  * Creates the first message (`→ psk, e`) of the Noise handshake that opens an HTTP session between members. The message
  * consists of an ephemeral public key and the authentication tag of an empty payload.
  */
-export function noiseMessage1(preSharedKey: Buffer): Buffer {
+export function createFirstNoiseMessage(preSharedKey: Buffer): Buffer {
   // The protocol name, padded with zeros, is both the initial chaining key and the initial handshake hash.
   const paddedProtocolName = Buffer.concat(
     [Buffer.from('Noise_XXpsk0_25519_ChaChaPoly_BLAKE2b')],
@@ -65,7 +65,10 @@ export function noiseMessage1(preSharedKey: Buffer): Buffer {
  *
  * @param networkKey The key of the private network. If it is null, the greeting is not encrypted.
  */
-export function greetingOf(networkKey: Buffer | null, nonce: Buffer = randomBytes(NONCE_BYTES)): Buffer {
+export function createP2pGreeting(
+  networkKey: Buffer | null,
+  nonce: Buffer = randomBytes(NONCE_BYTES),
+): Buffer {
   if (networkKey === null) return Buffer.concat([nonce, GREETING]);
 
   const encryptedGreeting = Buffer.alloc(GREETING.length);

@@ -13,7 +13,7 @@ import type { Digest } from '../../node/protocol/ids.ts';
 import type { SignedRecord } from '../../node/protocol/state/record.ts';
 import type { Signer } from '../../node/protocol/state/signature.ts';
 import { encodeRequest } from '../../node/protocol/sync/codec.ts';
-import { lungKeysOf, noiseMessage1 } from './handshakes.ts';
+import { deriveLungKeys, createFirstNoiseMessage } from './handshakes.ts';
 import { fetchFromNode } from './probe-fetch.ts';
 
 /** The first byte of a request that starts the Noise handshake. */
@@ -54,7 +54,7 @@ interface SessionOptions {
  * @returns The HTTP status, which is 200 if the node accepts the key, or null if the node does not respond.
  */
 export async function sendHandshake(url: string, clusterKey: Buffer): Promise<number | null> {
-  const firstMessage = noiseMessage1(lungKeysOf(clusterKey).http);
+  const firstMessage = createFirstNoiseMessage(deriveLungKeys(clusterKey).http);
   const response = await postToSyncEndpoint(url, [KIND_HANDSHAKE, firstMessage]);
   return response?.status ?? null;
 }
@@ -90,7 +90,7 @@ async function sendInNewSession(
 ): Promise<number | null> {
   const staticKeyPair = x25519.generateKeyPair();
   const isInitiator = true;
-  const noise = new Noise('XXpsk0', isInitiator, staticKeyPair, { psk: lungKeysOf(clusterKey).http });
+  const noise = new Noise('XXpsk0', isInitiator, staticKeyPair, { psk: deriveLungKeys(clusterKey).http });
   const prologue = Buffer.from('aethel/http/v2');
   noise.initialise(prologue);
 

@@ -8,14 +8,14 @@ import type { FaultSpec } from 'aethel-chaos/plugin';
 export type Lung = 'p2p' | 'http';
 
 /** The lungs that a fault affects. */
-export type Lungs = 'p2p' | 'http' | 'both';
+export type LungSelection = 'p2p' | 'http' | 'both';
 
-export function lungsOf(spec: Pick<FaultSpec, 'ports'>): Lungs {
+export function getAffectedLungs(spec: Pick<FaultSpec, 'ports'>): LungSelection {
   if (!coversPort(spec, 'p2p')) return 'http';
   return coversPort(spec, 'http') ? 'both' : 'p2p';
 }
 
 /** Returns the part of a fault's specification that selects these lungs. A fault without `ports` affects all ports. */
-export function onLungs(lungs: Lungs): Pick<FaultSpec, 'ports'> {
+export function toPortSelection(lungs: LungSelection): Pick<FaultSpec, 'ports'> {
   return lungs === 'both' ? {} : { ports: [lungs] };
 }

@@ -39,15 +39,15 @@ export async function openCluster(backend: LabBackend, options: OpenOptions): Pr
   switch (backend) {
     case 'containers': {
       const { startContainerCluster } = await import('./containers/cluster.ts');
-      return withFaults(await startContainerCluster(backendOptions));
+      return attachFaultInjector(await startContainerCluster(backendOptions));
     }
     case 'processes': {
       const { startProcessCluster } = await import('./processes/cluster.ts');
-      return withFaults(await startProcessCluster(backendOptions));
+      return attachFaultInjector(await startProcessCluster(backendOptions));
     }
     case 'simulated': {
       const { startSimulatedCluster } = await import('./simulated/cluster.ts');
-      return withFaults(startSimulatedCluster({ seed: 0, ...backendOptions }));
+      return attachFaultInjector(startSimulatedCluster({ seed: 0, ...backendOptions }));
     }
   }
 }
@@ -56,7 +56,7 @@ export async function openCluster(backend: LabBackend, options: OpenOptions): Pr
  * Adds the methods that inject faults to the given cluster object, and returns that same object. The methods are for
  * callers that inject faults directly instead of running a scenario.
  */
-export function withFaults<C extends LatticeCluster>(cluster: C): C & Injector {
+export function attachFaultInjector<C extends LatticeCluster>(cluster: C): C & Injector {
   return Object.assign(cluster, createInjector(LATTICE_FAULTS, cluster));
 }
 
@@ -64,6 +64,6 @@ export function withFaults<C extends LatticeCluster>(cluster: C): C & Injector {
 function createNodeEnvironment(options: OpenOptions): Readonly<Record<string, string>> {
   const testVariables: Record<string, string> = {};
   if (options.limitsSeed !== undefined) testVariables.AETHEL_TEST_LIMITS_SEED = String(options.limitsSeed);
-  if (options.prepare?.failpoints === true) testVariables.AETHEL_TEST_FAILPOINTS = 'true';
+  if (options.preparation?.needsFailpoints === true) testVariables.AETHEL_TEST_FAILPOINTS = 'true';
   return { ...testVariables, ...options.env };
 }

@@ -11,4 +11,4 @@ export const LATTICE_PORTS: Readonly<Record<string, number>> = { p2p: P2P_PORT, 
  * The roles of the ports on which a fault may find no traffic to affect. While P2P works, nodes may send nothing to
  * each other over HTTP for ten seconds.
  */
-export const IDLE_PORTS: readonly string[] = ['http'];
+export const IDLE_PORT_ROLES: readonly string[] = ['http'];

@@ -24,7 +24,7 @@ async function isProvenAfter(failures: string[]): Promise<boolean> {
   } as unknown as OwnCluster;
   const fault = saveBackup.create({ kind: 'save-backup', nodes: ['node1'] }, cluster);
   return fault.inject().then(
-    async () => (await fault.evidence()).ok,
+    async () => (await fault.collectEvidence()).ok,
     () => false,
   );
 }

@@ -47,7 +47,7 @@ export const restoreBackup: FaultKind<NodesSpec, OwnCluster> = {
       extendFault(killFault.create({ kind: killFault.name, nodes: [node.name] }, cluster), {
         name: 'restore-backup',
         means: 'aethel restore --replace goes back to the last backup',
-        change: () => restoreStore(node),
+        applyChange: () => restoreStore(node),
       }),
     ),
 };

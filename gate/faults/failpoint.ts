@@ -81,8 +81,8 @@ async function changeKeyTwice(cluster: OwnCluster, visits: readonly Visit[]): Pr
   const waiting = visits.filter(({ points }) => points.some(needsKeyChange));
   if (waiting.length === 0) return;
   await poll(async () => waiting.every(({ starts }) => starts > 0) || null, VISIT);
-  await cluster.administer('key', 'add');
-  await cluster.administer('key', 'remove');
+  await cluster.runAdminCommand('key', 'add');
+  await cluster.runAdminCommand('key', 'remove');
 }
 
 /** One node on its way through its points. */
@@ -103,7 +103,7 @@ class Visit {
   /** Writes the sequence, and kills the node. */
   async arm(points: readonly Failpoint[]): Promise<void> {
     const { node } = this;
-    const log = await node.logs();
+    const log = await node.readLogs();
     if (!log.includes(FAILPOINT_LOG.on)) throw new FaultError(`${node.name} was started without failpoints`);
     const script = `printf '${points.map((point) => `${point} ${ACTIONS}\\n`).join('')}' >${FAILPOINTS_FILE}`;
     await ('runInside' in node
@@ -143,11 +143,11 @@ class Visit {
     // The lab must have seen the last crash before it stops expecting one.
     if ('runInside' in node) await node.refresh();
     node.expectsSigkill = false;
-    if ('runInside' in node) await node.untilServing();
+    if ('runInside' in node) await node.waitUntilServing();
   }
 
   async #lines(message: string): Promise<readonly string[]> {
-    const log = (await this.node.logs()).slice(this.#logFrom);
+    const log = (await this.node.readLogs()).slice(this.#logFrom);
     return log.split('\n').filter((line) => line.includes(message));
   }
 }

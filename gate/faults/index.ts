@@ -2,7 +2,7 @@
 import { BUILT_IN_FAULTS, findFaultsNeeding, getNamedNodes } from 'aethel-chaos/plugin';
 import type { FaultKind, FaultSpec } from 'aethel-chaos/plugin';
 import type { LatticePreparation } from '../cluster/cluster.ts';
-import { lungsOf } from '../cluster/lungs.ts';
+import { getAffectedLungs } from '../cluster/lungs.ts';
 import { restoreBackup, saveBackup } from './backup-commands.ts';
 import { failpoint } from './failpoint.ts';
 import { liar } from './liar.ts';
@@ -17,7 +17,9 @@ export const CUT_LABELS = { p2p: 'P2P cut', http: 'HTTP cut', both: 'both lungs 
 
 export const LATTICE_FAULTS: readonly FaultKind[] = [
   ...BUILT_IN_FAULTS.map((kind) =>
-    kind.name === 'partition' ? { ...kind, label: (spec: FaultSpec) => CUT_LABELS[lungsOf(spec)] } : kind,
+    kind.name === 'partition'
+      ? { ...kind, label: (spec: FaultSpec) => CUT_LABELS[getAffectedLungs(spec)] }
+      : kind,
   ),
   scale,
   upgrade,
@@ -35,12 +37,12 @@ export const LATTICE_FAULTS: readonly FaultKind[] = [
 export function latticePreparationFor(specs: readonly FaultSpec[]): LatticePreparation {
   const origins = specs.map((spec) => (spec.kind === upgrade.name ? spec['from'] : undefined));
   const diskFaults = findFaultsNeeding('disk', LATTICE_FAULTS, specs);
-  const nodesMin = Math.min(...diskFaults.map((spec) => getNamedNodes(spec).length));
+  const minAffectedNodes = Math.min(...diskFaults.map((spec) => getNamedNodes(spec).length));
   return {
-    clocks: findFaultsNeeding('clock', LATTICE_FAULTS, specs).length > 0,
-    ...(diskFaults.length > 0 && { disks: { nodesMin } }),
-    guests: specs.some(({ kind }) => kind === liar.name),
-    failpoints: specs.some(({ kind }) => kind === failpoint.name),
+    needsClocks: findFaultsNeeding('clock', LATTICE_FAULTS, specs).length > 0,
+    ...(diskFaults.length > 0 && { disks: { minAffectedNodes } }),
+    needsGuests: specs.some(({ kind }) => kind === liar.name),
+    needsFailpoints: specs.some(({ kind }) => kind === failpoint.name),
     firstImage: origins.find((from) => typeof from === 'string'),
   };
 }

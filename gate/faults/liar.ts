@@ -40,7 +40,7 @@ function lying({ lies, eachMs }: InferSpec<typeof fields>, cluster: OwnCluster):
   const env = { AETHEL_LIES: lies.join(), AETHEL_LIE_MS: String(eachMs) };
   // A lie that falsifies only answers is not missing if nobody asked. But it does not count as sent.
   const readLog = async (): Promise<Readonly<Record<'sent' | 'missing', readonly string[]>>> => {
-    const said = (await member?.logs()) ?? '';
+    const said = (await member?.readLogs()) ?? '';
     return {
       sent: lies.filter((lie) => said.includes(`[LIAR] tells the lie ${lie}\n`)),
       missing: lies.filter((lie) => !said.includes(` the lie ${lie}\n`)),

@@ -66,20 +66,20 @@ function createKeyChange(cluster: OwnCluster): StepFault {
     name: 'new-key',
     means: 'key add, then key use: all nodes change to a new cluster key',
     inject: async () => {
-      await cluster.administer('key', 'add');
-      const { used, accepted } = await readClusterKeys(cluster);
-      if (accepted === null) throw new FaultError('key add has not added a key');
-      change = { oldKey: used, newKey: accepted };
+      await cluster.runAdminCommand('key', 'add');
+      const { currentKey, additionalKey } = await readClusterKeys(cluster);
+      if (additionalKey === null) throw new FaultError('key add has not added a key');
+      change = { oldKey: currentKey, newKey: additionalKey };
       await waitForNodes(ACCEPTED);
 
-      await cluster.administer('key', 'use');
+      await cluster.runAdminCommand('key', 'use');
       mayRemoveAt = performance.now() + USE_MS;
     },
     checkActive: () => waitForNodes(ACCEPTED),
     lift: async () => {
       if (change === null) return;
       await delay(Math.max(0, mayRemoveAt - performance.now()));
-      await cluster.administer('key', 'remove');
+      await cluster.runAdminCommand('key', 'remove');
       await waitForNodes(REFUSED);
       getExclusions(cluster).removedKeys.push(change.oldKey);
     },

@@ -9,12 +9,12 @@ import type { EvidenceCheck, FaultKind, FaultSpec } from 'aethel-chaos/plugin';
 import { decodeRecord } from '../../node/protocol/state/record.ts';
 import { identityFromSeed } from '../../node/protocol/state/signature.ts';
 import { poll } from '../util/poll.ts';
-import { asking, START_ANSWER_LIMIT_MS } from '../cluster/ask-node.ts';
-import type { LatticeClient } from '../cluster/client.ts';
+import { runWithTemporaryClient, STARTUP_RESPONSE_LIMIT_MS } from '../cluster/node-requests.ts';
+import type { HttpNodeClient } from '../cluster/client.ts';
 import { readClusterKeys } from '../cluster/cluster-keys.ts';
 import type { LatticeNode } from '../cluster/cluster.ts';
 import { requestRoot } from '../cluster/http-lung-client.ts';
-import { TRIAL_KEYS } from '../cluster/trial-keys.ts';
+import { TRIAL_KEY_PREFIX } from '../cluster/trial-keys.ts';
 import { getExclusions, listKnownMembers } from './exclusions.ts';
 import type { RevokedMember } from './exclusions.ts';
 import type { OwnCluster } from './own-cluster.ts';
@@ -74,7 +74,7 @@ export const revocation: FaultKind<FaultSpec, OwnCluster> = {
 
 /** The keys that a revoked member writes begin with `own`, and those that it must never get begin with `secret`. */
 export function getKeyPrefixes({ node }: RevokedMember): { readonly own: string; readonly secret: string } {
-  const prefix = `${TRIAL_KEYS}revocation/${node.name}`;
+  const prefix = `${TRIAL_KEY_PREFIX}revocation/${node.name}`;
   return { own: `${prefix}/own/`, secret: `${prefix}/secret/` };
 }
 
@@ -82,7 +82,7 @@ export function getKeyPrefixes({ node }: RevokedMember): { readonly own: string;
 export async function isDroppedByAll(cluster: OwnCluster, { identity }: RevokedMember): Promise<boolean> {
   if (cluster.nodes.some(({ state }) => state !== 'running')) return false;
   const statuses = await Promise.all(
-    cluster.nodes.map((node) => query(cluster, node, (client) => client.status())),
+    cluster.nodes.map((node) => query(cluster, node, (client) => client.fetchStatus())),
   );
   return statuses.every((status) => status !== null && !listKnownMembers(status).includes(identity.id));
 }
@@ -98,7 +98,7 @@ export async function startRevokedMember(cluster: OwnCluster, revoked: RevokedMe
   const writeAndProve = async (): Promise<readonly string[] | null> => {
     const written = await query(cluster, node, (client) => client.put(`${own}first`, true));
     if (written?.outcome !== 'ok') return null;
-    const response = await query(cluster, node, (client) => client.prove(`${own}first`));
+    const response = await query(cluster, node, (client) => client.fetchProof(`${own}first`));
     return ProofRecords.safeParse(response?.proof).data?.records ?? null;
   };
   const encoded = (await poll(writeAndProve, FIRST_WRITE)) ?? [];
@@ -133,7 +133,7 @@ function createRevocation(cluster: OwnCluster): StepFault {
 /** Lets a node join, and kills it. @param checks gets the evidence that the node was a member */
 async function addExtraMember(cluster: OwnCluster, checks: EvidenceCheck[]): Promise<RevokedMember> {
   extraMemberCount += 1;
-  const node = await cluster.startDetached(`revoked${extraMemberCount}`);
+  const node = await cluster.startDetachedNode(`revoked${extraMemberCount}`);
   const seed = Buffer.from(await node.runInStateDirectory('base64 <identity.key'), 'base64');
   const extra = { node, identity: identityFromSeed(seed), records: [], isRetired: false };
   await cluster.bank?.admitNewcomers([...cluster.nodes, node]);
@@ -151,13 +151,13 @@ async function checkMembership(
   const member = findRunningNode(cluster);
   const hasExchanged = (await replicates(cluster, node, member)) && (await replicates(cluster, member, node));
   const isLinked = await poll(async () => {
-    const status = await query(cluster, node, (client) => client.status());
+    const status = await query(cluster, node, (client) => client.fetchStatus());
     return status?.peers.some(({ p2p, http }) => p2p.state === 'alive' && http.state === 'alive') || null;
   }, JOIN);
   const isServed = await poll(async () => {
-    const { used } = await readClusterKeys(cluster);
+    const { currentKey } = await readClusterKeys(cluster);
     return (
-      (await requestRoot({ member: identity, url: findRunningNode(cluster).url, clusterKey: used })) ===
+      (await requestRoot({ member: identity, url: findRunningNode(cluster).url, clusterKey: currentKey })) ===
         200 || null
     );
   }, SPREAD);
@@ -169,7 +169,7 @@ async function checkMembership(
 }
 
 async function replicates(cluster: OwnCluster, from: LatticeNode, to: LatticeNode): Promise<boolean> {
-  const key = `${TRIAL_KEYS}revocation/before/${from.name}/${to.name}`;
+  const key = `${TRIAL_KEY_PREFIX}revocation/before/${from.name}/${to.name}`;
   const write = () => query(cluster, from, (client) => client.put(key, true));
   const read = () => query(cluster, to, (client) => client.get(key));
   await poll(async () => (await write())?.outcome === 'ok' || null, JOIN);
@@ -178,7 +178,8 @@ async function replicates(cluster: OwnCluster, from: LatticeNode, to: LatticeNod
 
 /** With an operator's key, one member tells the others. Without it, the operator must tell each member. */
 async function revoke(cluster: OwnCluster, { identity: { id } }: RevokedMember): Promise<boolean> {
-  if (cluster.bank !== null) return cluster.bank.tell('revoke', [id], [findRunningNode(cluster)]);
+  if (cluster.bank !== null)
+    return cluster.bank.sendMembershipChange('revoke', [id], [findRunningNode(cluster)]);
 
   const request = { path: '/api/lattice/members', body: JSON.stringify({ word: 'revoke', members: [id] }) };
   const running = cluster.nodes.filter(({ state }) => state === 'running');
@@ -198,7 +199,7 @@ function findRunningNode({ nodes }: OwnCluster): LatticeNode {
 function query<T>(
   { apiToken }: OwnCluster,
   { url }: LatticeNode,
-  send: (client: LatticeClient) => Promise<T>,
+  send: (client: HttpNodeClient) => Promise<T>,
 ): Promise<T | null> {
-  return asking({ url, apiToken }, send, START_ANSWER_LIMIT_MS).catch(() => null);
+  return runWithTemporaryClient({ url, apiToken }, send, STARTUP_RESPONSE_LIMIT_MS).catch(() => null);
 }

@@ -1,13 +1,13 @@
 /** Changes the number of nodes: new ones start, or the last ones stop. Lifting it restores the number. */
 import { z } from 'zod';
-import { NODES_MAX, StepFault } from 'aethel-chaos/plugin';
+import { MAX_NODES, StepFault } from 'aethel-chaos/plugin';
 import type { EvidenceCheck, FaultKind, InferSpec } from 'aethel-chaos/plugin';
-import { answers } from '../cluster/ask-node.ts';
+import { respondsToHealthCheck } from '../cluster/node-requests.ts';
 import type { OwnCluster } from './own-cluster.ts';
 import { whyNotOwn } from './own-cluster.ts';
 
 const fields = {
-  to: z.int().min(1).max(NODES_MAX).describe('the new number of nodes; the last ones start or stop'),
+  to: z.int().min(1).max(MAX_NODES).describe('the new number of nodes; the last ones start or stop'),
 };
 
 export const scale: FaultKind<InferSpec<typeof fields>, OwnCluster> = {
@@ -30,7 +30,7 @@ function scaled(to: number, cluster: OwnCluster): StepFault {
   const leaving = cluster.nodes.slice(to);
   const counted = async (wanted: number): Promise<readonly EvidenceCheck[]> => {
     const running = await Promise.all(
-      cluster.nodes.map(async (node) => node.state === 'running' && (await answers(node.url))),
+      cluster.nodes.map(async (node) => node.state === 'running' && (await respondsToHealthCheck(node.url))),
     );
     const count = running.filter(Boolean).length;
     return [{ claim: `${count} nodes answer (${wanted} wanted)`, holds: count === wanted }];

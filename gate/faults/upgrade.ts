@@ -8,7 +8,7 @@
 import { z } from 'zod';
 import { nodesSchema, StepFault } from 'aethel-chaos/plugin';
 import type { EvidenceCheck, Cluster, FaultKind, InferSpec } from 'aethel-chaos/plugin';
-import { answers } from '../cluster/ask-node.ts';
+import { respondsToHealthCheck } from '../cluster/node-requests.ts';
 import type { LatticeContainer } from '../cluster/containers/node.ts';
 import { NODE_IMAGE } from '../cluster/containers/image.ts';
 import type { ContainerCluster } from '../cluster/containers/cluster.ts';
@@ -51,12 +51,14 @@ function changed(upgraded: readonly LatticeContainer[], image: string, goesBack:
   const checks = (isBack: boolean): Promise<readonly EvidenceCheck[]> =>
     Promise.all(
       upgraded.map(async (node) => {
-        const [from = '', now] = [originals.get(node), await node.image()];
+        const [from = '', now] = [originals.get(node), await node.readImageName()];
         return {
           claim: isBack
             ? `${node.name} runs ${now} and answers`
             : `${node.name} ran ${from}, now runs ${now}, and answers`,
-          holds: (isBack ? now === from : now === image && now !== from) && (await answers(node.url)),
+          holds:
+            (isBack ? now === from : now === image && now !== from) &&
+            (await respondsToHealthCheck(node.url)),
         };
       }),
     );
@@ -65,7 +67,7 @@ function changed(upgraded: readonly LatticeContainer[], image: string, goesBack:
     means: `${upgraded.map(({ name }) => name).join(', then ')}: SIGTERM, and a restart from ${image}`,
     inject: async () => {
       for (const node of upgraded) {
-        originals.set(node, await node.image());
+        originals.set(node, await node.readImageName());
         await node.changeImage(image);
       }
     },

@@ -1,8 +1,8 @@
 import { faultFacts } from '../test/support/fault-facts.ts';
 import { CheckerSet } from '../../chaos/core/checker.ts';
 import type { FaultSpec } from '../../chaos/core/fault-spec.ts';
-import { splitNodes } from '../../chaos/core/grudges.ts';
-import { opsOf } from '../../chaos/core/history/call.ts';
+import { splitNodes } from '../../chaos/core/partitions.ts';
+import { toOps } from '../../chaos/core/history/call.ts';
 import { FAULT_EVENT } from '../../chaos/core/history/events.ts';
 import type { Op } from '../../chaos/core/history/op.ts';
 import { LEDGER_CHECKERS } from './checkers.ts';
@@ -67,7 +67,7 @@ it.each<[string, string, Line]>([
   [
     'an audit that fails',
     'money-kept',
-    { ...LEDGER.audit.op({ problem: 'entry 3 is missing' }), time: 31_000 },
+    { ...LEDGER.audit.createOp({ problem: 'entry 3 is missing' }), time: 31_000 },
   ],
   [
     'a transfer that stays pending',
@@ -113,7 +113,7 @@ it('finds last balances that the record does not explain, and a record that nobo
     outcome: 'expired',
     sequence: 1,
   };
-  expect(verdicts({ extra: [{ ...LEDGER.recorded.op([invented]), time: 30_000 }] })).toEqual([
+  expect(verdicts({ extra: [{ ...LEDGER.recorded.createOp([invented]), time: 30_000 }] })).toEqual([
     'money-kept fail',
   ]);
 });
@@ -133,7 +133,7 @@ describe('a site that settles nothing from 2 s to 8 s', () => {
     ({ id, endedAt }) => id.startsWith('south') || endedAt <= 2_000 || endedAt >= 8_000,
   );
   const killed = (...names: string[]): readonly Op[] =>
-    names.map((name) => ({ ...LEDGER.process.op({ name, state: 'killed' }), time: 2_000 }));
+    names.map((name) => ({ ...LEDGER.process.createOp({ name, state: 'killed' }), time: 2_000 }));
 
   it.each<[string, FaultSpec, readonly Op[]]>([
     ['a cut between the sites', CUT, []],
@@ -168,7 +168,7 @@ describe('a site that settles nothing from 2 s to 8 s', () => {
     (kind, expected) => {
       const facts = faultFacts({ kind, nodes: ['node2'] });
       const extra = (['begun', 'complete', 'lifting', 'lifted', 'gone'] as const).map((phase) => ({
-        ...FAULT_EVENT.op({ id: 1, phase, ...facts }),
+        ...FAULT_EVENT.createOp({ id: 1, phase, ...facts }),
         time: 100,
       }));
       expect(verdicts({ paid, fault: { kind: 'kill', nodes: ['node1'] }, extra })).toEqual(expected);
@@ -187,7 +187,7 @@ function balances(
   isFinal?: true,
 ): Op {
   return {
-    ...LEDGER.balances.op({ process, status: 'serving', accounts, isConsistent: true, isFinal }),
+    ...LEDGER.balances.createOp({ process, status: 'serving', accounts, isConsistent: true, isFinal }),
     time: 30_000,
   };
 }
@@ -211,8 +211,11 @@ function verdicts({
     gone: 8_000,
   }) as ['begun', number][];
   const lines: readonly Line[] = [
-    { ...LEDGER.genesis.op({ issued, nodes: NODES, payEveryMs }), time: 0 },
-    ...phases.map(([phase, time]) => ({ ...FAULT_EVENT.op({ id: 0, phase, ...faultFacts(fault) }), time })),
+    { ...LEDGER.genesis.createOp({ issued, nodes: NODES, payEveryMs }), time: 0 },
+    ...phases.map(([phase, time]) => ({
+      ...FAULT_EVENT.createOp({ id: 0, phase, ...faultFacts(fault) }),
+      time,
+    })),
     ...paid,
     later(FIRST),
     later(FIRST, { amount: 2, outcome: 'id-reused', entry: undefined }),
@@ -224,7 +227,7 @@ function verdicts({
       ),
     ),
     {
-      ...LEDGER.recorded.op(
+      ...LEDGER.recorded.createOp(
         paid.map(({ id, from, to, amount, outcome, entry = 0 }) => ({
           id,
           from,
@@ -236,7 +239,7 @@ function verdicts({
       ),
       time: 30_000,
     },
-    { ...LEDGER.audit.op({ problem: null }), time: 30_000 },
+    { ...LEDGER.audit.createOp({ problem: null }), time: 30_000 },
     ...extra,
   ];
   const checkers = new CheckerSet(LEDGER_CHECKERS, NODES);
@@ -264,5 +267,5 @@ function opsOfPayment({
     invokedAt,
     endedAt,
   };
-  return opsOf({ ...call, outcome: completionOf(outcome) });
+  return toOps({ ...call, outcome: completionOf(outcome) });
 }

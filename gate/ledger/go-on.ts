@@ -3,7 +3,7 @@ import { createFinding, requireCoverage } from 'aethel-chaos/plugin';
 import type { Checker, Finding, Violation } from 'aethel-chaos/plugin';
 import { Reachability } from '../reachability.ts';
 import { UnstarvedClock } from '../unstarved-clock.ts';
-import { isFetching } from '../windows.ts';
+import { isRefillingStore } from '../fault-windows.ts';
 import { areApart, type Placed } from './layout.ts';
 import { partsOf } from './ops.ts';
 import { type Pause, Pauses } from './pauses.ts';
@@ -15,7 +15,7 @@ export const paymentsGoOn: Checker = {
   begin: (_nodes, share) => {
     const seen = { payments: share(Payments), pauses: share(Pauses), reachability: share(Reachability) };
     const clock = share(UnstarvedClock);
-    return { add: () => undefined, evaluate: () => clock.qualify(judge(seen, clock)) };
+    return { add: () => undefined, evaluate: () => clock.annotateFinding(judge(seen, clock)) };
   },
 };
 
@@ -51,7 +51,7 @@ function judge(seen: Seen, clock: UnstarvedClock): Finding {
       for (const { from, to } of pauses.within(site, span.from, span.to)) {
         const ms = Math.round(to - from);
         pauseMs = Math.max(pauseMs, ms);
-        if (clock.isLate(from, to, pauseLimitMs))
+        if (clock.exceedsLimit(from, to, pauseLimitMs))
           violations.push({
             what: `${site} had a quorum, and settled nothing for ${ms} ms`,
             at: from,
@@ -77,7 +77,7 @@ function ableSpans(site: string, { payments, reachability }: Seen): readonly Pau
     .filter((one) => one.site === site)
     .map((one) => ({ ...one, away: absences(one, payments) }));
   const changes = [
-    ...reachability.periods(startedAt, sentUntil).map(({ from }) => from),
+    ...reachability.listPeriods(startedAt, sentUntil).map(({ from }) => from),
     ...reachability.faults.all.map(({ recoveredAt }) => recoveredAt).filter((at) => at > startedAt),
     ...processes.flatMap(({ away }) => away.flatMap(({ from, to }) => [from, to])),
   ];
@@ -85,13 +85,14 @@ function ableSpans(site: string, { payments, reachability }: Seen): readonly Pau
   const unable = starts.flatMap((from, i) => {
     const to = starts[i + 1] ?? sentUntil;
     const at = (from + to) / 2;
-    const situation = reachability.at(at);
+    const situation = reachability.computeSnapshot(at);
     // A witness that has lost records has no vote until it has been restored or replaced.
-    const voters = witnesses.filter((witness) => !isFetching(reachability.faults.all, witness, at));
+    const voters = witnesses.filter((witness) => !isRefillingStore(reachability.faults.all, witness, at));
     const isAble = processes.some(({ home, away }) => {
       const near = voters.filter((one) => !areApart(reachability.faults.all, home, one, at));
       const isQuorum = (one: string): boolean =>
-        1 + situation.readersOf(one).filter((other) => near.includes(other)).length > witnesses.length / 2;
+        1 + situation.listExpectedReaders(one).filter((other) => near.includes(other)).length >
+        witnesses.length / 2;
       return !away.some((one) => one.from <= at && at < one.to) && near.some(isQuorum);
     });
     return isAble ? [] : { from, to: to + AFTERMATH_MS };

@@ -2,7 +2,7 @@
  * Where the ledger runs in the lab. Each site has nodes of its own, and both share the fifth. Each of its two processes
  * stands beside one of its own nodes, and a cut of both lungs separates it from the same nodes.
  */
-import { cutsLink, type FaultWindow } from '../windows.ts';
+import { cutsLink, type FaultWindow } from '../fault-windows.ts';
 
 export interface LedgerLayout {
   /** by site */

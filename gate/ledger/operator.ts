@@ -4,7 +4,7 @@ import { LimitExceededError } from 'aethel-chaos/plugin';
 import { getLogTail } from '../util/errors.ts';
 import { parseJsonOrText } from '../util/json.ts';
 import { poll } from '../util/poll.ts';
-import type { Context } from '../context.ts';
+import type { GateContext } from '../context.ts';
 import type { LedgerProcess } from './process.ts';
 import type { Ledger } from './sites.ts';
 
@@ -20,11 +20,11 @@ const ORDER_PATIENCE = { everyMs: 500, budgetMs: 45_000 };
  *
  * @throws LimitExceededError if a site does not carry out the order
  */
-export async function replaceWipedWitnesses(context: Context, ledger: Ledger): Promise<void> {
+export async function replaceWipedWitnesses(context: GateContext, ledger: Ledger): Promise<void> {
   const { observer, clock, signal } = context;
 
   for (const [site, nodes] of Object.entries(ledger.layout.witnesses)) {
-    const peerIds = nodes.flatMap((node) => observer.latest(node)?.status.peer_id ?? []);
+    const peerIds = nodes.flatMap((node) => observer.findLatest(node)?.status.peer_id ?? []);
     const siteProcess = ledger.processes.find((candidate) => candidate.site === site);
     if (siteProcess === undefined || peerIds.length < nodes.length) continue;
 
@@ -34,13 +34,17 @@ export async function replaceWipedWitnesses(context: Context, ledger: Ledger): P
       if (witnesses === null) return null;
       if (peerIds.every((id) => witnesses.includes(id))) return true;
 
-      context.progress(`the operator replaces a witness of ${site}`);
+      context.reportProgress(`the operator replaces a witness of ${site}`);
       const { output } = await ledger.run(['configure', '--at', siteProcess.url, '--witnesses', ...peerIds]);
       lastOutput = getLogTail(output);
       return null;
     };
 
-    const isDone = await poll(tryToConfigure, { ...ORDER_PATIENCE, signal, time: clock.stopwatch(context) });
+    const isDone = await poll(tryToConfigure, {
+      ...ORDER_PATIENCE,
+      signal,
+      time: clock.createStopwatch(context),
+    });
     if (isDone === null)
       throw new LimitExceededError(`${site} to accept its new witness`, ORDER_PATIENCE.budgetMs, lastOutput);
   }

@@ -10,9 +10,9 @@ import { parseJsonOrText } from '../util/json.ts';
 import { pickOne, shuffle } from '../util/random.ts';
 import { poll } from '../util/poll.ts';
 import type { LatticeCluster } from '../cluster/cluster.ts';
-import { Loops } from '../loops.ts';
+import { LoopGroup } from '../loops.ts';
 import { UnstarvedClock } from '../unstarved-clock.ts';
-import { FaultWindows } from '../windows.ts';
+import { FaultWindows } from '../fault-windows.ts';
 import { Gateway } from './gateway.ts';
 import { areApart } from './layout.ts';
 import { idOf, LEDGER, partsOf, type Payment, Recorded, type Transfer } from './ops.ts';
@@ -54,8 +54,8 @@ export class Payers {
   /** the latest of each process that answers */
   readonly reports = new Map<string, Report>();
   readonly #lab: RunContext;
-  readonly #loops: Loops;
-  readonly #retries: Loops;
+  readonly #loops: LoopGroup;
+  readonly #retries: LoopGroup;
   readonly #clock = new UnstarvedClock();
   readonly #sent: Transfer[] = [];
   #ids = 0;
@@ -63,12 +63,12 @@ export class Payers {
 
   private constructor(lab: RunContext, ledger: Ledger) {
     [this.#lab, this.ledger] = [lab, ledger];
-    [this.#loops, this.#retries] = [new Loops(lab.time), new Loops(lab.time)];
+    [this.#loops, this.#retries] = [new LoopGroup(lab.time), new LoopGroup(lab.time)];
     this.gateways = [...Map.groupBy(ledger.processes, ({ site }) => site).values()].map(
       (processes) => new Gateway(lab.history, processes as [LedgerProcess]),
     );
     const windows = new FaultWindows();
-    lab.history.listen((op) => {
+    lab.history.addListener((op) => {
       this.#clock.add(op);
       windows.add(op);
       if (FAULT_EVENT.is(op)) ledger.cut((a, b) => areApart(windows.all, a, b, Number.MAX_VALUE));
@@ -79,7 +79,7 @@ export class Payers {
   static async start(lab: RunContext, { program, slowdown = 1 }: PayersOptions = {}): Promise<Payers> {
     const { history, signal } = lab;
     const cluster = lab.cluster as LatticeCluster;
-    lab.progress('starting the ledger');
+    lab.reportProgress('starting the ledger');
     const ledger = await Ledger.start({
       cluster,
       issued: ISSUED,
@@ -87,10 +87,10 @@ export class Payers {
       program,
       hasLowPriority: cluster.backend === 'containers',
       signal,
-      died: ({ node, ...death }) => history.add(LAB_EVENTS.died.op(death, node)),
+      died: ({ node, ...death }) => history.add(LAB_EVENTS.died.createOp(death, node)),
     });
     history.add(
-      LEDGER.genesis.op({
+      LEDGER.genesis.createOp({
         issued: Object.entries(ISSUED),
         nodes: cluster.nodes.map(({ name }) => name),
         payEveryMs: slowdown * EVERY_MS.pay,
@@ -127,8 +127,8 @@ export class Payers {
 
   /** Notes in the history that the lab has disabled a process, or has ended that. */
   recordState({ name }: LedgerProcess, state: InferOp<typeof LEDGER.process>['value']['state']): void {
-    this.#lab.progress(`${name}: ${state}`);
-    this.#lab.history.add(LEDGER.process.op({ name, state }));
+    this.#lab.reportProgress(`${name}: ${state}`);
+    this.#lab.history.add(LEDGER.process.createOp({ name, state }));
   }
 
   /** Waits until every process serves and reaches the other site, and all payments so far have their last answer. */
@@ -167,7 +167,7 @@ export class Payers {
       return alarms.length === 0 || null;
     };
     const patience = { everyMs: 200, budgetMs: RECOVERY_LIMIT_MS, signal: this.#lab.signal };
-    if ((await poll(haveEnded, { ...patience, time: this.#clock.stopwatch(this.#lab) })) === null)
+    if ((await poll(haveEnded, { ...patience, time: this.#clock.createStopwatch(this.#lab) })) === null)
       throw new LimitExceededError("the ledger's alarms to end", RECOVERY_LIMIT_MS, alarms.join('; '));
   }
 
@@ -190,9 +190,9 @@ export class Payers {
   async readLast(): Promise<void> {
     if (this.#isRead) return;
     this.#isRead = true;
-    const { history, progress } = this.#lab;
+    const { history, reportProgress } = this.#lab;
     await this.#halt();
-    progress('last reads of the ledger');
+    reportProgress('last reads of the ledger');
     // After an early end, votes may still be under way. Balances from before them would contradict the exports.
     await this.#waitBrieflyForAgreement();
     await Promise.all(this.ledger.processes.map((one) => this.#report(one, true)));
@@ -201,8 +201,8 @@ export class Payers {
       .split('\n')
       .flatMap((line) => Recorded.safeParse(parseJsonOrText(line)).data ?? []);
     for (let at = 0; at < recorded.length; at += RECORDED_PER_LINE)
-      history.add(LEDGER.recorded.op(recorded.slice(at, at + RECORDED_PER_LINE)));
-    history.add(LEDGER.audit.op({ problem: exitCode === 0 ? null : getLogTail(output) }));
+      history.add(LEDGER.recorded.createOp(recorded.slice(at, at + RECORDED_PER_LINE)));
+    history.add(LEDGER.audit.createOp({ problem: exitCode === 0 ? null : getLogTail(output) }));
   }
 
   async close(): Promise<void> {
@@ -217,7 +217,8 @@ export class Payers {
 
   /** The first payments of a process are slow, which is no failure's pause. */
   async #warmUp(): Promise<void> {
-    for (const gateway of this.gateways) this.#retries.every(EVERY_MS.retry, 0, async () => gateway.retry());
+    for (const gateway of this.gateways)
+      this.#retries.startLoop(EVERY_MS.retry, 0, async () => gateway.retry());
     for (const turn of [1, 0]) {
       for (const { site, processes } of this.gateways)
         void this.pay(site, { from: HONEST[0], to: HONEST[1], amount: 100 }, undefined, processes[turn]);
@@ -228,11 +229,11 @@ export class Payers {
   #begin(slowdown: number): void {
     const { random } = this.#lab;
     const every = (ms: number, turn: () => unknown): void =>
-      this.#loops.every(slowdown * ms, 0, async () => {
+      this.#loops.startLoop(slowdown * ms, 0, async () => {
         if (this.gateways.every(({ open }) => open.length < OPEN_MAX)) turn();
       });
     for (const gateway of this.gateways) {
-      this.#loops.every(slowdown * EVERY_MS.pay, 0, async () => {
+      this.#loops.startLoop(slowdown * EVERY_MS.pay, 0, async () => {
         if (gateway.open.length >= OPEN_MAX) return;
         const batch = Array.from({ length: STEADY_BATCH }, () => {
           const [from = '', to = ''] = shuffle(HONEST, random);
@@ -242,7 +243,7 @@ export class Payers {
       });
     }
     for (const one of this.ledger.processes)
-      this.#loops.every(slowdown * EVERY_MS.report, 0, async () => void (await this.#report(one)));
+      this.#loops.startLoop(slowdown * EVERY_MS.report, 0, async () => void (await this.#report(one)));
     every(EVERY_MS.overspend, () => this.#overspend());
     every(EVERY_MS.repeat, () => this.#repeat());
   }
@@ -307,7 +308,7 @@ export class Payers {
       everyMs: 200,
       budgetMs: RECOVERY_LIMIT_MS,
       signal,
-      time: this.#clock.stopwatch(this.#lab),
+      time: this.#clock.createStopwatch(this.#lab),
     });
     if (report !== null) return report;
     const seen = await Promise.all(processes.map(async (one) => `${one.name} ${await one.ask('/health')}`));
@@ -323,7 +324,7 @@ export class Payers {
       (one) => [one.name, one.balance, Math.min(...Object.values(one.shares))] as const,
     );
     history.add(
-      LEDGER.balances.op({
+      LEDGER.balances.createOp({
         process: name,
         status: report.status,
         accounts,

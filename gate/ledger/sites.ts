@@ -7,7 +7,7 @@ import { makeScratchDirectory, NodeStartError, removeLabDirectory, TcpProxy } fr
 import type { Death } from 'aethel-chaos/plugin';
 import { waitForAll } from '../util/errors.ts';
 import type { LatticeNode } from '../cluster/cluster.ts';
-import { freePorts } from '../cluster/processes/free-ports.ts';
+import { reserveFreePorts } from '../cluster/processes/free-ports.ts';
 import { layoutOf, type LedgerLayout, type Placed } from './layout.ts';
 import { LedgerProcess } from './process.ts';
 
@@ -15,8 +15,8 @@ export interface LedgerOptions {
   readonly cluster: {
     readonly nodes: readonly Pick<LatticeNode, 'name' | 'url'>[];
     readonly apiToken: string | null;
-    /** `authority`: of the nodes' TLS certificate, PEM */
-    readonly bank?: { readonly authority: string } | null;
+    /** `caCertificate`: of the nodes' TLS certificate, PEM */
+    readonly bank?: { readonly caCertificate: string } | null;
   };
   /** by account: its centavos, which the sites share equally */
   readonly issued: Readonly<Record<string, number>>;
@@ -66,7 +66,7 @@ export class Ledger {
   async add(placed: Placed, nodes: readonly string[]): Promise<LedgerProcess> {
     const { program = PROGRAM, died, hasLowPriority = false } = this.#options;
     const { name, site, home } = placed;
-    const [port = 0] = await freePorts(1);
+    const [port = 0] = await reserveFreePorts(1);
     const urls = await Promise.all(nodes.map((node) => this.#link(home, node)));
     const own = path.join(this.directory, site);
     const args = [program, 'serve', '--dir', own, '--site', site, '--port', String(port), '--nodes', ...urls];
@@ -134,7 +134,7 @@ export class Ledger {
     const { cluster, issued, checkpointEvery, signal } = this.#options;
     const { witnesses, processes } = this.layout;
     writeFileSync(path.join(this.directory, 'lattice.token'), cluster.apiToken ?? '', { mode: 0o600 });
-    writeFileSync(path.join(this.directory, 'ca.pem'), cluster.bank?.authority ?? '');
+    writeFileSync(path.join(this.directory, 'ca.pem'), cluster.bank?.caCertificate ?? '');
     const sites = Object.entries(witnesses).map(
       ([site, nodes]) => `${site}=${nodes.map((one) => this.#node(one).url).join()}`,
     );

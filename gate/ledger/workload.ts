@@ -6,9 +6,9 @@ import {
   ScenarioUnsupportedError,
 } from 'aethel-chaos/plugin';
 import type { RunClaims, TargetWorkload } from 'aethel-chaos/plugin';
-import { type Context, contextOf } from '../context.ts';
-import { Claim } from '../settings.ts';
-import { keepWriting } from '../steps.ts';
+import { type GateContext, getOrCreateContext } from '../context.ts';
+import { OptInClaim } from '../settings.ts';
+import { waitForMoreWrites } from '../steps.ts';
 import { LEDGER_CHECKERS } from './checkers.ts';
 import { layoutOf, LEDGER_NODES_MIN } from './layout.ts';
 import { LEDGER, PAY } from './ops.ts';
@@ -21,12 +21,12 @@ import { findProcessFault, PROCESS_FAULTS } from './process-faults.ts';
 export function ledgerWorkload(program?: string): TargetWorkload {
   return {
     name: 'ledger',
-    claims: { ledger: Claim },
+    claims: { ledger: OptInClaim },
     actions: PROCESS_FAULTS,
     createCheckers: (claims) => ('ledger' in claims ? LEDGER_CHECKERS : []),
     lanes: [createOutcomeLane(PAY.f)],
     open(lab, schedule) {
-      const context = contextOf(lab, schedule);
+      const context = getOrCreateContext(lab, schedule);
       const isClaimed = [schedule, ...(schedule.chapters ?? [])].some(({ claims }) => 'ledger' in claims);
       const homes = isClaimed ? layoutOf(schedule.nodes).processes.map(({ home }) => home) : [];
       let running: { readonly payers: Payers; readonly measure: () => void } | undefined;
@@ -35,9 +35,9 @@ export function ledgerWorkload(program?: string): TargetWorkload {
         const why = whyNoLedger(context);
         if (why !== null) throw new ScenarioUnsupportedError(why);
         const payers = await Payers.start(context, { program, slowdown: context.pacer.pace.payersSlowdown });
-        for (const one of payers.ledger.processes) context.sampled.add(one);
+        for (const one of payers.ledger.processes) context.sampledProcesses.add(one);
         running = { payers, measure: measurePauses(context, payers) };
-        await keepWriting(context, context.members);
+        await waitForMoreWrites(context, context.members);
       };
       const end = async (isWhole: boolean): Promise<void> => {
         await (isWhole ? running?.payers.finish() : running?.payers.readLast());
@@ -87,17 +87,17 @@ export function ledgerWorkload(program?: string): TargetWorkload {
   };
 }
 
-function whyNoLedger({ cluster: { backend, nodes } }: Context): string | null {
+function whyNoLedger({ cluster: { backend, nodes } }: GateContext): string | null {
   return backend !== 'simulated' && nodes.length >= LEDGER_NODES_MIN
     ? null
     : 'the ledger needs five real nodes';
 }
 
 /** @returns a function that ends a round: it records each site's longest pause since the round's first failure */
-function measurePauses({ history, recordMeasurement }: Context, { gateways }: Payers): () => void {
+function measurePauses({ history, recordMeasurement }: GateContext, { gateways }: Payers): () => void {
   const pauses = new Pauses();
   let [from, failures] = [Infinity, [] as string[]];
-  history.listen((op) => {
+  history.addListener((op) => {
     pauses.add(op);
     if (LEDGER.process.is(op) && op.value.state !== 'started')
       failures.push(`${op.value.name} ${op.value.state}`);

@@ -4,12 +4,12 @@
  */
 import { isCut } from 'aethel-chaos/plugin';
 import type { FaultSpec } from 'aethel-chaos/plugin';
-import { BUDGETS_MS, modeAfterCut } from '../budgets.ts';
-import { lungsOf } from '../cluster/lungs.ts';
-import { until } from '../steps.ts';
+import { BUDGETS_MS, formatFailoverMeasurementName } from '../budgets.ts';
+import { getAffectedLungs } from '../cluster/lungs.ts';
+import { waitUntilOrThrow } from '../steps.ts';
 import { longestUnseen } from '../store/unique-facts.ts';
 import type { Fact } from '../store/unique-facts.ts';
-import type { Context } from '../context.ts';
+import type { GateContext } from '../context.ts';
 
 /** Times on the history's clock. */
 export interface FaultInForce {
@@ -26,44 +26,50 @@ export interface FaultInForce {
 const NOTICE_LIMIT_MS = 30_000;
 
 /** Resolves when all others count a killed node as gone. @returns null unless the fault kills exactly one node */
-export async function untilNoticed(context: Context, spec: FaultSpec): Promise<number | null> {
+export async function untilNoticed(context: GateContext, spec: FaultSpec): Promise<number | null> {
   const [victim, ...more] = spec.kind === 'kill' ? (spec.nodes ?? []) : [];
   if (victim === undefined || more.length > 0) return null;
   const others = context.members.filter(({ node }) => node.name !== victim);
-  return until(context, `all other nodes to notice the end of ${victim}`, NOTICE_LIMIT_MS, () =>
+  return waitUntilOrThrow(context, `all other nodes to notice the end of ${victim}`, NOTICE_LIMIT_MS, () =>
     others.every(
-      ({ node }) => (context.observer.latest(node.name)?.p2pAlive ?? others.length) < others.length,
+      ({ node }) => (context.observer.findLatest(node.name)?.p2pAlive ?? others.length) < others.length,
     ),
   );
 }
 
-export function measureInForce(context: Context, fault: FaultInForce): void {
+export function measureInForce(context: GateContext, fault: FaultInForce): void {
   const { spec, begunAt: from, noticedAt, id: round } = fault;
   if (noticedAt !== null)
     context.recordMeasurement({
       what: 'killed → noticed by all other nodes',
       from,
       ms: noticedAt - from,
-      budgetMs: BUDGETS_MS.noticed,
+      budgetMs: BUDGETS_MS.failureDetection,
       round,
     });
   const { grudges } = spec;
-  if (grudges === undefined || lungsOf(spec) === 'http') return;
+  if (grudges === undefined || getAffectedLungs(spec) === 'http') return;
   const [mode, budgetMs] =
-    lungsOf(spec) === 'p2p' ? (['HTTP', BUDGETS_MS.failover] as const) : (['NONE', null] as const);
+    getAffectedLungs(spec) === 'p2p' ? (['HTTP', BUDGETS_MS.failover] as const) : (['NONE', null] as const);
   const names = context.members.map(({ node }) => node.name);
   const isAlone = (node: string): boolean =>
     names.every((other) => other === node || isCut(grudges, node, other));
   for (const node of names.filter(isAlone)) {
-    const at = context.reachability.reportedAt(node, mode, from);
-    context.recordMeasurement({ what: modeAfterCut(node, mode), from, ms: at - from, budgetMs, round });
+    const at = context.reachability.findModeReportTime(node, mode, from);
+    context.recordMeasurement({
+      what: formatFailoverMeasurementName(node, mode),
+      from,
+      ms: at - from,
+      budgetMs,
+      round,
+    });
     if (mode === 'HTTP') measureFirstOverHttp(context, fault, node);
   }
 }
 
 /** Measures only writes made after the cut was complete, because only HTTP can have carried them. */
 function measureFirstOverHttp(
-  context: Context,
+  context: GateContext,
   { completeAt, begunAt: from, id: round }: FaultInForce,
   node: string,
 ): void {
@@ -81,7 +87,7 @@ function arrivals({ seenAt }: Fact): readonly number[] {
 }
 
 export function measureLifted(
-  context: Context,
+  context: GateContext,
   { spec, begunAt: from, id: round }: FaultInForce,
   liftedAt: number,
 ): void {
@@ -95,13 +101,13 @@ export function measureLifted(
       round,
     });
   // While every pair has one lung left, a write stays invisible no longer than the failover takes.
-  if (spec.kind !== 'partition' || lungsOf(spec) === 'both') return;
+  if (spec.kind !== 'partition' || getAffectedLungs(spec) === 'both') return;
   const during = facts.facts.filter(({ ackedAt }) => ackedAt >= from && ackedAt < liftedAt);
   const names = members.map(({ node }) => node.name);
   context.recordMeasurement({
     what: 'longest time until a new write was visible',
     ...(longestUnseen(during, names, history.now()) ?? { from, ms: 0 }),
-    budgetMs: BUDGETS_MS.unseen,
+    budgetMs: BUDGETS_MS.writeVisibility,
     round,
   });
 }

@@ -4,24 +4,24 @@
 import type { RunClaims, Injection } from 'aethel-chaos/plugin';
 import { waitForAll } from '../util/errors.ts';
 import { BUDGETS_MS } from '../budgets.ts';
-import { forgetDeparted } from '../departed-members.ts';
+import { forgetDepartedMembers } from '../departed-members.ts';
 import type { ProbeSteps } from './probes/probe.ts';
 import { beginProbes } from './probes/table.ts';
 import { settle } from './settle.ts';
 import { measureTraffic } from './traffic.ts';
-import type { Context } from '../context.ts';
+import type { GateContext } from '../context.ts';
 
 const REFUSED_MS = 1_000;
 
 export class Reactions {
-  readonly #context: Context;
+  readonly #context: GateContext;
   /** since the last recovery */
   readonly #probes: ProbeSteps[] = [];
   /** A capture takes a second, so each mode gets one. */
   readonly #captured = new Set<string>();
   #hasDepartures = false;
 
-  constructor(context: Context) {
+  constructor(context: GateContext) {
     this.#context = context;
   }
 
@@ -42,8 +42,8 @@ export class Reactions {
         // A shorter fault is meant to end before the nodes have reacted.
         if (injection.holdMs < BUDGETS_MS.failover) return;
         await settle(context);
-        const situation = context.reachability.at(context.history.now());
-        const onHttp = context.members.find(({ node }) => situation.modeOf(node.name) === 'HTTP');
+        const situation = context.reachability.computeSnapshot(context.history.now());
+        const onHttp = context.members.find(({ node }) => situation.findExpectedMode(node.name) === 'HTTP');
         if (injection.isAlone() && onHttp !== undefined) await this.#capture('HTTP', onHttp);
       },
       healed: () => perform(probes, 'healed'),
@@ -54,18 +54,18 @@ export class Reactions {
   async around(recover: () => Promise<void>): Promise<void> {
     const { members, observer } = this.#context;
     const probes = this.#probes.splice(0);
-    if (this.#hasDepartures) await forgetDeparted(this.#context);
+    if (this.#hasDepartures) await forgetDepartedMembers(this.#context);
     this.#hasDepartures = false;
     const waits = [recover(), perform(probes, 'recovering')];
     await waitForAll(waits);
     await perform(probes, 'recovered');
-    const since = ({ node }: Context['members'][number]): number =>
-      observer.latest(node.name)?.modeSince ?? 0;
+    const since = ({ node }: GateContext['members'][number]): number =>
+      observer.findLatest(node.name)?.modeSince ?? 0;
     const last = members.toSorted((a, b) => since(a) - since(b)).at(-1);
     if (last !== undefined) await this.#capture('P2P', last);
   }
 
-  async #capture(mode: string, member: Context['members'][number]): Promise<void> {
+  async #capture(mode: string, member: GateContext['members'][number]): Promise<void> {
     if (!this.#captured.has(mode) && (await measureTraffic(this.#context, member)) === mode)
       this.#captured.add(mode);
   }
@@ -76,11 +76,11 @@ export class Reactions {
  * before the kill of a node that is cut off. Otherwise its newest records may be overwritten before anybody reads them.
  */
 async function writeLast(
-  context: Context,
-  member: Context['members'][number],
+  context: GateContext,
+  member: GateContext['members'][number],
   { spec }: Injection,
 ): Promise<void> {
-  const isIsolated = context.reachability.at(context.history.now()).isIsolated(member.node.name);
+  const isIsolated = context.reachability.computeSnapshot(context.history.now()).isIsolated(member.node.name);
   if (spec.kind !== 'wipe' && !(spec.kind === 'kill' && isIsolated)) return;
   const written = context.facts.writeOne(member, spec.kind === 'wipe' ? { w: 'majority' } : {});
   // A sound node that is cut off refuses `w=majority`, and its client keeps trying.

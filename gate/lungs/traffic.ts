@@ -4,63 +4,63 @@
  * others have that value.
  */
 import { createHash } from 'node:crypto';
-import { TRIAL_KEYS } from '../cluster/trial-keys.ts';
+import { TRIAL_KEY_PREFIX } from '../cluster/trial-keys.ts';
 import { getErrorMessage } from '../util/errors.ts';
-import { eventually } from '../eventually.ts';
+import { tryWaitUntil } from '../best-effort-wait.ts';
 import { readableIn, repeatsKeystream } from './capture.ts';
 import { isOnNamedLung } from './checkers/traffic.ts';
-import type { Traffic } from '../observations.ts';
+import type { TrafficCapture } from '../observations.ts';
 import { capture } from './wire.ts';
 import type { Member } from '../member.ts';
-import { OBSERVED } from '../observations.ts';
-import type { Context } from '../context.ts';
+import { LATTICE_EVENTS } from '../observations.ts';
+import type { GateContext } from '../context.ts';
 
 const VALUE_BYTES = 32_768;
 /** When a heartbeat is late, a node may rightly send a write over the other lung. That does not happen every time. */
 const ATTEMPTS = 3;
 
 /** Records a `traffic` event, unless the node reaches nobody. @returns the mode, if the capture is complete */
-export async function measureTraffic(context: Context, member: Member): Promise<string | null> {
-  let line: Traffic | null = null;
+export async function measureTraffic(context: GateContext, member: Member): Promise<string | null> {
+  let line: TrafficCapture | null = null;
   for (let attempt = 0; attempt < ATTEMPTS; attempt += 1) {
-    const next = await context.captures.add(() => measureOnce(context, member));
+    const next = await context.captureQueue.add(() => measureOnce(context, member));
     if (next?.captured || !line?.captured) line = next;
     if (line === null || isOnNamedLung(line) || (line.captured?.readable.length ?? 0) > 0) break;
   }
-  if (line !== null) context.history.add(OBSERVED.traffic.op(line, member.node.name));
+  if (line !== null) context.history.add(LATTICE_EVENTS.traffic.createOp(line, member.node.name));
   return line?.captured ? line.mode : null;
 }
 
 async function measureOnce(
-  context: Context,
+  context: GateContext,
   { node: { name: node }, client }: Member,
-): Promise<Traffic | null> {
+): Promise<TrafficCapture | null> {
   const { members, reachability, history } = context;
-  const situation = reachability.at(history.now());
-  const readers = members.filter((one) => situation.readersOf(node).includes(one.node.name));
+  const situation = reachability.computeSnapshot(history.now());
+  const readers = members.filter((one) => situation.listExpectedReaders(node).includes(one.node.name));
   const peer = readers.find((one) => situation.isReachable(node, one.node.name, 'http'))?.node.name;
-  const before = await client.status().catch(() => null);
+  const before = await client.fetchStatus().catch(() => null);
   if (peer === undefined || before === null || before.sync_mode === 'NONE') return null;
 
-  const key = `${TRIAL_KEYS}traffic/${node}`;
+  const key = `${TRIAL_KEY_PREFIX}traffic/${node}`;
   // It looks random, but a simulated run stays the same.
   const value = createHash('shake256', { outputLength: (VALUE_BYTES * 3) / 4 })
     .update(String(history.now()))
     .digest('base64url');
   // The node may end at any time, and its capture with it.
   const failed = (error: unknown): null => {
-    context.progress(`no capture of ${node}: ${getErrorMessage(error)}`);
+    context.reportProgress(`no capture of ${node}: ${getErrorMessage(error)}`);
     return null;
   };
   const end = await capture(context.cluster, node, peer).catch(failed);
-  const store = client.store();
+  const store = client.createKeyValueClient();
   const written = await store.put(key, value).catch(() => null);
   const haveIt = async (): Promise<boolean> => {
     const found = await Promise.all(readers.map((reader) => reader.client.get(key).catch(() => null)));
     return found.every((entry) => entry?.value === value);
   };
-  const hasArrived = await eventually(context, haveIt);
-  const after = await client.status().catch(() => null);
+  const hasArrived = await tryWaitUntil(context, haveIt);
+  const after = await client.fetchStatus().catch(() => null);
   const sent = (await end?.().catch(failed)) ?? null;
   await store.put(key, 0).catch(() => undefined);
 

@@ -56,7 +56,7 @@ export async function dial(
   if (cluster.backend === 'containers') {
     const script = `exec 2>/dev/null 3<>/dev/tcp/${named(cluster.nodes, to).address}/${PORTS[lung]} || exit 0
 base64 -d <<<"$1" >&3; timeout ${ANSWER_SECONDS} head -c ${wanted} <&3 | base64 -w0; echo ":\${PIPESTATUS[0]}"`;
-    const said = await named(cluster.nodes, from).sidecar.shell(script, bytes.toString('base64'));
+    const said = await named(cluster.nodes, from).sidecar.runScript(script, bytes.toString('base64'));
     const [answer = '', exitCode] = said.split(':');
     return exitCode === undefined || exitCode === '124' ? null : Buffer.from(answer, 'base64');
   }
@@ -82,7 +82,7 @@ async function tcpdump({ nodes }: ContainerCluster, name: string): Promise<() =>
   const { sidecar, address } = named(nodes, name);
   const peers = nodes.filter((other) => other.name !== name && other.state !== 'stopped');
   const filter = `tcp and src host ${address} and (${peers.map((peer) => `dst host ${peer.address}`).join(' or ')})`;
-  const file = await sidecar.shell(
+  const file = await sidecar.runScript(
     `f=$(mktemp); touch $f.log
 tcpdump -Z root -i eth0 -p --immediate-mode -U -B 32768 -w $f "$1" </dev/null >$f.log 2>&1 &
 echo $! >$f.pid
@@ -94,7 +94,7 @@ cat $f.log; exit 1`,
     // A tcpdump that is stopped drops the packets that it has not read yet.
     const end = `for i in $(seq 250); do grep -qa asked-in-the-open $1 && break; sleep 0.02; done
 kill $(cat $1.pid); base64 -w0 $1; rm $1 $1.*`;
-    const flows = flowsIn(Buffer.from(await sidecar.shell(end, file), 'base64'));
+    const flows = flowsIn(Buffer.from(await sidecar.runScript(end, file), 'base64'));
     const on = (lung: Lung): readonly Buffer[] =>
       flows.filter(({ ports }) => ports.includes(PORTS[lung])).map(({ bytes }) => bytes);
     return { p2p: on('p2p'), http: on('http') };
@@ -104,7 +104,10 @@ kill $(cat $1.pid); base64 -w0 $1; rm $1 $1.*`;
 function tapProxies({ links }: ProcessCluster, node: string): () => Promise<Streams> {
   const taps = links.all
     .filter(({ from, to }) => from === node || to === node)
-    .map(({ from, lung, proxy }) => ({ lung, end: proxy.tap(from === node ? 'toTarget' : 'toDialler') }));
+    .map(({ from, lung, proxy }) => ({
+      lung,
+      end: proxy.startRecording(from === node ? 'toTarget' : 'toDialler'),
+    }));
   const on = (lung: Lung): readonly Buffer[] =>
     taps.filter((tap) => tap.lung === lung).map(({ end }) => end());
   return async () => ({ p2p: on('p2p'), http: on('http') });

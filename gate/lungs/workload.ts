@@ -12,9 +12,9 @@ import type {
   TargetWorkload,
 } from 'aethel-chaos/plugin';
 import { z } from 'zod';
-import { isLinkedWithAll } from '../cluster/linked.ts';
-import { BUDGETS_MS, RECOVERY } from '../budgets.ts';
-import { OBSERVED } from '../observations.ts';
+import { hasAllP2pLinks } from '../cluster/p2p-links.ts';
+import { BUDGETS_MS, RECOVERY_MEASUREMENT } from '../budgets.ts';
+import { LATTICE_EVENTS } from '../observations.ts';
 import { budgets } from './checkers/budgets.ts';
 import { carried } from './checkers/carried.ts';
 import { modeHonesty } from './checkers/mode-honesty.ts';
@@ -23,10 +23,10 @@ import { modeTraffic, privateTraffic } from './checkers/traffic.ts';
 import { measureInForce, measureLifted, untilNoticed } from './measures.ts';
 import type { FaultInForce } from './measures.ts';
 import { Reactions } from './reactions.ts';
-import { Claim, Settings } from '../settings.ts';
-import { contextOf } from '../context.ts';
-import { keepWriting, until, untilSeen, writeFresh } from '../steps.ts';
-import type { Context } from '../context.ts';
+import { OptInClaim, ScenarioSettings } from '../settings.ts';
+import { getOrCreateContext } from '../context.ts';
+import { waitForMoreWrites, waitUntilOrThrow, waitForFactsOnAllNodes, writeNewFacts } from '../steps.ts';
+import type { GateContext } from '../context.ts';
 
 const RETURN_LIMIT_MS = 60_000;
 /** Clients go on for this long after the last recovery, and then for two more writes, so that a relapse shows. */
@@ -38,7 +38,7 @@ const CHOICES = [budgets, ...PROBED];
 export const lungsWorkload: TargetWorkload = {
   name: 'lungs',
   claims: {
-    ...Object.fromEntries(CHOICES.map(({ name }) => [name, Claim])),
+    ...Object.fromEntries(CHOICES.map(({ name }) => [name, OptInClaim])),
     recovery: z.union([z.literal('budget').transform(() => BUDGETS_MS.recovery), durationSchema]).optional(),
   },
   createCheckers: (claims) => [
@@ -52,28 +52,28 @@ export const lungsWorkload: TargetWorkload = {
     {
       name: 'sync_mode',
       legend: {
-        P2P: { colour: 'green', means: 'P2P' },
-        HTTP: { colour: 'amber', means: 'HTTP' },
-        NONE: { colour: 'red', means: 'NONE' },
-        down: { colour: 'grey', means: 'does not answer' },
+        P2P: { colour: 'green', meaning: 'P2P' },
+        HTTP: { colour: 'amber', meaning: 'HTTP' },
+        NONE: { colour: 'red', meaning: 'NONE' },
+        down: { colour: 'grey', meaning: 'does not answer' },
       },
       findState: (op) =>
-        OBSERVED.status.is(op) ? op.value.mode : OBSERVED.unreachable.is(op) ? 'down' : null,
+        LATTICE_EVENTS.status.is(op) ? op.value.mode : LATTICE_EVENTS.unreachable.is(op) ? 'down' : null,
     },
   ],
   findMark(op) {
-    if (!OBSERVED.force.is(op)) return null;
+    if (!LATTICE_EVENTS.force.is(op)) return null;
     return op.value === null ? 'automatic again' : `${op.value} forced`;
   },
-  open: (lab, schedule) => new LungClients(contextOf(lab, schedule), schedule.claims),
+  open: (lab, schedule) => new LungClients(getOrCreateContext(lab, schedule), schedule.claims),
 };
 
 class LungClients implements WorkloadClients {
-  readonly #context: Context;
+  readonly #context: GateContext;
   readonly #reactions: Reactions;
   #claims: RunClaims;
 
-  constructor(context: Context, claims: RunClaims) {
+  constructor(context: GateContext, claims: RunClaims) {
     this.#context = context;
     this.#claims = claims;
     this.#reactions = new Reactions(context);
@@ -81,11 +81,11 @@ class LungClients implements WorkloadClients {
 
   beginChapter({ claims, settings }: Chapter): void {
     this.#claims = claims;
-    this.#context.observer.everyMs = Settings.parse(settings)['status-every'];
+    this.#context.observer.pollIntervalMs = ScenarioSettings.parse(settings)['status-every'];
   }
 
   start(): Promise<void> {
-    return keepWriting(this.#context, this.#context.members);
+    return waitForMoreWrites(this.#context, this.#context.members);
   }
 
   /** Faults that overlap others are not measured, because their times would mean nothing. */
@@ -118,35 +118,35 @@ class LungClients implements WorkloadClients {
   async #recover(healedAt: number): Promise<void> {
     const context = this.#context;
     const { members, observer, history } = context;
-    const fresh = await writeFresh(context, members);
+    const fresh = await writeNewFacts(context, members);
     const saysP2p = (name: string): boolean => {
-      const latest = observer.latest(name);
-      return latest !== null && latest.at > healedAt && latest.status.sync_mode === 'P2P';
+      const latest = observer.findLatest(name);
+      return latest !== null && latest.observedAt > healedAt && latest.status.sync_mode === 'P2P';
     };
     const [backAt, seenAt] = await Promise.all([
-      until(context, 'sync_mode P2P on all nodes', RETURN_LIMIT_MS, () =>
+      waitUntilOrThrow(context, 'sync_mode P2P on all nodes', RETURN_LIMIT_MS, () =>
         members.every(({ node }) => saysP2p(node.name)),
       ),
-      untilSeen(context, fresh),
+      waitForFactsOnAllNodes(context, fresh),
     ]);
-    const recoveredAt = history.add(LAB_EVENTS.mark.op('recovered'), Math.max(backAt, seenAt));
+    const recoveredAt = history.add(LAB_EVENTS.mark.createOp('recovered'), Math.max(backAt, seenAt));
     context.recordMeasurement({
-      what: RECOVERY,
+      what: RECOVERY_MEASUREMENT,
       from: healedAt,
       ms: recoveredAt - healedAt,
       budgetMs: findBudgetMs(this.#claims, 'recovery'),
       round: 0,
     });
-    context.progress('P2P and new writes everywhere');
+    context.reportProgress('P2P and new writes everywhere');
     await this.#untilLinked();
   }
 
   async #untilLinked(): Promise<void> {
     const { members, observer } = this.#context;
-    await until(this.#context, 'P2P between all nodes', RETURN_LIMIT_MS, () =>
+    await waitUntilOrThrow(this.#context, 'P2P between all nodes', RETURN_LIMIT_MS, () =>
       members.every(({ node }) => {
-        const status = observer.latest(node.name)?.status;
-        return status?.sync_mode === 'P2P' && isLinkedWithAll(status, members.length);
+        const status = observer.findLatest(node.name)?.status;
+        return status?.sync_mode === 'P2P' && hasAllP2pLinks(status, members.length);
       }),
     );
   }
@@ -154,6 +154,6 @@ class LungClients implements WorkloadClients {
   async coolDown(): Promise<void> {
     await this.#context.time.wait(STABLE_MS, this.#context.signal);
     await this.#untilLinked();
-    await keepWriting(this.#context, this.#context.members);
+    await waitForMoreWrites(this.#context, this.#context.members);
   }
 }

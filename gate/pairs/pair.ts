@@ -1,6 +1,10 @@
 /**
- * Turns a pair of faults into the steps of one round. The cluster does not recover between the two faults. The second
- * fault hits a node of one site, and the circumstance applies to its neighbour, the other node of that site.
+ * Plans one round of a pair scenario (./scenarios.ts), in which two faults occur without a recovery between them.
+ *
+ * The workload is the ledger, our sample payment application. The ledger has two sites. Each site has nodes of its own,
+ * and one further node is shared by both sites. Those nodes are the site's witnesses, which vote on its payments.
+ *
+ * The second fault always hits one of a site's own nodes. Another node of the same site is called the neighbour.
  */
 import type { PlannedStep, StepBody } from 'aethel-chaos/plugin';
 import { pickOne, shuffle } from '../util/random.ts';
@@ -10,12 +14,15 @@ import { createLedgerSteps } from './state-faults.ts';
 import type { FaultTarget, StateFault } from './state-faults.ts';
 
 /**
- * - `healthy`: nothing else happens.
- * - `cut-off`: the neighbour runs, but reaches no other node during both faults.
- * - `minority`: the victim of the second fault and the shared witness are cut off from the rest, and pay alone.
- *   Then the victim changes sides, so that none of the nodes that it reaches has those payments.
- * - `stale`: the neighbour is down during both faults. When it returns, it and the victim of the second fault reach
- *   only each other for a while. This is the worst company for a node that has to recover.
+ * The conditions of the cluster under which a pair of faults can occur.
+ *
+ * - `healthy`: Nothing happens apart from the two faults.
+ * - `cut-off`: The neighbour runs, but cannot reach any other node during both faults.
+ * - `minority`: The second victim and the shared witness are cut off from the other nodes, and decide payments alone.
+ *   The victim then rejoins the other nodes while the shared witness stays cut off, so no node that the victim can
+ *   reach has those payments.
+ * - `stale`: The neighbour is down during both faults. After it returns, the neighbour and the second victim can reach
+ *   only each other for a while. The victim must then recover with an outdated node as its only peer.
  */
 export const CIRCUMSTANCES = ['minority', 'stale', 'cut-off', 'healthy'] as const;
 type Circumstance = (typeof CIRCUMSTANCES)[number];
@@ -26,73 +33,136 @@ export interface Pair {
   readonly circumstance: Circumstance;
 }
 
-interface Roles {
+/** The nodes that a round affects. A victim is the node that a fault hits. Both faults may have the same victim. */
+interface NodeRoles {
   readonly firstVictim: string;
   readonly secondVictim: string;
+  /** Another node of the second victim's site. */
   readonly neighbour: string;
 }
 
-/** The cluster works for this long before the first fault, so that a neighbour or a backup misses several payments. */
-const LEAD_MS = 2_500;
-/** How long the second victim stays with nodes that lack its latest records. A refill takes part of that time. */
-const MEETING_MS = { stale: 5_000, minority: 10_000 };
-/** Separates steps in the schedule. A step waits for those before it, however long they really take. */
-const GAP_MS = 50;
-
-/** @param random 0 ≤ x < 1; it chooses the victims, and details such as the size of a clock's jump */
-export function planPair(pair: Pair, nodes: readonly string[], random: () => number): readonly PlannedStep[] {
-  const { first, second, circumstance } = pair;
-  const { firstVictim, secondVictim, neighbour } = chooseRoles(pair, nodes, random);
-  const runningNodes = nodes.filter((node) => circumstance !== 'stale' || node !== neighbour);
-  const firstTarget: FaultTarget = { nodes, runningNodes, victim: firstVictim, random };
-  const secondTarget: FaultTarget = { nodes, runningNodes, victim: secondVictim, random };
-
-  const preparation = [...(first.prepare?.(firstTarget) ?? []), ...(second.prepare?.(secondTarget) ?? [])];
-  const beginAt = 2 * GAP_MS;
-  const firstAt = beginAt + LEAD_MS;
-  // The lab cannot prove that a fault is in force on a machine that the second fault has stopped.
-  const canOverlap = first.stops === 'nothing' && second.stops !== 'cluster' && firstVictim !== secondVictim;
-  const cutAt = firstAt + (canOverlap ? first.holdMs / 2 : first.holdMs + GAP_MS);
-  const secondAt = cutAt + GAP_MS;
-  const secondEnd = secondAt + second.holdMs;
-  const firstEnd = canOverlap ? Math.max(firstAt + first.holdMs, secondEnd + GAP_MS) : firstAt + first.holdMs;
-  const endAt = Math.max(firstEnd, secondEnd) + GAP_MS;
-
-  const steps = [
-    ...schedule(preparation, 0, GAP_MS),
-    ...schedule(first.createSteps(firstTarget), firstAt, firstEnd),
-    ...schedule(second.createSteps(secondTarget), secondAt, secondEnd),
-  ];
-  if (circumstance === 'cut-off') steps.push(...schedule([createCut(nodes, [neighbour])], beginAt, endAt));
-  if (circumstance === 'stale' || circumstance === 'minority') {
-    const { shared } = layoutOf(nodes);
-    const separation =
-      circumstance === 'stale' ? createOutage(nodes, neighbour) : [createCut(nodes, [secondVictim, shared])];
-    const meetingCut = createCut(nodes, circumstance === 'stale' ? [secondVictim, neighbour] : [shared]);
-    const unstarvedMs = MEETING_MS[circumstance];
-    const meetingEnd = endAt + unstarvedMs;
-    steps.push(
-      ...schedule(separation, beginAt, endAt),
-      ...schedule([meetingCut], cutAt, meetingEnd + GAP_MS),
-      ...schedule([{ action: 'wait', nodes: [neighbour], fields: { unstarvedMs } }], endAt, meetingEnd),
-    );
-  }
-  return steps;
+/** The times of a round's events, in milliseconds since the start of the round. */
+interface Timeline {
+  readonly circumstanceStart: number;
+  readonly firstFaultStart: number;
+  readonly firstFaultEnd: number;
+  /** From this time on, the second victim is cut off from up-to-date nodes, if the circumstance requires that. */
+  readonly recoveryCutStart: number;
+  readonly secondFaultStart: number;
+  readonly secondFaultEnd: number;
+  readonly afterBothFaults: number;
 }
 
-/** No site loses the records of two witnesses. That is the loss of a site, which needs `recover` and may lose money. */
-function chooseRoles({ first, second }: Pair, nodes: readonly string[], random: () => number): Roles {
+/** The cluster runs for this long before the first fault, so that the neighbour or a backup misses several payments. */
+const LEAD_TIME_MS = 2_500;
+/**
+ * For how long after the faults the second victim can reach only nodes that lack its latest records, by circumstance.
+ * A victim that has lost its store needs part of this time to refill the store from its peers.
+ */
+const RECOVERY_CUT_MS = { stale: 5_000, minority: 10_000 };
+/** The gap between consecutive steps. It can be short, because a step always waits for the steps before it. */
+const STEP_GAP_MS = 50;
+
+/**
+ * Returns the steps of one round.
+ *
+ * @param random Returns numbers with 0 ≤ x < 1. It chooses the victims, and details such as the size of a clock jump.
+ */
+export function planPair(pair: Pair, nodes: readonly string[], random: () => number): readonly PlannedStep[] {
+  const { first, second, circumstance } = pair;
+  const roles = chooseRoles(pair, nodes, random);
+  const timeline = computeTimeline(pair, roles);
+
+  const runningNodes = circumstance === 'stale' ? nodes.filter((node) => node !== roles.neighbour) : nodes;
+  const firstTarget: FaultTarget = { nodes, runningNodes, victim: roles.firstVictim, random };
+  const secondTarget: FaultTarget = { nodes, runningNodes, victim: roles.secondVictim, random };
+  const firstPreparation = first.prepare?.(firstTarget) ?? [];
+  const secondPreparation = second.prepare?.(secondTarget) ?? [];
+
+  return [
+    ...scheduleSteps([...firstPreparation, ...secondPreparation], 0, STEP_GAP_MS),
+    ...scheduleSteps(first.createSteps(firstTarget), timeline.firstFaultStart, timeline.firstFaultEnd),
+    ...scheduleSteps(second.createSteps(secondTarget), timeline.secondFaultStart, timeline.secondFaultEnd),
+    ...planCircumstance(circumstance, nodes, roles, timeline),
+  ];
+}
+
+/**
+ * Picks the victims so that no site loses the records of two witnesses. That would amount to losing the site, which
+ * needs the operator's command `recover` and may lose money.
+ */
+function chooseRoles({ first, second }: Pair, nodes: readonly string[], random: () => number): NodeRoles {
   const layout = layoutOf(nodes);
   const site = pickOne(Object.keys(layout.witnesses), random);
-  const [ownNodes, otherNodes] = sidesOf(layout, site, nodes);
-  const [secondVictim = '', neighbour = ''] = shuffle(ownNodes, random);
+  const [siteNodes, otherNodes] = sidesOf(layout, site, nodes);
+  const [secondVictim = '', neighbour = ''] = shuffle(siteNodes, random);
 
-  const bothLoseRecords = first.losesRecords && second.losesRecords;
-  const otherVictims = otherNodes.filter((node) => !bothLoseRecords || node !== layout.shared);
-  const firstVictim = random() < 0.5 ? secondVictim : pickOne(otherVictims, random);
+  const mustSpareSharedWitness = first.losesRecords && second.losesRecords;
+  const otherCandidates = mustSpareSharedWitness ? otherNodes.filter((node) => node !== layout.shared) : otherNodes;
+  const hasSameVictim = random() < 0.5;
+  const firstVictim = hasSameVictim ? secondVictim : pickOne(otherCandidates, random);
   return { firstVictim, secondVictim, neighbour };
 }
 
+/** Places the second fault within the first fault if they can overlap, and otherwise right after the first fault. */
+function computeTimeline({ first, second }: Pair, { firstVictim, secondVictim }: NodeRoles): Timeline {
+  // The lab verifies that each fault is active. It cannot do so on a machine that the second fault has stopped.
+  const canOverlap = first.stops === 'nothing' && second.stops !== 'cluster' && firstVictim !== secondVictim;
+
+  const circumstanceStart = 2 * STEP_GAP_MS;
+  const firstFaultStart = circumstanceStart + LEAD_TIME_MS;
+  const recoveryCutStart = firstFaultStart + (canOverlap ? first.holdMs / 2 : first.holdMs + STEP_GAP_MS);
+  const secondFaultStart = recoveryCutStart + STEP_GAP_MS;
+  const secondFaultEnd = secondFaultStart + second.holdMs;
+
+  const earliestFirstFaultEnd = firstFaultStart + first.holdMs;
+  const firstFaultEnd = canOverlap
+    ? Math.max(earliestFirstFaultEnd, secondFaultEnd + STEP_GAP_MS)
+    : earliestFirstFaultEnd;
+  const afterBothFaults = Math.max(firstFaultEnd, secondFaultEnd) + STEP_GAP_MS;
+
+  return {
+    circumstanceStart,
+    firstFaultStart,
+    firstFaultEnd,
+    recoveryCutStart,
+    secondFaultStart,
+    secondFaultEnd,
+    afterBothFaults,
+  };
+}
+
+/** Returns the steps that create a circumstance. The comment on `CIRCUMSTANCES` describes their effects. */
+function planCircumstance(
+  circumstance: Circumstance,
+  nodes: readonly string[],
+  { secondVictim, neighbour }: NodeRoles,
+  { circumstanceStart, recoveryCutStart, afterBothFaults }: Timeline,
+): readonly PlannedStep[] {
+  if (circumstance === 'healthy') return [];
+  if (circumstance === 'cut-off') {
+    return scheduleSteps([createCut(nodes, [neighbour])], circumstanceStart, afterBothFaults);
+  }
+
+  // The separation makes some nodes miss payments. The recovery cut then leaves the victim with only those nodes.
+  const sharedWitness = layoutOf(nodes).shared;
+  const isStale = circumstance === 'stale';
+  const separation = isStale ? createOutage(nodes, neighbour) : [createCut(nodes, [secondVictim, sharedWitness])];
+  const recoveryCut = createCut(nodes, isStale ? [secondVictim, neighbour] : [sharedWitness]);
+
+  // This step keeps the recovery cut active. It does not count time in which the nodes were starved of CPU time.
+  const waitMs = RECOVERY_CUT_MS[circumstance];
+  const waitStep = { action: 'wait', nodes: [neighbour], fields: { unstarvedMs: waitMs } };
+  const waitEnd = afterBothFaults + waitMs;
+
+  return [
+    ...scheduleSteps(separation, circumstanceStart, afterBothFaults),
+    ...scheduleSteps([recoveryCut], recoveryCutStart, waitEnd + STEP_GAP_MS),
+    ...scheduleSteps([waitStep], afterBothFaults, waitEnd),
+  ];
+}
+
+/** Returns the steps that kill a node and the ledger process on the same machine. */
 function createOutage(nodes: readonly string[], node: string): readonly StepBody[] {
   return [
     { spec: { kind: 'kill', nodes: [node] } },
@@ -100,6 +170,7 @@ function createOutage(nodes: readonly string[], node: string): readonly StepBody
   ];
 }
 
-function schedule(steps: readonly StepBody[], fromMs: number, toMs: number): readonly PlannedStep[] {
-  return steps.map((step) => ({ ...step, at: fromMs, holdMs: toMs - fromMs }));
+/** Gives all of the steps the same start and end. */
+function scheduleSteps(steps: readonly StepBody[], startMs: number, endMs: number): readonly PlannedStep[] {
+  return steps.map((step) => ({ ...step, at: startMs, holdMs: endMs - startMs }));
 }

@@ -1,6 +1,6 @@
 import fc from 'fast-check';
 import type { FaultSpec } from '../../chaos/core/fault-spec.ts';
-import { endOf, roundsOf } from '../../chaos/core/nemesis/schedule.ts';
+import { getStepEndMs, groupStepsByRound } from '../../chaos/core/nemesis/schedule.ts';
 import type { ScheduledFault, ScheduledStep } from '../../chaos/core/nemesis/schedule.ts';
 import type { Scenario } from '../../chaos/core/scenario/scenario.ts';
 import { layoutOf } from '../ledger/layout.ts';
@@ -47,8 +47,8 @@ describe('all pairs', () => {
         expect(cut.spec.isolated).toHaveLength(2);
         expect(cut.spec.isolated).toEqual(expect.arrayContaining([...(outage.spec.nodes ?? [])]));
         expect(cut.at).toBeLessThan(lastFault.at);
-        expect(endOf(lastFault)).toBeLessThan(endOf(outage));
-        expect(endOf(outage)).toBeLessThan(endOf(cut));
+        expect(getStepEndMs(lastFault)).toBeLessThan(getStepEndMs(outage));
+        expect(getStepEndMs(outage)).toBeLessThan(getStepEndMs(cut));
       }),
     );
   });
@@ -67,8 +67,8 @@ describe('all pairs', () => {
         const { shared } = layoutOf(LAYOUT.nodes);
         expect([minority.spec.isolated?.[1], meeting.spec.isolated]).toEqual([shared, [shared]]);
         expect(meeting.at).toBeLessThan(lastFault.at);
-        expect(endOf(lastFault)).toBeLessThan(endOf(minority));
-        expect(endOf(minority)).toBeLessThan(endOf(meeting));
+        expect(getStepEndMs(lastFault)).toBeLessThan(getStepEndMs(minority));
+        expect(getStepEndMs(minority)).toBeLessThan(getStepEndMs(meeting));
       }),
     );
   });
@@ -112,8 +112,8 @@ function planRounds(
   seed: number,
   findUnsupportedReason = (_spec: FaultSpec): string | null => null,
 ) {
-  return roundsOf(
-    scenario.schedule({ layout: LAYOUT, seed, rounds: 1, durationMs: null, findUnsupportedReason }),
+  return groupStepsByRound(
+    scenario.createSchedule({ layout: LAYOUT, seed, rounds: 1, durationMs: null, findUnsupportedReason }),
   );
 }
 

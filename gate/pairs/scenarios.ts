@@ -1,6 +1,9 @@
 /**
- * The scenarios that combine two faults while payments run. Serious bugs hide where two recovery features meet, and a
- * scenario with one fault cannot reach them. ./state-faults.ts has the faults, and ./pair.ts has the steps of one pair.
+ * Defines the scenarios that combine two faults while the ledger, our sample payment application, is under load.
+ * Serious bugs hide where two recovery features interact, and a scenario with a single fault cannot find them.
+ *
+ * This is the main file of the folder. Read ./state-faults.ts next for the faults, and ./pair.ts for the steps of one
+ * pair of faults.
  */
 import { ScenarioUnsupportedError, defineScenario } from 'aethel-chaos/plugin';
 import type { PlanContext, PlannedStep, Scenario } from 'aethel-chaos/plugin';
@@ -10,66 +13,81 @@ import { CIRCUMSTANCES, planPair } from './pair.ts';
 import type { Pair } from './pair.ts';
 import { STATE_FAULTS } from './state-faults.ts';
 import type { StateFault } from './state-faults.ts';
+ 
+type FaultCombination = Omit<Pair, 'circumstance'>;
 
 /**
- * A machine with two cores must have time left to start nodes and refill their stores. At twice this load, two slow
- * cores are never idle, requests time out, and their retries keep a restarted node from catching up.
+ * The pace of the test clients. It is slow, because a machine with two cores must have time left to start nodes and to
+ * refill their stores. At twice this load, two slow cores are never idle, requests time out, and the retries keep a
+ * restarted node from catching up.
  */
-const CLIENTS = {
+const CLIENT_PACE = {
   facts: { writeEveryMs: 3_000, readEveryMs: 500 },
   scriptEveryMs: 4_000,
   operationEveryMs: 800,
   payersSlowdown: 5,
 };
 /**
- * Even at that load, two slow cores have no idle time while a node starts or fetches a minute of records. The usual
- * limits would then measure the machine. The scenarios with one fault at a time check those limits.
+ * Multiplies the checkers' time limits. Even at the slow pace above, two slow cores have no idle time while a node
+ * starts or fetches a minute's worth of records, so the normal limits would only measure the machine's speed. The
+ * scenarios with one fault at a time check the normal limits.
  */
 const TIME_LIMIT_FACTOR = 3;
-const COMMON = {
+const COMMON_DEFINITION = {
   claims: { ledger: true },
-  settings: { ...LEDGER_SETTINGS, clients: CLIENTS, setup: 'bank', 'time-limit-factor': TIME_LIMIT_FACTOR },
+  settings: { ...LEDGER_SETTINGS, clients: CLIENT_PACE, setup: 'bank', 'time-limit-factor': TIME_LIMIT_FACTOR },
 } as const;
 
-/** The gate's sample. The seed divides the faults that the cluster supports into pairs, so that each fault occurs. */
+/**
+ * The scenario that the gate runs for every change. It shuffles the faults that the cluster supports and splits them
+ * into pairs, so that each fault occurs.
+ */
 export const pairsSample = defineScenario({
-  ...COMMON,
+  ...COMMON_DEFINITION,
   name: 'pairs',
-  says: 'a sample of the pairs of faults that change state, while payments run: every promise holds',
-  steps(context) {
+  description: 'a sample of the pairs of faults that change state, while payments run: every promise holds',
+  planSteps(context) {
     requireLedgerNodes(context);
     const faults = shuffle(STATE_FAULTS, context.random).filter((fault) => isSupported(fault, context));
-    const combinations = faults.flatMap((first, i) => {
-      const second = faults[(i + 1) % faults.length];
-      return i % 2 === 0 && second !== undefined ? { first, second } : [];
-    });
+
+    const combinations = splitIntoPairs(faults);
     if (combinations.length === 0) throw new ScenarioUnsupportedError('the pairs need real nodes');
     return planRounds(combinations, context);
   },
 });
 
-/** Together they run every ordered pair. Each scenario has the pairs that end with one fault, on its own cluster. */
+/**
+ * These scenarios together run every ordered pair of faults. There is one scenario for each second fault, and each
+ * scenario gets a cluster of its own.
+ */
 export const ALL_PAIRS: readonly Scenario[] = STATE_FAULTS.map((second) =>
   defineScenario({
-    ...COMMON,
+    ...COMMON_DEFINITION,
     name: `pairs-${second.name}`,
-    says: 'each other fault that changes state, and then the one in the name, while payments run',
-    steps(context) {
+    description: 'each other fault that changes state, and then the one in the name, while payments run',
+    planSteps(context) {
       requireLedgerNodes(context);
-      const others = shuffle(STATE_FAULTS, context.random).filter((first) => first !== second);
-      return planRounds(
-        others.map((first) => ({ first, second })),
-        context,
-      );
+      const firstFaults = shuffle(STATE_FAULTS, context.random).filter((fault) => fault !== second);
+      const combinations = firstFaults.map((first) => ({ first, second }));
+      return planRounds(combinations, context);
     },
   }),
 );
 
-/** The circumstances take turns, so that each of them occurs whatever the seed is. */
-function planRounds(
-  combinations: readonly Omit<Pair, 'circumstance'>[],
-  context: PlanContext,
-): readonly PlannedStep[] {
+/** Pairs up consecutive faults. If their number is odd, the last fault is paired with the first fault. */
+function splitIntoPairs(faults: readonly StateFault[]): readonly FaultCombination[] {
+  return faults.flatMap((first, i) => {
+    const startsPair = i % 2 === 0;
+    const second = faults[(i + 1) % faults.length];
+    return startsPair && second !== undefined ? [{ first, second }] : [];
+  });
+}
+
+/**
+ * Plans one round for each combination. The rounds cycle through the circumstances (such as a neighbour that is cut
+ * off), so that each circumstance occurs with every seed.
+ */
+function planRounds(combinations: readonly FaultCombination[], context: PlanContext): readonly PlannedStep[] {
   return combinations.flatMap((combination, i) => {
     const circumstance = CIRCUMSTANCES[i % CIRCUMSTANCES.length] ?? 'healthy';
     const steps = planPair({ ...combination, circumstance }, context.layout.nodes, context.random);
@@ -77,7 +95,13 @@ function planRounds(
   });
 }
 
-function isSupported(fault: StateFault, { layout: { nodes }, findUnsupportedReason }: PlanContext): boolean {
+/** Returns whether the cluster can inject the fault. The result does not depend on which node is the victim. */
+function isSupported(fault: StateFault, context: PlanContext): boolean {
+  const { layout, findUnsupportedReason } = context;
+  const { nodes } = layout;
   const steps = fault.createSteps({ nodes, runningNodes: nodes, victim: nodes[0] ?? '', random: () => 0 });
-  return steps.every((step) => !('spec' in step) || findUnsupportedReason(step.spec) === null);
+
+  // A step with a `spec` injects a fault. The other steps are actions, which need no support from the cluster.
+  const faultSteps = steps.filter((step) => 'spec' in step);
+  return faultSteps.every((step) => findUnsupportedReason(step.spec) === null);
 }

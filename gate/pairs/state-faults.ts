@@ -1,6 +1,9 @@
 /**
- * The faults that change state, of which pairs are made. Each fault hits a machine: a node, together with the ledger
- * process beside it. To add a fault to all pairs, add it to `STATE_FAULTS`.
+ * Lists the faults that change a cluster's state, such as a wiped disk or a new cluster key. The scenarios in
+ * ./scenarios.ts combine these faults in pairs. To include a new fault in all pairs, add it to `STATE_FAULTS`.
+ *
+ * Each fault hits a machine, which consists of a node and the process of the ledger (our sample payment application)
+ * that runs next to that node.
  */
 import type { StepBody } from 'aethel-chaos/plugin';
 import { pickOne } from '../util/random.ts';
@@ -8,35 +11,42 @@ import { layoutOf } from '../ledger/layout.ts';
 import { PROCESS_FAULTS } from '../ledger/process-faults.ts';
 import type { ProcessFaultName } from '../ledger/process-faults.ts';
 
+/** The cluster and the node for which a fault creates its steps. */
 export interface FaultTarget {
-  /** all nodes of the cluster */
+  /** All nodes of the cluster. */
   readonly nodes: readonly string[];
-  /** the nodes that no other step keeps down */
+  /** The nodes that no other step keeps stopped. */
   readonly runningNodes: readonly string[];
-  /** the node that the fault hits */
+  /** The node that the fault hits. */
   readonly victim: string;
   readonly random: () => number;
 }
 
 export interface StateFault {
   readonly name: string;
-  /** How long its steps last at least. */
+  /** The minimum duration of the fault's steps. */
   readonly holdMs: number;
-  /** `machine`: the victim's programs are killed. `cluster`: all programs are. `nothing`: all programs keep running. */
+  /** Which processes the fault kills: none, those on the victim's machine, or those of the whole cluster. */
   readonly stops: 'nothing' | 'machine' | 'cluster';
   /** Whether the victim loses records. */
   readonly losesRecords: boolean;
-  /** The steps that must precede the whole pair. */
+  /** Returns the steps that must run before either fault of the pair, such as saving a backup. */
   prepare?(target: FaultTarget): readonly StepBody[];
-  /** The steps of the fault, which happen at the same time. */
+  /** Returns the steps that inject the fault. They all run at the same time. */
   createSteps(target: FaultTarget): readonly StepBody[];
 }
 
-/** A machine that has lost records restarts as soon as the lab has changed its disk. */
+/** A brief fault ends almost at once. For example, a node restarts as soon as the lab has changed its disk. */
 const RESTART_MS = 100;
-/** The payers fill a checkpoint in about five seconds, so a full disk meets a write to the archive. */
+/**
+ * The duration of a fault that lasts. The ledger archives its payments about every five seconds, so a disk that is full
+ * for this long makes at least one write to the archive fail.
+ */
 const LASTING_MS = 6_000;
-/** Below and above the 60 s from which nodes refuse a clock. Each exceeds the payers' deadline of 10 s. */
+/**
+ * Nodes reject a clock that is more than 60 s off, so there are jumps below and above that limit. Every jump exceeds
+ * the 10 s deadline of the test payments.
+ */
 const CLOCK_JUMPS_MS = [25_000, 45_000, 120_000, 3_600_000].flatMap((ms) => [ms, -ms]);
 
 export const STATE_FAULTS: readonly StateFault[] = [
@@ -105,17 +115,18 @@ export const STATE_FAULTS: readonly StateFault[] = [
     stops: 'nothing',
     losesRecords: false,
     createSteps(target) {
-      // The processes of a site share their archive, as in compose/ledger.yml.
-      const sites = Object.values(layoutOf(target.nodes).witnesses);
-      const sameSite = sites.find((witnesses) => witnesses.includes(target.victim)) ?? [];
+      // All ledger processes of a site share one archive, as in compose/ledger.yml, so they all get a full disk.
+      const witnessesOfEachSite = Object.values(layoutOf(target.nodes).witnesses);
+      const victimSiteNodes = witnessesOfEachSite.find((witnesses) => witnesses.includes(target.victim)) ?? [];
       return [
         { spec: { kind: 'disk-full', nodes: [target.victim] } },
-        ...createLedgerSteps('fill-ledger-disk', target, sameSite),
+        ...createLedgerSteps('fill-ledger-disk', target, victimSiteNodes),
       ];
     },
   },
   {
-    // The victim has acknowledged writes and loses its disk, so only what the other nodes have flushed survives.
+    // The victim also loses its disk. The writes that it has acknowledged survive only if other nodes have flushed
+    // them.
     name: 'power-loss',
     holdMs: RESTART_MS,
     stops: 'cluster',
@@ -128,16 +139,21 @@ export const STATE_FAULTS: readonly StateFault[] = [
   },
 ];
 
-/** @returns a step for the running ledger processes beside these nodes; none if there is no such process */
+/**
+ * Creates a step that applies an action to the ledger processes on the machines of the affected nodes.
+ *
+ * @param fields The parameters of the action.
+ * @returns One step, or no step if none of those machines runs a ledger process or if the action is unsupported here.
+ */
 export function createLedgerSteps(
   action: ProcessFaultName,
   { nodes, runningNodes }: Pick<FaultTarget, 'nodes' | 'runningNodes'>,
   affectedNodes: readonly string[],
   fields: Readonly<Record<string, unknown>> = {},
 ): readonly StepBody[] {
-  const homes = layoutOf(nodes)
-    .processes.map(({ home }) => home)
-    .filter((home) => affectedNodes.includes(home) && runningNodes.includes(home));
-  const isPossible = homes.length > 0 && PROCESS_FAULTS[action].unsupportedReason === null;
-  return isPossible ? [{ action, nodes: homes, fields }] : [];
+  const hostNodes = layoutOf(nodes).processes.map((ledgerProcess) => ledgerProcess.home);
+  const affectedHosts = hostNodes.filter((node) => affectedNodes.includes(node) && runningNodes.includes(node));
+
+  const isPossible = affectedHosts.length > 0 && PROCESS_FAULTS[action].unsupportedReason === null;
+  return isPossible ? [{ action, nodes: affectedHosts, fields }] : [];
 }

@@ -1,4 +1,8 @@
-/** `npm run chaos:pairs`: the lattice, with all pairs of faults as its gate. `--shard` divides that gate. */
+/**
+ * Defines the target (the system under test) of `npm run chaos:pairs`. It is our key-value cluster, the "lattice", but
+ * its gate (the list of scenarios that must pass) consists of all pairs of faults. The option `--shard` runs only a
+ * part of that list.
+ */
 import type { Target } from 'aethel-chaos/plugin';
 import { LATTICE } from '../target.ts';
 import { ALL_PAIRS } from './scenarios.ts';
@@ -6,10 +10,11 @@ import { ALL_PAIRS } from './scenarios.ts';
 export default {
   ...LATTICE,
   name: 'all-pairs',
-  // `verify` would compare with `scenarios`, which are those of the ordinary gate.
+  // With a fixed gate, the command `verify` would compare the results with `LATTICE.scenarios`, which belong to the
+  // ordinary gate.
   hasFixedGate: false,
   omitsDiagnosis: false,
   gate: ALL_PAIRS.map((scenario) => ({ scenario })),
-  // Only containers have clocks and disks of their own.
+  // Several faults need each node to have its own clock and disk, which only containers provide.
   backends: ['containers'],
 } satisfies Target;

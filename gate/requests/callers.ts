@@ -1,63 +1,87 @@
 /**
- * The kinds of caller, and who may make which request. Written from DESIGN section 5 and the table of roles in
- * docs/how-to/secure.md, so that it shares no code, and no bug, with the node.
+ * Defines the kinds of caller that send the generated API requests, and predicts which caller may make which request.
+ *
+ * The rules are written from section 5 of docs/DESIGN.md and from the table of roles in docs/how-to/secure.md. They
+ * share no code with the node, and so cannot share its bugs.
  */
 import type { LatticeCluster } from '../cluster/cluster.ts';
 import type { Generated } from './generate.ts';
 import { FOREIGN_KEY, SCOPE } from './variants.ts';
 
 export interface Caller {
+  /** Describes the caller in reports. */
   readonly name: string;
+  /** The API token, or null if the caller sends no token. */
   readonly token: string | null;
+  /** Extra headers that the caller sends with every request. */
   readonly headers?: Readonly<Record<string, string>>;
+  /** The roles that the node should grant to this caller, such as `operate`, `read` or `write:some/prefix`. */
   readonly roles: readonly string[];
 }
 
-/** `status`: any role will do. After `read:` and `write:` comes a key or a prefix; none means all keys. */
+/**
+ * A permission that a request needs. Every role grants `status`. `read:` and `write:` are followed by a key or a key
+ * prefix, and an empty prefix stands for all keys.
+ */
 export type Right = 'status' | 'operate' | `${'read' | 'write'}:${string}`;
 
-const EVERYTHING = ['write', 'operate'];
-/** Without tokens, a node trusts its own machine. This header says that a request comes from elsewhere. */
-const REMOTE = { 'x-forwarded-for': '192.0.2.1' };
+/** These roles grant every right, because `write` includes `read`. */
+const FULL_ACCESS_ROLES = ['write', 'operate'];
+/** A node without tokens trusts requests from its own machine. This header marks a request as coming from elsewhere. */
+const REMOTE_CLIENT_HEADERS = { 'x-forwarded-for': '192.0.2.1' };
 
-/** The first one may do everything. */
+/** Lists the authorised and unauthorised callers for a cluster. The first caller has every right. */
 export function callersOf({ apiToken, bank }: Pick<LatticeCluster, 'apiToken' | 'bank'>): readonly Caller[] {
-  const everybody = bank ? [] : ['read'];
-  const known = bank?.tokens ?? [{ token: apiToken, roles: EVERYTHING }];
-  const guessed = `${(apiToken ?? '').slice(0, -8)}AAAAAAAA`;
-  return [
-    ...known.map(({ token, roles }) => ({ name: roles.join(' and '), token, roles })),
-    { name: 'a stranger', token: null, headers: REMOTE, roles: everybody },
-    { name: 'a wrong token', token: guessed, headers: REMOTE, roles: everybody },
-    {
-      name: 'a foreign web page',
-      token: null,
-      headers: { origin: 'https://evil.example' },
-      roles: everybody,
-    },
-    ...(apiToken === null ? [] : [{ name: 'a local client without a token', token: null, roles: everybody }]),
+  // `bank` is set if the cluster has the hardened configuration, in which even reads need a token.
+  const publicRoles = bank ? [] : ['read'];
+  const validTokens = bank?.tokens ?? [{ token: apiToken, roles: FULL_ACCESS_ROLES }];
+  // The wrong token differs from the valid token only in its last eight characters.
+  const wrongToken = `${(apiToken ?? '').slice(0, -8)}AAAAAAAA`;
+
+  const callers: Caller[] = [
+    ...validTokens.map(({ token, roles }) => ({ name: roles.join(' and '), token, roles })),
+    { name: 'a stranger', token: null, headers: REMOTE_CLIENT_HEADERS, roles: publicRoles },
+    { name: 'a wrong token', token: wrongToken, headers: REMOTE_CLIENT_HEADERS, roles: publicRoles },
+    { name: 'a foreign web page', token: null, headers: { origin: 'https://evil.example' }, roles: publicRoles },
   ];
+  if (apiToken !== null) callers.push({ name: 'a local client without a token', token: null, roles: publicRoles });
+  return callers;
 }
 
-/** All rights that a valid request needs. */
+/** Lists all rights that a valid request needs. */
 export function rightsFor({ route, tag, method, path, body = '' }: Generated): readonly Right[] {
-  const query = new URLSearchParams(path.split('?')[1]);
-  if (tag === 'Documents' || route === 'getHealth' || route === 'getReadiness') return [];
+  const queryString = path.split('?')[1];
+  const query = new URLSearchParams(queryString);
+
+  const isPublic = tag === 'Documents' || route === 'getHealth' || route === 'getReadiness';
+  if (isPublic) return [];
   if (tag === 'Operators') return route === 'backUp' ? ['operate', 'read:'] : ['operate'];
-  // Events can name any key.
+  // An event may mention any key, so the event stream needs the right to read all keys.
   if (route === 'followEvents') return ['read:'];
-  if (tag !== 'Keys' || (route === 'getState' && !query.has('entries'))) return ['status'];
-  if (method === 'GET' || method === 'HEAD')
-    return [path.includes(encodeURIComponent(SCOPE)) ? `read:${SCOPE}` : 'read:'];
-  const write = `write:${body.includes(FOREIGN_KEY) ? FOREIGN_KEY : SCOPE}` as const;
-  return query.get('signatures') === '1' ? [write, 'read:'] : [write];
+
+  const isStateSummary = route === 'getState' && !query.has('entries');
+  if (tag !== 'Keys' || isStateSummary) return ['status'];
+
+  if (method === 'GET' || method === 'HEAD') {
+    const isLimitedToPrefix = path.includes(encodeURIComponent(SCOPE));
+    return [isLimitedToPrefix ? `read:${SCOPE}` : 'read:'];
+  }
+
+  const writtenPrefix = body.includes(FOREIGN_KEY) ? FOREIGN_KEY : SCOPE;
+  const writeRight = `write:${writtenPrefix}` as const;
+  const requestsSignatures = query.get('signatures') === '1';
+  return requestsSignatures ? [writeRight, 'read:'] : [writeRight];
 }
 
+/** Returns whether one of the caller's roles grants the right. */
 export function hasRight({ roles }: Caller, right: Right): boolean {
   if (right === 'status') return roles.length > 0;
-  const [verb, key = ''] = right.split(':');
+
+  const [neededAction, key = ''] = right.split(':');
   return roles.some((role) => {
-    const [own, prefix = ''] = role.split(':');
-    return (own === verb || (own === 'write' && verb === 'read')) && key.startsWith(prefix);
+    const [grantedAction, grantedPrefix = ''] = role.split(':');
+    const isReadByWriter = grantedAction === 'write' && neededAction === 'read';
+    const coversAction = grantedAction === neededAction || isReadByWriter;
+    return coversAction && key.startsWith(grantedPrefix);
   });
 }

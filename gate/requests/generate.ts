@@ -1,119 +1,211 @@
 /**
- * Valid and invalid requests for every route of the OpenAPI document. The lab imports the document, and does not ask
- * the node for it: a node with a wrong limit would serve a document with the same one.
+ * Generates valid and invalid requests for every route in the OpenAPI document of the node's HTTP API. ./pass.ts sends
+ * these requests.
+ *
+ * The document is imported from this checkout instead of being fetched from the node under test, because a node with a
+ * wrong limit would serve a document with the same wrong limit.
  */
 import { inlinedDocument } from '../../node/http/openapi/document.ts';
 import { sampleOf, SCOPE, variantsOf } from './variants.ts';
 import type { Schema } from './variants.ts';
 
 export interface Generated {
-  /** the operation's id */
+  /** The OpenAPI `operationId` of the route. */
   readonly route: string;
+  /** The OpenAPI tag of the route, such as `Keys` or `Operators`. */
   readonly tag: string;
+  /** Describes the request in reports. */
   readonly what: string;
   readonly isValid: boolean;
-  /** it is the valid sample of a route whose answer does not end */
+  /** This is true for the basic valid request of a route that responds with an endless event stream. */
   readonly isStream?: boolean;
   readonly method: string;
-  /** with its query */
+  /** The path, including the query string. */
   readonly path: string;
   readonly headers: Readonly<Record<string, string>>;
-  /** one character for each byte */
+  /** The body as a Latin-1 string, in which each character is one byte. It can therefore hold invalid UTF-8. */
   readonly body: string | undefined;
 }
 
-interface Parameter {
+interface OpenApiParameter {
   readonly name: string;
   readonly in: 'path' | 'query' | 'header';
   readonly required: boolean;
   readonly schema: Schema;
 }
 
-interface Operation {
+interface OpenApiOperation {
   readonly operationId: string;
   readonly tags: readonly [string];
-  readonly parameters: readonly Parameter[];
+  readonly parameters: readonly OpenApiParameter[];
   readonly responses: Readonly<Record<string, { readonly description: string }>>;
   readonly requestBody?: { readonly content: { readonly 'application/json': { readonly schema: Schema } } };
 }
 
-type Values = Readonly<Record<string, unknown>>;
+interface OpenApiDocument {
+  /** The operations by path template, and then by HTTP method in lower case. */
+  readonly paths: Record<string, Record<string, OpenApiOperation>>;
+}
 
-const LISTING = { entries: 1, prefix: SCOPE };
+/** The values of path and query parameters, by the parameters' names. */
+type ParameterValues = Readonly<Record<string, unknown>>;
 
-/** The first request of each route is its valid sample. */
+/** The query parameters that make the route `getState` list entries instead of returning a summary of the state. */
+const LISTING_PARAMETERS = { entries: 1, prefix: SCOPE };
+
+/** Returns the requests for all routes. The first request of each route is its basic valid request. */
 export function generateRequests(): readonly Generated[] {
-  const { paths } = inlinedDocument() as { readonly paths: Record<string, Record<string, Operation>> };
-  return Object.entries(paths).flatMap(([template, methods]) =>
-    Object.entries(methods).flatMap(([method, one]) => [...requestsOf(method.toUpperCase(), template, one)]),
-  );
-}
-
-function* requestsOf(method: string, template: string, operation: Operation): Generator<Generated> {
-  const { operationId: route, tags, parameters, requestBody, responses } = operation;
-  const schema = requestBody?.content['application/json'].schema;
-  const samples = parameters.flatMap((one) =>
-    one.required ? [[one.name, sampleOf(one.schema, one.name)]] : [],
-  );
-  const pathWith = (values: Values): string =>
-    pathOf(template, { ...Object.fromEntries(samples), ...values });
-  const [path, body] = [pathWith({}), schema && bytesOf(sampleOf(schema, ''))];
-  const sample = { route, tag: tags[0], method, path, headers: {}, body };
-  const request = (what: string, isValid: boolean, change: Partial<Generated>): Generated => ({
-    ...sample,
-    ...change,
-    what: `${change.method ?? method} ${template}${what && `, ${what}`}`,
-    isValid,
-  });
-
-  yield request('', true, { isStream: responses['200']?.description.includes('text/event-stream') === true });
-  if (method === 'GET') yield request('', true, { method: 'HEAD' });
-  yield request('a method that it lacks', false, { method: 'PATCH' });
-  yield request('an unknown parameter', false, { path: pathWith({ unknown: 1 }) });
-  for (const { name, in: place, required, schema: field } of parameters) {
-    if (place === 'header') {
-      // The headers of consistency apply to a listing, and not to the root.
-      const to = route === 'getState' && name.startsWith('Aethel') ? pathWith(LISTING) : path;
-      yield request(`${name} is nonsense`, false, { path: to, headers: { [name]: '?'.repeat(256) } });
-      continue;
+  const { paths } = inlinedDocument() as OpenApiDocument;
+  const requests: Generated[] = [];
+  for (const [pathTemplate, operations] of Object.entries(paths)) {
+    for (const [method, operation] of Object.entries(operations)) {
+      const routeGenerator = new RouteRequestGenerator(method.toUpperCase(), pathTemplate, operation);
+      requests.push(...routeGenerator.generate());
     }
-    const isOfListing = field.description?.includes('Only with `entries=1`') === true;
-    const pathFor = (value: unknown): string => pathWith({ ...(isOfListing && LISTING), [name]: value });
-    // With another root than the node's, nothing waits.
-    const headers = name === 'wait' ? { 'if-none-match': `"${'0'.repeat(64)}"` } : {};
-    // In a URL, everything is a text.
-    for (const [what, value, isValid] of variantsOf(field, name))
-      if (typeof value === 'string')
-        yield request(`${name} ${what}`, isValid, { path: pathFor(value), headers });
-    if (place === 'path') continue;
-    const twice = `${pathFor(sampleOf(field, name))}&${name}=${encode(sampleOf(field, name))}`;
-    yield request(`${name} twice`, false, { path: twice });
-    if (required) yield request(`no ${name}`, false, { path: pathFor(undefined) });
   }
-  if (schema === undefined || body === undefined) return;
-  for (const [what, value, isValid] of variantsOf(schema, ''))
-    yield request(`body ${what}`, isValid, { body: bytesOf(value) });
-  yield request('no body', false, { body: '' });
-  yield request('malformed JSON', false, { body: body.slice(0, -1) });
-  yield request('a body that is no UTF-8', false, { body: body.replace(/"(?=[^"]*$)/, '\xFF"') });
-  yield request('a body that is no JSON', false, { headers: { 'content-type': 'text/plain' } });
-  yield request('a body that is no gzip', false, { headers: { 'content-encoding': 'gzip' } });
+  return requests;
 }
 
-/** @param values those that the template does not name go into the query */
-function pathOf(template: string, values: Values): string {
-  const query = Object.entries(values)
-    .filter(([name, value]) => value !== undefined && !template.includes(`{${name}}`))
-    .map(([name, value]) => `${name}=${encode(value)}`);
-  const path = template.replace(/\{(\w+)\}/, (_, name: string) => encode(values[name]));
-  return query.length === 0 ? path : `${path}?${query.join('&')}`;
+/** Generates the requests for one route. Each request is the route's basic valid request with one change. */
+class RouteRequestGenerator {
+  readonly #method: string;
+  readonly #pathTemplate: string;
+  readonly #operation: OpenApiOperation;
+  /** A valid value for each required parameter. */
+  readonly #requiredValues: ParameterValues;
+  readonly #bodySchema: Schema | undefined;
+  readonly #validBody: string | undefined;
+
+  constructor(method: string, pathTemplate: string, operation: OpenApiOperation) {
+    this.#method = method;
+    this.#pathTemplate = pathTemplate;
+    this.#operation = operation;
+
+    const requiredParameters = operation.parameters.filter((parameter) => parameter.required);
+    this.#requiredValues = Object.fromEntries(
+      requiredParameters.map(({ name, schema }) => [name, sampleOf(schema, name)]),
+    );
+
+    this.#bodySchema = operation.requestBody?.content['application/json'].schema;
+    this.#validBody = this.#bodySchema === undefined ? undefined : encodeBody(sampleOf(this.#bodySchema, ''));
+  }
+
+  *generate(): Generator<Generated> {
+    const { parameters, responses } = this.#operation;
+    const isStream = responses['200']?.description.includes('text/event-stream') === true;
+
+    yield this.#createValid('', { isStream });
+    if (this.#method === 'GET') yield this.#createValid('', { method: 'HEAD' });
+    yield this.#createInvalid('a method that it lacks', { method: 'PATCH' });
+    yield this.#createInvalid('an unknown parameter', { path: this.#formatPathWith({ unknown: 1 }) });
+
+    for (const parameter of parameters) {
+      if (parameter.in === 'header') yield this.#createInvalidHeaderRequest(parameter.name);
+      else yield* this.#varyUrlParameter(parameter);
+    }
+    yield* this.#varyBody();
+  }
+
+  #createInvalidHeaderRequest(name: string): Generated {
+    // The route `getState` evaluates the consistency headers (`Aethel-…`) only when it lists entries.
+    const needsListing = this.#operation.operationId === 'getState' && name.startsWith('Aethel');
+    const path = this.#formatPathWith(needsListing ? LISTING_PARAMETERS : {});
+    return this.#createInvalid(`${name} is nonsense`, { path, headers: { [name]: '?'.repeat(256) } });
+  }
+
+  *#varyUrlParameter(parameter: OpenApiParameter): Generator<Generated> {
+    const { name, schema } = parameter;
+    const needsListing = schema.description?.includes('Only with `entries=1`') === true;
+    const otherValues = needsListing ? LISTING_PARAMETERS : {};
+    const formatPathWithValue = (value: unknown): string => this.#formatPathWith({ ...otherValues, [name]: value });
+
+    // `wait` delays the response while the ETag matches the node's state. This ETag never matches, so there is no delay.
+    const headers = name === 'wait' ? { 'if-none-match': `"${'0'.repeat(64)}"` } : {};
+    for (const [description, value, isValid] of variantsOf(schema, name)) {
+      // A URL can carry only strings, so variants of other types do not apply.
+      if (typeof value !== 'string') continue;
+      yield this.#createRequest(`${name} ${description}`, isValid, { path: formatPathWithValue(value), headers });
+    }
+
+    // Only query parameters can be repeated or left out.
+    if (parameter.in === 'path') return;
+    const validValue = sampleOf(schema, name);
+    const pathWithDuplicate = `${formatPathWithValue(validValue)}&${name}=${encodeUrlValue(validValue)}`;
+    yield this.#createInvalid(`${name} twice`, { path: pathWithDuplicate });
+    if (parameter.required) yield this.#createInvalid(`no ${name}`, { path: formatPathWithValue(undefined) });
+  }
+
+  *#varyBody(): Generator<Generated> {
+    const schema = this.#bodySchema;
+    const validBody = this.#validBody;
+    if (schema === undefined || validBody === undefined) return;
+
+    for (const [description, value, isValid] of variantsOf(schema, '')) {
+      yield this.#createRequest(`body ${description}`, isValid, { body: encodeBody(value) });
+    }
+
+    // The byte 0xFF, which never occurs in UTF-8, is inserted at the end of the body's last string.
+    const lastQuotePattern = /"(?=[^"]*$)/;
+    const invalidUtf8Body = validBody.replace(lastQuotePattern, '\xFF"');
+
+    yield this.#createInvalid('no body', { body: '' });
+    yield this.#createInvalid('malformed JSON', { body: validBody.slice(0, -1) });
+    yield this.#createInvalid('a body that is no UTF-8', { body: invalidUtf8Body });
+    yield this.#createInvalid('a body that is no JSON', { headers: { 'content-type': 'text/plain' } });
+    yield this.#createInvalid('a body that is no gzip', { headers: { 'content-encoding': 'gzip' } });
+  }
+
+  #createValid(changeDescription: string, change: Partial<Generated>): Generated {
+    return this.#createRequest(changeDescription, true, change);
+  }
+
+  #createInvalid(changeDescription: string, change: Partial<Generated>): Generated {
+    return this.#createRequest(changeDescription, false, change);
+  }
+
+  /** Returns the route's basic valid request, with the fields in `change` replaced. */
+  #createRequest(changeDescription: string, isValid: boolean, change: Partial<Generated>): Generated {
+    const descriptionSuffix = changeDescription === '' ? '' : `, ${changeDescription}`;
+    return {
+      route: this.#operation.operationId,
+      tag: this.#operation.tags[0],
+      method: this.#method,
+      path: this.#formatPathWith({}),
+      headers: {},
+      body: this.#validBody,
+      ...change,
+      what: `${change.method ?? this.#method} ${this.#pathTemplate}${descriptionSuffix}`,
+      isValid,
+    };
+  }
+
+  /** Formats the route's path with these values, and with valid values for all other required parameters. */
+  #formatPathWith(values: ParameterValues): string {
+    return formatPath(this.#pathTemplate, { ...this.#requiredValues, ...values });
+  }
 }
 
-/** A lone surrogate becomes the three bytes that UTF-8 forbids for it. */
-function encode(value: unknown): string {
-  return encodeURIComponent(String(value).toWellFormed()).replace('%EF%BF%BD', '%ED%A0%80');
+/** Fills in the template's `{placeholder}`, and puts the other values into the query. Undefined values are left out. */
+function formatPath(template: string, values: ParameterValues): string {
+  const queryEntries = Object.entries(values).filter(
+    ([name, value]) => value !== undefined && !template.includes(`{${name}}`),
+  );
+  const queryParts = queryEntries.map(([name, value]) => `${name}=${encodeUrlValue(value)}`);
+
+  const path = template.replace(/\{(\w+)\}/, (_, name: string) => encodeUrlValue(values[name]));
+  return queryParts.length === 0 ? path : `${path}?${queryParts.join('&')}`;
 }
 
-function bytesOf(value: unknown): string {
+/** Percent-encodes a value. A string with a lone surrogate is deliberately encoded as invalid UTF-8. */
+function encodeUrlValue(value: unknown): string {
+  // `encodeURIComponent` throws on a lone surrogate, so `toWellFormed` first turns it into the replacement character.
+  const encoded = encodeURIComponent(String(value).toWellFormed());
+  const replacementCharacter = '%EF%BF%BD';
+  const loneSurrogate = '%ED%A0%80';
+  return encoded.replace(replacementCharacter, loneSurrogate);
+}
+
+/** Returns the UTF-8 bytes of the value's JSON, as a string with one character for each byte. */
+function encodeBody(value: unknown): string {
   return Buffer.from(JSON.stringify(value)).toString('latin1');
 }

@@ -1,7 +1,11 @@
 /**
- * One pass through the generated requests. Every route meets every kind of caller, once for each set of rights that it
- * can need. Every other valid request is sent by one caller who may, and by one who may not. Invalid requests come with
- * all rights. Each answer is recorded as a probe (../lungs/checkers/probed.ts).
+ * Sends the generated API requests to the nodes, and records each expected and actual response in the run's history.
+ * Such a record is called a probe, and ../lungs/checkers/probed.ts evaluates it. A "pass" sends the whole set of
+ * requests once, in random order.
+ *
+ * - The first valid request for each combination of route and required rights is sent by every kind of caller.
+ * - Every other valid request is sent by one authorised caller and by one unauthorised caller.
+ * - Invalid requests are sent by a caller with all rights.
  */
 import { Problem } from '../../node/http/schemas.ts';
 import { pickOne, shuffle } from '../util/random.ts';
@@ -15,139 +19,211 @@ import { generateRequests } from './generate.ts';
 import type { Generated } from './generate.ts';
 import { KEY, SCOPE } from './variants.ts';
 
+/** The outcome of a request whose caller lacks a right. A "problem" is an error response as defined in RFC 9457. */
 export const DENIED = 'a 401 or 403 problem';
-const REFUSED = 'a 4xx problem';
-const SERVED = 'served';
-/** The value of KEY before each request. */
-const SECRET = 'only for readers';
+/** The outcome of an invalid request. */
+const REFUSED_OUTCOME = 'a 4xx problem';
+/** The outcome of a valid request from an authorised caller. */
+const SERVED_OUTCOME = 'served';
 
-interface Step {
+/** The value of the fixture's key. It must never appear in a response to a caller that may not read the key. */
+const SECRET_VALUE = 'only for readers';
+
+const FIXTURE_ID_DIGITS = 6;
+const MAX_OUTCOME_LENGTH = 200;
+
+interface TestCase {
   readonly request: Generated;
   readonly caller: Caller;
-  readonly wanted: typeof DENIED | typeof REFUSED | typeof SERVED;
+  readonly expectedOutcome: typeof DENIED | typeof REFUSED_OUTCOME | typeof SERVED_OUTCOME;
 }
 
-/** A prefix that no request has used before, with one key. */
+/** The data on a node that requests operate on. It consists of one key, under a key prefix that is new. */
 interface Fixture {
-  /** replaces the zeros of SCOPE */
-  readonly digits: string;
-  /** its entries, as a listing shows them */
-  readonly entries: string;
+  /** Six digits that make the prefix unique. They replace the placeholder `000000` in the keys of a request. */
+  readonly id: string;
+  /** The JSON of the entries under the prefix, as the node listed them when the fixture was created. */
+  readonly entriesJson: string;
 }
 
 export class Pass {
-  readonly #open: Step[];
-  #fixtures = 0;
+  readonly #pendingCases: TestCase[];
+  #fixtureCount = 0;
 
   constructor(callers: readonly Caller[], random: () => number) {
-    this.#open = [...shuffle(stepsOf(callers, random), random)];
+    const testCases = createTestCases(callers, random);
+    this.#pendingCases = [...shuffle(testCases, random)];
   }
 
-  /** The probes that have had no answer yet, while no `send` is under way. */
+  /** A probe for each request that has had no response yet. Requests that `send` is sending now are not included. */
   get open(): readonly Probe[] {
-    return this.#open.map((step) => probeOf(step, null));
+    return this.#pendingCases.map((testCase) => toProbe(testCase, null));
   }
 
   /**
-   * Sends up to `count` requests to one node. It stops at the first that the node cannot answer now, and keeps that one
-   * for later. Each request follows the last at once, so the node cannot lose the fixture unnoticed.
+   * Sends up to `maxCount` of the pending requests to one node. If the node is unavailable, the method returns early
+   * and keeps the current request for later.
+   *
+   * The requests follow each other without a pause, so a fault cannot destroy the fixture without failing a request.
    */
-  async send(http: HttpCalls, count: number, record: (probe: Probe) => void): Promise<void> {
+  async send(http: HttpCalls, maxCount: number, recordProbe: (probe: Probe) => void): Promise<void> {
     let fixture: Fixture | null = null;
-    for (let left = count; left > 0; left -= 1) {
-      const step = this.#open.shift();
-      if (step === undefined) return;
+    for (let sentCount = 0; sentCount < maxCount; sentCount += 1) {
+      const testCase = this.#pendingCases.shift();
+      if (testCase === undefined) return;
+
       try {
-        fixture ??= await newFixture(http, String((this.#fixtures += 1)).padStart(6, '0'));
-        const found = await answerTo(step, http, fixture);
-        record(probeOf(step, found));
-        if (!isRead(step.request) && (found === SERVED || found !== step.wanted)) fixture = null;
+        fixture ??= await createFixture(http, this.#createFixtureId());
+        const outcome = await runTestCase(testCase, http, fixture);
+        recordProbe(toProbe(testCase, outcome));
+
+        const wasRejectedAsExpected = outcome !== SERVED_OUTCOME && outcome === testCase.expectedOutcome;
+        const mayHaveChangedFixture = !isRead(testCase.request) && !wasRejectedAsExpected;
+        if (mayHaveChangedFixture) fixture = null;
       } catch (error) {
-        this.#open.push(step);
+        this.#pendingCases.push(testCase);
         if (error instanceof NodeUnreachableError) return;
         throw error;
       }
     }
   }
+
+  #createFixtureId(): string {
+    this.#fixtureCount += 1;
+    return String(this.#fixtureCount).padStart(FIXTURE_ID_DIGITS, '0');
+  }
 }
 
-function stepsOf(callers: readonly Caller[], random: () => number): readonly Step[] {
-  const crossed = new Set<string>();
-  return generateRequests().flatMap((request): readonly Step[] => {
-    if (!request.isValid) return callers.slice(0, 1).map((caller) => ({ request, caller, wanted: REFUSED }));
+/** Combines the generated requests with callers, as the comment at the top of this file describes. */
+function createTestCases(callers: readonly Caller[], random: () => number): readonly TestCase[] {
+  const fullAccessCallers = callers.slice(0, 1);
+  const seenCombinations = new Set<string>();
+
+  return generateRequests().flatMap((request) => {
+    if (!request.isValid) return createCasePerCaller(request, fullAccessCallers, REFUSED_OUTCOME);
+
     const rights = rightsFor(request);
-    const kind = [request.route, ...rights].join();
-    const isFirst = crossed.size < crossed.add(kind).size;
-    const allowed = callers.filter((caller) => rights.every((right) => hasRight(caller, right)));
-    const others = callers.filter((caller) => !allowed.includes(caller));
-    const some = (all: readonly Caller[]) => (isFirst || all.length === 0 ? all : [pickOne(all, random)]);
-    const served = some(allowed).map((caller) => ({ request, caller, wanted: SERVED }) as const);
-    const denied = some(others).map((caller) => ({ request, caller, wanted: DENIED }) as const);
-    if (request.tag !== 'Operators' || isRead(request)) return [...served, ...denied];
-    // These calls would change the cluster. An operator gets as far as the check of an unknown parameter.
-    const path = `${request.path.split('?')[0]}?unknown=1`;
-    const harmless = { ...request, what: `${request.what}, an unknown parameter`, path };
+    const routeAndRights = [request.route, ...rights].join();
+    const isNewCombination = !seenCombinations.has(routeAndRights);
+    seenCombinations.add(routeAndRights);
+
+    const selectCallers = (candidates: readonly Caller[]): readonly Caller[] => {
+      if (isNewCombination || candidates.length === 0) return candidates;
+      return [pickOne(candidates, random)];
+    };
+    const authorised = callers.filter((caller) => rights.every((right) => hasRight(caller, right)));
+    const unauthorised = callers.filter((caller) => !authorised.includes(caller));
     return [
-      ...served.map(({ caller }) => ({ request: harmless, caller, wanted: REFUSED }) as const),
-      ...denied,
+      ...createAuthorisedCases(request, selectCallers(authorised)),
+      ...createCasePerCaller(request, selectCallers(unauthorised), DENIED),
     ];
   });
 }
 
-/** @throws NodeUnreachableError if the answer says nothing about the request */
-async function answerTo(
-  { request, caller, wanted }: Step,
-  http: HttpCalls,
-  fixture: Fixture,
-): Promise<string> {
+function createAuthorisedCases(request: Generated, callers: readonly Caller[]): readonly TestCase[] {
+  const wouldChangeCluster = request.tag === 'Operators' && !isRead(request);
+  if (!wouldChangeCluster) return createCasePerCaller(request, callers, SERVED_OUTCOME);
+
+  // An unknown parameter makes the request harmless. The node checks rights before parameters, so a complaint about
+  // the parameter still shows that the caller was authorised.
+  const [pathWithoutQuery] = request.path.split('?');
+  const path = `${pathWithoutQuery}?unknown=1`;
+  const harmlessRequest: Generated = { ...request, what: `${request.what}, an unknown parameter`, path };
+  return createCasePerCaller(harmlessRequest, callers, REFUSED_OUTCOME);
+}
+
+function createCasePerCaller(
+  request: Generated,
+  callers: readonly Caller[],
+  expectedOutcome: TestCase['expectedOutcome'],
+): readonly TestCase[] {
+  return callers.map((caller) => ({ request, caller, expectedOutcome }));
+}
+
+/**
+ * Sends the request and classifies the response.
+ *
+ * @returns The expected outcome if the node behaved correctly, and otherwise a description of what the node did.
+ * @throws NodeUnreachableError if the node is unavailable, so that its response shows nothing about this request.
+ */
+async function runTestCase(testCase: TestCase, http: HttpCalls, fixture: Fixture): Promise<string> {
+  const { request, caller, expectedOutcome } = testCase;
   const { method, path, body } = request;
-  const { status, type, data } = await http.send({
+  const response = await http.send({
     method,
-    path: scoped(path, fixture.digits),
+    path: insertFixtureId(path, fixture.id),
     token: caller.token,
     headers: { ...request.headers, ...caller.headers },
-    ...(body !== undefined && { body: Buffer.from(scoped(body, fixture.digits), 'latin1') }),
+    ...(body === undefined ? {} : { body: Buffer.from(insertFixtureId(body, fixture.id), 'latin1') }),
   });
+  const { status, data } = response;
+
+  // Status 500 indicates a bug in the node. Higher statuses, such as 503, mean that the node is unavailable.
   if (status > 500) throw new NodeUnreachableError(`${path}: ${status}`);
-  const isProblem =
-    type.startsWith('application/problem+json') && (method === 'HEAD' || Problem.safeParse(data).success);
-  const text = data instanceof Buffer ? '' : JSON.stringify(data);
-  const shows = (secret: string, key: string): boolean =>
-    text.includes(secret) && !hasRight(caller, `read:${key}`);
-  if (shows(SECRET, KEY) || shows(FACT_PREFIX, FACT_PREFIX))
-    return `${status} with data that it may not read`;
-  // A valid request may find no value, or wait in vain for other members.
-  if (wanted === SERVED && (status < 400 || (isProblem && status === 404))) return SERVED;
-  if (!isProblem || status < 400 || status === 500) return String(status);
-  const found = status === 401 || status === 403 ? DENIED : REFUSED;
-  if (found !== wanted) return `${status} ${Problem.safeParse(data).data?.detail ?? ''}`.slice(0, 200);
-  const isUnchanged = isRead(request) || (await entriesOf(http, fixture.digits)) === fixture.entries;
-  return isUnchanged ? found : `${status} and changed keys`;
+  if (leaksData(data, caller)) return `${status} with data that it may not read`;
+
+  // The response to a HEAD request has no body that could be checked.
+  const hasProblemType = response.type.startsWith('application/problem+json');
+  const isProblem = hasProblemType && (method === 'HEAD' || Problem.safeParse(data).success);
+
+  // A valid request also counts as served if its key has no value (404), or if it waits in vain for other nodes (2xx).
+  const isServed = status < 400 || (isProblem && status === 404);
+  if (expectedOutcome === SERVED_OUTCOME && isServed) return SERVED_OUTCOME;
+
+  const isClientErrorProblem = isProblem && status >= 400 && status < 500;
+  if (!isClientErrorProblem) return String(status);
+
+  const outcome = status === 401 || status === 403 ? DENIED : REFUSED_OUTCOME;
+  if (outcome !== expectedOutcome) {
+    const detail = Problem.safeParse(data).data?.detail ?? '';
+    return `${status} ${detail}`.slice(0, MAX_OUTCOME_LENGTH);
+  }
+  if (isRead(request)) return outcome;
+
+  // A rejected write must not have changed anything.
+  const entriesJson = await fetchEntriesJson(http, fixture.id);
+  return entriesJson === fixture.entriesJson ? outcome : `${status} and changed keys`;
 }
 
-async function newFixture(http: HttpCalls, digits: string): Promise<Fixture> {
-  const body = JSON.stringify({ key: scoped(KEY, digits), value: SECRET });
+/** Returns whether a response reveals the fixture's value, or another workload's keys, to an unauthorised caller. */
+function leaksData(responseBody: unknown, caller: Caller): boolean {
+  const bodyText = responseBody instanceof Buffer ? '' : JSON.stringify(responseBody);
+  const leaks = (secretText: string, protectedKey: string): boolean =>
+    bodyText.includes(secretText) && !hasRight(caller, `read:${protectedKey}`);
+
+  return leaks(SECRET_VALUE, KEY) || leaks(FACT_PREFIX, FACT_PREFIX);
+}
+
+async function createFixture(http: HttpCalls, id: string): Promise<Fixture> {
+  const body = JSON.stringify({ key: insertFixtureId(KEY, id), value: SECRET_VALUE });
   const { status } = await http.send({ path: '/api/lattice/entry', body });
   if (status >= 300) throw new NodeUnreachableError(`no fixture: ${status}`);
-  return { digits, entries: await entriesOf(http, digits) };
+
+  const entriesJson = await fetchEntriesJson(http, id);
+  return { id, entriesJson };
 }
 
-async function entriesOf(http: HttpCalls, digits: string): Promise<string> {
-  const { status, data } = await http.send({
-    path: `/api/lattice/state?entries=1&prefix=${scoped(SCOPE, digits)}`,
-  });
+/** Lists the entries under a fixture's prefix. */
+async function fetchEntriesJson(http: HttpCalls, fixtureId: string): Promise<string> {
+  const prefix = insertFixtureId(SCOPE, fixtureId);
+  const { status, data } = await http.send({ path: `/api/lattice/state?entries=1&prefix=${prefix}` });
   if (status !== 200) throw new NodeUnreachableError(`no listing: ${status}`);
-  return JSON.stringify(Reflect.get(Object(data), 'entries'));
+
+  // `Object` turns a body that is not an object into an object without entries.
+  const { entries } = Object(data) as { readonly entries?: unknown };
+  return JSON.stringify(entries);
 }
 
-function scoped(text: string, digits: string): string {
-  return text.replaceAll(/(?<=requests(\/|%2F))000000/g, digits);
+/** Replaces the zeros in each `requests/000000` with the fixture's id. The slash may be percent-encoded. */
+function insertFixtureId(text: string, fixtureId: string): string {
+  return text.replaceAll(/(?<=requests(\/|%2F))000000/g, fixtureId);
 }
 
-function probeOf({ request, caller, wanted }: Step, found: string | null): Probe {
-  const access = isRead(request) ? 'read-access' : 'write-access';
-  const check = request.isValid ? access : 'bad-input';
-  return { check, what: `${request.what}, by ${caller.name}`, wanted: [wanted], found };
+/** @param outcome The actual outcome, or null if the request has had no response. */
+function toProbe({ request, caller, expectedOutcome }: TestCase, outcome: string | null): Probe {
+  const accessCheckerName = isRead(request) ? 'read-access' : 'write-access';
+  const checkerName = request.isValid ? accessCheckerName : 'bad-input';
+  return { check: checkerName, what: `${request.what}, by ${caller.name}`, wanted: [expectedOutcome], found: outcome };
 }
 
 function isRead({ method }: Generated): boolean {

@@ -1,11 +1,12 @@
 /**
- * Values for a JSON Schema: a sample that fits, and variants just inside and just outside each limit. A variant differs
- * from the sample in one place.
+ * Generates test values from a JSON Schema, for the API requests of ./request-generator.ts. A *sample* is a valid value.
+ * A *variant* differs from the sample in one place, typically by lying just inside or just outside one of its limits.
  *
- * @see https://schemathesis.readthedocs.io, the coverage phase
+ * @see https://schemathesis.readthedocs.io, whose "coverage phase" works in the same way
  */
-import { REQUEST_KEYS } from '../cluster/bank.ts';
+import { REQUEST_KEY_PREFIX } from '../cluster/bank.ts';
 
+/** The keywords of JSON Schema that this file understands. */
 export interface Schema {
   readonly type?: string;
   readonly description?: string;
@@ -24,18 +25,22 @@ export interface Schema {
   readonly pattern?: string;
 }
 
-export type Variant = readonly [what: string, value: unknown, isValid: boolean];
+export type Variant = readonly [description: string, value: unknown, isValid: boolean];
 
-type RawJson = JSON & { rawJSON(text: string): object };
+/** TypeScript does not declare `JSON.rawJSON`, which makes `JSON.stringify` emit a text exactly as given. */
+type JsonWithRawText = JSON & { rawJSON(text: string): object };
 
-/** Keys begin with this. Whoever sends a request replaces the zeros with as many other digits. */
-export const SCOPE = `${REQUEST_KEYS}000000/`;
+/** The prefix of the keys in generated requests. The sender replaces the zeros with the six digits of a unique id. */
+export const SCOPE = `${REQUEST_KEY_PREFIX}000000/`;
 export const KEY = `${SCOPE}key`;
-/** No token for a prefix covers it. */
-export const FOREIGN_KEY = `${REQUEST_KEYS.slice(0, -1)}-foreign`;
+/** A key outside of the prefix above. A token that is limited to a prefix may not access this key. */
+export const FOREIGN_KEY = `${REQUEST_KEY_PREFIX.slice(0, -1)}-foreign`;
 
-/** By field, where the schema does not tell what is valid. Texts that are not listed have no valid variant. */
-const SAMPLES: Readonly<Record<string, unknown>> = {
+/**
+ * Valid values by field name, for fields whose schema does not fully describe what is valid. A free-form string field
+ * that is not listed here gets no valid variant.
+ */
+const SAMPLES_BY_FIELD: Readonly<Record<string, unknown>> = {
   key: KEY,
   prefix: SCOPE,
   start: KEY,
@@ -50,124 +55,205 @@ const SAMPLES: Readonly<Record<string, unknown>> = {
   merkle_root: '0'.repeat(64),
 };
 
-const keyOf = (bytes: number): string => SCOPE.padEnd(bytes - 200, 'k') + 'é'.repeat(100);
-const KEY_LIMITS: readonly Variant[] = [
-  ['has 512 bytes', keyOf(512), true],
-  ['has 513 bytes', keyOf(513), false],
+const SAMPLES_BY_TYPE: Readonly<Record<string, unknown>> = { boolean: false, string: 'AAAA' };
+
+const KEY_VARIANTS: readonly Variant[] = [
+  ['has 512 bytes', createKeyOfSize(512), true],
+  ['has 513 bytes', createKeyOfSize(513), false],
   ['is no UTF-8', `${KEY}\uD800`, false],
 ];
-/** Numbers within and beyond what a double holds, in each spelling of JSON. */
-const NUMBERS = Object.entries({
-  '1e2': true,
-  '1e400': false,
-  '1e-400': false,
-  '1.00000000000000000001e0': false,
-}).flatMap(([number, isValid]) =>
-  [...new Set([number, number.replace(/e(?=\d)/, 'e+')])]
-    .flatMap((text) => [text, text.toUpperCase(), `-${text}`])
-    .map((text): Variant => [`is ${text}`, (JSON as RawJson).rawJSON(text), isValid]),
-);
-/** By field: the limits of DESIGN section 5, which JSON Schema cannot state. */
-const LIMITS: Readonly<Record<string, readonly Variant[]>> = {
-  ...Object.fromEntries(['key', 'prefix', 'start', 'end', 'after'].map((name) => [name, KEY_LIMITS])),
+
+/** A number is valid only if a 64-bit float can hold it. The invalid numbers are too large, too small or too precise. */
+const NUMBER_VARIANTS: readonly Variant[] = [
+  ...createNumberSpellings('1e2', true),
+  ...createNumberSpellings('1e400', false),
+  ...createNumberSpellings('1e-400', false),
+  ...createNumberSpellings('1.00000000000000000001e0', false),
+];
+
+const KEY_FIELDS = ['key', 'prefix', 'start', 'end', 'after'];
+
+/** Variants by field name, for the limits in section 5 of docs/DESIGN.md that JSON Schema cannot express. */
+const EXTRA_VARIANTS_BY_FIELD: Readonly<Record<string, readonly Variant[]>> = {
+  ...Object.fromEntries(KEY_FIELDS.map((fieldName) => [fieldName, KEY_VARIANTS])),
+  // The size limit applies to the value's JSON, which includes two quotes. "é" takes two bytes.
   value: [
     ['has 64 KiB', 'v'.repeat(65_534), true],
     ['has 64 KiB and a byte', `${'v'.repeat(65_533)}é`, false],
-    ...NUMBERS,
+    ...NUMBER_VARIANTS,
   ],
 };
 
-/** It has only the required fields. */
-export function sampleOf(schema: Schema, name: string): unknown {
-  const { anyOf: [first] = [], properties = {}, required = [], items, type = '' } = schema;
-  if (first !== undefined) return sampleOf(first, name);
-  if (type === 'object')
-    return Object.fromEntries(required.map((field) => [field, sampleOf(properties[field] ?? {}, field)]));
+/**
+ * Returns a valid value for the schema. An object gets only its required fields.
+ *
+ * @param fieldName The name of the field or parameter that has this schema, or an empty string if there is none.
+ */
+export function sampleOf(schema: Schema, fieldName: string): unknown {
+  const { anyOf, properties = {}, required = [], items, type = '' } = schema;
+  const firstAlternative = anyOf?.[0];
+  if (firstAlternative !== undefined) return sampleOf(firstAlternative, fieldName);
+
+  if (type === 'object') {
+    const entries = required.map((name) => [name, sampleOf(properties[name] ?? {}, name)]);
+    return Object.fromEntries(entries);
+  }
   if (items !== undefined) return [sampleOf(items, '')];
-  const byType: Readonly<Record<string, unknown>> = { boolean: false, string: 'AAAA' };
-  return SAMPLES[name] ?? schema.const ?? schema.enum?.[0] ?? schema.minimum ?? byType[type];
+
+  const valueFromSchema = schema.const ?? schema.enum?.[0] ?? schema.minimum;
+  return SAMPLES_BY_FIELD[fieldName] ?? valueFromSchema ?? SAMPLES_BY_TYPE[type];
 }
 
-export function* variantsOf(schema: Schema, name: string): Generator<Variant> {
+/**
+ * Generates valid and invalid values for the schema.
+ *
+ * @param fieldName The name of the field or parameter that has this schema, or an empty string if there is none.
+ */
+export function* variantsOf(schema: Schema, fieldName: string): Generator<Variant> {
   const { anyOf, type, items } = schema;
-  for (const [i, branch] of (anyOf ?? []).entries())
-    for (const [what, ...rest] of branch.type === 'null' ? [] : variantsOf(branch, name))
-      yield [i === 0 ? what : `(form ${i + 1}) ${what}`, ...rest];
-  if (anyOf !== undefined) return;
-  const sample = sampleOf(schema, name);
-  if (type !== undefined) yield ['has the wrong type', type === 'string' ? 1 : JSON.stringify(sample), false];
-  if (type === 'object') yield* ofObject(schema, sample as object);
-  else if (items !== undefined) yield* ofArray(schema, items);
-  else if (type === 'string') yield* ofText(schema, name);
-  else {
-    // A value that expires at once would change the root during the final reads.
-    const numbers = around(schema.minimum, schema.maximum, 'is', (number) => number);
-    yield* numbers.filter(
-      ([, value]) => value !== schema.minimum || !['ttl_ms', 'expires_at'].includes(name),
-    );
+  if (anyOf !== undefined) {
+    yield* generateUnionVariants(anyOf, fieldName);
+    return;
   }
+
+  const sample = sampleOf(schema, fieldName);
+  if (type !== undefined) {
+    const valueOfWrongType = type === 'string' ? 1 : JSON.stringify(sample);
+    yield ['has the wrong type', valueOfWrongType, false];
+  }
+
+  if (type === 'object') yield* generateObjectVariants(schema, sample as object);
+  else if (items !== undefined) yield* generateArrayVariants(schema, items);
+  else if (type === 'string') yield* generateStringVariants(schema, fieldName);
+  else yield* createNumberRangeVariants(schema, fieldName);
+
   if (type === 'integer') yield ['is 1.5', 1.5, false];
   if (schema.const === true) yield ['is false', false, false];
-  yield* LIMITS[name] ?? [];
+  yield* EXTRA_VARIANTS_BY_FIELD[fieldName] ?? [];
 }
 
-function* ofObject({ properties = {}, required = [] }: Schema, sample: object): Generator<Variant> {
+function* generateUnionVariants(alternatives: readonly Schema[], fieldName: string): Generator<Variant> {
+  for (const [i, alternative] of alternatives.entries()) {
+    if (alternative.type === 'null') continue;
+
+    for (const [description, value, isValid] of variantsOf(alternative, fieldName)) {
+      const fullDescription = i === 0 ? description : `(form ${i + 1}) ${description}`;
+      yield [fullDescription, value, isValid];
+    }
+  }
+}
+
+function* generateObjectVariants({ properties = {}, required = [] }: Schema, sample: object): Generator<Variant> {
   yield ['is the sample', sample, true];
   yield ['has an unknown field', { ...sample, unknown: 1 }, false];
-  for (const field of required) yield [`lacks ${field}`, { ...sample, [field]: undefined }, false];
-  for (const [field, schema] of Object.entries(properties))
-    for (const [what, value, isValid] of variantsOf(schema, field))
-      yield [`${field} ${what}`, { ...sample, [field]: value }, isValid];
-  // The rules of writes that only the prose has.
-  if ('ttl_ms' in properties)
+  for (const fieldName of required) yield [`lacks ${fieldName}`, { ...sample, [fieldName]: undefined }, false];
+
+  for (const [fieldName, fieldSchema] of Object.entries(properties)) {
+    for (const [description, value, isValid] of variantsOf(fieldSchema, fieldName)) {
+      yield [`${fieldName} ${description}`, { ...sample, [fieldName]: value }, isValid];
+    }
+  }
+
+  // The remaining variants violate rules for writes that the documentation states, but the schema does not.
+  if ('ttl_ms' in properties) {
     yield ['has ttl_ms and expires_at', { ...sample, ttl_ms: 60_000, expires_at: 2 ** 47 }, false];
-  for (const key of 'key' in properties ? ['.', '..', `\0aethel/${KEY}`] : [])
-    yield [`key is ${JSON.stringify(key.slice(0, 8))}`, { ...sample, key }, false];
+  }
+  if ('key' in properties) {
+    const forbiddenKeys = ['.', '..', `\0aethel/${KEY}`];
+    for (const key of forbiddenKeys) yield [`key is ${JSON.stringify(key.slice(0, 8))}`, { ...sample, key }, false];
+  }
 }
 
-function* ofArray({ minItems, maxItems }: Schema, items: Schema): Generator<Variant> {
-  const item = (form: Schema, key: string): unknown => {
-    const sample = sampleOf(form, '');
-    return typeof sample === 'object' ? { ...sample, key } : sample;
-  };
-  // The last form of an entry is a delete. These keys do not exist, so the longest batch writes nothing.
-  const last = items.anyOf?.at(-1) ?? items;
-  yield* around(minItems, maxItems, 'has length', (length) =>
-    Array.from({ length }, (_, i) => item(last, `${SCOPE}${i}`)),
-  );
-  const first = item(items, `${SCOPE}first`);
-  for (const [what, value, isValid] of variantsOf(items, '')) yield [`[1] ${what}`, [first, value], isValid];
-  if (typeof first !== 'object') return;
-  yield ['has a key twice', [first, first], false];
-  yield ['[1] has another prefix', [first, item(items, FOREIGN_KEY)], true];
+/** The API's arrays of objects are batches of writes, in which each item needs a different key. */
+function* generateArrayVariants({ minItems, maxItems }: Schema, itemSchema: Schema): Generator<Variant> {
+  // The last alternative for an item of a batch is a delete. The keys do not exist, so long batches write nothing.
+  const deleteSchema = itemSchema.anyOf?.at(-1) ?? itemSchema;
+  const createArray = (length: number): unknown[] =>
+    Array.from({ length }, (_, i) => createItem(deleteSchema, `${SCOPE}${i}`));
+  yield* createBoundaryVariants(minItems, maxItems, 'has length', createArray);
+
+  // Each variant of an item comes second in its array, after a valid item.
+  const validItem = createItem(itemSchema, `${SCOPE}first`);
+  for (const [description, value, isValid] of variantsOf(itemSchema, '')) {
+    yield [`[1] ${description}`, [validItem, value], isValid];
+  }
+
+  if (typeof validItem !== 'object') return;
+  yield ['has a key twice', [validItem, validItem], false];
+  yield ['[1] has another prefix', [validItem, createItem(itemSchema, FOREIGN_KEY)], true];
 }
 
-function* ofText(schema: Schema, name: string): Generator<Variant> {
+/** Returns a valid item for an array. If the item is an object, it gets this key. */
+function createItem(itemSchema: Schema, key: string): unknown {
+  const sample = sampleOf(itemSchema, '');
+  return typeof sample === 'object' ? { ...sample, key } : sample;
+}
+
+function* generateStringVariants(schema: Schema, fieldName: string): Generator<Variant> {
   const { minLength, maxLength, pattern, description = '' } = schema;
-  const sample = SAMPLES[name];
-  if (typeof sample === 'string' && new RegExp(pattern ?? '').test(sample))
-    yield ['is the sample', sample, true];
+  const sample = SAMPLES_BY_FIELD[fieldName];
+  const isSampleValid = typeof sample === 'string' && new RegExp(pattern ?? '').test(sample);
+  if (isSampleValid) yield ['is the sample', sample, true];
   for (const value of schema.enum ?? []) yield [`is ${String(value)}`, value, true];
-  // A text of the right length may still be wrong.
-  yield* around(minLength, maxLength, 'has length', (length) => 'A'.repeat(length)).filter(([, , is]) => !is);
-  const allowed = pattern ?? (schema.enum && `^(${schema.enum.join('|')})$`);
-  if (allowed === undefined) return;
-  for (const text of ['', '0', '1x'])
-    if (!new RegExp(allowed).test(text)) yield [`is "${text}"`, text, false];
-  // A number in a query is a text, so its range is only in the description.
-  const [, least, most] = /(\d+)–(\d+)/.exec(description) ?? [];
-  if (least !== undefined) yield* around(Number(least), Number(most), 'is', String);
+
+  // Only invalid lengths are used, because an arbitrary string of a valid length may be invalid for other reasons.
+  const lengthVariants = createBoundaryVariants(minLength, maxLength, 'has length', (length) => 'A'.repeat(length));
+  yield* lengthVariants.filter(([_description, _value, isValid]) => !isValid);
+
+  const enumPattern = schema.enum === undefined ? undefined : `^(${schema.enum.join('|')})$`;
+  const validPattern = pattern ?? enumPattern;
+  if (validPattern === undefined) return;
+  for (const text of ['', '0', '1x']) {
+    if (!new RegExp(validPattern).test(text)) yield [`is "${text}"`, text, false];
+  }
+
+  // A numeric query parameter has the type string, so only its description states its range, as in "1–1000".
+  const rangeMatch = /(\d+)–(\d+)/.exec(description);
+  if (rangeMatch !== null) yield* createBoundaryVariants(Number(rangeMatch[1]), Number(rangeMatch[2]), 'is', String);
 }
 
-function around(
-  least: number | undefined,
-  most: number | undefined,
-  verb: string,
-  make: (number: number) => unknown,
+function createNumberRangeVariants({ minimum, maximum }: Schema, fieldName: string): readonly Variant[] {
+  const variants = createBoundaryVariants(minimum, maximum, 'is', (number) => number);
+  const isExpiryField = ['ttl_ms', 'expires_at'].includes(fieldName);
+  if (!isExpiryField) return variants;
+
+  // With the minimum, a value would expire at once, and change the node's state while the final state is being read.
+  return variants.filter(([_description, value]) => value !== minimum);
+}
+
+/**
+ * Creates two variants for each limit that is defined: a valid variant at the limit, and an invalid variant just beyond.
+ *
+ * @param descriptionPrefix The words that precede the number in each description, such as "has length".
+ * @param createValue Turns the number into the variant's value, for example into a string of that length.
+ */
+function createBoundaryVariants(
+  min: number | undefined,
+  max: number | undefined,
+  descriptionPrefix: string,
+  createValue: (number: number) => unknown,
 ): readonly Variant[] {
-  const pair = (limit: number | undefined, step: number): readonly Variant[] =>
-    limit === undefined
-      ? []
-      : [limit, limit + step].map((number) => [`${verb} ${number}`, make(number), number === limit]);
-  return [...pair(least, -1), ...pair(most, 1)];
+  const createVariantsAtLimit = (limit: number, outwardStep: number): readonly Variant[] =>
+    [limit, limit + outwardStep].map((number) => {
+      // Adding 1 does not change a very large limit, and the number then remains valid.
+      const isValid = number === limit;
+      return [`${descriptionPrefix} ${number}`, createValue(number), isValid];
+    });
+
+  const lowerVariants = min === undefined ? [] : createVariantsAtLimit(min, -1);
+  const upperVariants = max === undefined ? [] : createVariantsAtLimit(max, 1);
+  return [...lowerVariants, ...upperVariants];
+}
+
+/** Returns a key that ends in 100 two-byte characters, which exposes a node that counts characters instead of bytes. */
+function createKeyOfSize(sizeBytes: number): string {
+  return SCOPE.padEnd(sizeBytes - 200, 'k') + 'é'.repeat(100);
+}
+
+/** Returns a variant for each JSON spelling of a number, such as `1e2`, `1E2` and `1e+2`, and for its negation. */
+function createNumberSpellings(numberText: string, isValid: boolean): readonly Variant[] {
+  const withPlusInExponent = numberText.replace(/e(?=\d)/, 'e+');
+  const lowerCaseSpellings = [...new Set([numberText, withPlusInExponent])];
+  const spellings = lowerCaseSpellings.flatMap((text) => [text, text.toUpperCase(), `-${text}`]);
+  return spellings.map((text) => [`is ${text}`, (JSON as JsonWithRawText).rawJSON(text), isValid]);
 }

@@ -1,72 +1,103 @@
 /**
- * The workload `requests`: one pass through requests that are generated from the OpenAPI document (pass.ts). It goes on
- * slowly while faults come and go, and sends what is left when the other clients have stopped.
+ * Defines the workload `requests`, which tests the input validation and the access control of the node's HTTP API. It
+ * sends requests that are generated from the OpenAPI document. It sends them slowly while faults are being injected,
+ * and sends the remaining requests after the other clients have stopped.
+ *
+ * This is the main file of the folder. Read ./request-generator.ts next for the requests, ./callers.ts for who may send
+ * them, and ./request-pass.ts for how the responses are classified.
  */
 import type { Checker, WorkloadClients, TargetWorkload } from 'aethel-chaos/plugin';
 import { waitForAll } from '../util/errors.ts';
 import { pickOne } from '../util/random.ts';
 import { poll } from '../util/poll.ts';
-import { contextOf } from '../context.ts';
-import type { Context } from '../context.ts';
-import { Loops } from '../loops.ts';
+import { getOrCreateContext } from '../context.ts';
+import type { GateContext } from '../context.ts';
+import { LoopGroup } from '../loops.ts';
 import { probed } from '../lungs/checkers/probed.ts';
 import type { Member } from '../member.ts';
-import { OBSERVED } from '../observations.ts';
+import { LATTICE_EVENTS } from '../observations.ts';
 import { callersOf } from './callers.ts';
 import { DENIED, Pass } from './pass.ts';
 
-/** A pass takes about three minutes. */
-const TURN = { everyMs: 1_000, requests: 6 };
-const REST = { everyMs: 100, budgetMs: 30_000 };
+/** At this pace, sending all requests takes about three minutes. */
+const BURST_INTERVAL_MS = 1_000;
+const REQUESTS_PER_BURST = 6;
+/** How often and for how long the workload tries to send the remaining requests at the end of a run. */
+const FINAL_SEND_TIMING = { everyMs: 100, budgetMs: 30_000 };
 
+/** The ids P6, P7 and P10 name the guarantees that the checkers test (see ../promises.ts). */
 export const REQUEST_CHECKERS: readonly Checker[] = [
   probed('bad-input', 'bad input gets a 4xx problem and changes nothing', 'P7'),
   probed('write-access', 'exactly the callers with the right may write and operate', 'P6'),
-  ifClosed(probed('read-access', 'exactly the callers with the right may read', 'P10')),
+  omitPromisesIfReadsArePublic(probed('read-access', 'exactly the callers with the right may read', 'P10')),
 ];
 
 export const requestsWorkload: TargetWorkload = {
   name: 'requests',
   createCheckers: () => REQUEST_CHECKERS,
-  open: (lab, schedule) => (lab.cluster.backend === 'simulated' ? null : clientsOf(contextOf(lab, schedule))),
+  open(lab, schedule) {
+    // Simulated nodes have no HTTP API.
+    if (lab.cluster.backend === 'simulated') return null;
+    return createClients(getOrCreateContext(lab, schedule));
+  },
 };
 
-function clientsOf({ cluster, members, history, random, recorder, time, signal }: Context): WorkloadClients {
-  const pass = new Pass(callersOf(cluster), random);
-  const loops = new Loops(time);
-  const send = async ({ node, client }: Member, count: number): Promise<void> => {
-    if (node.state === 'running' && client.http !== null && !recorder.isPaused)
-      await pass.send(client.http, count, (probe) => history.add(OBSERVED.probe.op(probe, node.name)));
+function createClients(context: GateContext): WorkloadClients {
+  const { cluster, members, history, random, recorder, time, signal } = context;
+  const requestPass = new Pass(callersOf(cluster), random);
+  const loops = new LoopGroup(time);
+
+  const sendRequests = async ({ node, client }: Member, maxCount: number): Promise<void> => {
+    if (node.state !== 'running' || client.http === null || recorder.isPaused) return;
+    await requestPass.send(client.http, maxCount, (probe) => history.add(LATTICE_EVENTS.probe.createOp(probe, node.name)));
   };
-  const sendRest = async (): Promise<true | null> => {
-    await waitForAll([...members, ...members].map((member) => send(member, Infinity)));
-    return pass.open.length === 0 || null;
+
+  /** Returns true if no request remains, and otherwise null, which makes `poll` try again. */
+  const sendRemainingRequests = async (): Promise<true | null> => {
+    const twoSendersPerNode = [...members, ...members];
+    await waitForAll(twoSendersPerNode.map((member) => sendRequests(member, Infinity)));
+    return requestPass.open.length === 0 ? true : null;
   };
+
   return {
-    start: async () => loops.every(TURN.everyMs, 0, () => send(pickOne(members, random), TURN.requests)),
+    async start() {
+      loops.startLoop(BURST_INTERVAL_MS, 0, () => sendRequests(pickOne(members, random), REQUESTS_PER_BURST));
+    },
     stop: () => loops.stop(),
-    async readFinal(isWhole) {
-      if (isWhole) await poll(sendRest, { ...REST, time, signal });
-      for (const probe of pass.open) history.add(OBSERVED.probe.op(probe, members[0]?.node.name ?? ''));
+    async readFinal(isRunComplete) {
+      if (isRunComplete) await poll(sendRemainingRequests, { ...FINAL_SEND_TIMING, time, signal });
+
+      // Requests without a response are recorded too, so that the checkers do not pass on incomplete results.
+      const firstNodeName = members[0]?.node.name ?? '';
+      for (const probe of requestPass.open) history.add(LATTICE_EVENTS.probe.createOp(probe, firstNodeName));
     },
   };
 }
 
-/** Where everybody may read, a pass says nothing about privacy. */
-function ifClosed(checker: Checker): Checker {
+/**
+ * Wraps a checker so that its result counts as evidence for a promise (a guarantee of the store) only if the cluster
+ * restricts reads. If everybody may read, a passing check shows nothing about privacy.
+ */
+function omitPromisesIfReadsArePublic(checker: Checker): Checker {
   return {
     ...checker,
-    begin(nodes, share) {
-      const checking = checker.begin(nodes, share);
-      let isClosed = false;
+    begin(nodes, getSharedState) {
+      const checkerState = checker.begin(nodes, getSharedState);
+      let areReadsRestricted = false;
       return {
         add(op) {
-          checking.add(op);
-          // Only an operator gets a backup, also where reads are open.
-          if (OBSERVED.probe.is(op) && op.value.check === checker.name && !op.value.what.includes('/backup'))
-            isClosed ||= op.value.wanted.includes(DENIED);
+          checkerState.add(op);
+          if (!LATTICE_EVENTS.probe.is(op) || op.value.check !== checker.name) return;
+
+          // Backups do not count, because they are restricted to operators even if reads are public.
+          const isBackup = op.value.what.includes('/backup');
+          const expectsDenial = op.value.wanted.includes(DENIED);
+          if (expectsDenial && !isBackup) areReadsRestricted = true;
         },
-        evaluate: () => ({ ...checking.evaluate(), ...(!isClosed && { promises: [] }) }),
+        evaluate() {
+          const finding = checkerState.evaluate();
+          return areReadsRestricted ? finding : { ...finding, promises: [] };
+        },
       };
     },
   };

@@ -1,15 +1,17 @@
-/** Busy processes beside every node: forty in all, however many nodes there are. */
+/** Defines a scenario that overloads the machine for a minute, by running CPU-bound processes next to every node. */
 import { defineScenario } from 'aethel-chaos/plugin';
+
+/** The number of CPU-bound processes ("hogs") in the whole cluster, however many nodes it has. */
+const TOTAL_HOG_COUNT = 40;
+const MAX_HOGS_PER_NODE = 16;
 
 export const busyMachine = defineScenario({
   name: 'busy-machine',
-  says: 'keeps the machine at a load of forty for a minute: all nodes converge afterwards',
+  description: 'keeps the machine at a load of forty for a minute: all nodes converge afterwards',
+  // The cluster must recover within this many milliseconds after the overload.
   claims: { recovery: 30_000 },
-  steps: ({ nodes }) => [
-    {
-      at: 500,
-      holdMs: 60_000,
-      spec: { kind: 'cpu-hog', nodes: [...nodes], hogs: Math.min(16, Math.ceil(40 / nodes.length)) },
-    },
-  ],
+  planSteps({ nodes }) {
+    const hogsPerNode = Math.min(MAX_HOGS_PER_NODE, Math.ceil(TOTAL_HOG_COUNT / nodes.length));
+    return [{ at: 500, holdMs: 60_000, spec: { kind: 'cpu-hog', nodes: [...nodes], hogs: hogsPerNode } }];
+  },
 });

@@ -1,6 +1,12 @@
-/** Every scenario there is, by name, in the order in which `chaos list` prints them. */
+/**
+ * Lists all built-in scenarios, and selects those that form the gate, which every change must pass. A scenario
+ * describes the faults to inject into our key-value cluster and the claims to check.
+ *
+ * Most scenarios are YAML files in ./shipped/. The other files in this folder define the scenarios that compute their
+ * steps.
+ */
 import { fileURLToPath } from 'node:url';
-import { BadFileError, NODES_MAX, readScenarioFile, toScenario } from 'aethel-chaos/plugin';
+import { BadFileError, MAX_NODES, readScenarioFile, toScenario } from 'aethel-chaos/plugin';
 import type { GateEntry, Scenario, ScenarioSource } from 'aethel-chaos/plugin';
 import { busyMachine } from './busy-machine.ts';
 import { ALL_PAIRS, pairsSample } from '../pairs/scenarios.ts';
@@ -10,11 +16,14 @@ import { liar } from './liar.ts';
 import { random } from './random.ts';
 import { rollingUpgrade } from './rolling-upgrade.ts';
 
-/** The scenarios of the quick gate, which runs unless the user asks for the full one. */
-const QUICK = new Set(['p2p-start', 'p2p-cut', 'halves', 'node-kill']);
+/** The scenarios of the quick gate, which runs unless the user requests the full gate. */
+const QUICK_GATE_NAMES = new Set(['p2p-start', 'p2p-cut', 'halves', 'node-kill']);
 
-/** The chapters of the gate, by their cluster. Those of one cluster have the same `setup` and `limits`. */
-const CLUSTERS = {
+/**
+ * The gate's scenarios that share a cluster, by the name of that cluster. The scenarios of one cluster run one after
+ * the other, and must have the same settings `setup` and `limits`.
+ */
+const SCENARIO_NAMES_BY_CLUSTER = {
   default: [
     'p2p-start',
     'p2p-cut',
@@ -41,26 +50,23 @@ const CLUSTERS = {
   ],
 };
 
-/** The scenarios that decide whether the lattice may be trusted, in this order. */
+/** The gate's scenarios, in the order in which they run. */
 export const GATE: readonly GateEntry[] = [
-  { scenario: shipped('swarm'), backend: 'simulated' },
-  // On real nodes, the pairs include a wrong clock.
-  { scenario: shipped('clock-jump'), backend: 'simulated' },
-  ...Object.entries(CLUSTERS).flatMap(([cluster, names]) =>
-    names.map((name) => ({
-      scenario: shipped(name),
-      cluster,
-      quick: QUICK.has(name),
-    })),
+  { scenario: readShippedScenario('swarm'), backend: 'simulated' },
+  // Real nodes do not need this scenario, because the pairs of faults at the end of this list include a clock jump.
+  { scenario: readShippedScenario('clock-jump'), backend: 'simulated' },
+  ...Object.entries(SCENARIO_NAMES_BY_CLUSTER).flatMap(([cluster, scenarioNames]) =>
+    scenarioNames.map((name) => ({ scenario: readShippedScenario(name), cluster, isInQuickGate: QUICK_GATE_NAMES.has(name) })),
   ),
-  // The ledger leaves two cores no time for what earlier chapters leave behind, such as a revoked member's process.
+  // The payment scenarios get new clusters. They keep two cores so busy that no CPU time remains for what earlier
+  // scenarios leave running, such as the process of a revoked member.
   { scenario: ledger },
   { scenario: pairsSample },
 ];
 
-/** The last ones compute their steps, so they are written in TypeScript. */
-const MORE = [
-  ...['crowd', 'dns-gone', 'far-sites', 'ledger-power', 'rolling-restart'].map(shipped),
+/** The scenarios that run only when the user names them. */
+const OPTIONAL_SCENARIOS = [
+  ...['crowd', 'dns-gone', 'far-sites', 'ledger-power', 'rolling-restart'].map(readShippedScenario),
   busyMachine,
   ledgerFailures,
   ledgerRandom,
@@ -70,24 +76,34 @@ const MORE = [
   rollingUpgrade(null),
 ];
 
+const ALL_SCENARIOS = [...GATE.map(({ scenario }) => scenario), ...OPTIONAL_SCENARIOS];
+
+/** All built-in scenarios by name, in the order in which `chaos list` prints them. */
 export const SCENARIOS: ReadonlyMap<string, Scenario> = new Map(
-  [...GATE.map(({ scenario }) => scenario), ...MORE].map((scenario) => [scenario.name, scenario]),
+  ALL_SCENARIOS.map((scenario) => [scenario.name, scenario]),
 );
 
-/** A user's scenario needs a name of its own, so that its evidence cannot pass for ours. @throws BadFileError */
+/**
+ * Reads a scenario file that a user has written. The scenario must not have the name of a built-in scenario, because
+ * its results could then be mistaken for those of the built-in scenario. An exact copy of a built-in file is allowed.
+ *
+ * @throws BadFileError if the file is invalid or the name is taken.
+ */
 export function readOwnScenario(
   file: string,
-  nodes: number | null = NODES_MAX,
+  nodeCount: number | null = MAX_NODES,
   source?: ScenarioSource,
 ): Scenario {
-  const scenario = toScenario(readScenarioFile(file, LATTICE_SCHEMA, nodes, source));
-  const namesake = SCENARIOS.get(scenario.name);
-  const isSameFile = scenario.source !== undefined && scenario.source === namesake?.source;
-  if (namesake === undefined || isSameFile) return scenario;
+  const scenario = toScenario(readScenarioFile(file, LATTICE_SCHEMA, nodeCount, source));
+
+  const builtInScenario = SCENARIOS.get(scenario.name);
+  const isExactCopy = scenario.source !== undefined && scenario.source === builtInScenario?.source;
+  if (builtInScenario === undefined || isExactCopy) return scenario;
+
   throw new BadFileError(`${file}: the lab has another scenario ${scenario.name}; give yours a new name`);
 }
 
-function shipped(name: string): Scenario {
+function readShippedScenario(name: string): Scenario {
   const file = fileURLToPath(new URL(`shipped/${name}.yml`, import.meta.url));
-  return toScenario(readScenarioFile(file, LATTICE_SCHEMA, NODES_MAX));
+  return toScenario(readScenarioFile(file, LATTICE_SCHEMA, MAX_NODES));
 }

@@ -1,16 +1,29 @@
-/** The scenarios of the ledger: every single failure, a sample of them for the gate, and random faults. */
-import { drawRandomSteps, ScenarioUnsupportedError, defineScenario, splitNodes } from 'aethel-chaos/plugin';
+/**
+ * Defines the scenarios that inject faults while the ledger, our sample payment application, is under load.
+ *
+ * The ledger has two sites. Each site has two ledger processes, and a group of nodes (its witnesses) that vote on its
+ * payments. One witness is shared by both sites. Each ledger process runs on the machine of one node, which is called
+ * its home.
+ */
+import { generateRandomSteps, ScenarioUnsupportedError, defineScenario, splitNodes } from 'aethel-chaos/plugin';
 import type { PlanContext, PlannedStep, StepBody } from 'aethel-chaos/plugin';
 import { pickOne, shuffle } from '../util/random.ts';
-import { onLungs } from '../cluster/lungs.ts';
+import { toPortSelection } from '../cluster/lungs.ts';
 import { LATTICE_FAULTS } from '../faults/index.ts';
 import { layoutOf, LEDGER_NODES_MIN, sidesOf } from '../ledger/layout.ts';
 
+/** A step with a duration, which has not been assigned to a round or a start time yet. */
 type Failure = StepBody & Pick<PlannedStep, 'holdMs'>;
 
-/** Longer than the limit of a pause, and than a site needs to find the other one unreachable. */
-const HOLD_MS = 5_000;
-/** The ledger is the subject, so the store's clients are slower than usual. */
+/**
+ * The default duration of a failure. It exceeds both the longest allowed pause in payments, and the time that a site
+ * needs to notice that the other site is unreachable.
+ */
+const FAILURE_DURATION_MS = 5_000;
+/** The duration of a failure after which the nodes start again at once. */
+const RESTART_DURATION_MS = 100;
+
+/** These scenarios focus on the ledger, so the clients that use the key-value store directly are slower than usual. */
 export const LEDGER_SETTINGS = {
   clients: { facts: { writeEveryMs: 1_000, readEveryMs: 200 }, scriptEveryMs: 2_000, operationEveryMs: 300 },
   'status-every': '500ms',
@@ -18,111 +31,144 @@ export const LEDGER_SETTINGS = {
 
 export const ledgerFailures = defineScenario({
   name: 'ledger-failures',
-  says: 'each single failure of a node, a lung, a ledger process or the link between the sites: both sites pay',
+  description: 'each single failure of a node, a lung, a ledger process or the link between the sites: both sites pay',
   claims: { ledger: true },
   settings: LEDGER_SETTINGS,
-  steps: (context) => inRounds(Object.values(singleFailures(context)).flat()),
+  planSteps(context) {
+    const allFailures = Object.values(createFailuresByCategory(context)).flat();
+    return planRoundPerFailure(allFailures);
+  },
 });
 
+/** The gate runs this scenario for every change. It injects one random failure from each category. */
 export const ledger = defineScenario({
   name: 'ledger',
-  says: 'payers overspend and repeat ids under a sample of the single failures: both sites go on paying',
+  description: 'payers overspend and repeat ids under a sample of the single failures: both sites go on paying',
   claims: { ledger: true },
   settings: { setup: 'bank', limits: 'small', ...LEDGER_SETTINGS },
-  steps: (context) =>
-    inRounds(Object.values(singleFailures(context)).map((kind) => pickOne(kind, context.random))),
+  planSteps(context) {
+    const categories = Object.values(createFailuresByCategory(context));
+    const sampledFailures = categories.map((failures) => pickOne(failures, context.random));
+    return planRoundPerFailure(sampledFailures);
+  },
 });
 
 export const ledgerRandom = defineScenario({
   name: 'ledger-random',
   isRandom: true,
-  says: "injects random faults for --duration, under the ledger's payers",
+  description: "injects random faults for --duration, under the ledger's payers",
   claims: { ledger: true },
   settings: LEDGER_SETTINGS,
-  steps(context) {
-    const { random, layout, findUnsupportedReason } = context;
-    const { witnesses, processes } = layoutOf(layout.nodes);
-    const { sites, processes: stops } = singleFailures(context);
-    const steps = drawRandomSteps(context, LATTICE_FAULTS, ['p2p', 'http']);
-    const rounds = [...Map.groupBy(steps, ({ round }) => round).values()];
-    // Every second round aims at the ledger, and stops a process on top of a failure of the nodes.
-    return rounds.flatMap((drawn, i): readonly PlannedStep[] => {
-      const [{ round, at, holdMs } = { at: 0, holdMs: 0 }] = drawn;
-      const power = {
-        spec: { kind: 'power-loss', nodes: pickOne(Object.values(witnesses), random) },
-        holdMs: 100,
-      };
-      const homes = shuffle(processes, random)
-        .slice(0, 3)
-        .map(({ home }) => home);
-      const stop = pickOne([...stops, { action: 'kill-ledger', nodes: homes, fields: {} }], random);
-      const aimed = pickOne(
-        [...sites, ...(findUnsupportedReason(power.spec) === null ? [power] : [])],
-        random,
-      );
-      const base = i % 4 === 0 ? [{ ...aimed, round, at }] : drawn;
-      return i % 2 === 1
-        ? drawn
-        : [...base, { ...stop, round, at: at + 500, holdMs: Math.round(holdMs / 2) }];
-    });
-  },
+  planSteps: planRandomRounds,
 });
 
-/** Cuts these nodes off from all others, on both lungs. */
-export function createCut(nodes: readonly string[], side: readonly string[]): StepBody {
-  const otherSide = nodes.filter((node) => !side.includes(node));
-  return {
-    spec: { kind: 'partition', grudges: splitNodes(nodes, [side, otherSide]), isolated: side, how: 'drop' },
-  };
+/** Creates a step that cuts the isolated nodes off from all other nodes, on both of the nodes' transports. */
+export function createCut(nodes: readonly string[], isolatedNodes: readonly string[]): StepBody {
+  const otherNodes = nodes.filter((node) => !isolatedNodes.includes(node));
+  const dropRules = splitNodes(nodes, [isolatedNodes, otherNodes]);
+  return { spec: { kind: 'partition', grudges: dropRules, isolated: isolatedNodes, how: 'drop' } };
 }
 
-/** @throws ScenarioUnsupportedError */
+/** Throws ScenarioUnsupportedError if the cluster has too few nodes for the ledger. */
 export function requireLedgerNodes({ layout }: PlanContext): void {
   if (layout.nodes.length < LEDGER_NODES_MIN)
     throw new ScenarioUnsupportedError('the ledger needs five real nodes');
 }
 
-/** By kind. The gate plays one of each. */
-function singleFailures(context: PlanContext) {
+/**
+ * Plans rounds of random faults, and directs some of the rounds at the ledger. Every second round also kills or freezes
+ * ledger processes. In every fourth round, the failure of a whole site replaces the random faults.
+ */
+function planRandomRounds(context: PlanContext): readonly PlannedStep[] {
+  const failures = createFailuresByCategory(context);
+  const randomSteps = generateRandomSteps(context, LATTICE_FAULTS, ['p2p', 'http']);
+  const stepsByRound = Map.groupBy(randomSteps, ({ round }) => round);
+
+  return [...stepsByRound.values()].flatMap((roundSteps, i): readonly PlannedStep[] => {
+    // The failures are picked even if this round does not use them. Skipping that would change what a seed produces.
+    const { processFailure, siteFailure } = pickLedgerFailures(context, failures);
+    if (i % 2 === 1) return roundSteps;
+
+    const { round, at: startMs, holdMs } = roundSteps[0] ?? { round: undefined, at: 0, holdMs: 0 };
+    const nodeSteps = i % 4 === 0 ? [{ ...siteFailure, round, at: startMs }] : roundSteps;
+    const processStep = { ...processFailure, round, at: startMs + 500, holdMs: Math.round(holdMs / 2) };
+    return [...nodeSteps, processStep];
+  });
+}
+
+/** Picks a random failure of one or three ledger processes, and a random partition or power loss of a whole site. */
+function pickLedgerFailures(context: PlanContext, failures: ReturnType<typeof createFailuresByCategory>) {
+  const { random, layout, findUnsupportedReason } = context;
+  const { witnesses, processes } = layoutOf(layout.nodes);
+
+  const siteWitnesses = pickOne(Object.values(witnesses), random);
+  const powerLoss = { spec: { kind: 'power-loss', nodes: siteWitnesses }, holdMs: RESTART_DURATION_MS };
+
+  const threeProcesses = shuffle(processes, random).slice(0, 3);
+  const homeNodes = threeProcesses.map((ledgerProcess) => ledgerProcess.home);
+  const tripleKill = { action: 'kill-ledger', nodes: homeNodes, fields: {} };
+  const processFailure = pickOne([...failures.processFailures, tripleKill], random);
+
+  const supportsPowerLoss = findUnsupportedReason(powerLoss.spec) === null;
+  const siteFailures = supportsPowerLoss ? [...failures.sitePartitions, powerLoss] : failures.sitePartitions;
+  const siteFailure = pickOne(siteFailures, random);
+
+  return { processFailure, siteFailure };
+}
+
+/** Creates every single failure that the ledger must survive, grouped into categories. */
+function createFailuresByCategory(context: PlanContext) {
   requireLedgerNodes(context);
   const { nodes } = context.layout;
   const layout = layoutOf(nodes);
-  const held = (step: StepBody, holdMs = HOLD_MS): Failure => ({ ...step, holdMs });
-  const cut = (side: readonly string[], lung: 'p2p' | 'http' | 'both') => {
-    const others = nodes.filter((node) => !side.includes(node));
-    const grudges = splitNodes(nodes, side.length === 0 ? [] : [others]);
-    return held({
-      spec: {
-        kind: 'partition',
-        grudges,
-        isolated: side.length === 0 ? nodes : side,
-        ...onLungs(lung),
-        how: 'drop',
-      },
-    });
-  };
-  const between = (site: string) => held(createCut(nodes, sidesOf(layout, site, nodes)[0]));
-  return {
-    nodes: nodes.flatMap((node) => [
-      held({ spec: { kind: 'kill', nodes: [node] } }),
-      held({ spec: { kind: 'freeze', nodes: [node], how: 'sigstop' } }),
-      held({ spec: { kind: 'restart', nodes: [node], how: 'sigterm' } }, 100),
-    ]),
-    // A process is cut off with its home, so this also tries the quorum: that process must stop paying.
-    isolations: layout.processes.map(({ home }) => cut([home], 'both')),
-    links: [
-      cut([layout.shared], 'both'),
-      ...(['p2p', 'http'] as const).flatMap((lung) =>
-        [[], ...nodes.map((node) => [node])].map((side) => cut(side, lung)),
-      ),
-    ],
-    processes: layout.processes.flatMap(({ home }) =>
-      ['kill-ledger', 'freeze-ledger'].map((action) => held({ action, nodes: [home], fields: {} })),
-    ),
-    sites: Object.keys(layout.witnesses).map(between),
-  };
+  const homeNodes = layout.processes.map((ledgerProcess) => ledgerProcess.home);
+
+  const nodeFailures = nodes.flatMap((node) => [
+    toFailure({ spec: { kind: 'kill', nodes: [node] } }),
+    toFailure({ spec: { kind: 'freeze', nodes: [node], how: 'sigstop' } }),
+    toFailure({ spec: { kind: 'restart', nodes: [node], how: 'sigterm' } }, RESTART_DURATION_MS),
+  ]);
+
+  // A ledger process is isolated together with its home node. It then lacks a quorum, and must stop deciding payments.
+  const homeIsolations = homeNodes.map((node) => createIsolation(nodes, [node], 'both'));
+
+  // A lung is one of a node's two transports. Each lung fails on all nodes at once, and then on each single node.
+  const singleLungFailures = (['p2p', 'http'] as const).flatMap((lung) => [
+    createIsolation(nodes, nodes, lung),
+    ...nodes.map((node) => createIsolation(nodes, [node], lung)),
+  ]);
+  const linkFailures = [createIsolation(nodes, [layout.shared], 'both'), ...singleLungFailures];
+
+  const processFailures = homeNodes.flatMap((node) =>
+    ['kill-ledger', 'freeze-ledger'].map((action) => toFailure({ action, nodes: [node], fields: {} })),
+  );
+
+  const sitePartitions = Object.keys(layout.witnesses).map((site) => {
+    const [siteNodes] = sidesOf(layout, site, nodes);
+    return toFailure(createCut(nodes, siteNodes));
+  });
+
+  return { nodeFailures, homeIsolations, linkFailures, processFailures, sitePartitions };
 }
 
-function inRounds(failures: readonly Failure[]): readonly PlannedStep[] {
+/** Creates a partition in which none of the isolated nodes can reach any other node over the given transport. */
+function createIsolation(
+  nodes: readonly string[],
+  isolatedNodes: readonly string[],
+  lung: 'p2p' | 'http' | 'both',
+): Failure {
+  const connectedNodes = nodes.filter((node) => !isolatedNodes.includes(node));
+  const dropRules = splitNodes(nodes, [connectedNodes]);
+  return toFailure({
+    spec: { kind: 'partition', grudges: dropRules, isolated: isolatedNodes, ...toPortSelection(lung), how: 'drop' },
+  });
+}
+
+function toFailure(step: StepBody, holdMs = FAILURE_DURATION_MS): Failure {
+  return { ...step, holdMs };
+}
+
+/** Gives each failure a round of its own, in which the failure begins after one second. */
+function planRoundPerFailure(failures: readonly Failure[]): readonly PlannedStep[] {
   return failures.map((failure, i) => ({ ...failure, round: i + 1, at: 1_000 }));
 }

@@ -1,20 +1,23 @@
-/** An extra member joins and lies in every way that the simulator knows, while clients write on the honest nodes. */
+/**
+ * Defines a scenario in which a malicious member joins the cluster while clients write to the honest nodes. The member
+ * goes through every kind of malicious behaviour that the simulator implements (sim/lies/), in random order.
+ */
 import { defineScenario } from 'aethel-chaos/plugin';
 import { LIE_NAMES } from '../../sim/lies/table.ts';
 import { shuffle } from '../util/random.ts';
 
-/** Long enough for a session with each honest node. */
-const EACH_MS = 3_000;
+/** The duration of each malicious behaviour. It is long enough for the member to synchronise with every honest node. */
+const BEHAVIOUR_DURATION_MS = 3_000;
 
 export const liar = defineScenario({
   name: 'liar',
-  says: 'one more member joins and lies in many ways: nothing is lost, and the others agree and serve',
+  description: 'one more member joins and lies in many ways: nothing is lost, and the others agree and serve',
   claims: { 'no-forgery': true },
-  steps: ({ random }) => [
+  planSteps: ({ random }) => [
     {
       at: 500,
-      holdMs: EACH_MS * (LIE_NAMES.length + 1),
-      spec: { kind: 'liar', lies: shuffle(LIE_NAMES, random), eachMs: EACH_MS },
+      holdMs: BEHAVIOUR_DURATION_MS * (LIE_NAMES.length + 1),
+      spec: { kind: 'liar', lies: shuffle(LIE_NAMES, random), eachMs: BEHAVIOUR_DURATION_MS },
     },
   ],
 });

@@ -1,25 +1,40 @@
-/** The steps of `rolling-restart`, in a cluster that starts from an image that the user names. */
+/**
+ * Defines a scenario that starts the cluster from a Docker image of another version, and then upgrades one node at a
+ * time. Its steps correspond to those of the scenario `rolling-restart`.
+ */
 import { ScenarioUnsupportedError, defineScenario, UsageError } from 'aethel-chaos/plugin';
 import type { Scenario } from 'aethel-chaos/plugin';
 
-/** @param from null: the scenario can judge and replay a run, but cannot schedule one */
-export function rollingUpgrade(from: string | null): Scenario {
+const FIRST_UPGRADE_AT_MS = 2_000;
+const UPGRADE_INTERVAL_MS = 6_000;
+
+/**
+ * Creates the scenario.
+ *
+ * @param oldImage The image from which the nodes start, which the user names with `--var from=IMAGE`. With null, the
+ *   scenario can check and replay a recorded run, but cannot plan a new run.
+ */
+export function rollingUpgrade(oldImage: string | null): Scenario {
   const scenario = defineScenario({
     name: 'rolling-upgrade',
-    says: 'starts another image (--var from=IMAGE) and upgrades node by node while clients write: nothing is lost',
-    steps: ({ nodes, rounds }) => {
-      if (from === null) throw new ScenarioUnsupportedError('an upgrade needs --var from=IMAGE');
+    description: 'starts another image (--var from=IMAGE) and upgrades node by node while clients write: nothing is lost',
+    planSteps: ({ nodes, rounds }) => {
+      if (oldImage === null) throw new ScenarioUnsupportedError('an upgrade needs --var from=IMAGE');
       if (rounds > 1) throw new ScenarioUnsupportedError('a cluster can be upgraded only once');
+
       return nodes.map((node, i) => ({
-        spec: { kind: 'upgrade', nodes: [node], from },
-        at: 2_000 + i * 6_000,
+        spec: { kind: 'upgrade', nodes: [node], from: oldImage },
+        at: FIRST_UPGRADE_AT_MS + i * UPGRADE_INTERVAL_MS,
         holdMs: 500,
       }));
     },
   });
-  const withVariables: Scenario['withVariables'] = ({ from: image = null, ...others }) => {
-    if (Object.keys(others).length > 0) throw new UsageError('the only variable of rolling-upgrade is from');
-    return rollingUpgrade(image);
-  };
-  return { ...scenario, withVariables };
+  return { ...scenario, applyVariables: createScenarioFromVariables };
+}
+
+function createScenarioFromVariables(variables: Readonly<Record<string, string>>): Scenario {
+  const { from: oldImage = null, ...unknownVariables } = variables;
+  if (Object.keys(unknownVariables).length > 0) throw new UsageError('the only variable of rolling-upgrade is from');
+
+  return rollingUpgrade(oldImage);
 }

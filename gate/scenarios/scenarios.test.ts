@@ -1,9 +1,9 @@
 import type { FaultSpec } from '../../chaos/core/fault-spec.ts';
-import { endOf, roundsOf, Schedule } from '../../chaos/core/nemesis/schedule.ts';
+import { getStepEndMs, groupStepsByRound, Schedule } from '../../chaos/core/nemesis/schedule.ts';
 import { LATTICE_SCHEMA } from '../schema.ts';
 import { SCENARIOS } from './index.ts';
 import { rollingUpgrade } from './rolling-upgrade.ts';
-import { ScenarioUnsupportedError } from '../../chaos/core/lab.ts';
+import { ScenarioUnsupportedError } from '../../chaos/core/run-context.ts';
 
 const NODES = ['node1', 'node2', 'node3', 'node4', 'node5'];
 const ALL_SUPPORTED = (): string | null => null;
@@ -20,7 +20,7 @@ function scheduleOf(
 ): Schedule {
   const scenario = name === 'rolling-upgrade' ? rollingUpgrade('old:1') : SCENARIOS.get(name);
   const { findUnsupportedReason = ALL_SUPPORTED, durationMs = null, nodes = NODES, rounds = 1 } = options;
-  const schedule = scenario?.schedule({
+  const schedule = scenario?.createSchedule({
     layout: LATTICE_SCHEMA.createLayout(nodes.length),
     seed,
     rounds,
@@ -70,7 +70,7 @@ describe('the schedule of a scenario', () => {
     const schedule = scheduleOf('random', 5, { findUnsupportedReason, durationMs: 1_200_000 });
     expect(schedule.steps.length).toBeGreaterThan(50);
     expect(
-      roundsOf(schedule).reduce((sum, steps) => sum + Math.max(...steps.map(endOf)), 0),
+      groupStepsByRound(schedule).reduce((sum, steps) => sum + Math.max(...steps.map(getStepEndMs)), 0),
     ).toBeLessThanOrEqual(1_200_000);
     const kinds = new Set(schedule.steps.map((step) => (step.do === 'fault' ? step.spec.kind : step.do)));
     expect([...kinds].toSorted()).toEqual(['kill', 'partition']);

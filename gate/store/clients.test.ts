@@ -15,7 +15,7 @@ import { MODEL_CHECKERS } from './model/checkers.ts';
 import { LATTICE } from '../target.ts';
 import type { InferOp } from '../../chaos/core/history/op.ts';
 import { LAB_EVENTS } from '../../chaos/core/history/events.ts';
-import { OBSERVED } from '../observations.ts';
+import { LATTICE_EVENTS } from '../observations.ts';
 import { STORE } from './calls.ts';
 
 let lines: readonly Op[] = [];
@@ -31,9 +31,9 @@ beforeAll(async () => {
     rounds: 1,
     durationMs: null,
     seed: 1,
-    resultsIn: path.dirname(file),
+    resultsDirectory: path.dirname(file),
     signal: new AbortController().signal,
-    progress: () => {},
+    reportProgress: () => {},
   });
   const text = readFileSync(path.join(directory, 'history.jsonl'), 'utf8');
   lines = text
@@ -69,7 +69,7 @@ describe('the root', () => {
 
   it('must be the same in all answers', () => {
     expect(
-      detailOf(honestRoot, (op) => (OBSERVED.final.is(op) ? changed(op, { told: ['00'] }) : op)),
+      detailOf(honestRoot, (op) => (LATTICE_EVENTS.final.is(op) ? changed(op, { told: ['00'] }) : op)),
     ).toMatch(/root 00,/);
   });
 
@@ -80,9 +80,9 @@ describe('the root', () => {
         withEntries((entries) => entries.map((entry) => ({ ...entry, listed: [] }))),
       ),
     ).toMatch(/^node2 lists/);
-    expect(detailOf(honestRoot, (op) => (OBSERVED.final.is(op) ? changed(op, { counts: [1] }) : op))).toMatch(
-      /reports 1 keys/,
-    );
+    expect(
+      detailOf(honestRoot, (op) => (LATTICE_EVENTS.final.is(op) ? changed(op, { counts: [1] }) : op)),
+    ).toMatch(/reports 1 keys/);
   });
 });
 
@@ -95,7 +95,7 @@ describe('convergence', () => {
   });
 
   it('fails if the roots differ, unless they were equal before', () => {
-    const spoil: Spoil = (op) => (OBSERVED.final.is(op) ? changed(op, { root: op.node }) : op);
+    const spoil: Spoil = (op) => (LATTICE_EVENTS.final.is(op) ? changed(op, { root: op.node }) : op);
     expect(detailOf(convergence, spoil)).toBe('pass');
     expect(
       detailOf(convergence, (op) => (LAB_EVENTS.mark.is(op) ? { ...op, value: 'recovered' } : spoil(op))),
@@ -123,14 +123,15 @@ describe('a proof', () => {
 });
 
 type Spoil = (op: Op) => Op;
-type Entries = InferOp<typeof OBSERVED.entries>['value'];
+type Entries = InferOp<typeof LATTICE_EVENTS.entries>['value'];
 
 function changed(op: Op, fields: object): Op {
   return { ...op, value: { ...Object(op.value), ...fields } };
 }
 
 function withEntries(change: (entries: Entries) => Entries): Spoil {
-  return (op) => (OBSERVED.entries.is(op) && op.node === 'node2' ? { ...op, value: change(op.value) } : op);
+  return (op) =>
+    LATTICE_EVENTS.entries.is(op) && op.node === 'node2' ? { ...op, value: change(op.value) } : op;
 }
 
 /** The first violation, or the verdict. */

@@ -10,17 +10,17 @@ import { SCRIPTS } from './scripts.ts';
 import type { UniqueFacts } from './unique-facts.ts';
 import { WATCH_PREFIX, Watcher } from './watch.ts';
 
-import { Loops } from '../loops.ts';
-import type { ClientModules } from '../loops.ts';
+import { LoopGroup } from '../loops.ts';
+import type { ClientDependencies } from '../loops.ts';
 
 /** The least time between two turns of the watch. */
 const WATCH_EVERY_MS = 500;
 const WARM_UP = { tries: 50, budgetMs: 20_000, pauseMs: 50 };
 
 export class StoreClients {
-  readonly #modules: ClientModules;
+  readonly #modules: ClientDependencies;
   readonly #facts: UniqueFacts;
-  readonly #loops: Loops;
+  readonly #loops: LoopGroup;
   readonly #stopping = new AbortController();
   /** by script */
   readonly #running = new Map<string, Promise<unknown>>();
@@ -28,10 +28,10 @@ export class StoreClients {
   readonly #watcher: Watcher;
   #runs = 0;
 
-  constructor(modules: ClientModules, facts: UniqueFacts) {
+  constructor(modules: ClientDependencies, facts: UniqueFacts) {
     this.#modules = modules;
     this.#facts = facts;
-    this.#loops = new Loops(modules.time);
+    this.#loops = new LoopGroup(modules.time);
     this.#generator = new Generator(modules);
     this.#watcher = new Watcher(modules, this.#generator);
   }
@@ -45,8 +45,8 @@ export class StoreClients {
     const { bulk } = pacer.pace;
     const scripts = Object.entries(SCRIPTS);
     this.#facts.start();
-    this.#loops.every(
-      pacer.interval((pace) => pace.operationEveryMs),
+    this.#loops.startLoop(
+      pacer.createIntervalGetter((pace) => pace.operationEveryMs),
       0,
       async () => this.#generator.step(),
     );
@@ -56,10 +56,10 @@ export class StoreClients {
       this.#warmUp(WATCH_PREFIX, watch),
     ]);
 
-    this.#loops.every(WATCH_EVERY_MS, 0, async () => void (await this.#run(WATCH_PREFIX, watch, false)));
+    this.#loops.startLoop(WATCH_EVERY_MS, 0, async () => void (await this.#run(WATCH_PREFIX, watch, false)));
     let turn = 0;
-    this.#loops.every(
-      pacer.interval((pace) => pace.scriptEveryMs),
+    this.#loops.startLoop(
+      pacer.createIntervalGetter((pace) => pace.scriptEveryMs),
       0,
       async () => {
         const next = scripts[turn++ % scripts.length];
@@ -71,9 +71,9 @@ export class StoreClients {
       },
     );
     if (bulk === undefined) return;
-    this.#loops.everyMember(
+    this.#loops.startLoopPerMember(
       members,
-      pacer.interval(() => bulk.everyMs),
+      pacer.createIntervalGetter(() => bulk.everyMs),
       (member) => {
         const batch = (this.#runs += 1);
         const keys = Array.from({ length: bulk.size }, (_, i) => `bulk/${batch}/${i}`);

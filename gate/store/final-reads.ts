@@ -10,11 +10,11 @@ import { NodeUnreachableError } from '../cluster/client.ts';
 import type { NodeClient } from '../cluster/client.ts';
 import { parseJsonOrText } from '../util/json.ts';
 import { poll } from '../util/poll.ts';
-import { labelOf } from '../keys.ts';
+import { extractLabel } from '../keys.ts';
 import type { Member } from '../member.ts';
 import { foundOf } from './recorder.ts';
-import type { ClientModules } from '../loops.ts';
-import { OBSERVED } from '../observations.ts';
+import type { ClientDependencies } from '../loops.ts';
+import { LATTICE_EVENTS } from '../observations.ts';
 import type { FinalEntry } from '../observations.ts';
 
 const PAGE = 1_000;
@@ -29,16 +29,16 @@ const TRIES = 5;
  * Waits until the values with a short time-to-live are gone on one node. If they stay, the model reports them. A
  * listing would miss those that have lost a conflict.
  */
-export async function untilExpired({ members: [member], time, signal }: ClientModules): Promise<void> {
+export async function untilExpired({ members: [member], time, signal }: ClientDependencies): Promise<void> {
   const areGone = async (): Promise<true | null> => {
-    const { records = [] } = (await member?.client.backup()) ?? {};
+    const { records = [] } = (await member?.client.fetchBackup()) ?? {};
     return records.every(({ expiresAt = Infinity, stamp }) => expiresAt - stamp.wallMs >= SOON_MS) || null;
   };
   await poll(() => areGone().catch(unanswered), { ...EXPIRY_WAIT, time, signal });
 }
 
 /** @returns false if the node does not answer */
-export async function readFinal({ history }: ClientModules, { node, client }: Member): Promise<boolean> {
+export async function readFinal({ history }: ClientDependencies, { node, client }: Member): Promise<boolean> {
   const state = await stateOf(client).catch(unanswered);
   if (state === null) return false;
   const { records, listed, ...final } = state;
@@ -50,9 +50,9 @@ export async function readFinal({ history }: ClientModules, { node, client }: Me
       records: (byKey.get(key) ?? []).toSorted(greatestFirst).map(recordOf),
       listed: listed.get(key) ?? [],
     }));
-    history.add(OBSERVED.entries.op(entries, node.name));
+    history.add(LATTICE_EVENTS.entries.createOp(entries, node.name));
   }
-  history.add(OBSERVED.final.op({ ...final }, node.name));
+  history.add(LATTICE_EVENTS.final.createOp({ ...final }, node.name));
   return true;
 }
 
@@ -60,7 +60,7 @@ export async function readFinal({ history }: ClientModules, { node, client }: Me
 async function stateOf(client: NodeClient) {
   let listing = await listingOf(client);
   for (let left = TRIES; ; left -= 1) {
-    const { root, size, records } = await client.backup();
+    const { root, size, records } = await client.fetchBackup();
     const fits = (): boolean => listing.isSteady && listing.told.every((told) => told === root);
     if (!fits()) listing = await listingOf(client);
     if (fits() || left === 1) return { root, size, records, ...listing };
@@ -68,9 +68,9 @@ async function stateOf(client: NodeClient) {
 }
 
 async function listingOf(client: NodeClient) {
-  const store = client.store({ pageSize: PAGE });
+  const store = client.createKeyValueClient({ pageSize: PAGE });
   for (let left = TRIES; ; left -= 1) {
-    const before = await client.roots();
+    const before = await client.fetchRoots();
     const listed = new Map<string, FinalEntry['listed']>();
     for await (const entry of store.list()) {
       const earlier = listed.get(entry.key) ?? [];
@@ -81,7 +81,7 @@ async function listingOf(client: NodeClient) {
     const keys = new Set<string>();
     for await (const key of store.keys()) if (keys.size === keys.add(key).size) break;
     const counts = [keys.size, await store.count()];
-    const told = await client.roots();
+    const told = await client.fetchRoots();
     const isSteady = before.join() === told.join();
     if (isSteady || left === 1) return { listed, counts, told, isSteady };
   }
@@ -89,7 +89,7 @@ async function listingOf(client: NodeClient) {
 
 function recordOf(record: SignedRecord): FinalEntry['records'][number] {
   const { id, value, expiresAt } = record;
-  const label = value === null ? null : labelOf(parseJsonOrText(value));
+  const label = value === null ? null : extractLabel(parseJsonOrText(value));
   return { id, value: label, ...((expiresAt !== undefined || isExpiry(record)) && { expiry: true }) };
 }
 

@@ -12,10 +12,10 @@ import { KEY_BYTES_MAX } from '../../node/http/schemas.ts';
 import { drawNumberText, drawText, drawTtlMs, TTL_MAX_MS } from '../../sim/generated-values.ts';
 import { waitForAll } from '../util/errors.ts';
 import { pickOne } from '../util/random.ts';
-import { HOT_PREFIX, LARGE, LARGEST, NUMBER } from '../keys.ts';
-import type { ClientModules } from '../loops.ts';
+import { HOT_PREFIX, LARGE_VALUE_SUFFIX, MAX_SIZE_VALUE_SUFFIX, NUMBER_SEPARATOR } from '../keys.ts';
+import type { ClientDependencies } from '../loops.ts';
 import type { Member, OtherCaller } from '../member.ts';
-import { OBSERVED } from '../observations.ts';
+import { LATTICE_EVENTS } from '../observations.ts';
 import { hasRight } from '../requests/callers.ts';
 import type { Acks } from './calls.ts';
 import type { Written } from './recorder.ts';
@@ -42,7 +42,7 @@ const CHOICES = {
   w: [[60, 'none'], [18, 'majority'], [14, 'all'], [8, 'number']],
   condition: [[70, 'none'], [17, 'latest'], [5, 'any'], [8, 'absent']],
   ttl: [[78, null], [12, 'short'], [10, 'long']],
-  value: [[60, ''], [30, NUMBER], [9, LARGE], [1, LARGEST]],
+  value: [[60, ''], [30, NUMBER_SEPARATOR], [9, LARGE_VALUE_SUFFIX], [1, MAX_SIZE_VALUE_SUFFIX]],
   /** whether the call has any caller's token, and not the lab's own */
   isOtherCaller: [[90, false], [10, true]],
   /** whether a read goes to a pair of any age */
@@ -60,7 +60,7 @@ interface Pair {
 }
 
 export class Generator {
-  readonly #modules: ClientModules;
+  readonly #modules: ClientDependencies;
   readonly #hot: Pair[];
   /** with their node and `w` */
   readonly #open = new Map<Promise<unknown>, string>();
@@ -68,7 +68,7 @@ export class Generator {
   readonly #keys = new Map<number, KeyPair>();
   #pairs = 0;
 
-  constructor(modules: ClientModules) {
+  constructor(modules: ClientDependencies) {
     this.#modules = modules;
     this.#hot = Array.from({ length: HOT_PAIRS }, () => this.#newPair());
   }
@@ -119,7 +119,7 @@ export class Generator {
       wanted: ['refused'],
       found,
     };
-    this.#modules.history.add(OBSERVED.probe.op(probe, node.name));
+    this.#modules.history.add(LATTICE_EVENTS.probe.createOp(probe, node.name));
   }
 
   #read(kind: 'get' | 'list' | 'prove', member: Member, pair: Pair, side: 0 | 1): Promise<unknown> {
@@ -173,7 +173,7 @@ export class Generator {
   /** The ending of a label selects the value that the label stands for. */
   #drawLabelEnding(): string {
     const ending = this.#draw(CHOICES.value);
-    return ending === NUMBER ? ending + drawNumberText(this.#modules.random) : ending;
+    return ending === NUMBER_SEPARATOR ? ending + drawNumberText(this.#modules.random) : ending;
   }
 
   /** The keys are drawn at their first use, which may be a listing that comes before the pair's first write. */

@@ -3,8 +3,8 @@ import type { CallType, History } from 'aethel-chaos/plugin';
 import { LatticeError, UnknownOutcomeError } from '../../client/index.ts';
 import type { PutOptions, Range } from '../../client/index.ts';
 import { NodeUnreachableError } from '../cluster/client.ts';
-import type { FoundEntry, Store } from '../cluster/client.ts';
-import { labelOf, PAGE_SIZE, valueOf } from '../keys.ts';
+import type { FoundEntry, KeyValueClient } from '../cluster/client.ts';
+import { extractLabel, PAGE_SIZE, createValueFromLabel } from '../keys.ts';
 import type { Member, OtherCaller } from '../member.ts';
 import { STORE } from './calls.ts';
 import type { Acks, Found, Tries } from './calls.ts';
@@ -39,7 +39,7 @@ const ACKS_MS = 3_000;
 
 /** One of a node's clients. It makes one call at a time. */
 export interface Client {
-  readonly store: Store;
+  readonly store: KeyValueClient;
   /** the tries of this call that had no answer (status 0), or a 5xx */
   readonly failures: { readonly at: number; readonly status: number }[];
 }
@@ -78,7 +78,7 @@ export class Recorder {
       STORE.write,
       { key, value: label, ...recorded(options) },
       async ({ store }) => {
-        const written = await store.put(key, valueOf(label), sent(options));
+        const written = await store.put(key, createValueFromLabel(label), sent(options));
         ({ version } = written);
         return { acks: written.acks };
       },
@@ -114,7 +114,7 @@ export class Recorder {
     return this.call(member, STORE.batch, { entries, ...options }, async ({ store }) => {
       const { acks } = await store.batch(
         entries.map(([key, label]) =>
-          label === null ? { key, delete: true } : { key, value: valueOf(label), ...ttl },
+          label === null ? { key, delete: true } : { key, value: createValueFromLabel(label), ...ttl },
         ),
         sent(options),
       );
@@ -150,8 +150,8 @@ export class Recorder {
 
   prove(member: Member, key: string) {
     return this.call(member, STORE.prove, { key }, async () => {
-      const { entry, proof } = await member.client.prove(key);
-      const { peer_id: signer } = await member.client.status();
+      const { entry, proof } = await member.client.fetchProof(key);
+      const { peer_id: signer } = await member.client.fetchStatus();
       return { found: foundOf(entry), proof, signer };
     });
   }
@@ -188,8 +188,8 @@ export class Recorder {
 
   #connect({ client }: Member): Client {
     const failures: Client['failures'] = [];
-    const onFailedTry = (status: number): void => void failures.push({ at: this.#history.now(), status });
-    return { store: client.store({ pageSize: PAGE_SIZE, onFailedTry }), failures };
+    const onFailedAttempt = (status: number): void => void failures.push({ at: this.#history.now(), status });
+    return { store: client.createKeyValueClient({ pageSize: PAGE_SIZE, onFailedAttempt }), failures };
   }
 }
 
@@ -197,7 +197,7 @@ export function foundOf(entry: FoundEntry | null): Found {
   if (entry === null) return { values: [], conflict: false };
   const records = [entry, ...(entry.siblings ?? [])];
   return {
-    values: records.map(({ deleted, value }) => (deleted ? null : labelOf(value))),
+    values: records.map(({ deleted, value }) => (deleted ? null : extractLabel(value))),
     conflict: entry.conflict,
     ...(entry.deleted !== true && { expires: entry.expires_at !== undefined }),
   };

@@ -8,12 +8,12 @@ import { tmpdir } from 'node:os';
 import path from 'node:path';
 import { promisify } from 'node:util';
 import { getErrorMessage } from '../util/errors.ts';
-import { TRIAL_KEYS } from '../cluster/trial-keys.ts';
-import type { Context } from '../context.ts';
+import { TRIAL_KEY_PREFIX } from '../cluster/trial-keys.ts';
+import type { GateContext } from '../context.ts';
 import type { OwnCluster } from '../faults/own-cluster.ts';
 import { ask, recorder } from '../lungs/probes/probe.ts';
 import type { Member } from '../member.ts';
-import { untilEqual } from '../steps.ts';
+import { waitForEqualRoots } from '../steps.ts';
 import { untilExpired } from './final-reads.ts';
 
 type State = { readonly value: number; readonly expires_at: number | undefined } | null;
@@ -24,17 +24,17 @@ const STATES: readonly State[] = [
   ...[1, 2].flatMap((value) => [undefined, 2 ** 42, 2 ** 43].map((time) => ({ value, expires_at: time }))),
 ];
 
-export function rollBack(context: Context, member: Member): Promise<void> {
+export function rollBack(context: GateContext, member: Member): Promise<void> {
   const directory = mkdtempSync(path.join(tmpdir(), 'aethel-rollback-'));
   return context.recorder
     .pausedFor(rollBackIn(directory, context, member))
     .finally(() => rmSync(directory, { recursive: true, force: true }));
 }
 
-async function rollBackIn(cwd: string, context: Context, member: Member): Promise<void> {
+async function rollBackIn(cwd: string, context: GateContext, member: Member): Promise<void> {
   const { cluster, history, members, signal } = context;
   const record = (at: Member) => recorder(context, at, 'rolled-back');
-  const prefix = `${TRIAL_KEYS}rollback/${Math.round(history.now())}/`;
+  const prefix = `${TRIAL_KEY_PREFIX}rollback/${Math.round(history.now())}/`;
   const ways = STATES.flatMap((before, i) =>
     STATES.map((after, j) => ({ key: `${prefix}${i}${j}`, before, after })),
   );
@@ -42,14 +42,14 @@ async function rollBackIn(cwd: string, context: Context, member: Member): Promis
     const request = { method: 'POST', body: JSON.stringify({ entries }) };
     const { status: found } = await ask(context, member, '/api/lattice/state', request);
     record(member)({ what, wanted: ['200'], found, isControl: true });
-    await untilEqual(context);
+    await waitForEqualRoots(context);
   };
   const aethel = async (...words: readonly string[]): Promise<void> => {
     const env = {
       ...(cluster.apiToken !== null && { AETHEL_API_TOKEN: cluster.apiToken }),
       ...(cluster.bank && { AETHEL_CLI_CA_FILE: 'ca.pem' }),
     };
-    const command = [(cluster as OwnCluster).program, ...words, '--at', member.node.url];
+    const command = [(cluster as OwnCluster).programPath, ...words, '--at', member.node.url];
     const found = await promisify(execFile)(process.execPath, command, { cwd, env, signal }).then(
       () => 'done',
       (error: unknown) => context.secrets.redact(getErrorMessage(error)).slice(-300),
@@ -57,7 +57,7 @@ async function rollBackIn(cwd: string, context: Context, member: Member): Promis
     record(member)({ what: `aethel ${words.join(' ')}`, wanted: ['done'], found });
   };
 
-  writeFileSync(path.join(cwd, 'ca.pem'), cluster.bank?.authority ?? '');
+  writeFileSync(path.join(cwd, 'ca.pem'), cluster.bank?.caCertificate ?? '');
   await untilExpired(context);
   await write(
     'the old states',
@@ -70,10 +70,10 @@ async function rollBackIn(cwd: string, context: Context, member: Member): Promis
     changed.map(({ key, after }) => ({ key, ...(after ?? { delete: true }) })),
   );
   await aethel('restore', 'backup.aethel', '--cluster', '--delete-others');
-  await untilEqual(context);
+  await waitForEqualRoots(context);
   for (const reader of members) {
     const shown = new Map<string, State>();
-    for await (const { key, value, expires_at } of reader.client.store().list({ prefix }))
+    for await (const { key, value, expires_at } of reader.client.createKeyValueClient().list({ prefix }))
       shown.set(key, { value: Number(value), expires_at });
     for (const { key, before, after } of ways) {
       const found = JSON.stringify(shown.get(key) ?? null);

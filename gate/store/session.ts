@@ -7,7 +7,7 @@ import { shuffle } from '../util/random.ts';
 import type { Range } from '../../client/index.ts';
 import type { Member } from '../member.ts';
 import type { BatchOptions, NotDone, WriteOptions, Written } from './recorder.ts';
-import type { ClientModules } from '../loops.ts';
+import type { ClientDependencies } from '../loops.ts';
 
 /** Ends a run early. The checkers judge what it has done so far. */
 export class Abandoned extends Error {}
@@ -26,7 +26,7 @@ const NODES_MAX = 5;
 const LOOK_MS = 50;
 
 export class Session {
-  readonly modules: ClientModules;
+  readonly modules: ClientDependencies;
   readonly prefix: string;
   readonly signal: AbortSignal;
   readonly isHurried: boolean;
@@ -37,7 +37,7 @@ export class Session {
   readonly there: Member;
 
   /** @throws Abandoned if no node runs */
-  constructor(modules: ClientModules, options: SessionOptions) {
+  constructor(modules: ClientDependencies, options: SessionOptions) {
     this.modules = modules;
     this.isHurried = options.isHurried;
     this.prefix = options.prefix;

@@ -8,11 +8,11 @@
 import { FAULT_EVENT } from 'aethel-chaos/plugin';
 import { FACT_PREFIX } from '../keys.ts';
 import { pickOne } from '../util/random.ts';
-import { Loops } from '../loops.ts';
+import { LoopGroup } from '../loops.ts';
 import type { Member } from '../member.ts';
 import type { WriteOptions } from './recorder.ts';
-import type { ClientModules } from '../loops.ts';
-import { OBSERVED } from '../observations.ts';
+import type { ClientDependencies } from '../loops.ts';
+import { LATTICE_EVENTS } from '../observations.ts';
 
 /** An acknowledged write, and when it first became readable on each node. */
 export interface Fact {
@@ -29,7 +29,7 @@ interface GrowingFact extends Fact {
   readonly isLocal: boolean;
 }
 
-/** The classes of `OBSERVED.behind`. */
+/** The classes of `LATTICE_EVENTS.behind`. */
 export const BEHIND_MS = [250, 1_000] as const;
 /** A write that is unseen for this long has missed every budget, so its exact time matters less. */
 const OVERDUE_MS = 2_000;
@@ -39,9 +39,9 @@ const BACKOFF = { shareOfAge: 0.1, maxMs: 300 };
 const LISTED_MIN = 12;
 
 export class UniqueFacts {
-  readonly #modules: ClientModules;
+  readonly #modules: ClientDependencies;
   readonly #factsByWriter = new Map<string, GrowingFact[]>();
-  readonly #loops: Loops;
+  readonly #loops: LoopGroup;
   /** by node: when a fault last destroyed its state */
   readonly #destroyedAt = new Map<string, number>();
   /** by reader: its class of `BEHIND_MS` */
@@ -52,11 +52,11 @@ export class UniqueFacts {
   #isWatching = false;
   #watchers: readonly Promise<void>[] = [];
 
-  constructor(modules: ClientModules) {
+  constructor(modules: ClientDependencies) {
     this.#modules = modules;
-    this.#loops = new Loops(modules.time);
+    this.#loops = new LoopGroup(modules.time);
     for (const { node } of modules.members) this.#factsByWriter.set(node.name, []);
-    modules.history.listen((op) => {
+    modules.history.addListener((op) => {
       if (FAULT_EVENT.is(op) && op.value.phase === 'begun' && op.value.destroysState)
         for (const node of op.value.nodes) this.#destroyedAt.set(node, modules.history.now());
     });
@@ -73,9 +73,9 @@ export class UniqueFacts {
 
   start(): void {
     const { members, pacer } = this.#modules;
-    const writeEveryMs = pacer.interval((pace) => pace.facts.writeEveryMs);
-    this.#loops.everyMember(members, writeEveryMs, (member) => this.writeOne(member));
-    this.#loops.everyMember(members, writeEveryMs, (member) => this.#readAgain(member));
+    const writeEveryMs = pacer.createIntervalGetter((pace) => pace.facts.writeEveryMs);
+    this.#loops.startLoopPerMember(members, writeEveryMs, (member) => this.writeOne(member));
+    this.#loops.startLoopPerMember(members, writeEveryMs, (member) => this.#readAgain(member));
     if (this.#isWatching) return;
     this.#isWatching = true;
     this.#watchers = members.flatMap((reader) =>
@@ -138,7 +138,7 @@ export class UniqueFacts {
       const readable = node.state === 'running' ? await readableOf(client, unseen, ageMs > OVERDUE_MS) : [];
       const backoffMs = Math.min(ageMs * BACKOFF.shareOfAge, BACKOFF.maxMs);
       for (const { seenAt, key } of readable)
-        seenAt.set(node.name, history.add(OBSERVED.seen.op(key, node.name)));
+        seenAt.set(node.name, history.add(LATTICE_EVENTS.seen.createOp(key, node.name)));
       while (facts[next]?.seenAt.has(node.name) === true) next += 1;
       if (readable.length > 0) continue;
       this.#noteLag(node.name);
@@ -151,7 +151,8 @@ export class UniqueFacts {
     const { history, members } = this.#modules;
     const ms = history.now() - Math.min(...members.map(({ node }) => this.#lacksSince(reader, node.name)));
     const behindMs = BEHIND_MS.findLast((least) => ms > least) ?? 0;
-    if (behindMs !== this.#behindMs.get(reader)) history.add(OBSERVED.behind.op(behindMs, reader));
+    if (behindMs !== this.#behindMs.get(reader))
+      history.add(LATTICE_EVENTS.behind.createOp(behindMs, reader));
     this.#behindMs.set(reader, behindMs);
   }
 
@@ -210,6 +211,6 @@ async function readableOf<F extends Fact>(
   if (hasFirst && facts.length < LISTED_MIN) return [first];
   const newest = readsNewest && facts.length > 1 ? facts.at(-1) : undefined;
   if (!hasFirst && (newest === undefined || !(await isShown(newest)))) return [];
-  const shown = new Set(await client.keys(prefixOf(first.node), first.key).catch(() => []));
+  const shown = new Set(await client.listKeys(prefixOf(first.node), first.key).catch(() => []));
   return facts.filter((fact) => (fact === first ? hasFirst : shown.has(fact.key)));
 }

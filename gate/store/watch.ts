@@ -9,8 +9,8 @@
 import { LatticeError } from '../../client/index.ts';
 import type { Change } from '../../client/index.ts';
 import { poll } from '../util/poll.ts';
-import { HOT_PREFIX, labelOf } from '../keys.ts';
-import type { ClientModules } from '../loops.ts';
+import { HOT_PREFIX, extractLabel } from '../keys.ts';
+import type { ClientDependencies } from '../loops.ts';
 import type { Member } from '../member.ts';
 import { STORE } from './calls.ts';
 import { unanswered } from './final-reads.ts';
@@ -28,7 +28,7 @@ const STAY_SHARE = 0.6;
 const EVENTS_MAX = 500;
 
 export class Watcher {
-  readonly #modules: ClientModules;
+  readonly #modules: ClientDependencies;
   readonly #generator: Pick<Generator, 'hotKeys'>;
   #member: Member | null = null;
   #cursor = '';
@@ -41,7 +41,7 @@ export class Watcher {
   #events: (readonly [key: string, label: string | null])[] = [];
   #liveAt = Infinity;
 
-  constructor(modules: ClientModules, generator: Pick<Generator, 'hotKeys'>) {
+  constructor(modules: ClientDependencies, generator: Pick<Generator, 'hotKeys'>) {
     this.#modules = modules;
     this.#generator = generator;
   }
@@ -84,8 +84,8 @@ export class Watcher {
     let wrong: string | undefined = 'any key';
     const isEqual = async (): Promise<true | null> => {
       const state = new Map<string, string>();
-      for await (const { key, value } of member.client.store().list({ prefix: HOT_PREFIX }))
-        state.set(key, labelOf(value));
+      for await (const { key, value } of member.client.createKeyValueClient().list({ prefix: HOT_PREFIX }))
+        state.set(key, extractLabel(value));
       [wrong] = differences(state, this.#copy);
       return wrong === undefined || null;
     };
@@ -118,7 +118,7 @@ export class Watcher {
   #apply(change: Change): void {
     this.#cursor = change.cursor;
     if (change.type === 'snapshot') this.#copy.clear();
-    if (change.type === 'put') this.#copy.set(change.key, labelOf(change.value));
+    if (change.type === 'put') this.#copy.set(change.key, extractLabel(change.value));
     if (change.type === 'delete') this.#copy.delete(change.key);
     if ('key' in change) this.#events.push([change.key, this.#copy.get(change.key) ?? null]);
     if (change.type === 'snapshot') this.#liveAt = Infinity;

@@ -1,5 +1,5 @@
 import path from 'node:path';
-import { readTarget } from '../../chaos/compose/open.ts';
+import { readTarget } from '../../chaos/compose/compose-target.ts';
 
 it('describes the lattice as a plain compose project with a gate', async () => {
   const { gate } = await readTarget(path.join(import.meta.dirname, 'lattice/target.yml'));

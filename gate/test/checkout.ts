@@ -9,14 +9,19 @@ import { promisify } from 'node:util';
 import type { Backend } from 'aethel-chaos/plugin';
 import { withoutAssertions } from '../../sim/test/bugs.ts';
 import { newDirectory } from '../../chaos/test/support/directory.ts';
-import { CHECKOUT, guestImageOf, INGREDIENTS, nodeImageOf } from '../cluster/containers/image.ts';
-import type { Build } from '../target.ts';
-import { edited, pointsIn } from '../byzantine/edits.ts';
-import type { Edit } from '../byzantine/edits.ts';
+import {
+  CHECKOUT,
+  getGuestImageName,
+  NODE_IMAGE_INPUTS,
+  getNodeImageName,
+} from '../cluster/containers/image.ts';
+import type { LatticeTargetOptions } from '../target.ts';
+import { applySourceEdit, listMutationPoints } from '../byzantine/edits.ts';
+import type { SourceEdit } from '../byzantine/edits.ts';
 
 /** How the copy differs from this checkout. */
 export interface Changes {
-  readonly edits?: readonly Edit[];
+  readonly edits?: readonly SourceEdit[];
   /** changes the text of docker-compose.yml */
   readonly compose?: (text: string) => string;
   /** changes the copy's files in any way */
@@ -24,14 +29,14 @@ export interface Changes {
 }
 
 const COMPOSE_FILE = 'docker-compose.yml';
-const COPIED = [...INGREDIENTS, COMPOSE_FILE, 'compose', 'client', 'ledger'];
+const COPIED = [...NODE_IMAGE_INPUTS, COMPOSE_FILE, 'compose', 'client', 'ledger'];
 const execute = promisify(execFile);
 
 /** The copy, and what was built from it, exist until `use` has ended. Throws if a change does not apply. */
 export async function withCheckout<T>(
   changes: Changes,
   backend: Backend,
-  use: (build: Build) => Promise<T>,
+  use: (build: LatticeTargetOptions) => Promise<T>,
 ): Promise<T> {
   const checkout = newDirectory();
   try {
@@ -43,7 +48,7 @@ export async function withCheckout<T>(
     return await use({ main: path.join(checkout, 'dist/aethel-node.mjs'), ledger });
   } finally {
     rmSync(checkout, { recursive: true, force: true });
-    const images = [guestImageOf(checkout), nodeImageOf(checkout)];
+    const images = [getGuestImageName(checkout), getNodeImageName(checkout)];
     if (backend === 'containers') await execute('docker', ['image', 'rm', ...images]).catch(() => undefined);
   }
 }
@@ -55,9 +60,11 @@ export async function copyTo(cwd: string, { edits = [], compose, rewrite }: Chan
   if (compose !== undefined) change(path.join(cwd, COMPOSE_FILE), compose);
   const modules = globSync('{node,ledger}/**/*.ts', { cwd }).map((file) => path.join(cwd, file));
   for (const edit of edits.length > 0 ? [...edits, withoutAssertions] : []) {
-    const module = modules.find((file) => pointsIn(readFileSync(file, 'utf8')).includes(edit.point));
+    const module = modules.find((file) =>
+      listMutationPoints(readFileSync(file, 'utf8')).includes(edit.point),
+    );
     if (module === undefined) throw new RangeError(`there is no mutation point ${edit.point}`);
-    change(module, (text) => edited(edit, text));
+    change(module, (text) => applySourceEdit(edit, text));
   }
   rewrite?.(cwd);
 }

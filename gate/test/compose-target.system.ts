@@ -1,10 +1,10 @@
 /** The slots and the restart policy of docker-compose.yml must not mislead the lab. */
-import { LatticeClient } from '../cluster/client.ts';
+import { HttpNodeClient } from '../cluster/client.ts';
 import { startContainerCluster } from '../cluster/containers/cluster.ts';
 import type { ContainerCluster } from '../cluster/containers/cluster.ts';
 import type { Death } from '../../chaos/core/cluster.ts';
 import { poll } from '../../chaos/core/util/poll.ts';
-import { newRunId } from '../../chaos/core/run/run-directory.ts';
+import { createRunId } from '../../chaos/core/run/run-directory.ts';
 import type { LatticeNode, LatticeOptions } from '../cluster/cluster.ts';
 
 it('keeps each name with its identity, although all slots are free', async () => {
@@ -33,7 +33,7 @@ it('reports an exit that the restart policy undoes, and no kill', async () => {
         (deaths.length > 0 && crashed?.state === 'running') || null;
       expect(await poll(isBack, { everyMs: 50, budgetMs: 30_000 })).toBe(true);
       expect(deaths).toMatchObject([{ node: 'node2', exitCode: 137 }]);
-      expect(await killed?.status()).toMatchObject({ state: 'stopped' });
+      expect(await killed?.readStatus()).toMatchObject({ state: 'stopped' });
     },
   );
 });
@@ -47,15 +47,15 @@ it('tells why the nodes do not start, although their restart policy keeps trying
 });
 
 async function identityOf(node: LatticeNode): Promise<string> {
-  const client = new LatticeClient(() => node.url, null, { timeoutMs: 20_000 });
-  return (await client.status().finally(() => client.close())).peer_id;
+  const client = new HttpNodeClient(() => node.url, null, { timeoutMs: 20_000 });
+  return (await client.fetchStatus().finally(() => client.close())).peer_id;
 }
 
 async function withCluster(
   options: Omit<LatticeOptions, 'runId'>,
   use: (cluster: ContainerCluster) => Promise<void>,
 ): Promise<void> {
-  const cluster = await startContainerCluster({ ...options, runId: newRunId() });
+  const cluster = await startContainerCluster({ ...options, runId: createRunId() });
   try {
     await use(cluster);
   } finally {

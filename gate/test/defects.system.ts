@@ -4,9 +4,9 @@
  */
 import type { Adapter } from 'aethel-chaos';
 import type { Fault, FaultKind, Run, Target } from 'aethel-chaos/plugin';
-import { failedIn } from '../../chaos/core/run/results.ts';
-import { readDescription } from '../../chaos/compose/target.ts';
-import { targetOf } from '../../chaos/compose/open.ts';
+import { listFailedCheckers } from '../../chaos/core/run/results.ts';
+import { readTargetDescription } from '../../chaos/compose/target.ts';
+import { createComposeTarget } from '../../chaos/compose/compose-target.ts';
 import { playOnce } from './play-once.ts';
 
 /** A planted defect treats the nth request differently: every nth write, or the nth read of a key. */
@@ -14,31 +14,37 @@ const EVERY = 3;
 /** No target that we know listens on this port. */
 const UNUSED_PORT = 9;
 
-const etcd = await readDescription('chaos/examples/etcd/target.yml');
+const etcd = await readTargetDescription('chaos/examples/etcd/target.yml');
 const freeze = { freeze: 'follower' };
 
 it('passes without a defect', async () => {
-  expect((await play(targetOf(etcd), freeze)).results).toMatchObject({ verdict: 'pass', reasons: [] });
+  expect((await play(createComposeTarget(etcd), freeze)).results).toMatchObject({
+    verdict: 'pass',
+    reasons: [],
+  });
 });
 
 it.each([
   ['a stale cache', behindCache, /no-stale-reads|monotonic-reads|linearizable|convergence/],
   ['an adapter that lies', lying, /no-lost-writes/],
 ])('fails with %s', async (_name, plant, claims) => {
-  const { results } = await play(targetOf({ ...etcd, adapter: etcd.adapter && plant(etcd.adapter) }), freeze);
+  const { results } = await play(
+    createComposeTarget({ ...etcd, adapter: etcd.adapter && plant(etcd.adapter) }),
+    freeze,
+  );
   expect(results.verdict).toBe('fail');
-  expect(failedIn(results).join()).toMatch(claims);
+  expect(listFailedCheckers(results).join()).toMatch(claims);
 });
 
 it('is inconclusive if a kill misses', async () => {
-  expect(isUnproven(await play(withMissingFaults(targetOf(etcd)), { kill: 'one' }))).toBe(true);
+  expect(isUnproven(await play(withMissingFaults(createComposeTarget(etcd)), { kill: 'one' }))).toBe(true);
 });
 
 it('is inconclusive if a cut hits an unused port', async () => {
   const services = Object.entries(etcd.services).map(
     ([name, one]) => [name, { ...one, ports: { ...one.ports, unused: UNUSED_PORT } }] as const,
   );
-  const target = targetOf({ ...etcd, services: Object.fromEntries(services) });
+  const target = createComposeTarget({ ...etcd, services: Object.fromEntries(services) });
   expect(isUnproven(await play(target, { isolate: 'one', ports: ['unused'] }))).toBe(true);
 });
 

@@ -8,9 +8,9 @@
  */
 import { randomInt } from 'node:crypto';
 import type { Backend, Scenario } from 'aethel-chaos/plugin';
-import { failedIn } from '../../chaos/core/run/results.ts';
+import { listFailedCheckers } from '../../chaos/core/run/results.ts';
 import { SCENARIOS } from '../scenarios/index.ts';
-import { type Build, lattice } from '../target.ts';
+import { type LatticeTargetOptions, createLatticeTarget } from '../target.ts';
 import { withCheckout } from './checkout.ts';
 import { MUTANTS } from './mutants.ts';
 import { playOnce } from './play-once.ts';
@@ -39,12 +39,17 @@ describe('planted bug:', () => {
       });
 });
 
-async function play(scenario: Scenario, backend: Backend, build: Build, seed = Number(SEED)) {
+async function play(scenario: Scenario, backend: Backend, build: LatticeTargetOptions, seed = Number(SEED)) {
   const { results, directory } = await playOnce({
-    target: lattice(build),
+    target: createLatticeTarget(build),
     scenario,
     backend,
     seed,
   });
-  return { verdict: results.verdict, reasons: results.reasons, failed: failedIn(results), directory };
+  return {
+    verdict: results.verdict,
+    reasons: results.reasons,
+    failed: listFailedCheckers(results),
+    directory,
+  };
 }

@@ -3,9 +3,9 @@ import { PROMISES } from '../promises.ts';
 import { ALL_PAIRS } from '../pairs/scenarios.ts';
 import { GATE } from '../scenarios/index.ts';
 import { LATTICE } from '../target.ts';
-import { listCheckers } from '../../chaos/core/run/judgement.ts';
+import { listCheckers } from '../../chaos/core/run/history-evaluator.ts';
 import { copyTo } from './checkout.ts';
-import { edited } from '../byzantine/edits.ts';
+import { applySourceEdit } from '../byzantine/edits.ts';
 import { MUTANTS } from './mutants.ts';
 
 // sim/test checks that every edit applies and compiles.
@@ -46,21 +46,21 @@ describe('an edit at a mutation point', () => {
 
   it('replaces the statement that the mutation point marks, however many lines it has', () => {
     const code = (statement: string): string => `log(); ${statement} sum += 1;`;
-    expect(edited({ point: 'sum', code }, source)).toContain(
+    expect(applySourceEdit({ point: 'sum', code }, source)).toContain(
       'log(); const sum = add(\n    1,\n    2,\n  ); sum += 1;\n',
     );
   });
 
   it('replaces only the head of a statement that has a block', () => {
-    expect(edited({ point: 'loop', code: () => 'while (true) {' }, source)).toContain(
+    expect(applySourceEdit({ point: 'loop', code: () => 'while (true) {' }, source)).toContain(
       'while (true) {\n  }\n',
     );
   });
 
   it('fails where there is no such mutation point, or where it changes nothing', () => {
-    expect(() => edited({ point: 'gone', code: () => '' }, source)).toThrow(
+    expect(() => applySourceEdit({ point: 'gone', code: () => '' }, source)).toThrow(
       'there is no mutation point gone',
     );
-    expect(() => edited({ point: 'sum', code: (it) => it }, source)).toThrow('changes nothing');
+    expect(() => applySourceEdit({ point: 'sum', code: (it) => it }, source)).toThrow('changes nothing');
   });
 });

@@ -13,7 +13,7 @@ import {
   swallowsSiblings,
 } from '../../sim/test/bugs.ts';
 import type { Changes } from './checkout.ts';
-import type { Edit } from '../byzantine/edits.ts';
+import type { SourceEdit } from '../byzantine/edits.ts';
 
 export interface Mutant extends Changes {
   readonly name: string;
@@ -94,7 +94,7 @@ export const MUTANTS: readonly Mutant[] = [
     name: 'stops counting a silent member as soon as a stopped one',
     promise: 'P1',
     edits: [
-      { point: 'is-absent', code: () => 'const isAbsent = this.#silentMs(entry) > this.#options.stoppedMs;' },
+      { point: 'is-absent', code: () => 'const isAbsent = this.#getSilentMs(entry) > this.#options.stoppedMs;' },
     ],
     scenario: 'small-limits',
     caughtBy: 'write-acks',
@@ -107,7 +107,7 @@ export const MUTANTS: readonly Mutant[] = [
       {
         point: 'merge-request',
         code: () =>
-          "const merged = this.#merge(isPush(message) ? recordsOf(message) : [], 'push', id, lung);",
+          "const mergeOutcome = this.#mergeAndSpread(isPush(message) ? recordsOf(message) : [], 'push', peer, lung);",
       },
     ],
     scenario: 'halves',
@@ -309,7 +309,7 @@ export const MUTANTS: readonly Mutant[] = [
     edits: [
       {
         point: 'may-poll',
-        code: (it) => `${it} if ((peer.hasFailed ||= detector.failures(id, 'http') > 0)) return;`,
+        code: (it) => `${it} if ((peer.hasFailed ||= detector.getFailureCount(id, 'http') > 0)) return;`,
       },
     ],
     scenario: 'halves',
@@ -318,7 +318,7 @@ export const MUTANTS: readonly Mutant[] = [
   {
     name: 'keeps its long timeouts for ever after a freeze',
     promise: 'P4',
-    edits: [{ point: 'fade-health', code: () => 'const faded = this.#multiplier - 1;' }],
+    edits: [{ point: 'fade-health', code: () => 'const decayedScore = this.#multiplier - 1;' }],
     scenario: 'restarts',
     caughtBy: 'health-recovers',
   },
@@ -407,9 +407,9 @@ export const MUTANTS: readonly Mutant[] = [
       {
         point: 'accept-alone',
         code: () => `
-          const { mode, lastSwitch } = this.mode();
+          const { mode, lastSwitch } = this.getModeReport();
           const isAlone = mode === 'NONE' && lastSwitch !== null;
-          if (need <= 1) return isAlone ? { ok: false, reason: 'members', reachable: 1, need: 2 } : null;`,
+          if (requiredAcks <= 1) return isAlone ? { ok: false, reason: 'members', reachable: 1, need: 2 } : null;`,
       },
     ],
     scenario: 'halves',
@@ -418,7 +418,7 @@ export const MUTANTS: readonly Mutant[] = [
   {
     name: 'holds writes back until it reaches a majority',
     promise: null,
-    edits: [holdsWritesBack("needOf('majority', this.#roster.count)")],
+    edits: [holdsWritesBack("computeRequiredAcks('majority', this.#roster.count)")],
     scenario: 'halves',
     caughtBy: 'availability',
   },
@@ -433,7 +433,7 @@ export const MUTANTS: readonly Mutant[] = [
   {
     name: 'ignores w=',
     promise: 'P1',
-    edits: [{ point: 'members-needed', code: () => 'const need = 1;' }],
+    edits: [{ point: 'members-needed', code: () => 'const requiredAcks = 1;' }],
     scenario: 'lost-disk',
     caughtBy: 'write-acks',
   },
@@ -621,7 +621,7 @@ export const MUTANTS: readonly Mutant[] = [
 ];
 
 /** Neither answers nor refuses writes until it reaches enough members. @param need code that gives their number */
-function holdsWritesBack(need: string): Edit {
+function holdsWritesBack(need: string): SourceEdit {
   return {
     point: 'acknowledge-write',
     code: (it) => `

@@ -12,8 +12,8 @@ export function playOnce(
     nodes: null,
     rounds: 1,
     durationMs: null,
-    resultsIn: path.resolve('chaos-results/planted'),
+    resultsDirectory: path.resolve('chaos-results/planted'),
     signal: new AbortController().signal,
-    progress: () => undefined,
+    reportProgress: () => undefined,
   });
 }

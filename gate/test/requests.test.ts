@@ -9,10 +9,10 @@ import type { ApiOptions } from '../../test/support/api-server.ts';
 import { newDirectory } from '../../chaos/test/support/directory.ts';
 import { FakeLattice } from '../../test/support/fake-lattice.ts';
 import { CheckerSet } from '../../chaos/core/checker.ts';
-import { seeded } from '../../chaos/core/util/seeded.ts';
-import { Bank } from '../cluster/bank.ts';
-import { LatticeClient } from '../cluster/client.ts';
-import { OBSERVED } from '../observations.ts';
+import { createSeededRandom } from '../../chaos/core/util/random.ts';
+import { BankSetup } from '../cluster/bank.ts';
+import { HttpNodeClient } from '../cluster/client.ts';
+import { LATTICE_EVENTS } from '../observations.ts';
 import type { Probe } from '../observations.ts';
 import { callersOf } from '../requests/callers.ts';
 import { generateRequests } from '../requests/generate.ts';
@@ -27,7 +27,7 @@ class Lattice extends FakeLattice {
   }
 }
 
-const bank = new Bank();
+const bank = new BankSetup();
 const PASSED = { 'bad-input': 'pass P7', 'write-access': 'pass P6', 'read-access': 'pass P10' };
 
 it('generates a valid and an invalid request for every route', () => {
@@ -67,20 +67,21 @@ it('fails a refused write that changes a key, and leaves a route without an answ
 });
 
 async function verdictsOf(
-  secured: Bank | null,
+  secured: BankSetup | null,
   options: ApiOptions = {},
   modules: Parameters<typeof apiServer>[0] = { api: new Lattice() },
 ): Promise<object> {
   const file = path.join(newDirectory(), 'api.tokens');
-  writeFileSync(file, bank.tokensFile, { mode: 0o600 });
+  writeFileSync(file, bank.tokensFileContent, { mode: 0o600 });
   const apiTokens = secured && readTokens(file, { complain: () => undefined, warn: () => undefined }, disk);
   const server = apiServer(modules, { apiTokens, closedReads: secured !== null, waitMaxMs: 1, ...options });
   const port = await server.listen();
   const apiToken = secured?.apiToken ?? null;
-  const client = new LatticeClient(() => `http://127.0.0.1:${port}`, apiToken, { timeoutMs: 10_000 });
-  const pass = new Pass(callersOf({ apiToken, bank: secured }), seeded(1));
+  const client = new HttpNodeClient(() => `http://127.0.0.1:${port}`, apiToken, { timeoutMs: 10_000 });
+  const pass = new Pass(callersOf({ apiToken, bank: secured }), createSeededRandom(1));
   const checkers = new CheckerSet(REQUEST_CHECKERS, ['a']);
-  const record = (probe: Probe): void => checkers.add({ ...OBSERVED.probe.op(probe, 'a'), time: 0 });
+  const record = (probe: Probe): void =>
+    checkers.add({ ...LATTICE_EVENTS.probe.createOp(probe, 'a'), time: 0 });
   try {
     for (let turn = 0; turn < 30; turn += 1) await pass.send(client, Infinity, record);
   } finally {

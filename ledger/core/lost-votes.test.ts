@@ -1,5 +1,5 @@
 /** Witnesses that lose records. The world fails an assertion if a site has two final entries of one sequence. */
-import { oneOf } from '../../chaos/core/util/seeded.ts';
+import { pickRandom } from '../../chaos/core/util/random.ts';
 import { keyOf, World } from '../test/support/ledger-world.ts';
 import { volume } from '../../chaos/test/support/volume.ts';
 import { BLANK_REGISTER, Proposer, type Reading } from './proposer.ts';
@@ -176,12 +176,12 @@ it('never has two final entries, whenever and however often witnesses lose recor
     const { random } = world;
     const copies = new Map(world.registers);
     for (let step = 0; step < 200; step += 1) {
-      const at = oneOf([NORTH, NORTH_2], random);
-      const witness = oneOf(['n1', 'n2', 'n5'], random);
+      const at = pickRandom([NORTH, NORTH_2], random);
+      const witness = pickRandom(['n1', 'n2', 'n5'], random);
       world.submit(at, world.transfer(at, 1));
       if (random() < 0.03) world.loseRecords(witness, random() < 0.5 ? copies : new Map());
       if (random() < 0.05) world.restart(at);
-      if (random() < 0.1) world.loss = oneOf([0, 0.1, 0.4], random);
+      if (random() < 0.1) world.loss = pickRandom([0, 0.1, 0.4], random);
       world.run(random() ** 2 * 400);
     }
     const restored = [...world.registers.values()].filter(({ incarnation }) => incarnation !== '');

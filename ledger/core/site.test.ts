@@ -1,4 +1,4 @@
-import { oneOf } from '../../chaos/core/util/seeded.ts';
+import { pickRandom } from '../../chaos/core/util/random.ts';
 import { keyOf, replayed, World } from '../test/support/ledger-world.ts';
 import { integerFromEnv, volume } from '../../chaos/test/support/volume.ts';
 import { accountsOf, computeAgeMs } from './balances.ts';
@@ -254,7 +254,7 @@ function disturb(world: World, mayRollBack: boolean): readonly (readonly [number
       return world.isCut;
     },
     () => {
-      world.loss = oneOf([0, 0.05, 0.3], random);
+      world.loss = pickRandom([0, 0.05, 0.3], random);
       return world.loss;
     },
     () => (random() < 0.5 ? world.down.clear() : world.down.add(`n${1 + Math.floor(random() * 7)}`)),
@@ -273,7 +273,7 @@ function disturb(world: World, mayRollBack: boolean): readonly (readonly [number
     },
   ];
   for (let step = 0; step < 400; step += 1) {
-    oneOf(actions, random)(Math.floor(random() * 4));
+    pickRandom(actions, random)(Math.floor(random() * 4));
     world.run(random() ** 2 * 200);
   }
   return sent;

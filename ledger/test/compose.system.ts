@@ -5,7 +5,7 @@
 import assert from 'node:assert/strict';
 import { execFileSync } from 'node:child_process';
 import path from 'node:path';
-import { freePorts } from '../../gate/cluster/processes/free-ports.ts';
+import { reserveFreePorts } from '../../gate/cluster/processes/free-ports.ts';
 import { poll } from '../../chaos/core/util/poll.ts';
 import { deferCleanUp } from '../../chaos/test/support/clean-up.ts';
 import { integerFromEnv } from '../../chaos/test/support/volume.ts';
@@ -17,7 +17,7 @@ interface Answer {
 
 const TRANSFERS = integerFromEnv('TRANSFERS', 50_000);
 const BATCH = 1_000;
-const ports = await freePorts(4);
+const ports = await reserveFreePorts(4);
 const [north = 0, south = 0, north2 = 0] = ports;
 const env = {
   ...process.env,

@@ -326,7 +326,7 @@ it(
   'replaces a key, and a witness that has lost its disk',
   async () => {
     const wipe = cluster.createFault({ kind: 'wipe', nodes: ['node3'] });
-    await wipe.inject({ probes: false });
+    await wipe.inject({ shouldProbe: false });
     await wipe.lift();
     await cluster.nodes[3]?.kill();
     await until(async () => {

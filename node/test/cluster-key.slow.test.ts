@@ -3,7 +3,7 @@
  */
 import { writeFileSync } from 'node:fs';
 import { join } from 'node:path';
-import { freePorts } from '../../gate/cluster/processes/free-ports.ts';
+import { reserveFreePorts } from '../../gate/cluster/processes/free-ports.ts';
 import { useClosables } from '../../test/support/closables.ts';
 import { CLUSTER_KEY as OLD, OTHER_CLUSTER_KEY as NEW } from '../../test/support/cluster-keys.ts';
 import { newDirectory } from '../../chaos/test/support/directory.ts';
@@ -164,7 +164,7 @@ async function writeUntil(signal: AbortSignal, places: readonly Place[]): Promis
 }
 
 async function placesOf(count: number): Promise<readonly Place[]> {
-  const ports = await freePorts(count * 2);
+  const ports = await reserveFreePorts(count * 2);
   return Array.from({ length: count }, (_, i) => ({ http: ports[i * 2] ?? 0, p2p: ports[i * 2 + 1] ?? 0 }));
 }
 

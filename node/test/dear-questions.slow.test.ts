@@ -4,7 +4,7 @@
  */
 import { join } from 'node:path';
 import { fileURLToPath } from 'node:url';
-import { freePorts } from '../../gate/cluster/processes/free-ports.ts';
+import { reserveFreePorts } from '../../gate/cluster/processes/free-ports.ts';
 import { memberKeyOf } from '../lungs/http/member.ts';
 import type { Digest } from '../protocol/ids.ts';
 import { VersionVector } from '../protocol/state/version-vector.ts';
@@ -38,7 +38,7 @@ describe('a member that asks for everything without end', () => {
 
   // The nodes dial each other directly. The lab's forwarders would run on this thread, whose stalls would cut them.
   beforeAll(async () => {
-    const ports = await freePorts(2 * nodes.length);
+    const ports = await reserveFreePorts(2 * nodes.length);
     urls = ports.slice(0, nodes.length).map((port) => `http://127.0.0.1:${port}`);
     const addresses = ports.slice(nodes.length).map((port) => `/ip4/127.0.0.1/tcp/${port}`);
     for (const [n, node] of nodes.entries()) {

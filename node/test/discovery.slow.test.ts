@@ -1,6 +1,6 @@
 import { networkInterfaces } from 'node:os';
 import { join } from 'node:path';
-import { LatticeClient } from '../../gate/cluster/client.ts';
+import { HttpNodeClient } from '../../gate/cluster/client.ts';
 import { useClosables } from '../../test/support/closables.ts';
 import { CLUSTER_KEY, freePort, NodeProcess, until } from '../../test/support/node-process.ts';
 import { volume } from '../../chaos/test/support/volume.ts';
@@ -113,10 +113,10 @@ describe('a node that was told one address only', () => {
 
   /** Until so many members are alive over one lung or the other. */
   async function reaches(port: number, count: number): Promise<void> {
-    const client = new LatticeClient(() => `http://127.0.0.1:${port}`, null, { timeoutMs: 2_000 });
+    const client = new HttpNodeClient(() => `http://127.0.0.1:${port}`, null, { timeoutMs: 2_000 });
     await until(
       async () => {
-        const { peers } = await client.status();
+        const { peers } = await client.fetchStatus();
         const alive = peers.filter(({ p2p, http }) => p2p.state === 'alive' || http.state === 'alive');
         return alive.length === count ? true : null;
       },
@@ -128,11 +128,11 @@ describe('a node that was told one address only', () => {
 
   /** Until it reaches so many members over both lungs, at these ports and no others. */
   async function breathes(port: number, others: readonly number[], host = '127.0.0.1'): Promise<void> {
-    const client = new LatticeClient(() => `http://${host}:${port}`, null, { timeoutMs: 2_000 });
+    const client = new HttpNodeClient(() => `http://${host}:${port}`, null, { timeoutMs: 2_000 });
     const urls = others.map((other) => `http://${host}:${other}`).toSorted();
     await until(
       async () => {
-        const { sync_mode, peers } = await client.status();
+        const { sync_mode, peers } = await client.fetchStatus();
         const isWhole = peers.every(({ p2p, http }) => p2p.state === 'alive' && http.state === 'alive');
         const known = peers.map(({ url }) => url ?? '').toSorted();
         return sync_mode === 'P2P' && isWhole && known.join() === urls.join() ? true : null;

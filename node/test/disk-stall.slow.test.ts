@@ -9,7 +9,7 @@ import { mkdirSync, statSync } from 'node:fs';
 import { dirname, join } from 'node:path';
 import { promisify } from 'node:util';
 import { Disk } from '../../chaos/backends/disk.ts';
-import type { Bash } from '../../chaos/backends/disk.ts';
+import type { BashRunner } from '../../chaos/backends/disk.ts';
 import { environment, freePort, NodeProcess, until } from '../../test/support/node-process.ts';
 import { keyUrl, talk } from '../../test/support/talk.ts';
 import { checkCommand, MOUNTS, needs } from '../../chaos/test/support/requirements.ts';
@@ -68,7 +68,7 @@ needs(MOUNTS, LOOP_DEVICES).it(
 async function mount(directory: string, megabytes: number): Promise<void> {
   mkdirSync(directory);
   cleanUps.push(() => spawnSync('umount', ['--lazy', directory]));
-  const bash: Bash = async (script, ...args) =>
+  const bash: BashRunner = async (script, ...args) =>
     (await promisify(execFile)('bash', ['-ec', script, 'test', ...args])).stdout.trim();
   await Disk.mount(bash, directory, megabytes);
 }

@@ -1,5 +1,5 @@
 /** Three nodes that were filled at the same time, so that each lacks records of the others. */
-import { freePorts } from '../../gate/cluster/processes/free-ports.ts';
+import { reserveFreePorts } from '../../gate/cluster/processes/free-ports.ts';
 import { useClosables } from '../../test/support/closables.ts';
 import { expectDegraded } from './support/degraded.ts';
 import { startedNode, until, NodeProcess, type StartedNode } from '../../test/support/node-process.ts';
@@ -68,7 +68,7 @@ it(
 );
 
 async function clusterOf(settings: Readonly<Record<string, string>>) {
-  const ports = await freePorts(3);
+  const ports = await reserveFreePorts(3);
   const urls = ports.map((port) => `http://127.0.0.1:${port}`);
   const start = (n: number): Promise<StartedNode> =>
     startedNode(nodes, { ...settings, AETHEL_LATTICE_NODES: urls.toSpliced(n, 1).join() }, ports[n]);

@@ -3,7 +3,7 @@
  * whose clocks are wrong (ADR 35).
  */
 import { createHash } from 'node:crypto';
-import { LatticeClient } from '../../gate/cluster/client.ts';
+import { HttpNodeClient } from '../../gate/cluster/client.ts';
 import { StatusResponse } from '../http/schemas.ts';
 import { memberKeyOf } from '../lungs/http/member.ts';
 import { P2pLung } from '../lungs/p2p/p2p-lung.ts';
@@ -124,9 +124,9 @@ describe('a holder of the cluster key', () => {
 });
 
 async function statusOf(url: string): Promise<StatusResponse> {
-  const client = new LatticeClient(() => url, null, { timeoutMs: 2_000 });
+  const client = new HttpNodeClient(() => url, null, { timeoutMs: 2_000 });
   try {
-    return await client.status();
+    return await client.fetchStatus();
   } finally {
     client.close();
   }

@@ -1,6 +1,6 @@
 /** Bounded views on real processes: twelve nodes that are told to leave the full mesh above nine (ADR 67). */
-import { isLinkedWithAll } from '../../gate/cluster/linked.ts';
-import { freePorts } from '../../gate/cluster/processes/free-ports.ts';
+import { hasAllP2pLinks } from '../../gate/cluster/p2p-links.ts';
+import { reserveFreePorts } from '../../gate/cluster/processes/free-ports.ts';
 import { ofMembers } from '../cli/doctor.ts';
 import { StatusResponse } from '../http/schemas.ts';
 import { NEIGHBOURS_MAX } from '../protocol/contact/neighbours.ts';
@@ -28,7 +28,7 @@ describe('twelve nodes with bounded views, of which each knows the address of th
     talk(`${keyUrl(url, key)}?w=${w}`, 'PUT', { value: 1 }, {}, 15_000);
 
   beforeAll(async () => {
-    const ports = await freePorts(2 * NODES);
+    const ports = await reserveFreePorts(2 * NODES);
     urls = ports.slice(0, NODES).map((port) => `http://127.0.0.1:${port}`);
     for (const [n, node] of nodes.entries())
       node.start(
@@ -40,7 +40,7 @@ describe('twelve nodes with bounded views, of which each knows the address of th
           AETHEL_P2P_LISTEN: `/ip4/127.0.0.1/tcp/${ports[NODES + n]}`,
         }),
       );
-    await untilAll(urls, (status) => isLinkedWithAll(status, NODES) && status.peer_count <= NEIGHBOURS_MAX);
+    await untilAll(urls, (status) => hasAllP2pLinks(status, NODES) && status.peer_count <= NEIGHBOURS_MAX);
   }, LIMIT_MS + 10_000);
 
   afterAll(() => Promise.all(nodes.map((node) => node.close())));
@@ -73,7 +73,7 @@ describe('twelve nodes with bounded views, of which each knows the address of th
     async () => {
       await nodes.at(-1)?.halt();
       const living = urls.slice(0, -1);
-      const statuses = await untilAll(living, (status) => isLinkedWithAll(status, NODES - 1));
+      const statuses = await untilAll(living, (status) => hasAllP2pLinks(status, NODES - 1));
       expect(statuses.map(({ members }) => members?.counted)).toEqual(living.map(() => NODES));
       for (const status of statuses)
         expect(ofMembers(status).map(({ text }) => text)).toContainEqual(

@@ -2,7 +2,7 @@
  * Whom a node met counts for `w=` at once and for good: on real processes that are killed before anything else was
  * written.
  */
-import { LatticeClient } from '../../gate/cluster/client.ts';
+import { HttpNodeClient } from '../../gate/cluster/client.ts';
 import { StatusResponse } from '../http/schemas.ts';
 import { useClosables } from '../../test/support/closables.ts';
 import { environment, freePort, NodeProcess, until } from '../../test/support/node-process.ts';
@@ -70,9 +70,9 @@ async function membersOf(url: string): Promise<NonNullable<StatusResponse['membe
 }
 
 async function statusOf(url: string): Promise<StatusResponse> {
-  const client = new LatticeClient(() => url, null, { timeoutMs: 2_000 });
+  const client = new HttpNodeClient(() => url, null, { timeoutMs: 2_000 });
   try {
-    return await client.status();
+    return await client.fetchStatus();
   } finally {
     client.close();
   }

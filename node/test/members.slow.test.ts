@@ -1,6 +1,6 @@
 /** P6: without the cluster's key a peer can neither read nor write through either lung. */
 import { EntriesResponse } from '../http/schemas.ts';
-import { LatticeClient } from '../../gate/cluster/client.ts';
+import { HttpNodeClient } from '../../gate/cluster/client.ts';
 import { poll } from '../../chaos/core/util/poll.ts';
 import type { RecordId } from '../protocol/ids.ts';
 import { pathOf } from '../protocol/state/merkle.ts';
@@ -17,7 +17,7 @@ interface Place {
 
 describe('a stranger with another cluster key', () => {
   const nodes: NodeProcess[] = [];
-  const clients: LatticeClient[] = [];
+  const clients: HttpNodeClient[] = [];
 
   afterEach(async () => {
     for (const client of clients.splice(0)) client.close();
@@ -31,7 +31,9 @@ describe('a stranger with another cluster key', () => {
     );
     if (a === undefined || b === undefined || stranger === undefined) throw new Error('three nodes');
 
-    await until(async () => (await a.status()).sync_mode === 'P2P' && (await b.status()).sync_mode === 'P2P');
+    await until(
+      async () => (await a.fetchStatus()).sync_mode === 'P2P' && (await b.fetchStatus()).sync_mode === 'P2P',
+    );
     await until(async () => nodes[2]?.output.includes('LATTICE READY') === true);
     expect((await a.put('secret', 'of the members')).outcome).toBe('ok');
     expect((await stranger.put('poison', 'of the stranger')).outcome).toBe('ok');
@@ -41,22 +43,22 @@ describe('a stranger with another cluster key', () => {
       async () => /refused/.test(nodes[0]?.output ?? '') && /\[HTTP_SYNC\] refused/.test(outputs()),
     );
 
-    const seen = await stranger.status();
+    const seen = await stranger.fetchStatus();
     expect(seen.sync_mode).toBe('NONE');
     expect(seen.peers).toEqual([]);
     // Each side has only its own key.
     expect(seen.state_size).toBe(1);
     for (const member of [a, b]) {
-      const status = await member.status();
+      const status = await member.fetchStatus();
       expect(status.sync_mode).toBe('P2P');
       expect(status.peers.map(({ peer_id }) => peer_id)).not.toContain(seen.peer_id);
       expect(status.peers).toHaveLength(1);
       expect(status.state_size).toBe(1);
-      await until(async () => (await rootOfAll(member)) === (await member.status()).merkle_root);
+      await until(async () => (await rootOfAll(member)) === (await member.fetchStatus()).merkle_root);
     }
   }, 60_000);
 
-  function start(own: Place, places: readonly Place[], key: string): LatticeClient {
+  function start(own: Place, places: readonly Place[], key: string): HttpNodeClient {
     const others = places.filter((other) => other !== own);
     const node = new NodeProcess();
     nodes.push(node);
@@ -67,7 +69,7 @@ describe('a stranger with another cluster key', () => {
       AETHEL_LATTICE_NODES: others.map(({ http }) => `http://127.0.0.1:${http}`).join(','),
       AETHEL_P2P_BOOTSTRAP: others.map(({ p2p }) => `/ip4/127.0.0.1/tcp/${p2p}`).join(','),
     });
-    const client = new LatticeClient(() => `http://127.0.0.1:${own.http}`, null, { timeoutMs: 2_000 });
+    const client = new HttpNodeClient(() => `http://127.0.0.1:${own.http}`, null, { timeoutMs: 2_000 });
     clients.push(client);
     return client;
   }
@@ -96,7 +98,7 @@ async function until(claim: () => Promise<boolean>): Promise<void> {
 }
 
 /** The root of everything that the node lists: clients' entries, and the certificates of its members. */
-async function rootOfAll(client: LatticeClient): Promise<string> {
+async function rootOfAll(client: HttpNodeClient): Promise<string> {
   const trie = new MerkleTrie();
   for (const reserved of ['0', '1']) {
     const { data } = await client.send({

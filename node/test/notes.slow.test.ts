@@ -1,7 +1,7 @@
 /** Signed notes of a real node: what they say is true, and an honest node never contradicts itself. */
 import { startProcessCluster } from '../../gate/cluster/processes/cluster.ts';
 import type { ProcessCluster } from '../../gate/cluster/processes/cluster.ts';
-import { LatticeClient } from '../../gate/cluster/client.ts';
+import { HttpNodeClient } from '../../gate/cluster/client.ts';
 import { LogResponse, StateResponse } from '../http/schemas.ts';
 import { doContradict, claimOfNote } from '../protocol/state/log/contradiction.ts';
 import { readStateNote, type StateNote } from '../protocol/state/proof/state-note.ts';
@@ -20,7 +20,7 @@ afterAll(async () => {
 it('a node signs its root and the end of its log, over a restart too', async () => {
   const [node] = cluster.nodes;
   if (node === undefined) throw new Error('one node');
-  const client = new LatticeClient(() => node.url, null, { timeoutMs: 5_000 });
+  const client = new HttpNodeClient(() => node.url, null, { timeoutMs: 5_000 });
   const notes: StateNote[] = [];
   const written = async (key: string): Promise<void> => {
     expect(await client.put(key, 1)).toMatchObject({ outcome: 'ok' });
@@ -43,7 +43,7 @@ it('a node signs its root and the end of its log, over a restart too', async () 
 it('a node proves after a kill that its log goes on, and has a write', async () => {
   const [node] = cluster.nodes;
   if (node === undefined) throw new Error('one node');
-  const client = new LatticeClient(() => node.url, null, { timeoutMs: 5_000 });
+  const client = new HttpNodeClient(() => node.url, null, { timeoutMs: 5_000 });
   const get = async (path: string) => (await fetch(`${node.url}/api/lattice/${path}`)).json();
   for (let i = 0; i < 70; i += 1) expect(await client.put('logged', i)).toMatchObject({ outcome: 'ok' });
   const old = LogResponse.parse(await get('log'));

@@ -4,7 +4,7 @@
  */
 import { join } from 'node:path';
 import type { StatusResponse } from '../http/schemas.ts';
-import { freePorts } from '../../gate/cluster/processes/free-ports.ts';
+import { reserveFreePorts } from '../../gate/cluster/processes/free-ports.ts';
 import { CLUSTER_KEY, NodeProcess, until } from '../../test/support/node-process.ts';
 import { keyUrl, talk, type Answer } from '../../test/support/talk.ts';
 
@@ -20,7 +20,7 @@ let urls: readonly string[] = [];
 beforeAll(async () => {
   const made = await office.runCommand('operator', 'init', '--operator', operatorDir);
   const [, operator = ''] = /^AETHEL_OPERATOR_KEY=(\w+)$/m.exec(made) ?? [];
-  const ports = await freePorts(8);
+  const ports = await reserveFreePorts(8);
   urls = ports.slice(0, 4).map((port) => `http://127.0.0.1:${port}`);
   const multiaddrs = ports.slice(4).map((port) => `/ip4/127.0.0.1/tcp/${port}`);
   for (const [i, port] of ports.slice(0, 4).entries()) {

@@ -2,7 +2,7 @@
  * Real nodes that breathe over HTTP alone, one of them behind a proxy with a habit. Whatever the habit, all that fits
  * through arrives.
  */
-import { LatticeClient } from '../../gate/cluster/client.ts';
+import { HttpNodeClient } from '../../gate/cluster/client.ts';
 import { environment, freePort, NodeProcess, until } from '../../test/support/node-process.ts';
 import { ReverseProxy, type Habits } from './support/reverse-proxy.ts';
 
@@ -10,8 +10,8 @@ const LIMIT = 65_536;
 const LARGE = 'x'.repeat(60_000);
 
 interface World {
-  readonly asker: LatticeClient;
-  readonly behind: LatticeClient;
+  readonly asker: HttpNodeClient;
+  readonly behind: HttpNodeClient;
   readonly proxy: ReverseProxy;
   readonly nodes: readonly NodeProcess[];
 }
@@ -83,18 +83,18 @@ describe('behind a proxy', () => {
     ends.push(() => proxy.stop());
     const nodes = [start(portA, { AETHEL_LATTICE_NODES: url }), start(portB, {})];
     const [asker, behind] = [portA, portB].map((port) => {
-      const client = new LatticeClient(() => `http://127.0.0.1:${port}`, null, { timeoutMs: 5_000 });
+      const client = new HttpNodeClient(() => `http://127.0.0.1:${port}`, null, { timeoutMs: 5_000 });
       ends.push(() => client.close());
       return client;
     });
     if (asker === undefined || behind === undefined) throw new Error('two nodes');
-    await until(async () => ((await asker.status()).sync_mode === 'HTTP' ? true : null), nodes, 30_000);
+    await until(async () => ((await asker.fetchStatus()).sync_mode === 'HTTP' ? true : null), nodes, 30_000);
     return { asker, behind, proxy, nodes };
   }
 
   async function arrived(world: World, at: 'asker' | 'behind', count: number): Promise<void> {
     const claim = async (): Promise<true | null> =>
-      (await world[at].status()).state_size >= count ? true : null;
+      (await world[at].fetchStatus()).state_size >= count ? true : null;
     await until(claim, world.nodes, 40_000);
   }
 

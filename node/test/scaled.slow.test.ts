@@ -1,6 +1,6 @@
 /** A cluster that gets smaller on purpose keeps `w=majority`, on real processes (ADR 28). */
 import type { StatusResponse } from '../http/schemas.ts';
-import { freePorts } from '../../gate/cluster/processes/free-ports.ts';
+import { reserveFreePorts } from '../../gate/cluster/processes/free-ports.ts';
 import { environment, NodeProcess, until } from '../../test/support/node-process.ts';
 import { keyUrl, talk } from '../../test/support/talk.ts';
 
@@ -13,7 +13,7 @@ let urls: readonly string[] = [];
 let environments: readonly Readonly<Record<string, string>>[] = [];
 
 beforeAll(async () => {
-  const ports = await freePorts(5);
+  const ports = await reserveFreePorts(5);
   urls = ports.map((port) => `http://127.0.0.1:${port}`);
   environments = ports.map((port, i) =>
     environment(port, {

@@ -1,7 +1,7 @@
 /** `w=`: how many members have a write on disk before it is answered, on real processes. */
 import { startProcessCluster } from '../../gate/cluster/processes/cluster.ts';
 import type { ProcessCluster } from '../../gate/cluster/processes/cluster.ts';
-import { LatticeClient } from '../../gate/cluster/client.ts';
+import { HttpNodeClient } from '../../gate/cluster/client.ts';
 import { poll } from '../../chaos/core/util/poll.ts';
 import { judgeAcknowledgements } from '../../scripts/acknowledgements.ts';
 import { needs, SIGNALS } from '../../chaos/test/support/requirements.ts';
@@ -84,16 +84,16 @@ async function put(url: string, key: string, query: string) {
 }
 
 async function valueOf(url: string, key: string): Promise<unknown> {
-  const client = new LatticeClient(() => url, null, { timeoutMs: 2_000 });
+  const client = new HttpNodeClient(() => url, null, { timeoutMs: 2_000 });
   const entry = await client.get(key);
   client.close();
   return entry?.value ?? null;
 }
 
 async function peersOf(url: string): Promise<number> {
-  const client = new LatticeClient(() => url, null, { timeoutMs: 2_000 });
+  const client = new HttpNodeClient(() => url, null, { timeoutMs: 2_000 });
   try {
-    return (await client.status()).peer_count;
+    return (await client.fetchStatus()).peer_count;
   } finally {
     client.close();
   }

@@ -3,9 +3,9 @@ import { z } from 'zod';
 import type { FaultKind } from '../../chaos/core/fault-kind.ts';
 import { LATTICE_SCHEMA } from '../../gate/schema.ts';
 import { GATE, SCENARIOS } from '../../gate/scenarios/index.ts';
-import { listCheckers } from '../../chaos/core/run/judgement.ts';
-import { claimsOf } from '../../chaos/core/scenario/file.ts';
-import { verbsOf } from '../../chaos/core/scenario/verbs.ts';
+import { listCheckers } from '../../chaos/core/run/history-evaluator.ts';
+import { collectClaimSchemas } from '../../chaos/core/scenario/file.ts';
+import { collectVerbs } from '../../chaos/core/scenario/verbs.ts';
 import { BUILT_IN_FAULTS } from '../../chaos/faults/index.ts';
 import { LATTICE_FAULTS } from '../../gate/faults/index.ts';
 import { code, page, table } from './markdown.ts';
@@ -61,9 +61,9 @@ function faultRow({ name, needs, docs }: FaultKind): string[] {
 }
 
 function verbRows(): readonly string[][] {
-  return Array.from(verbsOf(LATTICE_SCHEMA), ([name, { fields, isForAll }]) => [
+  return Array.from(collectVerbs(LATTICE_SCHEMA), ([name, { fields, isClusterWide }]) => [
     code(name),
-    isForAll === true ? 'only `all`' : 'any',
+    isClusterWide === true ? 'only `all`' : 'any',
     Object.entries(fields).map(fieldOf).join('; '),
   ]);
 }
@@ -78,9 +78,9 @@ function fieldOf([name, field]: readonly [string, z.core.$ZodType]): string {
 
 function scenarioRows(): readonly string[][] {
   const gate = new Map(
-    GATE.map(({ scenario, quick, backend }) => [
+    GATE.map(({ scenario, isInQuickGate, backend }) => [
       scenario.name,
-      quick ? 'yes, also the quick one' : backend ? `if ${backend}` : 'yes',
+      isInQuickGate ? 'yes, also the quick one' : backend ? `if ${backend}` : 'yes',
     ]),
   );
   return Array.from(SCENARIOS, ([name, { says }]) => [code(name), gate.get(name) ?? 'no', says]);
@@ -88,7 +88,7 @@ function scenarioRows(): readonly string[][] {
 
 function checkerRows(): readonly string[][] {
   const rows = new Map<string, string[]>();
-  for (const needed of [null, ...Object.keys(claimsOf(LATTICE_SCHEMA))]) {
+  for (const needed of [null, ...Object.keys(collectClaimSchemas(LATTICE_SCHEMA))]) {
     const checkers = listCheckers(LATTICE_SCHEMA, {
       claims: needed === null ? {} : { [needed]: true },
       exceptions: {},

@@ -1,5 +1,5 @@
 /** Checks that the two nodes have met: each hears the other over P2P, a write on A shows on B, and roots match. */
-import { LatticeClient, NodeUnreachableError } from '../../gate/cluster/client.ts';
+import { HttpNodeClient, NodeUnreachableError } from '../../gate/cluster/client.ts';
 import { poll } from '../../chaos/core/util/poll.ts';
 import { NodeEndedError } from './child.ts';
 import type { NodeChild } from './child.ts';
@@ -22,20 +22,20 @@ export async function meet(
   children: readonly NodeChild[],
   signal: AbortSignal,
 ): Promise<Meeting> {
-  const a = new LatticeClient(() => urlOf(settings.a), null, { timeoutMs: 2000 });
-  const b = new LatticeClient(() => urlOf(settings.b), null, { timeoutMs: 2000 });
+  const a = new HttpNodeClient(() => urlOf(settings.a), null, { timeoutMs: 2000 });
+  const b = new HttpNodeClient(() => urlOf(settings.b), null, { timeoutMs: 2000 });
   const patience = { everyMs: LOOK_EVERY_MS, budgetMs: MEETING_BUDGET_MS, signal };
   const value = new Date().toISOString();
 
   const bothP2p = async (): Promise<true | null> => {
     if (children.some((child) => child.isGone)) throw new NodeEndedError('a node ended before the twin met');
-    const statuses = await Promise.all([a.status(), b.status()]);
+    const statuses = await Promise.all([a.fetchStatus(), b.fetchStatus()]);
     return statuses.every(({ sync_mode: mode, peer_count: peers }) => mode === 'P2P' && peers === 1)
       ? true
       : null;
   };
   const equalRoot = async (): Promise<string | null> => {
-    const [ofA, ofB, shown] = await Promise.all([a.status(), b.status(), b.get(KEY)]);
+    const [ofA, ofB, shown] = await Promise.all([a.fetchStatus(), b.fetchStatus(), b.get(KEY)]);
     return shown?.value === value && ofA.merkle_root === ofB.merkle_root ? ofA.merkle_root : null;
   };
 

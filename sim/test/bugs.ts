@@ -1,32 +1,32 @@
 /** Bugs that are planted both in real nodes (gate/test) and in simulated ones (mutants.ts). */
-import type { Edit } from '../../gate/byzantine/edits.ts';
+import type { SourceEdit } from '../../gate/byzantine/edits.ts';
 
 /** Goes with every planted bug. Otherwise an `always` could stop the node before a checker sees the bug. */
-export const withoutAssertions: Edit = { point: 'check-invariant', code: () => 'return;' };
+export const withoutAssertions: SourceEdit = { point: 'check-invariant', code: () => 'return;' };
 
-export const dropsAcknowledged: Edit = {
+export const dropsAcknowledged: SourceEdit = {
   point: 'acknowledge-write',
   code: () => `
     const accepted = writes.flatMap((write) => {
       this.seen = (this.seen ?? 0) + 1;
-      if (this.seen % 16 > 0) return this.#accept(write) ?? [];
+      if (this.seen % 16 > 0) return this.#applyWrite(write) ?? [];
       const written = write.entries.map(({ key }) => ({ key, version: 'f'.repeat(64), created: true, replaced: [] }));
-      this.#reply(write.request, { ok: true, written, acks: 1 });
+      this.#replyToWrite(write.request, { ok: true, written, acks: 1 });
       return [];
     });`,
 };
 
-export const saysP2pWhileUp: Edit = {
+export const saysP2pWhileUp: SourceEdit = {
   point: 'p2p-evidence',
-  code: () => "const p2pReached = this.reach.mayUse('p2p') ? 1 : 0;",
+  code: () => "const p2pReached = this.reachability.mayUse('p2p') ? 1 : 0;",
 };
 
-export const swallowsSiblings: Edit = {
+export const swallowsSiblings: SourceEdit = {
   point: 'remove-replaced',
   code: (it) => `${it} for (const gone of this.#store.live(record.key).slice(1)) this.#forget(gone.id);`,
 };
 
-export const lastWriterWins: Edit = {
+export const lastWriterWins: SourceEdit = {
   point: 'find-replaced',
   code: () => `
     const isOlder = live.some((record) => compareRecords(record, incoming) > 0);
@@ -34,14 +34,14 @@ export const lastWriterWins: Edit = {
     const removed = live;`,
 };
 
-export const prefersOwn: Edit = {
+export const prefersOwn: SourceEdit = {
   point: 'is-incoming-covered',
   code: () => `
     const isNew = live.some((record) => isCovered(record, incoming));
     if (live.length > 0 && !isNew) return { outcome: 'covered', live, removed: [] };`,
 };
 
-export const mergesNoAnswer: Edit = {
+export const mergesNoAnswer: SourceEdit = {
   point: 'merge-answer',
-  code: () => 'const { fresh, refused } = this.#filter.merge([], peer, lung);',
+  code: () => 'const { fresh, refused } = this.#recordFilter.merge([], peer, lung);',
 };

@@ -3,7 +3,7 @@ import { globSync, readFileSync } from 'node:fs';
 import { stripTypeScriptTypes } from 'node:module';
 import { fileURLToPath } from 'node:url';
 import { SourceTextModule } from 'node:vm';
-import { edited, pointsIn } from '../../gate/byzantine/edits.ts';
+import { applySourceEdit, listMutationPoints } from '../../gate/byzantine/edits.ts';
 import { volume } from '../../chaos/test/support/volume.ts';
 import { hunt } from './hunting.ts';
 import { MUTANTS } from './mutants.ts';
@@ -23,14 +23,14 @@ describe('a mutation point', () => {
   );
 
   it('has one place in the node or the ledger, and an edit that uses it', () => {
-    expect(modules.flatMap(pointsIn).toSorted()).toEqual(
+    expect(modules.flatMap(listMutationPoints).toSorted()).toEqual(
       [...new Set(PLANTED_EDITS.map(({ point }) => point))].toSorted(),
     );
   });
 
   it.each(PLANTED_EDITS)('takes what is planted at it as code: $point, $name', (edit) => {
-    const module = modules.find((text) => pointsIn(text).includes(edit.point)) ?? '';
-    const code = stripTypeScriptTypes(edited(edit, module));
+    const module = modules.find((text) => listMutationPoints(text).includes(edit.point)) ?? '';
+    const code = stripTypeScriptTypes(applySourceEdit(edit, module));
     // Compiled as a module, not only parsed: a private field that the class does not have is an error then.
     expect(() => new SourceTextModule(code)).not.toThrow();
   });

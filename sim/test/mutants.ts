@@ -10,9 +10,9 @@ import {
   saysP2pWhileUp,
   swallowsSiblings,
 } from './bugs.ts';
-import type { Edit } from '../../gate/byzantine/edits.ts';
+import type { SourceEdit } from '../../gate/byzantine/edits.ts';
 
-export interface Mutant extends Edit {
+export interface Mutant extends SourceEdit {
   readonly name: string;
   /**
    * seeds from 1 within which it must be caught: about three times as many as it took when it was planted, ten at least
@@ -132,7 +132,7 @@ export const MUTANTS: readonly Mutant[] = [
     name: 'says P2P because a link is open',
     point: 'p2p-evidence',
     code: () => `
-      const open = [...this.#peers.ids()].filter((id) => this.#peers.isUp(id, 'p2p'));
+      const open = [...this.#peers.listIds()].filter((id) => this.#peers.isUp(id, 'p2p'));
       const p2pReached = open.length;`,
     seedsMax: 15,
     broken: ['P3'],
@@ -140,14 +140,14 @@ export const MUTANTS: readonly Mutant[] = [
   {
     name: 'takes an open link for a word',
     point: 'link-opened',
-    code: (it) => `${it} if (lung === 'p2p') this.heard(id, lung);`,
+    code: (it) => `${it} if (lung === 'p2p') this.markSeen(id, lung);`,
     seedsMax: 15,
     broken: ['P3'],
   },
   {
     name: 'answers with one acknowledgement too few',
     point: 'wait-for-acknowledgements',
-    code: () => 'if (waiting.have.size + 1 < waiting.need) return [];',
+    code: () => 'if (write.acknowledgedBy.size + 1 < write.requiredAcks) return [];',
     seedsMax: 10,
     broken: ['P1'],
   },
@@ -182,7 +182,7 @@ export const MUTANTS: readonly Mutant[] = [
   {
     name: 'writes with a bad clock',
     point: 'refuse-with-bad-clock',
-    code: (it) => `if (need < 0) ${it}`,
+    code: (it) => `if (requiredAcks < 0) ${it}`,
     seedsMax: 120,
     broken: ['P5'],
   },

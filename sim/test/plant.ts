@@ -5,13 +5,13 @@
  *     AETHEL_MUTANT=<name> node --import ./sim/test/plant.ts <program>
  */
 import assert from 'node:assert/strict';
-import { editOnLoad } from '../../gate/byzantine/edits.ts';
+import { applyEditsOnLoad } from '../../gate/byzantine/edits.ts';
 import { withoutAssertions } from './bugs.ts';
 import { MUTANT_VARIABLE, mutantNamed } from './mutants.ts';
 
 const mutant = mutantNamed(process.env[MUTANT_VARIABLE] ?? '');
 assert(mutant !== null, `${MUTANT_VARIABLE} names no mutant`);
-const missing = editOnLoad([mutant, withoutAssertions]);
+const missing = applyEditsOnLoad([mutant, withoutAssertions]);
 
 process.on('exit', () => {
   // A module that nobody loads would let all its mutants survive.

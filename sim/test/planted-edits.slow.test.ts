@@ -6,7 +6,7 @@ import { spawnSync } from 'node:child_process';
 import { globSync, readFileSync, symlinkSync, writeFileSync } from 'node:fs';
 import path from 'node:path';
 import { newDirectory } from '../../chaos/test/support/directory.ts';
-import { edited, pointsIn } from '../../gate/byzantine/edits.ts';
+import { applySourceEdit, listMutationPoints } from '../../gate/byzantine/edits.ts';
 import { CHECKOUT } from '../../gate/cluster/containers/image.ts';
 import { copyTo } from '../../gate/test/checkout.ts';
 import { PLANTED_EDITS } from './planted-edits.ts';
@@ -26,10 +26,10 @@ function writeEditedModules(checkout: string): ReadonlyMap<string, NamedEdit> {
 
   const editsByFile = new Map<string, NamedEdit>();
   for (const [index, edit] of PLANTED_EDITS.entries()) {
-    const module = modules.find(({ text }) => pointsIn(text).includes(edit.point));
+    const module = modules.find(({ text }) => listMutationPoints(text).includes(edit.point));
     if (module === undefined) throw new RangeError(`there is no mutation point ${edit.point}`);
     const copy = module.file.replace(/\.ts$/, `.edit-${index}.ts`);
-    writeFileSync(path.join(checkout, copy), edited(edit, module.text));
+    writeFileSync(path.join(checkout, copy), applySourceEdit(edit, module.text));
     editsByFile.set(copy, edit);
   }
   return editsByFile;

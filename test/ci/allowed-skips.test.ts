@@ -8,17 +8,17 @@ import path from 'node:path';
 import type { Cluster, LabBackend } from '../../chaos/core/cluster.ts';
 import { createInjector } from '../../chaos/core/fault-kind.ts';
 import { Nemesis } from '../../chaos/core/nemesis/nemesis.ts';
-import { specsOf } from '../../chaos/core/nemesis/schedule.ts';
+import { listFaultSpecs } from '../../chaos/core/nemesis/schedule.ts';
 import type { Schedule } from '../../chaos/core/nemesis/schedule.ts';
-import { runsOf } from '../../chaos/core/run/gate.ts';
-import { newRunId } from '../../chaos/core/run/run-directory.ts';
-import { scheduleOf } from '../../chaos/core/run/run.ts';
-import { standaloneLab } from '../../chaos/core/standalone-lab.ts';
+import { planGateRuns } from '../../chaos/core/run/gate.ts';
+import { createRunId } from '../../chaos/core/run/run-directory.ts';
+import { createRunSchedule } from '../../chaos/core/run/run.ts';
+import { createStandaloneContext } from '../../chaos/core/standalone-context.ts';
 import type { GateEntry } from '../../chaos/core/target.ts';
 import { Secrets } from '../../chaos/core/util/secrets.ts';
 import { MACHINE_TIME } from '../../chaos/core/util/time.ts';
 import type { WorkloadClients } from '../../chaos/core/workload.ts';
-import { Bank } from '../../gate/cluster/bank.ts';
+import { BankSetup } from '../../gate/cluster/bank.ts';
 import type { StartReport } from '../../gate/cluster/cluster.ts';
 import { ProcessNode } from '../../gate/cluster/processes/node.ts';
 import { LATTICE } from '../../gate/target.ts';
@@ -29,7 +29,7 @@ const TIMEOUT_MS = 60_000;
 
 // What a cluster supports does not depend on whether its processes run, and their start would take most of the time.
 jest.spyOn(ProcessNode.prototype, 'start').mockResolvedValue({} as StartReport);
-jest.spyOn(Bank.prototype, 'admitFirst').mockResolvedValue();
+jest.spyOn(BankSetup.prototype, 'admitInitialMembers').mockResolvedValue();
 
 // CI runs the gates on Linux. Other systems support less.
 needs(LINUX).describe('the allowed skips', () => {
@@ -37,7 +37,7 @@ needs(LINUX).describe('the allowed skips', () => {
     'of the gate on %s are the scenarios that it does not support',
     async (backend) => {
       const unsupported: string[] = [];
-      for (const entry of runsOf({ target: LATTICE, backend, scope: 'full' }))
+      for (const entry of planGateRuns({ target: LATTICE, backend, scope: 'full' }))
         unsupported.push(...(await findUnsupportedScenarios(entry, backend)));
 
       expect(getAllowedSkips(backend)).toEqual(unsupported.toSorted());
@@ -52,16 +52,16 @@ needs(LINUX).describe('the allowed skips', () => {
   });
 });
 
-/** Opens the cluster of one run of the gate, and asks the nemesis about each scenario, as `playChapters` does. */
+/** Opens the cluster of one run of the gate, and asks the nemesis about each scenario, as `runChapters` does. */
 async function findUnsupportedScenarios(entry: GateEntry, backend: LabBackend): Promise<readonly string[]> {
   const { scenario, nodes = null } = entry;
   const options = { target: LATTICE, scenario, nodes, seed: 1, rounds: 1, durationMs: null };
-  const cluster = await openCluster(backend, scheduleOf(options), nodes);
+  const cluster = await openCluster(backend, createRunSchedule(options), nodes);
   let clients: readonly WorkloadClients[] = [];
   try {
     const clusterWithFaults = Object.assign(cluster, createInjector(LATTICE.faults, cluster));
-    const lab = { ...standaloneLab(clusterWithFaults), time: cluster.time ?? MACHINE_TIME };
-    const schedule = scheduleOf(options, lab.faults.findUnsupportedReason);
+    const lab = { ...createStandaloneContext(clusterWithFaults), time: cluster.time ?? MACHINE_TIME };
+    const schedule = createRunSchedule(options, lab.faults.findUnsupportedReason);
     clients = LATTICE.workloads.flatMap((workload) => workload.open(lab, schedule) ?? []);
     const nemesis = new Nemesis(lab, clients);
     if (schedule.chapters === undefined)
@@ -82,15 +82,15 @@ async function openCluster(backend: LabBackend, schedule: Schedule, nodes: numbe
   const { cluster } = await LATTICE.open({
     backend,
     schedule,
-    preparation: { faults: specsOf(schedule) },
+    preparation: { faults: listFaultSpecs(schedule) },
     nodes,
-    runId: newRunId(),
+    runId: createRunId(),
     secrets: new Secrets(),
     signal: AbortSignal.timeout(TIMEOUT_MS),
-    progress: () => undefined,
+    reportProgress: () => undefined,
     onDeath: () => undefined,
     onCleanUp: () => undefined,
-    keepLogs: () => Promise.resolve(),
+    saveLogs: () => Promise.resolve(),
   });
   return cluster;
 }

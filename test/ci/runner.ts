@@ -6,7 +6,7 @@ import { execFile } from 'node:child_process';
 import { randomBytes } from 'node:crypto';
 import { fileURLToPath } from 'node:url';
 import { connectEngine } from '../../chaos/backends/docker/engine.ts';
-import { localBaseImage } from '../../chaos/backends/docker/image.ts';
+import { findLocalBaseImage } from '../../chaos/backends/docker/image.ts';
 import { docker, run } from '../../chaos/test/support/docker.ts';
 import { deferCleanUp } from '../../chaos/test/support/clean-up.ts';
 
@@ -32,7 +32,7 @@ export interface Runner {
 }
 
 export async function withRunner(use: (runner: Runner) => Promise<void>): Promise<void> {
-  const image = (await localBaseImage(await connectEngine())) ?? 'node:24-bookworm-slim';
+  const image = (await findLocalBaseImage(await connectEngine())) ?? 'node:24-bookworm-slim';
   const name = `aethel-ci-steps-${randomBytes(3).toString('hex')}`;
   const project = fileURLToPath(new URL('project', import.meta.url));
   const git = (...args: readonly string[]): Promise<string> =>

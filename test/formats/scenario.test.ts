@@ -5,20 +5,20 @@ import { LATTICE_SCHEMA } from '../../gate/schema.ts';
 import { readOwnScenario } from '../../gate/scenarios/index.ts';
 import type { RunPlan } from '../../chaos/core/run/results.ts';
 import { readRunPlan } from '../../chaos/core/run/run-directory.ts';
-import { schemaOf } from '../../chaos/compose/schema.ts';
+import { createComposeTargetSchema } from '../../chaos/compose/schema.ts';
 import { readGate } from '../../chaos/compose/scenarios.ts';
-import { readDescription } from '../../chaos/compose/target.ts';
-import type { Description } from '../../chaos/compose/target.ts';
+import { readTargetDescription } from '../../chaos/compose/target.ts';
+import type { TargetDescription } from '../../chaos/compose/target.ts';
 import { BUILT_IN_FAULTS } from '../../chaos/faults/index.ts';
 import { getTrialKey, SweepVariants } from '../../chaos/sweep/trials.ts';
-import { State } from '../../chaos/sweep/sweep.ts';
+import { SweepState } from '../../chaos/sweep/sweep.ts';
 import { fixture, frozen } from './fixtures.ts';
 
 const OPTIONS = { seed: 7, rounds: 1, durationMs: null, findUnsupportedReason: () => null };
 
 it('makes the schedule of 2.0 from a scenario with every verb', () => {
   const scenario = readOwnScenario(fixture('scenario.yml', '2.0'));
-  const schedule = scenario.schedule({ ...OPTIONS, layout: LATTICE_SCHEMA.createLayout(5) });
+  const schedule = scenario.createSchedule({ ...OPTIONS, layout: LATTICE_SCHEMA.createLayout(5) });
   const order = frozen<RunPlan>('schedule.json', '2.0');
   expect(scenario).toMatchObject({ name: order.scenario, says: order.says, seed: order.seed });
   expect(schedule).toMatchObject(order.schedule);
@@ -29,13 +29,13 @@ it('reads the schedule of 2.0 for a replay', () => {
 });
 
 it('knows which trials a sweep of 2.0 has played', () => {
-  const { points, outcomes } = State.parse(frozen('sweep.json', '2.0'));
+  const { points, outcomes } = SweepState.parse(frozen('sweep.json', '2.0'));
   const trials = new SweepVariants(BUILT_IN_FAULTS).createTrials(points);
   expect(trials.filter((trial) => getTrialKey(trial) in outcomes)).toHaveLength(6);
 });
 
 it('refuses the target of 1.0, and names the line and the key that replaces `experiment`', async () => {
-  await expect(readDescription(fixture('target.yml'))).rejects.toThrow(
+  await expect(readTargetDescription(fixture('target.yml'))).rejects.toThrow(
     /target\.yml:37: gate\.0: Unrecognized key: "experiment"\. The valid keys are scenario, /,
   );
 });
@@ -50,15 +50,15 @@ it('makes the gate of 1.0 from the upgraded target and its scenario', async () =
   const gate = readGate(target).map(({ scenario, nodes = null, breaks }) => ({
     name: scenario.name,
     breaks,
-    ...scenario.schedule({ ...OPTIONS, layout: schemaOf(target).createLayout(nodes) }),
+    ...scenario.createSchedule({ ...OPTIONS, layout: createComposeTargetSchema(target).createLayout(nodes) }),
   }));
   expect(gate).toMatchObject(frozen('experiment.json'));
 });
 
 /** Applies the one change that the changelog asks for. */
-function readUpgradedTarget(): Promise<Description> {
+function readUpgradedTarget(): Promise<TargetDescription> {
   const file = fixture('target.yml');
-  return readDescription(file, readFileSync(file, 'utf8').replaceAll('- experiment:', '- scenario:'));
+  return readTargetDescription(file, readFileSync(file, 'utf8').replaceAll('- experiment:', '- scenario:'));
 }
 
 /** As JSON, with patterns as text, and paths from the folder of the fixtures. */

@@ -1,6 +1,6 @@
 /** A real kube-apiserver with its etcd, on loopback, and kubectl to talk to it. */
 import { generateKeyPairSync, randomBytes } from 'node:crypto';
-import { freePorts } from '../../gate/cluster/processes/free-ports.ts';
+import { reserveFreePorts } from '../../gate/cluster/processes/free-ports.ts';
 import { run } from '../../chaos/test/support/docker.ts';
 import type { Daemons } from './daemons.ts';
 import { serverProgram, TOOLS, type Version } from './tools.ts';
@@ -19,7 +19,7 @@ export async function startApiServer(
   version: Version,
   flags: Readonly<Record<string, string>> = {},
 ): Promise<ApiServer> {
-  const [port = 0, etcdPort = 0] = await freePorts(2);
+  const [port = 0, etcdPort = 0] = await reserveFreePorts(2);
   const etcd = `http://127.0.0.1:${etcdPort}`;
   daemons.start(TOOLS.etcd(), {
     'data-dir': daemons.at('etcd'),

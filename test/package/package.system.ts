@@ -2,7 +2,7 @@
 import { chmodSync, copyFileSync, existsSync, globSync, readdirSync, readFileSync } from 'node:fs';
 import path from 'node:path';
 import { poll } from '../../chaos/core/util/poll.ts';
-import { nodeImageOf } from '../../gate/cluster/containers/image.ts';
+import { getNodeImageName } from '../../gate/cluster/containers/image.ts';
 import { VERSION } from '../../node/version.ts';
 import { deadLinks } from '../../scripts/docs/links.ts';
 import { ROOT } from '../../scripts/packing.ts';
@@ -186,7 +186,7 @@ describe('the release', () => {
         });
         expect(output).toMatch(/^4 of 4 scenarios passed on 5 containers/m);
       } finally {
-        await docker(['image', 'rm', '--force', nodeImageOf(checkout)]);
+        await docker(['image', 'rm', '--force', getNodeImageName(checkout)]);
       }
     },
     SET_UP_MS,

@@ -1,7 +1,7 @@
 /** Three node processes whose links a test can cut. Clients reach all of them throughout. */
 import { randomBytes } from 'node:crypto';
 import { startProcessCluster } from '../../gate/cluster/processes/cluster.ts';
-import type { Demand } from '../../gate/cluster/processes/links.ts';
+import type { LinkRule } from '../../gate/cluster/processes/links.ts';
 import { until } from './node-process.ts';
 import { keyUrl, talk } from './talk.ts';
 
@@ -25,7 +25,7 @@ export async function startLinkedNodes(env: Readonly<Record<string, string>> = {
     ...(main !== undefined && { main }),
   });
   const urls = site.nodes.map(({ url }) => url) as [string, string, string];
-  const cut: Demand = ({ from, to }) =>
+  const cut: LinkRule = ({ from, to }) =>
     [from, to].includes(site.nodes[0]?.name ?? '') ? { reset: true } : null;
   const heal = async (): Promise<void> => {
     site.links.lift(cut);

@@ -9,7 +9,7 @@ import { createServer, type AddressInfo, type Server } from 'node:net';
 import { join } from 'node:path';
 import { fileURLToPath } from 'node:url';
 import { poll } from '../../chaos/core/util/poll.ts';
-import { freePorts } from '../../gate/cluster/processes/free-ports.ts';
+import { reserveFreePorts } from '../../gate/cluster/processes/free-ports.ts';
 import { CLUSTER_KEY } from './cluster-keys.ts';
 import { newDirectory, removeDirectory } from '../../chaos/test/support/directory.ts';
 import { talk } from './talk.ts';
@@ -184,7 +184,7 @@ export async function occupy(): Promise<{ readonly port: number; readonly free: 
 }
 
 export async function freePort(): Promise<number> {
-  const [port = 0] = await freePorts(1);
+  const [port = 0] = await reserveFreePorts(1);
   return port;
 }
 

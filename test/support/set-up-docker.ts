@@ -1,10 +1,10 @@
 /** Runs once before the tests on Docker (jest's globalSetup). Without a registry, projects build on the local image. */
 import { connectEngine } from '../../chaos/backends/docker/engine.ts';
-import { localBaseImage } from '../../chaos/backends/docker/image.ts';
+import { findLocalBaseImage } from '../../chaos/backends/docker/image.ts';
 import { makeDirectoryOfRun } from '../../chaos/test/support/directory.ts';
 
 export default async function setUpDocker(): Promise<void> {
   makeDirectoryOfRun();
-  const base = await localBaseImage(await connectEngine());
+  const base = await findLocalBaseImage(await connectEngine());
   if (base !== null) process.env['AETHEL_BASE_IMAGE'] = base;
 }

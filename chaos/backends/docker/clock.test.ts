@@ -1,4 +1,4 @@
-import { faketime } from './clock.ts';
+import { formatFaketimeSetting } from './clock.ts';
 describe('the line that libfaketime reads', () => {
   it.each([
     ['nothing', 0, 0, 60_000, '+0.000 x1.000000'],
@@ -7,6 +7,6 @@ describe('the line that libfaketime reads', () => {
     ['a drift that begins now, not at the start of the process', 0, 0.05, 60_000, '-3.000 x1.050000'],
     ['both', 10_000, -0.05, 60_000, '+13.000 x0.950000'],
   ])('says %s', (_, jumpMs, drift, ageMs, line) => {
-    expect(faketime(jumpMs, drift, ageMs)).toBe(line);
+    expect(formatFaketimeSetting(jumpMs, drift, ageMs)).toBe(line);
   });
 });

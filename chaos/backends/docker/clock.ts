@@ -6,7 +6,7 @@
 import type { ContainerRuntimeClient } from 'testcontainers';
 import { BackendUnavailableError } from '../../core/cluster.ts';
 import type { NodeClock } from '../../core/cluster.ts';
-import { getRunLabels, runOnce } from './engine.ts';
+import { getRunLabels, runInTemporaryContainer } from './engine.ts';
 import { FAULTS_IMAGE } from './image.ts';
 
 /** The path at which a node must mount the volume from `createClockVolume`. */
@@ -41,14 +41,14 @@ export async function createClockVolume(
 ): Promise<void> {
   await engine.container.dockerode.createVolume({ Name: volume, Labels: getRunLabels(runId) });
 
-  const copyResult = await runOnce(engine, {
+  const copyResult = await runInTemporaryContainer(engine, {
     runId,
     image: FAULTS_IMAGE,
     // The volume is writable for all users, because the settings files are written from inside the nodes' containers.
     script: 'cp /usr/lib/*/faketime/libfaketimeMT.so.1 /volume && chmod 777 /volume',
     volume,
   });
-  if (copyResult.code !== 0)
+  if (copyResult.exitCode !== 0)
     throw new BackendUnavailableError(
       `${FAULTS_IMAGE} has no libfaketime`,
       'run scripts/bootstrap/base-image.sh',
@@ -73,16 +73,16 @@ export function getClockEnvironment(nodeName: string): Readonly<Record<string, s
  */
 export function createFakedClock(node: ClockOwner, readNodeTime: () => Promise<number | null>): NodeClock {
   return {
-    errorMs: MEASUREMENT_ERROR_MS,
+    uncertaintyMs: MEASUREMENT_ERROR_MS,
     lagMs: SETTINGS_READ_INTERVAL_MS,
     canDrift: true,
     shift: async (jumpMs, drift) => {
       const file = `${CLOCKS_DIRECTORY}/${node.name}`;
-      const setting = faketime(jumpMs, drift, Date.now() - node.launchedAt);
+      const setting = formatFaketimeSetting(jumpMs, drift, Date.now() - node.launchedAt);
       // The file is replaced by a rename, so that libfaketime never reads a partly written file.
       await node.runInside(`echo '${setting}' > ${file}.draft && mv ${file}.draft ${file}`);
     },
-    offsetMs: () => measureOffsetMs(readNodeTime),
+    measureOffsetMs: () => measureOffsetMs(readNodeTime),
   };
 }
 
@@ -95,7 +95,7 @@ export function createFakedClock(node: ClockOwner, readNodeTime: () => Promise<n
  * @param jumpMs How far ahead the clock is from now on.
  * @param drift How many milliseconds the clock gains per millisecond.
  */
-export function faketime(jumpMs: number, drift: number, processAgeMs: number): string {
+export function formatFaketimeSetting(jumpMs: number, drift: number, processAgeMs: number): string {
   const pastDriftMs = drift * processAgeMs;
   const offsetSeconds = (jumpMs - pastDriftMs) / 1000;
   const sign = offsetSeconds < 0 ? '-' : '+';

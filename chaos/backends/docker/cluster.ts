@@ -15,21 +15,21 @@ import path from 'node:path';
 import { setTimeout as delay } from 'node:timers/promises';
 import type { ContainerRuntimeClient, DockerComposeEnvironment, WaitStrategy } from 'testcontainers';
 import type { Capability, CloseReport, Cluster, Network } from '../../core/cluster.ts';
-import { errorMessage } from '../../core/util/error-message.ts';
+import { getErrorMessage } from '../../core/util/error-message.ts';
 import { BadFileError } from '../../core/util/files.ts';
-import { allOrFirstError } from '../../core/util/settle.ts';
+import { waitForAll } from '../../core/util/promises.ts';
 import { Reaper } from '../reaper.ts';
-import { compose, composeError, writeComposeFile } from './compose.ts';
+import { runDockerCompose, createComposeError, writeComposeFile } from './compose.ts';
 import type { ComposeProject } from './compose.ts';
 import { Disks } from './disks.ts';
-import { NUMBER_LABEL, PROJECT_LABEL, removeRun, SERVICE_LABEL } from './engine.ts';
+import { REPLICA_NUMBER_LABEL, PROJECT_LABEL, removeRun, SERVICE_LABEL } from './engine.ts';
 import type { ContainerInspection } from './engine.ts';
 import { detectEngineFeatures } from './engine-features.ts';
 import type { EngineFeatures } from './engine-features.ts';
 import { watchContainers } from './events.ts';
 import { NetworkRules } from './network-rules.ts';
 import type { NetworkHooks } from './network/network.ts';
-import { networkOf } from './network/network.ts';
+import { createContainerNetwork } from './network/network.ts';
 import { ContainerNode } from './node.ts';
 import { registerWithRyuk } from './ryuk.ts';
 
@@ -43,7 +43,7 @@ export interface Replica {
   readonly image: string;
 }
 
-export interface UpOptions {
+export interface ProjectStartOptions {
   /** The paths of Compose files that are used unchanged. */
   readonly files: readonly string[];
   /**
@@ -56,19 +56,19 @@ export interface UpOptions {
   /** The number of replicas by service name, as in Compose's option `--scale`. */
   readonly scale?: Readonly<Record<string, number>>;
   /** Whether Compose builds the images before it creates the containers. Default: false. */
-  readonly builds?: boolean;
+  readonly shouldBuildImages?: boolean;
   /**
    * Called when all containers have been created and none has started. This is the time to call a node's `recreate`.
    */
-  readonly beforeStart?: () => Promise<void>;
+  readonly onBeforeStart?: () => Promise<void>;
   /**
    * The services to start before all others. Set this option if firewall rules are already active, and must be loaded
    * before the first connection to these services. The other services get their rules as soon as the engine reports
    * their start.
    */
-  readonly first?: readonly string[] | undefined;
+  readonly firstServices?: readonly string[] | undefined;
   /** Creates the condition under which a node counts as started. By default, a node has started as soon as it runs. */
-  readonly waitFor?: () => WaitStrategy;
+  readonly createWaitStrategy?: () => WaitStrategy;
   readonly signal?: AbortSignal | undefined;
 }
 
@@ -157,21 +157,21 @@ export abstract class ComposeCluster<Node extends ContainerNode = ContainerNode>
       const engineReason = needsReset ? this.features.missing.reset : null;
       return engineReason ?? hooks.findUnsupportedReason?.(spec) ?? null;
     };
-    return networkOf(this.rules, { ...hooks, findUnsupportedReason });
+    return createContainerNetwork(this.rules, { ...hooks, findUnsupportedReason });
   }
 
   /**
    * Returns the reason why a capability, such as freezing a node, is not available. Returns null if it is available.
    */
   explainMissingCapability(capability: Capability, _nodeNames?: readonly string[]): string | null {
-    if (capability === 'disk') return this.disks.lack;
+    if (capability === 'disk') return this.disks.unavailableReason;
     return this.features.missing[capability] ?? null;
   }
 
   /** Rejects with a FaultError if any other running container uses a disk of the named nodes. */
   refuseOtherDiskUsers(nodeNames: readonly string[]): Promise<void> {
     const namedNodes = this.members.filter((node) => nodeNames.includes(node.name));
-    return this.disks.refuseOtherUsers(namedNodes);
+    return this.disks.requireExclusiveUse(namedNodes);
   }
 
   /** Removes every resource that has the run's labels, and checks that they are gone. Idempotent, and never throws. */
@@ -197,7 +197,7 @@ export abstract class ComposeCluster<Node extends ContainerNode = ContainerNode>
    *
    * @throws BadFileError if Compose fails, or the signal's reason if the start is aborted
    */
-  protected async up(options: UpOptions): Promise<void> {
+  protected async runComposeUp(options: ProjectStartOptions): Promise<void> {
     const isRyukAvailable = await registerWithRyuk(this.engine, this.runId);
     this.#reaper = Reaper.start('containers', this.runId);
     this.#features = await detectEngineFeatures(this.engine, this.runId);
@@ -217,8 +217,8 @@ export abstract class ComposeCluster<Node extends ContainerNode = ContainerNode>
 
       await this.#createContainers(invocation, options);
       await this.#discoverContainers({ includesUnlisted: true });
-      await options.beforeStart?.();
-      if (options.first !== undefined) await this.#startFirstServices(options.first);
+      await options.onBeforeStart?.();
+      if (options.firstServices !== undefined) await this.#startFirstServices(options.firstServices);
       options.signal?.throwIfAborted();
 
       const environment = await this.#createComposeEnvironment(invocation, options, isRyukAvailable);
@@ -262,14 +262,14 @@ export abstract class ComposeCluster<Node extends ContainerNode = ContainerNode>
   }
 
   /** Builds the images if the options request it, and creates the containers without starting them. */
-  async #createContainers(invocation: ComposeInvocation, options: UpOptions): Promise<void> {
+  async #createContainers(invocation: ComposeInvocation, options: ProjectStartOptions): Promise<void> {
     const { files, env, upFlags } = invocation;
     const fileArguments = files.flatMap((file) => ['-f', file]);
     const getProjectArguments = (projectName: string): string[] => ['-p', projectName, ...fileArguments];
 
-    if (options.builds === true) {
+    if (options.shouldBuildImages === true) {
       const buildArguments = [...getProjectArguments(BUILD_PROJECT_NAME), 'build'];
-      await compose(buildArguments, { env, signal: options.signal });
+      await runDockerCompose(buildArguments, { env, signal: options.signal });
     }
 
     // This command gets no abort signal. After an interrupt, the engine would go on creating containers, and the
@@ -281,7 +281,7 @@ export abstract class ComposeCluster<Node extends ContainerNode = ContainerNode>
       '--quiet-pull',
       ...upFlags,
     ];
-    await compose(upArguments, { env });
+    await runDockerCompose(upArguments, { env });
   }
 
   /** Starts the nodes of these services, and waits until their firewall rules are loaded. */
@@ -290,18 +290,18 @@ export abstract class ComposeCluster<Node extends ContainerNode = ContainerNode>
 
     // The containers are started directly through the engine. `ContainerNode.start` would pause them while it loads the
     // rules, and the engine treats a pause as a failed health check.
-    await allOrFirstError(firstNodes.map((node) => this.engine.container.getById(node.id).start()));
+    await waitForAll(firstNodes.map((node) => this.engine.container.getById(node.id).start()));
     await this.#trackContainers();
   }
 
   /** Configures testcontainers to start the containers that `#createContainers` has created. */
   async #createComposeEnvironment(
     invocation: ComposeInvocation,
-    options: UpOptions,
+    options: ProjectStartOptions,
     isRyukAvailable: boolean,
   ): Promise<DockerComposeEnvironment> {
     const { files, env, upFlags } = invocation;
-    const { waitFor } = options;
+    const { createWaitStrategy } = options;
 
     const { DockerComposeEnvironment, Wait } = await import('testcontainers');
     const projectDirectory = path.dirname(files[0] ?? '');
@@ -314,10 +314,10 @@ export abstract class ComposeCluster<Node extends ContainerNode = ContainerNode>
       // An empty list of conditions means that testcontainers does not wait for a container.
       .withDefaultWaitStrategy(Wait.forAll([]));
 
-    if (waitFor !== undefined) {
+    if (createWaitStrategy !== undefined) {
       for (const { serviceName, number } of this.#replicas) {
         const isNodeService = this.members.some((node) => node.serviceName === serviceName);
-        if (isNodeService) environment.withWaitStrategy(`${serviceName}-${number}`, waitFor());
+        if (isNodeService) environment.withWaitStrategy(`${serviceName}-${number}`, createWaitStrategy());
       }
     }
 
@@ -325,13 +325,13 @@ export abstract class ComposeCluster<Node extends ContainerNode = ContainerNode>
   }
 
   /** Starts all containers through testcontainers, and waits until they have started. */
-  async #startContainers(environment: DockerComposeEnvironment, options: UpOptions): Promise<void> {
+  async #startContainers(environment: DockerComposeEnvironment, options: ProjectStartOptions): Promise<void> {
     // After a failure, testcontainers removes the containers together with their logs, so the lab records the logs.
     const recordingStoppers = await Promise.all(this.members.map((node) => node.recordLogs()));
 
     const pendingFailure = environment.up().then(
       () => null,
-      (error: unknown) => composeError(errorMessage(error)),
+      (error: unknown) => createComposeError(getErrorMessage(error)),
     );
     for (;;) {
       const outcome = await Promise.race([pendingFailure, delay(START_CHECK_INTERVAL_MS, 'waiting')]);
@@ -351,12 +351,12 @@ export abstract class ComposeCluster<Node extends ContainerNode = ContainerNode>
    * Makes testcontainers give up if the start was aborted, or if a container keeps restarting. Testcontainers cannot be
    * interrupted and would wait until its timeout, but it does give up when a container has exited.
    */
-  async #cancelStartIfNecessary(options: UpOptions): Promise<void> {
+  async #cancelStartIfNecessary(options: ProjectStartOptions): Promise<void> {
     const summaries = await this.#listProjectContainers({ includesStopped: false }).catch(() => []);
 
     for (const summary of summaries) {
       const isAborted = options.signal?.aborted === true;
-      const isStuckRestarting = options.waitFor !== undefined && summary.State === 'restarting';
+      const isStuckRestarting = options.createWaitStrategy !== undefined && summary.State === 'restarting';
       if (isAborted || isStuckRestarting) {
         const container = this.engine.container.getById(summary.Id);
         await container.kill().catch(() => undefined);
@@ -403,10 +403,10 @@ export abstract class ComposeCluster<Node extends ContainerNode = ContainerNode>
   /** Links each node that has joined another container's network namespace with the owner of that namespace. */
   #assignNetworkOwners(containers: readonly ProjectContainer[]): void {
     for (const owner of this.#allContainers) {
-      owner.sharers = this.members.filter(
+      owner.namespaceSharers = this.members.filter(
         (node) => node !== owner && getNetworkOwnerId(node.id, containers) === owner.id,
       );
-      for (const node of owner.sharers) node.networkOwner = owner;
+      for (const node of owner.namespaceSharers) node.networkOwner = owner;
     }
   }
 
@@ -440,7 +440,7 @@ export abstract class ComposeCluster<Node extends ContainerNode = ContainerNode>
       const node = this.#allContainers.find((container) => container.id === id);
       node?.refresh(exitCode).catch(() => undefined);
     });
-    await allOrFirstError(this.#allContainers.map((node) => node.refresh()));
+    await waitForAll(this.#allContainers.map((node) => node.refresh()));
   }
 
   async #tearDown(): Promise<CloseReport> {
@@ -471,7 +471,7 @@ function toProjectContainer(inspection: ContainerInspection): ProjectContainer {
   return {
     id: inspection.Id,
     serviceName: labels[SERVICE_LABEL] ?? '',
-    number: Number(labels[NUMBER_LABEL]),
+    number: Number(labels[REPLICA_NUMBER_LABEL]),
     image,
     joinedContainerId: /^container:(.*)/.exec(networkMode)?.[1],
     hasOwnNetwork: !/^(none$|container:)/.test(networkMode),

@@ -25,7 +25,10 @@ const MAX_ERROR_LINES = 20;
  *
  * @throws BadFileError if the command cannot be started, is aborted or fails
  */
-export async function compose(args: readonly string[], { env, signal }: ComposeOptions): Promise<string> {
+export async function runDockerCompose(
+  args: readonly string[],
+  { env, signal }: ComposeOptions,
+): Promise<string> {
   const child = spawn('docker', ['compose', ...args], {
     env: { ...process.env, ...env },
     stdio: ['ignore', 'pipe', 'pipe'],
@@ -43,11 +46,11 @@ export async function compose(args: readonly string[], { env, signal }: ComposeO
 
   const output = await pendingOutput;
   const errorOutput = await pendingErrorOutput;
-  throw composeError(`${output}\n${errorOutput}`);
+  throw createComposeError(`${output}\n${errorOutput}`);
 }
 
 /** Creates an error whose message contains the last lines of Compose's output. */
-export function composeError(output: string): BadFileError {
+export function createComposeError(output: string): BadFileError {
   const lastLines = output.trim().split('\n').slice(-MAX_ERROR_LINES);
   return new BadFileError(`docker compose: ${lastLines.join('\n')}`);
 }

@@ -6,5 +6,5 @@ it('says what disks need, if the engine refuses the helper', async () => {
   const engine = { container: { dockerode: { createContainer } } } as unknown as ContainerRuntimeClient;
   const disks = new Disks(engine, 'run');
   expect(await disks.create()).toBeNull();
-  expect(disks.lack ?? '').toMatch(/denied by policy.*allows privileged containers/);
+  expect(disks.unavailableReason ?? '').toMatch(/denied by policy.*allows privileged containers/);
 });

@@ -6,11 +6,11 @@
  * frees all these resources.
  */
 import type { ContainerRuntimeClient } from 'testcontainers';
-import { errorMessage } from '../../core/util/error-message.ts';
+import { getErrorMessage } from '../../core/util/error-message.ts';
 import { FaultError } from '../../core/fault.ts';
 import { Disk } from '../disk.ts';
-import type { Bash } from '../disk.ts';
-import { REMEDIES } from './engine-features.ts';
+import type { BashRunner } from '../disk.ts';
+import { REMEDY_BY_FEATURE } from './engine-features.ts';
 import { getRunLabels } from './engine.ts';
 import { FAULTS_IMAGE } from './image.ts';
 
@@ -29,7 +29,7 @@ interface DiskUser {
 /** The disks of one run. */
 export class Disks {
   /** The reason why disk faults cannot be injected in this run, or null if the run has all the disks that it needs. */
-  lack: string | null = NO_DISKS_REQUESTED_REASON;
+  unavailableReason: string | null = NO_DISKS_REQUESTED_REASON;
   readonly #engine: ContainerRuntimeClient;
   readonly #runId: string;
   readonly #disksByVolume = new Map<string, Disk>();
@@ -48,7 +48,7 @@ export class Disks {
    *   gives the reason.
    */
   async create(sourceVolume?: string): Promise<string | null> {
-    if (this.lack === NO_DISKS_REQUESTED_REASON) this.lack = null;
+    if (this.unavailableReason === NO_DISKS_REQUESTED_REASON) this.unavailableReason = null;
     this.#lastDiskNumber += 1;
     const volume = `aethel-lab-${this.#runId}-disk-${this.#lastDiskNumber}`;
 
@@ -57,8 +57,8 @@ export class Disks {
       this.#disksByVolume.set(volume, disk);
       return volume;
     } catch (error) {
-      const [firstErrorLine] = errorMessage(error).trim().split('\n');
-      this.lack = `the engine cannot create a disk (${firstErrorLine}); ${REMEDIES.disk}`;
+      const [firstErrorLine] = getErrorMessage(error).trim().split('\n');
+      this.unavailableReason = `the engine cannot create a disk (${firstErrorLine}); ${REMEDY_BY_FEATURE.disk}`;
       return null;
     }
   }
@@ -74,7 +74,7 @@ export class Disks {
    *
    * @throws FaultError if another running container uses one of the disks
    */
-  async refuseOtherUsers(nodes: readonly DiskUser[]): Promise<void> {
+  async requireExclusiveUse(nodes: readonly DiskUser[]): Promise<void> {
     const volumes: string[] = [];
     for (const [volume, disk] of this.#disksByVolume) {
       if (nodes.some((node) => node.disk === disk)) volumes.push(volume);
@@ -109,7 +109,7 @@ export class Disks {
     });
     await helper.start();
 
-    const runInHelper: Bash = async (script, ...args) => {
+    const runInHelper: BashRunner = async (script, ...args) => {
       // The first argument after the script becomes $0, so `args` start at $1.
       const command = ['bash', '-ec', script, 'disk', ...args];
       const { exitCode, output } = await containerClient.exec(helper, command);

@@ -12,7 +12,7 @@ import path from 'node:path';
 import { promisify } from 'node:util';
 import { z } from 'zod';
 import { BackendUnavailableError } from '../../core/cluster.ts';
-import { jsonOrText } from '../../core/util/json.ts';
+import { parseJsonOrKeepText } from '../../core/util/json.ts';
 
 /** The environment variables that select an engine. Both the `docker` command and testcontainers read them. */
 interface EngineVariables {
@@ -59,7 +59,7 @@ export async function findSelectedEngine(env: NodeJS.ProcessEnv): Promise<Select
   }
 
   const inspectOutput = await inspectCurrentContext(env);
-  const parseResult = ContextList.safeParse(jsonOrText(inspectOutput));
+  const parseResult = ContextList.safeParse(parseJsonOrKeepText(inspectOutput));
   if (!parseResult.success) return null;
 
   const [context] = parseResult.data;

@@ -8,14 +8,14 @@ import net from 'node:net';
 import { text } from 'node:stream/consumers';
 import type { ContainerRuntimeClient } from 'testcontainers';
 import type { Capability } from '../../core/cluster.ts';
-import { errorMessage } from '../../core/util/error-message.ts';
-import { untilAborted } from '../../core/util/poll.ts';
-import { allOrFirstError } from '../../core/util/settle.ts';
-import { runBeside } from './beside.ts';
+import { getErrorMessage } from '../../core/util/error-message.ts';
+import { raceWithAbort } from '../../core/util/poll.ts';
+import { waitForAll } from '../../core/util/promises.ts';
+import { runWithProcessAccess } from './process-access.ts';
 import { getRunLabels, pauseContainer, removeContainer } from './engine.ts';
 import type { Container, ContainerInspection, ContainerResult } from './engine.ts';
 import { FAULTS_IMAGE } from './image.ts';
-import type { Block } from './nft.ts';
+import type { RuleBlock } from './nft.ts';
 import { renderTable } from './nft.ts';
 import { openShell } from './shell.ts';
 import type { Shell } from './shell.ts';
@@ -41,7 +41,7 @@ const CONTROL_GROUPS_REMEDY =
   'give the engine control groups (rootless: cgroup v2 with delegation, see https://rootlesscontaine.rs)';
 
 /** What a user can do if a feature does not work. */
-export const REMEDIES: Readonly<Partial<Record<Feature, string>>> = {
+export const REMEDY_BY_FEATURE: Readonly<Partial<Record<Feature, string>>> = {
   cut: `${KERNEL_REMEDY_PREFIX} nf_tables`,
   reset: `${KERNEL_REMEDY_PREFIX} nft_reject_inet`,
   loss: `${KERNEL_REMEDY_PREFIX} nf_tables`,
@@ -57,16 +57,16 @@ export const REMEDIES: Readonly<Partial<Record<Feature, string>>> = {
 
 /** The sample rules use an address that is reserved for documentation, so they affect no real traffic. */
 const SAMPLE_PAIRS = [{ peer: '192.0.2.1', port: 9000 }];
-const SAMPLE_PROXY_RULES: Block = {
+const SAMPLE_PROXY_RULES: RuleBlock = {
   kind: 'proxy',
   routes: [{ id: '', port: 9000, listen: 9001, sources: [], condition: {} }],
   gateways: ['192.0.2.1'],
 };
 
 /** For each network feature, a sample of the nftables rules that the feature loads. */
-const SAMPLE_RULES: readonly (readonly [Feature, Block])[] = [
-  ['cut', { kind: 'pairs', how: 'drop', pairs: SAMPLE_PAIRS }],
-  ['reset', { kind: 'pairs', how: 'reset', pairs: SAMPLE_PAIRS }],
+const SAMPLE_RULES: readonly (readonly [Feature, RuleBlock])[] = [
+  ['cut', { kind: 'pairs', action: 'drop', pairs: SAMPLE_PAIRS }],
+  ['reset', { kind: 'pairs', action: 'reset', pairs: SAMPLE_PAIRS }],
   ['loss', { kind: 'loss', pairs: SAMPLE_PAIRS, percent: 20 }],
   ['dns', { kind: 'dns' }],
   ['delay', SAMPLE_PROXY_RULES],
@@ -137,7 +137,7 @@ async function testFeatures(engine: ContainerRuntimeClient, runId: string): Prom
     const shell = await openShell(container);
 
     const hasLocalPorts = await isTestPortLocal(engine, inspection, shell);
-    const resultLists = await allOrFirstError([
+    const resultLists = await waitForAll([
       testRulesAndClockLibrary(shell),
       testProcessAccess(engine, runId, inspection),
     ]);
@@ -146,7 +146,7 @@ async function testFeatures(engine: ContainerRuntimeClient, runId: string): Prom
 
     const missing: Partial<Record<Feature, string>> = {};
     for (const { feature, problem } of [...resultLists.flat(), freezeResult]) {
-      if (problem !== null) missing[feature] = `${problem}; ${REMEDIES[feature]}`;
+      if (problem !== null) missing[feature] = `${problem}; ${REMEDY_BY_FEATURE[feature]}`;
     }
     return { hasLocalPorts, missing };
   } finally {
@@ -178,7 +178,7 @@ async function isTestPortLocal(
 
   const socket = net.connect(Number(hostPort), '127.0.0.1');
   try {
-    const response = await untilAborted(text(socket), AbortSignal.timeout(RESPONSE_TIMEOUT_MS));
+    const response = await raceWithAbort(text(socket), AbortSignal.timeout(RESPONSE_TIMEOUT_MS));
     const localBootId = await readFile(BOOT_ID_FILE, 'utf8');
     return response === localBootId + nonce;
   } catch {
@@ -227,9 +227,11 @@ async function testProcessAccess(
   const script = `kill -0 $first 2>/dev/null && echo can-signal
 exec 3< <(exec timeout 30 strace -p $first 2>&1); read -r -u 3 line; kill $!; echo "$line"`;
   const container = { id: inspection.Id, pid: inspection.State.Pid };
-  const { code, output } = await runBeside(engine, runId, container, script).catch(toFailedResult);
+  const { exitCode, output } = await runWithProcessAccess(engine, runId, container, script).catch(
+    toFailedResult,
+  );
 
-  const accessProblem = code === 0 ? null : `the lab cannot reach into a container: ${output}`;
+  const accessProblem = exitCode === 0 ? null : `the lab cannot reach into a container: ${output}`;
   const signalProblem = output.includes('can-signal') ? null : 'one container may not signal another';
   const tracingProblem = /Process \d+ attached/.test(output) ? null : 'ptrace is not allowed';
   return [
@@ -239,7 +241,7 @@ exec 3< <(exec timeout 30 strace -p $first 2>&1); read -r -u 3 line; kill $!; ec
 }
 
 function toFailedResult(error: unknown): ContainerResult {
-  return { code: 1, output: errorMessage(error).trim() };
+  return { exitCode: 1, output: getErrorMessage(error).trim() };
 }
 
 async function testFreezing(container: Container): Promise<FeatureTestResult> {
@@ -248,7 +250,7 @@ async function testFreezing(container: Container): Promise<FeatureTestResult> {
   } catch (error) {
     return {
       feature: 'freeze',
-      problem: `the engine cannot pause a container (${errorMessage(error).trim()})`,
+      problem: `the engine cannot pause a container (${getErrorMessage(error).trim()})`,
     };
   }
 

@@ -7,39 +7,39 @@ import { createServer as createSocketServer } from 'node:net';
 import type { AddressInfo } from 'node:net';
 import path from 'node:path';
 import { fileURLToPath } from 'node:url';
-import { troubleHere, troubleWithDockerHost } from './engine-trouble.ts';
+import { diagnoseDefaultSockets, findDockerHostTrouble } from './engine-trouble.ts';
 import type { EngineTrouble } from './engine-trouble.ts';
 import { newDirectory } from '../../test/support/directory.ts';
 import { needs, UNIX_SOCKETS } from '../../test/support/requirements.ts';
 
 describe('an engine that is not to be reached', () => {
   const directory = newDirectory();
-  const at = (DOCKER_HOST: string): Promise<EngineTrouble | null> => troubleWithDockerHost({ DOCKER_HOST });
+  const at = (DOCKER_HOST: string): Promise<EngineTrouble | null> => findDockerHostTrouble({ DOCKER_HOST });
 
   it.each(['tcp//192.0.2.1', '127.0.0.1:2375', '/var/run/docker.sock', 'unix://', 'tcp://'])(
     'by the address %s, which is none',
     async (address) => {
-      expect((await at(address))?.what).toMatch(/which (is not an address like|names no) /);
+      expect((await at(address))?.description).toMatch(/which (is not an address like|names no) /);
     },
   );
 
   it('by a scheme that the lab does not speak, and without repeating a password', async () => {
     const trouble = await at('ssh://somebody:hunter2@192.0.2.1');
-    expect(trouble?.what).toContain('the lab cannot reach an engine by ssh://');
+    expect(trouble?.description).toContain('the lab cannot reach an engine by ssh://');
     expect(JSON.stringify(trouble)).not.toContain('hunter2');
   });
 
   needs(UNIX_SOCKETS).it('by a socket that is missing, or no socket, or that nobody listens at', async () => {
-    expect((await at(`unix://${directory}/none.sock`))?.what).toContain('that socket is not there');
+    expect((await at(`unix://${directory}/none.sock`))?.description).toContain('that socket is not there');
     const file = path.join(directory, 'file');
     writeFileSync(file, '');
-    expect((await at(`unix://${file}`))?.what).toContain(`${file} is not a socket`);
+    expect((await at(`unix://${file}`))?.description).toContain(`${file} is not a socket`);
     const dead = path.join(directory, 'dead.sock');
     const die = `
       const end = () => process.kill(process.pid, 'SIGKILL');
       require('net').createServer().listen(${JSON.stringify(dead)}, end)`;
     expect(spawnSync(process.execPath, ['--eval', die]).signal).toBe('SIGKILL');
-    expect((await at(`unix://${dead}`))?.what).toContain(`nobody listens at ${dead}`);
+    expect((await at(`unix://${dead}`))?.description).toContain(`nobody listens at ${dead}`);
   });
 
   it('by a port where nobody listens, and a name that does not resolve', async () => {
@@ -48,8 +48,10 @@ describe('an engine that is not to be reached', () => {
     const { port } = server.address() as AddressInfo;
     server.close();
     await once(server, 'close');
-    expect((await at(`tcp://127.0.0.1:${port}`))?.what).toContain(`nobody listens at 127.0.0.1:${port}`);
-    expect((await at('tcp://engine.invalid:2375'))?.what).toContain(
+    expect((await at(`tcp://127.0.0.1:${port}`))?.description).toContain(
+      `nobody listens at 127.0.0.1:${port}`,
+    );
+    expect((await at('tcp://engine.invalid:2375'))?.description).toContain(
       'the name engine.invalid does not resolve',
     );
   });
@@ -59,7 +61,7 @@ describe('an engine that is not to be reached', () => {
       const server = createServer((_request, response) => response.writeHead(status).end());
       const address = await listening(server);
       const trouble = await at(address).finally(() => server.close());
-      return trouble === null ? undefined : `${trouble.what}: ${trouble.remedy}`;
+      return trouble === null ? undefined : `${trouble.description}: ${trouble.remedy}`;
     };
     expect(await asked(200)).toContain('is not a Docker engine (200)');
     expect(await asked(400)).toContain('wants TLS: set DOCKER_TLS_VERIFY=1');
@@ -71,20 +73,20 @@ describe('an engine that is not to be reached', () => {
     const program = `
       import { createServer } from 'node:net';
       import { chmodSync } from 'node:fs';
-      import { troubleWithDockerHost } from ${JSON.stringify(module)};
+      import { findDockerHostTrouble } from ${JSON.stringify(module)};
       createServer().listen(${JSON.stringify(socket)}, async () => {
         chmodSync(${JSON.stringify(socket)}, 0);
         if (process.getuid() === 0) process.setuid(65534);
         const env = { DOCKER_HOST: ${JSON.stringify(`unix://${socket}`)} };
-        console.log(JSON.stringify(await troubleWithDockerHost(env)));
+        console.log(JSON.stringify(await findDockerHostTrouble(env)));
         process.exit();
       });`;
     chmodSync(directory, 0o755);
     const said = execFileSync(process.execPath, ['--input-type=module', '--eval', program], {
       timeout: 20_000,
     });
-    const { what, remedy } = JSON.parse(said.toString()) as EngineTrouble;
-    expect(what).toMatch(/user \d+ may not use .*docker\.sock/);
+    const { description, remedy } = JSON.parse(said.toString()) as EngineTrouble;
+    expect(description).toMatch(/user \d+ may not use .*docker\.sock/);
     expect(remedy).toMatch(/usermod -aG \w+ \$USER/);
   });
 });
@@ -92,13 +94,13 @@ describe('an engine that is not to be reached', () => {
 it('finds no fault with an engine that answers, or with an address that is not set', async () => {
   const server = createServer((_request, response) => response.setHeader('Api-Version', '1.45').end('OK'));
   const address = await listening(server);
-  expect(await troubleWithDockerHost({ DOCKER_HOST: address }).finally(() => server.close())).toBeNull();
-  expect(await troubleWithDockerHost({ DOCKER_HOST: '' })).toBeNull();
+  expect(await findDockerHostTrouble({ DOCKER_HOST: address }).finally(() => server.close())).toBeNull();
+  expect(await findDockerHostTrouble({ DOCKER_HOST: '' })).toBeNull();
 });
 
 it('has a way out where DOCKER_HOST says nothing', async () => {
-  const { what, remedy } = await troubleHere({});
-  expect(what).toMatch(/^no Docker engine: /);
+  const { description, remedy } = await diagnoseDefaultSockets({});
+  expect(description).toMatch(/^no Docker engine: /);
   expect(remedy).toMatch(/start (Docker|it)/);
 });
 

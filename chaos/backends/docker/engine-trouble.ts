@@ -14,7 +14,7 @@ import path from 'node:path';
 
 /** A reason why the engine cannot be used, in words for the user. */
 export interface EngineTrouble {
-  readonly what: string;
+  readonly description: string;
   /** What the user can do about the problem. */
   readonly remedy: string;
 }
@@ -50,7 +50,7 @@ const MAX_DISPLAYED_ADDRESS_LENGTH = 200;
  *   has set DOCKER_HOST directly.
  * @returns null if an engine responds, or if DOCKER_HOST is unset
  */
-export async function troubleWithDockerHost(
+export async function findDockerHostTrouble(
   env: EnvironmentVariables,
   context?: string | null,
 ): Promise<EngineTrouble | null> {
@@ -59,7 +59,7 @@ export async function troubleWithDockerHost(
 
   const addressSource = context ? `the engine of the Docker context ${context}` : 'DOCKER_HOST';
   const addressOrTrouble = parseAddress(addressText, addressSource);
-  if ('what' in addressOrTrouble) return addressOrTrouble;
+  if ('description' in addressOrTrouble) return addressOrTrouble;
 
   const { displayText } = addressOrTrouble;
   const problem = await findConnectionProblem(addressOrTrouble, env);
@@ -68,22 +68,22 @@ export async function troubleWithDockerHost(
   // A user with the default context has not selected anything, so the message does not mention contexts.
   if (context === 'default') {
     return {
-      what: `no Docker engine at ${displayText}: ${problem.reason}`,
+      description: `no Docker engine at ${displayText}: ${problem.reason}`,
       remedy: problem.remedy ?? INSTALL_REMEDY,
     };
   }
 
   const remedy = context ? CONTEXT_REMEDY : (problem.remedy ?? DOCKER_HOST_REMEDY);
-  return { what: `${addressSource} is ${displayText}: ${problem.reason}`, remedy };
+  return { description: `${addressSource} is ${displayText}: ${problem.reason}`, remedy };
 }
 
 /** Explains why testcontainers has found no engine at its default sockets, which it uses if DOCKER_HOST is unset. */
-export async function troubleHere(env: EnvironmentVariables): Promise<EngineTrouble> {
+export async function diagnoseDefaultSockets(env: EnvironmentVariables): Promise<EngineTrouble> {
   const defaultSockets = listDefaultSockets(env);
   const socketPath = defaultSockets.find((socket) => existsSync(socket));
   if (socketPath === undefined) {
     return {
-      what: `no Docker engine: there is no socket at ${defaultSockets[0] ?? 'the usual places'}`,
+      description: `no Docker engine: there is no socket at ${defaultSockets[0] ?? 'the usual places'}`,
       remedy: INSTALL_REMEDY,
     };
   }
@@ -92,7 +92,7 @@ export async function troubleHere(env: EnvironmentVariables): Promise<EngineTrou
   const fallbackReason = `the one at ${socketPath} answers, but testcontainers cannot use it`;
   const reason = problem?.reason ?? `${fallbackReason} (DEBUG=testcontainers* says why)`;
   return {
-    what: `no Docker engine: ${reason}`,
+    description: `no Docker engine: ${reason}`,
     remedy: problem?.remedy ?? 'start it (systemctl start docker)',
   };
 }
@@ -112,7 +112,7 @@ function parseAddress(address: string, source: string): EngineAddress | EngineTr
   const startsWithScheme = /^\w+:\/\//.test(address);
   if (url === null || !startsWithScheme) {
     return {
-      what: `${source} is ${displayText}, which is not an address ${ADDRESS_EXAMPLES}`,
+      description: `${source} is ${displayText}, which is not an address ${ADDRESS_EXAMPLES}`,
       remedy: DOCKER_HOST_REMEDY,
     };
   }
@@ -122,13 +122,16 @@ function parseAddress(address: string, source: string): EngineAddress | EngineTr
     case 'npipe:': {
       // A path needs at least one character after its leading slash.
       if (url.pathname.length < 2)
-        return { what: `${source} is ${displayText}, which names no socket`, remedy: DOCKER_HOST_REMEDY };
+        return {
+          description: `${source} is ${displayText}, which names no socket`,
+          remedy: DOCKER_HOST_REMEDY,
+        };
 
       // The URL parser percent-encodes special characters, and testcontainers would look for the encoded path.
       const wasPathEncoded = !address.endsWith(url.pathname) && url.pathname.includes('%');
       if (wasPathEncoded) {
         return {
-          what: `${source} is ${displayText}, and the lab cannot use a path with blanks or special characters`,
+          description: `${source} is ${displayText}, and the lab cannot use a path with blanks or special characters`,
           remedy: 'link that socket to a plain path, and name the link in DOCKER_HOST',
         };
       }
@@ -139,7 +142,10 @@ function parseAddress(address: string, source: string): EngineAddress | EngineTr
     case 'http:':
     case 'https:': {
       if (url.hostname === '')
-        return { what: `${source} is ${displayText}, which names no host`, remedy: DOCKER_HOST_REMEDY };
+        return {
+          description: `${source} is ${displayText}, which names no host`,
+          remedy: DOCKER_HOST_REMEDY,
+        };
 
       // A URL has brackets around an IPv6 address, which the HTTP client does not accept.
       const host = url.hostname.replace(/^\[|\]$/g, '');
@@ -148,7 +154,7 @@ function parseAddress(address: string, source: string): EngineAddress | EngineTr
     }
     default:
       return {
-        what: `${source} is ${displayText}, and the lab cannot reach an engine by ${url.protocol}//`,
+        description: `${source} is ${displayText}, and the lab cannot reach an engine by ${url.protocol}//`,
         remedy: `use an address ${ADDRESS_EXAMPLES}`,
       };
   }

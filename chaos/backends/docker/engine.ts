@@ -5,11 +5,11 @@
  */
 import type { ContainerRuntimeClient } from 'testcontainers';
 import { findSelectedEngine } from './docker-context.ts';
-import { troubleHere, troubleWithDockerHost } from './engine-trouble.ts';
+import { diagnoseDefaultSockets, findDockerHostTrouble } from './engine-trouble.ts';
 import type { EngineTrouble } from './engine-trouble.ts';
 import { BackendUnavailableError } from '../../core/cluster.ts';
 import type { CloseReport } from '../../core/cluster.ts';
-import { PID_SPACE, type Owner } from '../pid-space.ts';
+import { PID_SPACE, type RunOwner } from '../pid-space.ts';
 
 /** This label holds the id of the run to which a resource belongs. */
 const RUN_LABEL = 'aethel.lab';
@@ -23,7 +23,7 @@ const SESSION_LABEL = 'org.testcontainers.session-id';
 // Docker Compose puts these labels on the containers that it creates.
 export const PROJECT_LABEL = 'com.docker.compose.project';
 export const SERVICE_LABEL = 'com.docker.compose.service';
-export const NUMBER_LABEL = 'com.docker.compose.container-number';
+export const REPLICA_NUMBER_LABEL = 'com.docker.compose.container-number';
 
 const MAX_PAUSE_ATTEMPTS = 3;
 
@@ -58,7 +58,7 @@ export function getRunLabels(runId: string): Record<string, string> {
 export async function connectEngine(): Promise<ContainerRuntimeClient> {
   const selectedEngine = await findSelectedEngine(process.env);
   const selectedEnvironment = { ...process.env, ...selectedEngine?.variables };
-  const trouble = await troubleWithDockerHost(selectedEnvironment, selectedEngine?.context);
+  const trouble = await findDockerHostTrouble(selectedEnvironment, selectedEngine?.context);
   if (trouble !== null) throw toBackendUnavailableError(trouble);
   Object.assign(process.env, selectedEngine?.variables);
 
@@ -66,7 +66,7 @@ export async function connectEngine(): Promise<ContainerRuntimeClient> {
   const { getContainerRuntimeClient } = await import('testcontainers');
   const engine = await getContainerRuntimeClient().catch(async () => {
     if (selectedEngine !== null) throw createUnusableEngineError();
-    throw toBackendUnavailableError(await troubleHere(process.env));
+    throw toBackendUnavailableError(await diagnoseDefaultSockets(process.env));
   });
 
   const connectedAddress = getEngineAddress(engine);
@@ -98,7 +98,7 @@ function createUnusableEngineError(): BackendUnavailableError {
 }
 
 function toBackendUnavailableError(trouble: EngineTrouble): BackendUnavailableError {
-  return new BackendUnavailableError(trouble.what, trouble.remedy);
+  return new BackendUnavailableError(trouble.description, trouble.remedy);
 }
 
 /** Returns the address to which testcontainers is connected, in the format of DOCKER_HOST and without a password. */
@@ -159,7 +159,7 @@ export async function executeIn(container: Container, command: readonly string[]
   for await (const chunk of outputStream) {
     if (Buffer.isBuffer(chunk)) chunks.push(chunk);
   }
-  return demultiplexed(Buffer.concat(chunks)).trim();
+  return decodeOutputFrames(Buffer.concat(chunks)).trim();
 }
 
 /** Describes a bash script, and the temporary container in which it runs. */
@@ -172,29 +172,29 @@ interface ScriptOptions {
   /** The Linux capabilities that the script needs. All other capabilities are dropped. */
   readonly capabilities?: readonly string[];
   /** Whether the script sees all processes of the Docker host. Default: false. */
-  readonly seesProcesses?: boolean;
+  readonly sharesHostPidNamespace?: boolean;
 }
 
 /** The result of a container that has exited. */
 export interface ContainerResult {
-  readonly code: number;
+  readonly exitCode: number;
   /** What the container wrote to its standard output and its standard error. */
   readonly output: string;
 }
 
 /** Runs a bash script in a new container that has no network, and removes the container afterwards. */
-export async function runOnce(
+export async function runInTemporaryContainer(
   engine: ContainerRuntimeClient,
   options: ScriptOptions,
 ): Promise<ContainerResult> {
-  const { runId, image, script, volume, capabilities = [], seesProcesses = false } = options;
+  const { runId, image, script, volume, capabilities = [], sharesHostPidNamespace = false } = options;
 
   const hostConfig: ContainerInspection['HostConfig'] = {
     CapDrop: ['ALL'],
     CapAdd: [...capabilities],
     NetworkMode: 'none',
   };
-  if (seesProcesses) hostConfig.PidMode = 'host';
+  if (sharesHostPidNamespace) hostConfig.PidMode = 'host';
   if (volume !== undefined) hostConfig.Binds = [`${volume}:/volume`];
 
   const container = await engine.container.dockerode.createContainer({
@@ -212,7 +212,7 @@ export async function runToEnd(container: Container): Promise<ContainerResult> {
     await container.start();
     const { StatusCode } = (await container.wait()) as { readonly StatusCode: number };
     const frames = await container.logs({ stdout: true, stderr: true, follow: false });
-    return { code: StatusCode, output: demultiplexed(frames).trim() };
+    return { exitCode: StatusCode, output: decodeOutputFrames(frames).trim() };
   } finally {
     await container.remove({ force: true, v: true });
   }
@@ -241,18 +241,18 @@ export async function removeContainer(container: Container): Promise<void> {
 }
 
 /** A container, network or volume that belongs to a run of the lab. */
-export interface Labelled extends Owner {
+export interface RunResource extends RunOwner {
   readonly kind: 'container' | 'network' | 'volume';
   readonly id: string;
   readonly name: string;
-  readonly run: string;
+  readonly runId: string;
 }
 
 /** Lists the containers, networks and volumes of one run, or of all runs if `runId` is null. */
-export async function listLabelled(
+export async function listRunResources(
   engine: ContainerRuntimeClient,
   runId: string | null,
-): Promise<readonly Labelled[]> {
+): Promise<readonly RunResource[]> {
   const { dockerode } = engine.container;
   const labelFilter = runId === null ? RUN_LABEL : `${RUN_LABEL}=${runId}`;
   const filters = { label: [labelFilter] };
@@ -269,17 +269,17 @@ export async function listLabelled(
 }
 
 function toRunResource(
-  kind: Labelled['kind'],
+  kind: RunResource['kind'],
   id: string,
   name: string,
   labels: Record<string, string>,
-): Labelled {
+): RunResource {
   return {
     kind,
     id,
     // The engine reports a container's name with a leading slash.
     name: name.replace(/^\//, ''),
-    run: labels[RUN_LABEL] ?? '',
+    runId: labels[RUN_LABEL] ?? '',
     harness: Number(labels[LAB_PID_LABEL] ?? 0),
     pidSpace: labels[PID_SPACE_LABEL] ?? null,
   };
@@ -289,9 +289,9 @@ function toRunResource(
  * Removes the resources, including the anonymous volumes of the containers. Errors are ignored, because a resource may
  * already be gone.
  */
-export async function removeLabelled(
+export async function removeRunResources(
   engine: ContainerRuntimeClient,
-  resources: readonly Labelled[],
+  resources: readonly RunResource[],
 ): Promise<void> {
   const { dockerode } = engine.container;
 
@@ -323,12 +323,12 @@ export async function removeRun(
 
   try {
     for (let round = 0; round < MAX_REMOVAL_ROUNDS; round += 1) {
-      const resources = await listLabelled(engine, runId);
+      const resources = await listRunResources(engine, runId);
       leftovers = resources.map((resource) => `${resource.kind} ${resource.name}`);
       if (resources.length === 0) break;
 
       for (const resource of resources) removedIds.add(resource.id);
-      await removeLabelled(engine, resources);
+      await removeRunResources(engine, resources);
     }
   } catch (error) {
     leftovers.push(`the engine did not answer: ${String(error)}`);
@@ -345,7 +345,7 @@ export async function removeRun(
  * bytes, followed by the text: one byte for the stream, three zero bytes, and four bytes for the length of the text
  * (big-endian).
  */
-export function demultiplexed(frames: Buffer): string {
+export function decodeOutputFrames(frames: Buffer): string {
   // A container with a terminal sends plain text, which has no zero byte at the position where a header has one.
   if (frames[1] !== 0) return frames.toString();
 

@@ -6,7 +6,7 @@ import { execFile } from 'node:child_process';
 import os from 'node:os';
 import { promisify } from 'node:util';
 import { connectEngine, describeEngineVersion } from './engine.ts';
-import { FAULTS_IMAGE, inspectImage, SOURCE_LABEL } from './image.ts';
+import { FAULTS_IMAGE, inspectImage, SOURCE_HASH_LABEL } from './image.ts';
 import type { LabBackend } from '../../core/cluster.ts';
 import type { Environment } from '../../core/run/results.ts';
 
@@ -59,7 +59,7 @@ async function describeEngine(imageNames: readonly string[]): Promise<EngineDesc
   const pendingDescriptions = reportedNames.map(async (name) => {
     const image = await inspectImage(engine, name);
     if (image === null) return null;
-    return { name, id: image.id, source: image.labels[SOURCE_LABEL] ?? '' };
+    return { name, id: image.id, source: image.labels[SOURCE_HASH_LABEL] ?? '' };
   });
   const descriptions = await Promise.all(pendingDescriptions);
 

@@ -7,7 +7,7 @@ import { createInterface } from 'node:readline';
 import { Readable } from 'node:stream';
 import type { ContainerRuntimeClient } from 'testcontainers';
 import { z } from 'zod';
-import { jsonOrText } from '../../core/util/json.ts';
+import { parseJsonOrKeepText } from '../../core/util/json.ts';
 
 /** The fields that the lab reads from an event. The engine calls the affected container the event's actor. */
 const ContainerEvent = z.object({
@@ -37,7 +37,7 @@ export async function watchContainers(
   lineReader.on('error', () => undefined);
 
   lineReader.on('line', (line) => {
-    const parseResult = ContainerEvent.safeParse(jsonOrText(line));
+    const parseResult = ContainerEvent.safeParse(parseJsonOrKeepText(line));
     if (!parseResult.success) return;
 
     const container = parseResult.data.Actor;

@@ -14,7 +14,7 @@ import { BackendUnavailableError } from '../../core/cluster.ts';
 export const FAULTS_IMAGE = process.env['AETHEL_FAULTS_IMAGE'] ?? 'aethel/faults:1';
 
 /** This label holds the hash of the inputs from which an image was built. */
-export const SOURCE_LABEL = 'aethel.source';
+export const SOURCE_HASH_LABEL = 'aethel.source';
 
 /** The base image that scripts/bootstrap/base-image.sh creates on a machine that cannot reach a registry. */
 const LOCAL_BASE_IMAGE = 'aethel/base:24';
@@ -30,7 +30,7 @@ interface ImageDefinition {
   /** The directory that is the build context. */
   readonly context: string;
   /** The files and directories from which the image is built, relative to the build context. */
-  readonly ingredients: readonly string[];
+  readonly inputPaths: readonly string[];
   /** Further arguments for `docker build`. */
   readonly args: readonly string[];
 }
@@ -59,16 +59,17 @@ export async function ensureImage(
   reportProgress: (line: string) => void,
   signal: AbortSignal | undefined,
 ): Promise<string> {
-  const { name, context, ingredients, args } = definition;
+  const { name, context, inputPaths, args } = definition;
 
-  const base = await baseImage(engine);
-  const sourceHash = computeSourceHash(base, context, ingredients);
+  const base = await chooseBaseImage(engine);
+  const sourceHash = computeSourceHash(base, context, inputPaths);
   const existingImage = await inspectImage(engine, name);
-  if (existingImage !== null && existingImage.labels[SOURCE_LABEL] === sourceHash) return existingImage.id;
+  if (existingImage !== null && existingImage.labels[SOURCE_HASH_LABEL] === sourceHash)
+    return existingImage.id;
 
   reportProgress(`building ${name} on ${base.name}`);
-  const labelAndTagArguments = ['--label', `${SOURCE_LABEL}=${sourceHash}`, '--tag', name];
-  await buildOnBase(base, [...labelAndTagArguments, ...args, context], signal);
+  const labelAndTagArguments = ['--label', `${SOURCE_HASH_LABEL}=${sourceHash}`, '--tag', name];
+  await buildOnBaseImage(base, [...labelAndTagArguments, ...args, context], signal);
 
   const builtImage = await inspectImage(engine, name);
   if (builtImage === null)
@@ -93,15 +94,15 @@ export async function ensureFaultsImage(
 
   const existingImage = await inspectImage(engine, FAULTS_IMAGE);
   if (existingImage !== null) {
-    const isUpToDate = existingImage.labels[SOURCE_LABEL] === sourceHash;
+    const isUpToDate = existingImage.labels[SOURCE_HASH_LABEL] === sourceHash;
     const isNamedByUser = 'AETHEL_FAULTS_IMAGE' in process.env;
     if (isUpToDate || isNamedByUser) return;
   }
 
   reportProgress(`building ${FAULTS_IMAGE}`);
-  const localBase = await localBaseImage(engine);
+  const localBase = await findLocalBaseImage(engine);
   const baseArguments = localBase === null ? [] : ['--network', 'host', '--build-arg', `BASE=${localBase}`];
-  const labelAndTagArguments = ['--label', `${SOURCE_LABEL}=${sourceHash}`, '--tag', FAULTS_IMAGE];
+  const labelAndTagArguments = ['--label', `${SOURCE_HASH_LABEL}=${sourceHash}`, '--tag', FAULTS_IMAGE];
   const context = path.dirname(dockerfile);
   await runDockerBuild([...baseArguments, ...labelAndTagArguments, '--file', dockerfile, context], signal);
 }
@@ -112,7 +113,7 @@ export async function ensureFaultsImage(
  *
  * @returns the name of the image, or null if there is no local base image
  */
-export async function localBaseImage(engine: ContainerRuntimeClient): Promise<string | null> {
+export async function findLocalBaseImage(engine: ContainerRuntimeClient): Promise<string | null> {
   const configuredName = process.env['AETHEL_BASE_IMAGE'];
   if (configuredName !== undefined) return configuredName;
 
@@ -121,8 +122,8 @@ export async function localBaseImage(engine: ContainerRuntimeClient): Promise<st
 }
 
 /** Returns the local base image if there is one, and otherwise the public Node.js image. */
-export async function baseImage(engine: ContainerRuntimeClient): Promise<BaseImage> {
-  const localName = await localBaseImage(engine);
+export async function chooseBaseImage(engine: ContainerRuntimeClient): Promise<BaseImage> {
+  const localName = await findLocalBaseImage(engine);
   const name = localName ?? PUBLIC_BASE_IMAGE;
   const image = await inspectImage(engine, name);
   return { name, id: image?.id ?? '' };
@@ -134,7 +135,7 @@ export async function baseImage(engine: ContainerRuntimeClient): Promise<BaseIma
  *
  * @throws BackendUnavailableError if the build fails
  */
-export function buildOnBase(
+export function buildOnBaseImage(
   base: BaseImage,
   args: readonly string[],
   signal: AbortSignal | undefined,

@@ -1,7 +1,7 @@
 import { poll } from '../../core/util/poll.ts';
 import { FaultError } from '../../core/fault.ts';
 import { NetworkRules } from './network-rules.ts';
-import type { RuleRequirement, RuledNode } from './network-rules.ts';
+import type { RuleRequirement, NetworkNode } from './network-rules.ts';
 import { renderRemoval } from './nft.ts';
 import type { NftTableListing } from './nft.ts';
 import type { Sidecar } from './sidecar.ts';
@@ -9,7 +9,7 @@ import type { Sidecar } from './sidecar.ts';
 const GONE = 'the side container has gone';
 
 /** A node whose namespace takes whatever it is told, until the node ends: then it answers no more. */
-class FakeNode implements RuledNode {
+class FakeNode implements NetworkNode {
   readonly name: string;
   address: string;
   readonly serviceName = 'node';
@@ -34,13 +34,13 @@ class FakeNode implements RuledNode {
       if (this.state === 'stopped') throw new FaultError(GONE);
       return value;
     };
-    const sidecar: Pick<Sidecar, 'load' | 'unload' | 'readTable' | 'probe'> = {
-      load: async (ruleset) => {
+    const sidecar: Pick<Sidecar, 'applyRuleset' | 'deleteTable' | 'readTable' | 'probe'> = {
+      applyRuleset: async (ruleset) => {
         await answer(null);
         this.taken.push(ruleset);
         this.listing = null;
       },
-      unload: (table) => sidecar.load(renderRemoval(table)).then(() => 1_000),
+      deleteTable: (table) => sidecar.applyRuleset(renderRemoval(table)).then(() => 1_000),
       readTable: () => answer(this.listing),
       probe: async (targets) => {
         this.asked.push(...targets.map(({ host, port }) => `${host}:${port}`));
@@ -66,7 +66,7 @@ const demand: RuleRequirement = {
   findBlock: ({ name }, [first]) =>
     first === undefined || first.name === name
       ? null
-      : { kind: 'pairs', how: 'drop', pairs: [{ peer: first.address, port: 9_000 }] },
+      : { kind: 'pairs', action: 'drop', pairs: [{ peer: first.address, port: 9_000 }] },
   findExpectedReach: () => null,
 };
 
@@ -94,7 +94,7 @@ describe('rules whose node ends while they are asked about', () => {
     third.meanwhile = () => {
       third.state = 'stopped';
     };
-    expect((await rules.read(demand)).map(({ node }) => node.name)).toEqual(['node2', 'node4']);
+    expect((await rules.readNodeStates(demand)).map(({ node }) => node.name)).toEqual(['node2', 'node4']);
     rules.close();
   });
 
@@ -103,10 +103,10 @@ describe('rules whose node ends while they are asked about', () => {
     await rules.enforce(demand);
     const pairs = [{ peer: '10.0.0.1', port: 9_000, packets: 5, bytes: 300 }];
     third.listing = { leaseSeconds: 40, pairs, chains: new Map() };
-    await rules.keepProof(third, third.sidecar);
+    await rules.saveFinalState(third, third.sidecar);
     third.state = 'stopped';
-    const standing = (await rules.read(demand)).find(({ node }) => node === third);
-    expect(standing?.stopped.packets).toBe(5);
+    const standing = (await rules.readNodeStates(demand)).find(({ node }) => node === third);
+    expect(standing?.blockedTraffic.packets).toBe(5);
     rules.close();
   });
 
@@ -118,7 +118,7 @@ describe('rules whose node ends while they are asked about', () => {
     };
     await expect(rules.withdraw(demand)).resolves.toBe(1_000);
     expect(fourth.taken).toHaveLength(2);
-    expect(await rules.read(demand)).toEqual([]);
+    expect(await rules.readNodeStates(demand)).toEqual([]);
   });
 
   it('are asserted anew on the one that comes meanwhile', async () => {
@@ -127,7 +127,7 @@ describe('rules whose node ends while they are asked about', () => {
     third.meanwhile = () => {
       third.state = 'stopped';
     };
-    await rules.reassert('node2', Date.now());
+    await rules.reloadAfterRestart('node2', Date.now());
     expect(second.taken).toHaveLength(2);
     rules.close();
   });
@@ -141,11 +141,11 @@ describe('rules whose node ends while they are asked about', () => {
     fourth.meanwhile = () => {
       if (third.state === 'running') return;
       third.state = 'running';
-      coming.push(rules.reassert('node3', Date.now()));
+      coming.push(rules.reloadAfterRestart('node3', Date.now()));
     };
-    coming.push(rules.reassert('node2', Date.now()));
-    const standings = await rules.read(demand);
-    expect(standings.map(({ node, rendered }) => [node.name, rendered !== null])).toEqual([
+    coming.push(rules.reloadAfterRestart('node2', Date.now()));
+    const standings = await rules.readNodeStates(demand);
+    expect(standings.map(({ node, loadedBlock }) => [node.name, loadedBlock !== null])).toEqual([
       ['node2', true],
       ['node3', true],
       ['node4', true],
@@ -177,7 +177,7 @@ describe('a dial', () => {
     third.meanwhile = () => {
       third.state = 'stopped';
     };
-    await rules.dial(['node2', 'node3', 'node4']);
+    await rules.generateTraffic(['node2', 'node3', 'node4']);
     expect(second.asked).toEqual(['10.0.0.1:9000', '10.0.0.1:8000', '10.0.0.3:9000', '10.0.0.3:8000']);
     expect([nodes[0]?.asked, fourth.asked]).toEqual([[], []]);
   });
@@ -190,11 +190,11 @@ describe('rules', () => {
     const stopped = { peer: third.address, port: 9_000, packets: 5, bytes: 300 };
     second.listing = { leaseSeconds: 40, pairs: [stopped], chains: new Map() };
     [third.address, fourth.address] = [fourth.address, third.address];
-    await rules.reassert('node3', Date.now());
+    await rules.reloadAfterRestart('node3', Date.now());
     // What the new table has counted comes on top, be it more than the old one had.
     second.listing = { leaseSeconds: 40, pairs: [{ ...stopped, packets: 6 }], chains: new Map() };
-    const later = (await rules.read(demand)).find(({ node }) => node.name === 'node2');
-    expect([...(later?.stopped.from ?? [])]).toEqual([
+    const later = (await rules.readNodeStates(demand)).find(({ node }) => node.name === 'node2');
+    expect([...(later?.blockedTraffic.packetsBySender ?? [])]).toEqual([
       ['node3', 5],
       ['node4', 6],
     ]);

@@ -12,20 +12,20 @@
 import type { Endpoint } from '../../core/cluster.ts';
 import { FaultError } from '../../core/fault.ts';
 import type { EvidenceCheck, InjectionTimes } from '../../core/fault.ts';
-import { checkProbeMatrix, type Cell } from '../matrix.ts';
-import type { ProbeReach } from '../matrix.ts';
-import { isTcp, numberOf } from '../../core/util/port.ts';
+import { checkProbeMatrix, type ProbeResult } from '../probe-matrix.ts';
+import type { ProbeReach } from '../probe-matrix.ts';
+import { isTcp, getPortNumber } from '../../core/util/port.ts';
 import type { Port } from '../../core/util/port.ts';
-import { masksOf, renderRenewal, renderTable, TABLE_PREFIX } from './nft.ts';
-import type { Block, NftTableListing } from './nft.ts';
-import { Serial } from '../../core/util/serial.ts';
+import { computeLoopbackPrefixes, renderRenewal, renderTable, TABLE_PREFIX } from './nft.ts';
+import type { RuleBlock, NftTableListing } from './nft.ts';
+import { SerialQueue } from '../../core/util/serial-queue.ts';
 import type { Sidecar } from './sidecar.ts';
 
 /** A node, with the properties that network faults need. */
-export interface RuledNode {
+export interface NetworkNode {
   readonly name: string;
   readonly serviceName: string;
-  /** `running`, `frozen` or `stopped`. */
+  /** `runningNodes`, `frozen` or `blockedTraffic`. */
   readonly state: string;
   /** The node's first IP address. Do not cache the value, because a restart may change it. */
   readonly address: string;
@@ -36,13 +36,13 @@ export interface RuledNode {
   /** The ports on which the node listens, by role. A role is a name such as `http`. */
   readonly ports: Readonly<Record<string, Port>>;
   /** The other containers that run in this node's network namespace. */
-  readonly sharers?: readonly Pick<RuledNode, 'ports'>[];
+  readonly namespaceSharers?: readonly Pick<NetworkNode, 'ports'>[];
   /** The roles of the ports that may carry no traffic for several seconds. */
-  readonly idlePorts?: readonly string[];
+  readonly idlePortRoles?: readonly string[];
   /**
    * Whether nothing may be listening on some of the ports. If so, a refused connection also shows that packets pass.
    */
-  readonly mayRefuse?: boolean;
+  readonly mayHaveClosedPorts?: boolean;
   /** Whether this is a container of the Compose project that the system under test does not list as a node. */
   readonly isUnlisted?: boolean;
   /** The helper container in the node's current namespace. Reading this property throws while the node is stopped. */
@@ -50,68 +50,73 @@ export interface RuledNode {
   /** Updates `state`, in case the node has just exited or started. */
   refresh?(): Promise<void>;
   /** Waits while the engine is restarting the node because of its restart policy. */
-  awaitRestart?(): Promise<void>;
+  waitForRestart?(): Promise<void>;
 }
 
 /** Describes which rules a fault needs on each node, and what effect the rules have. */
 export interface RuleRequirement {
   /** Returns the rules that the node's namespace needs now, or null if the fault needs no rules there. */
-  findBlock(node: RuledNode, runningNodes: readonly RuledNode[]): Block | null;
+  findBlock(node: NetworkNode, runningNodes: readonly NetworkNode[]): RuleBlock | null;
   /** Returns the outcomes that this fault allows for a connection attempt, or null if the fault does not affect it. */
-  findExpectedReach(from: RuledNode, to: RuledNode, port: number): readonly ProbeReach[] | null;
+  findExpectedReach(from: NetworkNode, to: NetworkNode, port: number): readonly ProbeReach[] | null;
   /** Returns whether the fault blocks the packets between two nodes. Only partitions have this method. */
-  cuts?(a: RuledNode, b: RuledNode): boolean;
+  isPairPartitioned?(a: NetworkNode, b: NetworkNode): boolean;
 }
 
 /** The rules and the counters of one fault on one node. */
 export interface NodeRuleState {
-  readonly node: RuledNode;
+  readonly node: NetworkNode;
   /** The rules that the node needs, given the nodes that run now. Null means that the node needs no rules now. */
-  readonly block: Block | null;
+  readonly requiredBlock: RuleBlock | null;
   /**
    * The rules that were loaded last, which may name nodes that have stopped since. Null means that none were loaded.
    */
-  readonly rendered: Block | null;
+  readonly loadedBlock: RuleBlock | null;
   /** The fault's table as the kernel reports it, or null if the table does not exist. */
   readonly listing: NftTableListing | null;
-  readonly stopped: BlockedTraffic;
+  readonly blockedTraffic: BlockedTraffic;
 }
 
 /** The traffic that a fault's rules have blocked on one node. */
 interface BlockedTraffic {
   /** The number of blocked packets, by the name of the node that sent them. */
-  readonly from: ReadonlyMap<string, number>;
+  readonly packetsBySender: ReadonlyMap<string, number>;
   /** The packet count of each rule that has a counter. Packet loss has two: all packets, and the dropped packets. */
-  readonly rules: readonly number[];
+  readonly packetsByRule: readonly number[];
   readonly packets: number;
   readonly bytes: number;
 }
 
 /** The rules that one node needs for a fault. */
 interface RuleAssignment {
-  readonly node: RuledNode;
-  readonly block: Block;
+  readonly node: NetworkNode;
+  readonly block: RuleBlock;
 }
 
 /** An address and a port to probe, and the node that they belong to. */
 interface ProbeDestination extends Endpoint {
-  readonly to: RuledNode;
+  readonly to: NetworkNode;
 }
 
 /** The result of a probe, together with the two nodes involved. */
-interface NodePairProbeResult extends Cell {
-  readonly from: RuledNode;
-  readonly to: RuledNode;
+interface NodePairProbeResult extends ProbeResult {
+  readonly from: NetworkNode;
+  readonly to: NetworkNode;
 }
 
 /** A lease lasts for three renewal intervals, so the rules survive two late renewals. */
 const LEASE_SECONDS = 45;
 const DEFAULT_RENEWAL_INTERVAL_MS = 15_000;
 
-const NO_BLOCKED_TRAFFIC: BlockedTraffic = { from: new Map(), rules: [], packets: 0, bytes: 0 };
+const NO_BLOCKED_TRAFFIC: BlockedTraffic = {
+  packetsBySender: new Map(),
+  packetsByRule: [],
+  packets: 0,
+  bytes: 0,
+};
 
 export class NetworkRules {
-  readonly #listNodes: () => readonly RuledNode[];
+  readonly #listNodes: () => readonly NetworkNode[];
   readonly #renewalIntervalMs: number;
   readonly #activeFaults = new Map<RuleRequirement, ActiveFault>();
   /** The calls of `reloadAfterRestart` and `saveFinalState` that are still in progress. */
@@ -119,30 +124,30 @@ export class NetworkRules {
   #renewalTimer: NodeJS.Timeout | null = null;
   #lastTableNumber = 0;
 
-  constructor(listNodes: () => readonly RuledNode[], renewalIntervalMs = DEFAULT_RENEWAL_INTERVAL_MS) {
+  constructor(listNodes: () => readonly NetworkNode[], renewalIntervalMs = DEFAULT_RENEWAL_INTERVAL_MS) {
     this.#listNodes = listNodes;
     this.#renewalIntervalMs = renewalIntervalMs;
   }
 
   /** The nodes that currently have a network namespace. This includes frozen nodes. */
-  get running(): readonly RuledNode[] {
+  get runningNodes(): readonly NetworkNode[] {
     return this.#listNodes().filter((node) => node.state !== 'stopped');
   }
 
-  get areActive(): boolean {
+  get hasActiveRules(): boolean {
     return this.#activeFaults.size > 0;
   }
 
   /** Whether any active fault is a network partition. */
-  get hasCut(): boolean {
+  get hasPartition(): boolean {
     const requirements = [...this.#activeFaults.keys()];
-    return requirements.some((requirement) => requirement.cuts !== undefined);
+    return requirements.some((requirement) => requirement.isPairPartitioned !== undefined);
   }
 
   /** Waits for the nodes that have exited and that the engine is restarting. Unlisted containers are not awaited. */
-  async awaitRestarts(): Promise<void> {
+  async waitForRestarts(): Promise<void> {
     const listedNodes = this.#listNodes().filter((node) => node.isUnlisted !== true);
-    await Promise.all(listedNodes.map(async (node) => node.awaitRestart?.()));
+    await Promise.all(listedNodes.map(async (node) => node.waitForRestart?.()));
   }
 
   /**
@@ -184,7 +189,7 @@ export class NetworkRules {
 
     return fault.queue.run(async () => {
       const removals = this.#listNodesWithRules(fault).map((node) =>
-        within(node, (sidecar) => fault.removeRules(node, sidecar)),
+        runInNamespace(node, (sidecar) => fault.removeRules(node, sidecar)),
       );
 
       const removalTimes: number[] = [];
@@ -216,7 +221,7 @@ export class NetworkRules {
    * has the last state before the stop. If a node restarts meanwhile, the method waits for the node to get its rules,
    * and reads again.
    */
-  async read(requirement: RuleRequirement): Promise<readonly NodeRuleState[]> {
+  async readNodeStates(requirement: RuleRequirement): Promise<readonly NodeRuleState[]> {
     const fault = this.#activeFaults.get(requirement);
     if (fault === undefined) return [];
 
@@ -230,9 +235,9 @@ export class NetworkRules {
   }
 
   /** Returns whether another fault has partitioned the two nodes at any time while the given fault was active. */
-  wasCutByAnother(requirement: RuleRequirement, a: RuledNode, b: RuledNode): boolean {
+  wasPartitionedByOtherFault(requirement: RuleRequirement, a: NetworkNode, b: NetworkNode): boolean {
     const otherRequirements = this.#activeFaults.get(requirement)?.overlappingRequirements ?? [];
-    return otherRequirements.some((other) => other.cuts?.(a, b) === true);
+    return otherRequirements.some((other) => other.isPairPartitioned?.(a, b) === true);
   }
 
   /** Returns the evidence that was recorded while the fault was active, about expired leases and restarted nodes. */
@@ -245,7 +250,7 @@ export class NetworkRules {
    *
    * @param sidecar The node's old sidecar, which still keeps the old namespace alive.
    */
-  keepProof(node: RuledNode, sidecar: Sidecar): Promise<void> {
+  saveFinalState(node: NetworkNode, sidecar: Sidecar): Promise<void> {
     return this.#trackUpdate(async () => {
       for (const fault of this.#activeFaults.values()) {
         await fault.queue.run(() => fault.recordNodeStop(node, sidecar));
@@ -259,7 +264,7 @@ export class NetworkRules {
    *
    * @param startedAt When the node started, in milliseconds since the epoch.
    */
-  reassert(nodeName: string, startedAt: number): Promise<void> {
+  reloadAfterRestart(nodeName: string, startedAt: number): Promise<void> {
     return this.#trackUpdate(async () => {
       for (const [requirement, fault] of this.#activeFaults) {
         await fault.queue.run(async () => {
@@ -283,7 +288,7 @@ export class NetworkRules {
    */
   async checkProbeMatrix(): Promise<EvidenceCheck | null> {
     let lastProbeCount = 0;
-    const runProbes = async (): Promise<readonly Cell[]> => {
+    const runProbes = async (): Promise<readonly ProbeResult[]> => {
       const results = await this.#probeAllPairs();
       lastProbeCount = results.length;
       return results;
@@ -300,16 +305,16 @@ export class NetworkRules {
    * For TCP, the named nodes connect to all ports of their peers, which makes packets travel in both directions. UDP
    * has no replies, so the peers send datagrams to the named nodes.
    */
-  async dial(nodeNames: readonly string[]): Promise<void> {
-    const nodes = this.running;
+  async generateTraffic(nodeNames: readonly string[]): Promise<void> {
+    const nodes = this.runningNodes;
     const namedNodes = nodes.filter((node) => nodeNames.includes(node.name));
 
-    const sendPackets = async (from: RuledNode, sidecar: Sidecar): Promise<void> => {
+    const sendPackets = async (from: NetworkNode, sidecar: Sidecar): Promise<void> => {
       const udpDestinations = listDestinations(from, namedNodes, (to) => listUdpPorts(from, to));
       if (udpDestinations.length > 0) await sidecar.sendDatagrams(udpDestinations);
       if (nodeNames.includes(from.name)) await sidecar.probe(listDestinations(from, nodes, listTcpPorts));
     };
-    await Promise.all(nodes.map((from) => within(from, (sidecar) => sendPackets(from, sidecar))));
+    await Promise.all(nodes.map((from) => runInNamespace(from, (sidecar) => sendPackets(from, sidecar))));
   }
 
   /** Stops renewing the leases. Rules that are still loaded then expire by themselves. */
@@ -336,7 +341,7 @@ export class NetworkRules {
 
   /** Lists the running nodes that need rules for the fault, each with its rules. */
   #assignRules(requirement: RuleRequirement): readonly RuleAssignment[] {
-    const nodes = this.running;
+    const nodes = this.runningNodes;
     const assignments: RuleAssignment[] = [];
     for (const node of nodes) {
       const block = requirement.findBlock(node, nodes);
@@ -346,20 +351,20 @@ export class NetworkRules {
   }
 
   /** Lists the running nodes on which the fault's table has been loaded. */
-  #listNodesWithRules(fault: ActiveFault): readonly RuledNode[] {
-    return this.running.filter((node) => fault.loadedBlockByNode.has(node.name));
+  #listNodesWithRules(fault: ActiveFault): readonly NetworkNode[] {
+    return this.runningNodes.filter((node) => fault.loadedBlockByNode.has(node.name));
   }
 
   /** Loads the rules on all assigned nodes at once, and returns the number of nodes that have received them. */
   async #loadRules(fault: ActiveFault, assignments: readonly RuleAssignment[]): Promise<number> {
     const nodeNameByAddress = new Map<string, string>();
-    for (const node of this.running) {
+    for (const node of this.runningNodes) {
       // A node shares all its networks with itself, so this call lists all its addresses.
-      for (const address of addressesOf(node, node)) nodeNameByAddress.set(address, node.name);
+      for (const address of listReachableAddresses(node, node)) nodeNameByAddress.set(address, node.name);
     }
 
     const loads = assignments.map((assignment) =>
-      within(assignment.node, async (sidecar) => {
+      runInNamespace(assignment.node, async (sidecar) => {
         await fault.loadRules(assignment, sidecar, nodeNameByAddress);
         return true;
       }),
@@ -378,7 +383,7 @@ export class NetworkRules {
     // Loading a table resets its counters, so the counters of the nodes that have not restarted are saved first.
     const otherNodes = assignments.map(({ node }) => node).filter((node) => node.name !== restartedNodeName);
     const counterReads = otherNodes.map((node) =>
-      within(node, async (sidecar) => {
+      runInNamespace(node, async (sidecar) => {
         const listing = await sidecar.readTable(fault.tableName);
         fault.updateCounters(node.name, sidecar, listing);
       }),
@@ -392,12 +397,12 @@ export class NetworkRules {
     requirement: RuleRequirement,
     fault: ActiveFault,
   ): Promise<readonly NodeRuleState[]> {
-    const nodes = this.running;
+    const nodes = this.runningNodes;
     const reads = nodes.map(async (node) => {
       const neededBlock = requirement.findBlock(node, nodes);
       const isAffected = neededBlock !== null || fault.loadedBlockByNode.has(node.name);
       if (!isAffected) return null;
-      return within(node, (sidecar) => fault.readNodeState(node, sidecar, neededBlock));
+      return runInNamespace(node, (sidecar) => fault.readNodeState(node, sidecar, neededBlock));
     });
     const readResults = await Promise.all(reads);
     const currentStates = readResults.filter((state) => state !== null);
@@ -409,27 +414,29 @@ export class NetworkRules {
   }
 
   /** Runs every probe once. The result leaves out probes from and to nodes that have stopped or restarted meanwhile. */
-  async #probeAllPairs(): Promise<readonly Cell[]> {
+  async #probeAllPairs(): Promise<readonly ProbeResult[]> {
     await Promise.allSettled(this.#pendingUpdates);
-    const nodes = this.running;
-    const incarnations = new Lives(nodes);
+    const nodes = this.runningNodes;
+    const incarnations = new IncarnationSnapshot(nodes);
 
     const resultsByNode = await Promise.all(
-      nodes.map((from) => within(from, (sidecar) => this.#probePeers(from, sidecar, nodes))),
+      nodes.map((from) => runInNamespace(from, (sidecar) => this.#probePeers(from, sidecar, nodes))),
     );
     const results = resultsByNode.flatMap((nodeResults) => nodeResults ?? []);
 
     // An unexpected result may come from a node that has just exited, which the lab has not noticed yet.
-    const hasUnexpectedResult = results.some((result) => !result.isAsWanted);
+    const hasUnexpectedResult = results.some((result) => !result.isExpected);
     if (hasUnexpectedResult) await Promise.allSettled(nodes.map(async (node) => node.refresh?.()));
 
-    return results.filter(({ from, to }) => incarnations.continues(from) && incarnations.continues(to));
+    return results.filter(
+      ({ from, to }) => incarnations.isSameIncarnation(from) && incarnations.isSameIncarnation(to),
+    );
   }
 
   async #probePeers(
-    from: RuledNode,
+    from: NetworkNode,
     sidecar: Sidecar,
-    nodes: readonly RuledNode[],
+    nodes: readonly NetworkNode[],
   ): Promise<readonly NodePairProbeResult[]> {
     const probes = listDestinations(from, nodes, listTcpPorts).map((destination) => ({
       ...destination,
@@ -442,14 +449,14 @@ export class NetworkRules {
       return {
         from,
         to,
-        isAsWanted: allowedOutcomes.includes(outcome),
-        found: `${from.name}→${to.name}:${port} ${outcome}, not ${allowedOutcomes.join(' or ')}`,
+        isExpected: allowedOutcomes.includes(outcome),
+        description: `${from.name}→${to.name}:${port} ${outcome}, not ${allowedOutcomes.join(' or ')}`,
       };
     });
   }
 
   /** Lists the outcomes that a connection attempt may have, given all active faults. */
-  #listAllowedOutcomes(from: RuledNode, to: RuledNode, port: number): readonly ProbeReach[] {
+  #listAllowedOutcomes(from: NetworkNode, to: NetworkNode, port: number): readonly ProbeReach[] {
     const outcomesByFault = [...this.#activeFaults.keys()]
       .map((requirement) => requirement.findExpectedReach(from, to, port))
       .filter((outcomes) => outcomes !== null);
@@ -460,7 +467,7 @@ export class NetworkRules {
     if (outcomesByBlockingFault.length > 0) return [...new Set(outcomesByBlockingFault.flat())];
 
     const allowedOutcomes = new Set<ProbeReach>(['open', ...outcomesByFault.flat()]);
-    if (to.mayRefuse === true) allowedOutcomes.add('refused');
+    if (to.mayHaveClosedPorts === true) allowedOutcomes.add('refused');
     return [...allowedOutcomes];
   }
 
@@ -482,9 +489,11 @@ export class NetworkRules {
     }
   }
 
-  async #renewLease(fault: ActiveFault, node: RuledNode): Promise<void> {
+  async #renewLease(fault: ActiveFault, node: NetworkNode): Promise<void> {
     try {
-      await within(node, (sidecar) => sidecar.load(renderRenewal(fault.tableName, LEASE_SECONDS)));
+      await runInNamespace(node, (sidecar) =>
+        sidecar.applyRuleset(renderRenewal(fault.tableName, LEASE_SECONDS)),
+      );
     } catch {
       // The renewal fails if the lease has already expired. Record that the fault was interrupted, and restore it.
       fault.pastChecks.push({ claim: `${node.name}: the lease of the rules never expired`, holds: false });
@@ -498,15 +507,15 @@ export class NetworkRules {
  * Remembers the current incarnation (the process since the last start) of some nodes, to detect later whether a node
  * has stopped or restarted. A node gets a new sidecar at every start, so the sidecar identifies the incarnation.
  */
-export class Lives {
-  readonly #sidecarByNode: ReadonlyMap<RuledNode, Sidecar>;
+export class IncarnationSnapshot {
+  readonly #sidecarByNode: ReadonlyMap<NetworkNode, Sidecar>;
 
-  constructor(nodes: readonly RuledNode[]) {
+  constructor(nodes: readonly NetworkNode[]) {
     this.#sidecarByNode = new Map(nodes.map((node) => [node, node.sidecar]));
   }
 
   /** Returns whether the node is part of the snapshot, and has neither stopped nor restarted since. */
-  continues(node: RuledNode): boolean {
+  isSameIncarnation(node: NetworkNode): boolean {
     return node.state !== 'stopped' && this.#sidecarByNode.get(node) === node.sidecar;
   }
 }
@@ -514,7 +523,7 @@ export class Lives {
 /**
  * Lists the addresses at which `peer` can reach `node`. These are the addresses in the networks that both have joined.
  */
-export function addressesOf(node: RuledNode, peer: RuledNode): readonly string[] {
+export function listReachableAddresses(node: NetworkNode, peer: NetworkNode): readonly string[] {
   if (node.networks === undefined) return [node.address];
 
   const reachableAddresses: string[] = [];
@@ -525,8 +534,8 @@ export function addressesOf(node: RuledNode, peer: RuledNode): readonly string[]
 }
 
 /** Lists the ports of all containers in the node's network namespace, each with its role. */
-export function portsAt(node: RuledNode): readonly (readonly [role: string, port: Port])[] {
-  const otherContainers = node.sharers ?? [];
+export function listNamespacePorts(node: NetworkNode): readonly (readonly [role: string, port: Port])[] {
+  const otherContainers = node.namespaceSharers ?? [];
   return [node, ...otherContainers].flatMap((container) => Object.entries(container.ports));
 }
 
@@ -536,8 +545,8 @@ export function portsAt(node: RuledNode): readonly (readonly [role: string, port
  * @returns the task's result. The result is null if the node is stopped, or if the task fails because the node has
  *   stopped or restarted meanwhile, which removes its namespace.
  */
-export async function within<T>(
-  node: RuledNode,
+export async function runInNamespace<T>(
+  node: NetworkNode,
   runTask: (sidecar: Sidecar) => Promise<T>,
 ): Promise<T | null> {
   if (node.state === 'stopped') return null;
@@ -554,29 +563,29 @@ export async function within<T>(
 
 /** Lists every combination of address and port at which `from` can reach the other given nodes. */
 function listDestinations(
-  from: RuledNode,
-  nodes: readonly RuledNode[],
-  listPorts: (to: RuledNode) => readonly number[],
+  from: NetworkNode,
+  nodes: readonly NetworkNode[],
+  listPorts: (to: NetworkNode) => readonly number[],
 ): readonly ProbeDestination[] {
   const peers = nodes.filter((node) => node.name !== from.name);
 
   const destinations: ProbeDestination[] = [];
   for (const to of peers) {
-    for (const host of addressesOf(to, from)) {
+    for (const host of listReachableAddresses(to, from)) {
       for (const port of new Set(listPorts(to))) destinations.push({ to, host, port });
     }
   }
   return destinations;
 }
 
-function listTcpPorts(node: RuledNode): readonly number[] {
-  const ports = portsAt(node).map(([, port]) => port);
+function listTcpPorts(node: NetworkNode): readonly number[] {
+  const ports = listNamespacePorts(node).map(([, port]) => port);
   return ports.filter(isTcp);
 }
 
-function listUdpPorts(...nodes: readonly RuledNode[]): readonly number[] {
-  const ports = nodes.flatMap(portsAt).map(([, port]) => port);
-  return ports.filter((port) => !isTcp(port)).map(numberOf);
+function listUdpPorts(...nodes: readonly NetworkNode[]): readonly number[] {
+  const ports = nodes.flatMap(listNamespacePorts).map(([, port]) => port);
+  return ports.filter((port) => !isTcp(port)).map(getPortNumber);
 }
 
 /**
@@ -586,9 +595,9 @@ function listUdpPorts(...nodes: readonly RuledNode[]): readonly number[] {
 class ActiveFault {
   readonly tableName: string;
   /** Runs the operations on this fault's tables one after the other. */
-  readonly queue = new Serial();
+  readonly queue = new SerialQueue();
   /** The rules that were loaded last, by node name. */
-  readonly loadedBlockByNode = new Map<string, Block>();
+  readonly loadedBlockByNode = new Map<string, RuleBlock>();
   /** The state that each node had when it last stopped, by node name. */
   readonly finalStateByNode = new Map<string, NodeRuleState>();
   /** The other faults that have been active at the same time as this fault. */
@@ -623,11 +632,11 @@ class ActiveFault {
 
     let blockToRender = block;
     if (block.kind === 'proxy') {
-      const proxy = await sidecar.proxy();
-      await proxy.set(this.tableName, block.routes, masksOf(block));
-      blockToRender = { ...block, matchesSockets: await sidecar.matchesSockets() };
+      const proxy = await sidecar.ensureProxy();
+      await proxy.setRoutes(this.tableName, block.routes, computeLoopbackPrefixes(block));
+      blockToRender = { ...block, canMatchSockets: await sidecar.canMatchSockets() };
     }
-    await sidecar.load(renderTable(this.tableName, blockToRender, LEASE_SECONDS));
+    await sidecar.applyRuleset(renderTable(this.tableName, blockToRender, LEASE_SECONDS));
 
     // The new table counts from zero.
     this.#earlierTrafficByNode.set(node.name, this.#computeTotalTraffic(node.name));
@@ -635,32 +644,36 @@ class ActiveFault {
   }
 
   /** Removes the fault's table and its proxy routes from one node, and returns the time when the table was deleted. */
-  async removeRules(node: RuledNode, sidecar: Sidecar): Promise<number> {
-    const deletedAt = await sidecar.unload(this.tableName);
+  async removeRules(node: NetworkNode, sidecar: Sidecar): Promise<number> {
+    const deletedAt = await sidecar.deleteTable(this.tableName);
 
     if (this.loadedBlockByNode.get(node.name)?.kind === 'proxy') {
-      const proxy = await sidecar.proxy();
-      await proxy.set(this.tableName, []);
+      const proxy = await sidecar.ensureProxy();
+      await proxy.setRoutes(this.tableName, []);
     }
     return deletedAt;
   }
 
   /** Reads the fault's table from a node. `neededBlock` is only passed through to the result. */
-  async readNodeState(node: RuledNode, sidecar: Sidecar, neededBlock: Block | null): Promise<NodeRuleState> {
+  async readNodeState(
+    node: NetworkNode,
+    sidecar: Sidecar,
+    neededBlock: RuleBlock | null,
+  ): Promise<NodeRuleState> {
     const listing = await sidecar.readTable(this.tableName);
     this.updateCounters(node.name, sidecar, listing);
 
     return {
       node,
-      block: neededBlock,
-      rendered: this.loadedBlockByNode.get(node.name) ?? null,
+      requiredBlock: neededBlock,
+      loadedBlock: this.loadedBlockByNode.get(node.name) ?? null,
       listing,
-      stopped: this.#computeTotalTraffic(node.name),
+      blockedTraffic: this.#computeTotalTraffic(node.name),
     };
   }
 
   /** Saves the last state of a node that has stopped, and notes that the node no longer has the rules. */
-  async recordNodeStop(node: RuledNode, sidecar: Sidecar): Promise<void> {
+  async recordNodeStop(node: NetworkNode, sidecar: Sidecar): Promise<void> {
     if (!this.loadedBlockByNode.has(node.name)) return;
 
     const finalState = await this.readNodeState(node, sidecar, null).catch(() => null);
@@ -712,24 +725,29 @@ function countBlockedTraffic(
   const blockingCounters = [...listing.pairs, ...blockingRuleCounters];
 
   return {
-    from: packetsBySender,
-    rules: ruleCounters.map((counter) => counter.packets),
+    packetsBySender,
+    packetsByRule: ruleCounters.map((counter) => counter.packets),
     packets: blockingCounters.reduce((total, counter) => total + counter.packets, 0),
     bytes: blockingCounters.reduce((total, counter) => total + counter.bytes, 0),
   };
 }
 
 function addTraffic(a: BlockedTraffic, b: BlockedTraffic): BlockedTraffic {
-  const senderTotals = new Map(a.from);
-  for (const [senderName, packets] of b.from) {
+  const senderTotals = new Map(a.packetsBySender);
+  for (const [senderName, packets] of b.packetsBySender) {
     senderTotals.set(senderName, (senderTotals.get(senderName) ?? 0) + packets);
   }
 
-  const ruleCount = Math.max(a.rules.length, b.rules.length);
+  const ruleCount = Math.max(a.packetsByRule.length, b.packetsByRule.length);
   const ruleTotals: number[] = [];
   for (let index = 0; index < ruleCount; index += 1) {
-    ruleTotals.push((a.rules[index] ?? 0) + (b.rules[index] ?? 0));
+    ruleTotals.push((a.packetsByRule[index] ?? 0) + (b.packetsByRule[index] ?? 0));
   }
 
-  return { from: senderTotals, rules: ruleTotals, packets: a.packets + b.packets, bytes: a.bytes + b.bytes };
+  return {
+    packetsBySender: senderTotals,
+    packetsByRule: ruleTotals,
+    packets: a.packets + b.packets,
+    bytes: a.bytes + b.bytes,
+  };
 }

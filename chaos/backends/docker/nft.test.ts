@@ -1,5 +1,12 @@
-import { OTHER_PORTS, parseTable, renderRemoval, renderRenewal, renderTable, ruleCountOf } from './nft.ts';
-import type { Block } from './nft.ts';
+import {
+  OTHER_PORTS,
+  parseTable,
+  renderRemoval,
+  renderRenewal,
+  renderTable,
+  countInputRules,
+} from './nft.ts';
+import type { RuleBlock } from './nft.ts';
 
 const TABLE = 'aethel_lab_1';
 const PAIRS = [
@@ -7,7 +14,7 @@ const PAIRS = [
   { peer: '172.18.0.4', port: 9000 },
 ];
 
-const PROXY: Block = {
+const PROXY: RuleBlock = {
   kind: 'proxy',
   routes: [{ id: 'api', port: 9000, listen: 12_345, sources: ['172.18.0.3'], condition: {} }],
   gateways: ['172.18.0.1'],
@@ -25,7 +32,7 @@ describe('the table of a fault', () => {
   });
 
   it('drops by source port and by destination port, before any redirect, while the lease holds', () => {
-    const table = renderTable(TABLE, { kind: 'pairs', how: 'drop', pairs: PAIRS }, 60);
+    const table = renderTable(TABLE, { kind: 'pairs', action: 'drop', pairs: PAIRS }, 60);
     expect(table).toContain('elements = { 172.18.0.3 . 9000, 172.18.0.4 . 9000 }');
     expect(table).toContain('hook prerouting priority -150');
     expect(table).toContain('meta l4proto @lease iif != "lo" ip saddr . tcp dport @pairs drop');
@@ -37,21 +44,21 @@ describe('the table of a fault', () => {
     const pairs = ['172.18.0.3', 'fd00::3'].flatMap((peer) =>
       [9000, OTHER_PORTS].map((port) => ({ peer, port })),
     );
-    const block = { kind: 'pairs', how: 'drop', pairs } as const;
+    const block = { kind: 'pairs', action: 'drop', pairs } as const;
     const table = renderTable(TABLE, block, 60);
     expect(table).toContain('elements = { fd00::3 . 9000 }');
     expect(table).toContain('ip6 saddr . tcp sport @pairs6 drop');
     expect(table).toContain('meta l4proto udp ip saddr @apart drop');
     expect(table).toContain('meta l4proto tcp ip6 saddr @apart6 drop');
-    expect(table.match(/@lease/g)).toHaveLength(ruleCountOf(block));
+    expect(table.match(/@lease/g)).toHaveLength(countInputRules(block));
   });
 
   it('matches a UDP port apart from the TCP port of the same number, and never resets it', () => {
     const pairs = [...PAIRS, { peer: '172.18.0.3', port: '9000/udp' }] as const;
-    const block = { kind: 'pairs', how: 'reset', pairs } as const;
+    const block = { kind: 'pairs', action: 'reset', pairs } as const;
     const table = renderTable(TABLE, block, 60);
     expect(table).toContain('@lease iif != "lo" ip saddr . udp sport @pairs_udp drop');
-    expect(table.match(/@lease/g)).toHaveLength(ruleCountOf(block));
+    expect(table.match(/@lease/g)).toHaveLength(countInputRules(block));
     expect(renderTable(TABLE, { kind: 'loss', pairs, percent: 5 }, 60)).toContain(
       'udp dport @pairs_udp goto lossy',
     );
@@ -60,12 +67,12 @@ describe('the table of a fault', () => {
   });
 
   it('tells both ends where it resets, because it lets the other end’s reset in', () => {
-    const table = renderTable(TABLE, { kind: 'pairs', how: 'reset', pairs: PAIRS }, 60);
+    const table = renderTable(TABLE, { kind: 'pairs', action: 'reset', pairs: PAIRS }, 60);
     expect(table).toContain('tcp flags & rst == 0 ip saddr . tcp dport @pairs reject with tcp reset');
   });
 
   it.each([
-    ['pairs', { kind: 'pairs', how: 'drop', pairs: PAIRS }],
+    ['pairs', { kind: 'pairs', action: 'drop', pairs: PAIRS }],
     ['loss', { kind: 'loss', pairs: PAIRS, percent: 20 }],
     ['names', { kind: 'dns' }],
   ] as const)('has no rule for %s without a lease that the kernel ends', (_, block) => {
@@ -91,17 +98,17 @@ describe('the table of a fault', () => {
     );
   });
 
-  const pairs = (peer: string, port: number): Block => ({
+  const pairs = (peer: string, port: number): RuleBlock => ({
     kind: 'pairs',
-    how: 'drop',
+    action: 'drop',
     pairs: [{ peer, port }],
   });
-  it.each<readonly [string, string, Block, number]>([
+  it.each<readonly [string, string, RuleBlock, number]>([
     ['an address that is none', TABLE, pairs('172.18.0', 9000), 60],
     ['an address with something behind it', TABLE, pairs('172.18.0.3; flush ruleset', 9000), 60],
     ['a port that is none', TABLE, pairs('172.18.0.3', 0), 60],
     ['no lease', TABLE, { kind: 'dns' }, 0],
-    ['nothing to stop', TABLE, { kind: 'pairs', how: 'drop', pairs: [] }, 60],
+    ['nothing to stop', TABLE, { kind: 'pairs', action: 'drop', pairs: [] }, 60],
     ['a loss of everything', TABLE, { kind: 'loss', pairs: PAIRS, percent: 100 }, 60],
     ['a table of somebody else', 'filter', { kind: 'dns' }, 60],
   ])('refuses %s', (_, table, block, seconds) => {

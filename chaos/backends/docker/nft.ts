@@ -11,9 +11,9 @@
  *   same namespace (../proxy/proxy-program.ts).
  */
 import { isIP } from 'node:net';
-import { isTcp, numberOf } from '../../core/util/port.ts';
+import { isTcp, getPortNumber } from '../../core/util/port.ts';
 import type { Port } from '../../core/util/port.ts';
-import type { Route } from '../proxy/remote-proxy.ts';
+import type { ProxyRoute } from '../proxy/remote-proxy.ts';
 
 /** The names of the lab's tables begin with this prefix. The lab never changes other tables, such as Docker's own. */
 export const TABLE_PREFIX = 'aethel_lab';
@@ -22,7 +22,7 @@ export const TABLE_PREFIX = 'aethel_lab';
  * Matches the packets that come from an address and have the port as their source or destination port. Both ports are
  * compared because either node may have opened the connection.
  */
-export interface Pair {
+export interface AddressPortPair {
   /** The IP address of the sender. */
   readonly peer: string;
   readonly port: Port;
@@ -32,27 +32,27 @@ export interface Pair {
 export const OTHER_PORTS = -1;
 
 /** The rules that one fault needs on one node. */
-export type Block = PartitionBlock | LossBlock | ProxyBlock | DnsBlock;
+export type RuleBlock = PartitionBlock | LossBlock | ProxyBlock | DnsBlock;
 
 /** Blocks all packets that match one of the pairs. */
 interface PartitionBlock {
   readonly kind: 'pairs';
   /** `drop` discards packets silently. `reset` rejects TCP packets with a reset, and drops UDP packets. */
-  readonly how: 'drop' | 'reset';
-  readonly pairs: readonly Pair[];
+  readonly action: 'drop' | 'reset';
+  readonly pairs: readonly AddressPortPair[];
 }
 
 /** Drops a random share of the packets that match one of the pairs. */
 interface LossBlock {
   readonly kind: 'loss';
-  readonly pairs: readonly Pair[];
+  readonly pairs: readonly AddressPortPair[];
   readonly percent: number;
 }
 
 /** Redirects incoming TCP connections to the proxy in the node's namespace. */
 interface ProxyBlock {
   readonly kind: 'proxy';
-  readonly routes: readonly Route[];
+  readonly routes: readonly ProxyRoute[];
   /** The IPv4 gateways of the node's networks. Only clients in the same /16 network as a gateway are redirected. */
   readonly gateways: readonly string[];
   /**
@@ -60,7 +60,7 @@ interface ProxyBlock {
    * listening. Without that check, the proxy may accept a connection for a node that is exiting, and then lose its
    * network before it can notify the client.
    */
-  readonly matchesSockets?: boolean;
+  readonly canMatchSockets?: boolean;
 }
 
 /** Drops all responses of DNS servers. */
@@ -77,7 +77,7 @@ interface TrafficCounter {
 export interface NftTableListing {
   /** The time until the lease expires and the rules let everything pass. 0 means that the lease has expired. */
   readonly leaseSeconds: number;
-  readonly pairs: readonly (Pair & TrafficCounter)[];
+  readonly pairs: readonly (AddressPortPair & TrafficCounter)[];
   /** The counters of the rules in each chain, by chain name. A rule without a counter has the entry null. */
   readonly chains: ReadonlyMap<string, readonly (TrafficCounter | null)[]>;
 }
@@ -139,7 +139,7 @@ const MAX_PORT = 65_535;
  * @param leaseSeconds How long the rules stay active without a renewal, from 1 to 3600.
  * @throws RangeError if the table name, an address, a port or a number is invalid
  */
-export function renderTable(table: string, block: Block, leaseSeconds: number): string {
+export function renderTable(table: string, block: RuleBlock, leaseSeconds: number): string {
   return `${renderRemoval(table)}table inet ${table} {
   set lease {
     type inet_proto
@@ -166,7 +166,7 @@ export function renderRemoval(table: string): string {
 }
 
 /** Returns the number of rules that the chain `input` of the rendered table has. */
-export function ruleCountOf(block: Block): number {
+export function countInputRules(block: RuleBlock): number {
   if (block.kind === 'dns' || block.kind === 'proxy') return 1;
   return RULES_PER_SET * groupPairsIntoSets(block.pairs).length;
 }
@@ -178,7 +178,7 @@ export function ruleCountOf(block: Block): number {
  * 172.18.0.5, the proxy therefore connects to the server from 127.128.0.5, and a NAT rule changes the first two bytes
  * back to 172.18.
  */
-export function masksOf(block: ProxyBlock): Readonly<Record<string, string>> {
+export function computeLoopbackPrefixes(block: ProxyBlock): Readonly<Record<string, string>> {
   const entries = block.gateways.map((gateway, index) => {
     const networkPrefix = validateAddress(gateway).split('.', 2).join('.');
     const loopbackPrefix = `127.${FIRST_LOOPBACK_SECOND_BYTE + index}`;
@@ -187,7 +187,7 @@ export function masksOf(block: ProxyBlock): Readonly<Record<string, string>> {
   return Object.fromEntries(entries);
 }
 
-function renderBlock(block: Block): string {
+function renderBlock(block: RuleBlock): string {
   switch (block.kind) {
     case 'pairs':
       return renderPartition(block);
@@ -205,7 +205,7 @@ function renderBlock(block: Block): string {
 }
 
 function renderPartition(block: PartitionBlock): string {
-  const isSilentDrop = block.how === 'drop';
+  const isSilentDrop = block.action === 'drop';
   // A partition with resets lets incoming resets pass. Otherwise only one end of a connection would notice the fault.
   const tcpCondition = isSilentDrop ? '' : 'tcp flags & rst == 0 ';
   const tcpVerdict = isSilentDrop ? 'drop' : 'reject with tcp reset';
@@ -259,7 +259,7 @@ function renderJumpRules({ name, ipKeyword, protocol }: PairSet, chainName: stri
  *   makes their clients reconnect through the proxy.
  */
 function renderProxy(block: ProxyBlock): string {
-  const prefixPairs = Object.entries(masksOf(block));
+  const prefixPairs = Object.entries(computeLoopbackPrefixes(block));
   const proxyPortByNodePort = new Map(
     block.routes.map((route) => [formatPort(route.port), formatPort(route.listen)]),
   );
@@ -270,7 +270,7 @@ function renderProxy(block: ProxyBlock): string {
   const peerCondition =
     `meta l4proto @lease iif != "lo" ip saddr { ${peerNetworks.join(', ')} } ` +
     `ip saddr != { ${block.gateways.join(', ')} }`;
-  const listeningCondition = block.matchesSockets === true ? ' socket transparent 0' : '';
+  const listeningCondition = block.canMatchSockets === true ? ' socket transparent 0' : '';
 
   const redirectRules = [...proxyPortByNodePort].map(
     ([nodePort, proxyPort]) =>
@@ -295,7 +295,7 @@ ${sourceNatRules.join('')}  }
 }
 
 /** Groups the pairs by protocol and IP version. Sets that would be empty are left out. */
-function groupPairsIntoSets(pairs: readonly Pair[]): readonly PairSet[] {
+function groupPairsIntoSets(pairs: readonly AddressPortPair[]): readonly PairSet[] {
   if (pairs.length === 0) throw new RangeError('nothing to stop');
   for (const pair of pairs) validateAddress(pair.peer);
 
@@ -320,14 +320,14 @@ function groupPairsIntoSets(pairs: readonly Pair[]): readonly PairSet[] {
   return sets;
 }
 
-function getSetProtocol(pair: Pair): SetProtocol {
+function getSetProtocol(pair: AddressPortPair): SetProtocol {
   if (pair.port === OTHER_PORTS) return null;
   return isTcp(pair.port) ? 'tcp' : 'udp';
 }
 
-function renderSetElement(pair: Pair): string {
+function renderSetElement(pair: AddressPortPair): string {
   if (pair.port === OTHER_PORTS) return pair.peer;
-  return `${pair.peer} . ${formatPort(numberOf(pair.port))}`;
+  return `${pair.peer} . ${formatPort(getPortNumber(pair.port))}`;
 }
 
 /**
@@ -439,7 +439,7 @@ function listSetElements(objects: readonly ListedObject[], setName: string): rea
 }
 
 function parsePairs(objects: readonly ListedObject[]): NftTableListing['pairs'] {
-  const pairs: (Pair & TrafficCounter)[] = [];
+  const pairs: (AddressPortPair & TrafficCounter)[] = [];
 
   for (const { name, protocol } of SET_KINDS) {
     const elements = IP_FAMILIES.flatMap((family) => listSetElements(objects, name + family.setNameSuffix));

@@ -11,7 +11,7 @@
  */
 import type { Readable } from 'node:stream';
 import type { ContainerRuntimeClient } from 'testcontainers';
-import { endOfLog, HOG_SECONDS_MAX, NodeStartError } from '../../core/cluster.ts';
+import { getLogTail, MAX_HOG_SECONDS, NodeStartError } from '../../core/cluster.ts';
 import type {
   PortReaction,
   ClusterNode,
@@ -24,29 +24,36 @@ import type {
   StateChange,
   StateChecksums,
   StopReport,
-  Syscalls,
+  SyscallTracer,
 } from '../../core/cluster.ts';
 import { FaultError } from '../../core/fault.ts';
 import { poll } from '../../core/util/poll.ts';
-import { Serial } from '../../core/util/serial.ts';
+import { SerialQueue } from '../../core/util/serial-queue.ts';
 import type { Disk } from '../disk.ts';
-import { isTcp, numberOf } from '../../core/util/port.ts';
+import { isTcp, getPortNumber } from '../../core/util/port.ts';
 import type { Port } from '../../core/util/port.ts';
 import { parseProcStat } from '../proc-stat.ts';
 import type { ProcStat } from '../proc-stat.ts';
 import { Tunnel } from '../proxy/tunnel.ts';
 import { changeFiles } from '../state.ts';
-import { runBeside } from './beside.ts';
+import { runWithProcessAccess } from './process-access.ts';
 import { cloneContainer } from './clone.ts';
 import type { ContainerChanges } from './clone.ts';
-import { demultiplexed, executeIn, isPodman, getRunLabels, pauseContainer, runOnce } from './engine.ts';
+import {
+  decodeOutputFrames,
+  executeIn,
+  isPodman,
+  getRunLabels,
+  pauseContainer,
+  runInTemporaryContainer,
+} from './engine.ts';
 import type { Container, ContainerInspection } from './engine.ts';
 import type { EngineFeatures } from './engine-features.ts';
 import { FAULTS_IMAGE } from './image.ts';
-import { portsAt } from './network-rules.ts';
-import type { NetworkRules, RuledNode } from './network-rules.ts';
+import { listNamespacePorts } from './network-rules.ts';
+import type { NetworkRules, NetworkNode } from './network-rules.ts';
 import { Sidecar } from './sidecar.ts';
-import { syscallsOf } from './strace.ts';
+import { createStraceSyscalls } from './strace.ts';
 
 /** The parts of the cluster that a node uses. */
 export interface ContainerNodeContext {
@@ -75,7 +82,7 @@ interface StateVolume {
   /** The name of the volume. */
   readonly volume: string;
   /** The path at which the volume is mounted in the container. */
-  readonly at: string;
+  readonly mountPath: string;
   /** The path of the state directory, relative to the root of the volume. */
   readonly subpath: string;
 }
@@ -100,7 +107,7 @@ const NANOSECONDS_PER_MS = 1e6;
  */
 const RESTART_POLLING = { everyMs: 50, budgetMs: 30_000 };
 
-export class ContainerNode implements RuledNode, ClusterNode {
+export class ContainerNode implements NetworkNode, ClusterNode {
   readonly name: string;
   readonly serviceName: string;
   readonly ports: Readonly<Record<string, Port>>;
@@ -113,15 +120,15 @@ export class ContainerNode implements RuledNode, ClusterNode {
    */
   networkOwner: ContainerNode = this;
   /** The other containers that have this node as their `networkOwner`. */
-  sharers: readonly ContainerNode[] = [];
+  namespaceSharers: readonly ContainerNode[] = [];
   /** Records the node's system calls on files, and injects faults into them. */
-  readonly syscalls: Syscalls = syscallsOf((script, mayKillNode) =>
+  readonly syscalls: SyscallTracer = createStraceSyscalls((script, mayKillNode) =>
     this.#operationQueue.run(() => this.#runScriptOnProcesses(script, { mayKillNode })),
   );
-  protected readonly modules: ContainerNodeContext;
+  protected readonly context: ContainerNodeContext;
   readonly #onDeath: ContainerNodeOptions['onDeath'];
   /** Runs the operations that change the node's state one after the other. */
-  readonly #operationQueue = new Serial();
+  readonly #operationQueue = new SerialQueue();
   #containerId: string;
   /** What the engine reported about the container at its latest start, or null while the node is stopped. */
   #inspection: ContainerInspection | null = null;
@@ -144,7 +151,7 @@ export class ContainerNode implements RuledNode, ClusterNode {
   #removedContainerLogs = '';
 
   constructor(context: ContainerNodeContext, options: ContainerNodeOptions) {
-    this.modules = context;
+    this.context = context;
     this.name = options.name;
     this.serviceName = options.serviceName;
     this.ports = options.ports;
@@ -188,7 +195,7 @@ export class ContainerNode implements RuledNode, ClusterNode {
   }
 
   /** True by default, because an image may expose ports on which nothing listens. */
-  get mayRefuse(): boolean {
+  get mayHaveClosedPorts(): boolean {
     return true;
   }
 
@@ -252,7 +259,7 @@ export class ContainerNode implements RuledNode, ClusterNode {
     if (publishedEndpoint !== undefined) return publishedEndpoint;
 
     // An unpublished UDP port is reachable only if the lab runs in the network of the Docker host.
-    return { host: this.address, port: numberOf(port) };
+    return { host: this.address, port: getPortNumber(port) };
   }
 
   inspect(): Promise<ContainerInspection> {
@@ -260,14 +267,14 @@ export class ContainerNode implements RuledNode, ClusterNode {
   }
 
   /** Queries the engine for the container's state. The start time identifies the node's current incarnation. */
-  async status(): Promise<ProcessStatus> {
+  async readStatus(): Promise<ProcessStatus> {
     const { State } = await this.inspect();
-    if (!isRunning(State)) return { state: 'stopped', life: null };
+    if (!isRunning(State)) return { state: 'stopped', incarnation: null };
 
     // The engine does not know about a freeze with SIGSTOP.
     const isFrozenBySignal = this.#state === 'frozen' && this.#freezeMethod === 'sigstop';
     const isFrozen = State.Paused || isFrozenBySignal;
-    return { state: isFrozen ? 'frozen' : 'running', life: State.StartedAt };
+    return { state: isFrozen ? 'frozen' : 'running', incarnation: State.StartedAt };
   }
 
   /** Tests whether the node responds to a request. This class knows no request to send, so it returns null. */
@@ -297,7 +304,7 @@ export class ContainerNode implements RuledNode, ClusterNode {
     const mountSettings = hostConfig.Mounts?.find((mount) => mount.Target === mountPath);
     const mountedSubdirectory = mountSettings?.VolumeOptions?.Subpath ?? '.';
     const pathBelowMount = directory.slice(mountPath.length);
-    return { volume: innermostMount.Name, at: mountPath, subpath: mountedSubdirectory + pathBelowMount };
+    return { volume: innermostMount.Name, mountPath, subpath: mountedSubdirectory + pathBelowMount };
   }
 
   /**
@@ -310,14 +317,14 @@ export class ContainerNode implements RuledNode, ClusterNode {
     const { volume, subpath } = await this.findStateVolume();
     const escapedSubpath = subpath.replaceAll("'", String.raw`'\''`);
 
-    const { code, output } = await runOnce(this.modules.engine, {
-      runId: this.modules.runId,
+    const { exitCode, output } = await runInTemporaryContainer(this.context.engine, {
+      runId: this.context.runId,
       image: FAULTS_IMAGE,
       script: `set -e; cd '/volume/${escapedSubpath}'; ${script}`,
       volume,
       capabilities: ['CHOWN', 'DAC_OVERRIDE', 'FOWNER'],
     });
-    if (code !== 0) throw new FaultError(`the state of ${this.name}: ${output}`);
+    if (exitCode !== 0) throw new FaultError(`the state of ${this.name}: ${output}`);
     return output;
   }
 
@@ -332,7 +339,7 @@ export class ContainerNode implements RuledNode, ClusterNode {
       throw new Error(`${MAX_CONCURRENT_COMMANDS} commands still run on ${this.name}`);
 
     this.#runningCommandCount += 1;
-    const execution = this.modules.engine.container.exec(this.#container, [...command], { log: false });
+    const execution = this.context.engine.container.exec(this.#container, [...command], { log: false });
     return execution.finally(() => {
       this.#runningCommandCount -= 1;
     });
@@ -344,18 +351,18 @@ export class ContainerNode implements RuledNode, ClusterNode {
   }
 
   /** Returns the CPU time that the container has used since its start, or 0 while it is stopped. */
-  async cpuMs(): Promise<number> {
+  async readCpuTimeMs(): Promise<number> {
     if (this.state === 'stopped') return 0;
     const statistics = await this.#container.stats({ stream: false, 'one-shot': true });
     return statistics.cpu_stats.cpu_usage.total_usage / NANOSECONDS_PER_MS;
   }
 
   /** Returns everything that the node has logged, across all its starts and all its containers. */
-  async logs(): Promise<string> {
+  async readLogs(): Promise<string> {
     const earlierLogs = this.#removedContainerLogs;
     const options = { follow: false, stdout: true, stderr: true, timestamps: true } as const;
     const frames = await this.#container.logs(options).catch(() => Buffer.alloc(0));
-    return earlierLogs + demultiplexed(frames);
+    return earlierLogs + decodeOutputFrames(frames);
   }
 
   /**
@@ -367,7 +374,7 @@ export class ContainerNode implements RuledNode, ClusterNode {
   async recordLogs(): Promise<(shouldKeep: boolean) => void> {
     // Podman cannot attach to a container before the owner of its network namespace has started.
     const usesOtherNamespace = this.networkOwner !== this;
-    if (usesOtherNamespace && (await isPodman(this.modules.engine))) return () => undefined;
+    if (usesOtherNamespace && (await isPodman(this.context.engine))) return () => undefined;
 
     const attachment: unknown = await this.#container.attach({ stream: true, stdout: true, stderr: true });
     const output = attachment as Readable;
@@ -377,7 +384,7 @@ export class ContainerNode implements RuledNode, ClusterNode {
 
     return (shouldKeep) => {
       output.destroy();
-      if (shouldKeep) this.#removedContainerLogs += demultiplexed(Buffer.concat(chunks));
+      if (shouldKeep) this.#removedContainerLogs += decodeOutputFrames(Buffer.concat(chunks));
     };
   }
 
@@ -401,7 +408,7 @@ export class ContainerNode implements RuledNode, ClusterNode {
 
       // During a network fault, the node stays paused until its new namespace has the rules. Otherwise its first
       // packets would pass through a partition.
-      const needsPause = onPaused !== undefined || this.modules.rules.areActive;
+      const needsPause = onPaused !== undefined || this.context.rules.hasActiveRules;
       let isPaused = false;
       if (needsPause && this.#canPause) isPaused = await tryToPause(this.#container);
 
@@ -426,7 +433,7 @@ export class ContainerNode implements RuledNode, ClusterNode {
     const requestedAt = await this.#terminate((container) => container.stop());
     const inspection = await this.inspect();
     const exitCode = inspection.State.ExitCode;
-    return { tookMs: Date.now() - requestedAt, exitCode, graceful: exitCode !== SIGKILL_EXIT_CODE };
+    return { tookMs: Date.now() - requestedAt, exitCode, isGraceful: exitCode !== SIGKILL_EXIT_CODE };
   }
 
   /**
@@ -484,9 +491,9 @@ export class ContainerNode implements RuledNode, ClusterNode {
       for (let attempt = 0; attempt < MAX_ADDRESS_CHANGE_ATTEMPTS; attempt += 1) {
         await this.kill();
 
-        const placeholder = await this.modules.engine.container.dockerode.createContainer({
+        const placeholder = await this.context.engine.container.dockerode.createContainer({
           Image: FAULTS_IMAGE,
-          Labels: getRunLabels(this.modules.runId),
+          Labels: getRunLabels(this.context.runId),
           HostConfig: { NetworkMode: networkName, CapDrop: ['ALL'], Init: true },
         });
         placeholders.push(placeholder);
@@ -504,7 +511,7 @@ export class ContainerNode implements RuledNode, ClusterNode {
 
   /** Starts CPU hogs (processes that run a busy loop) in the node's container, where they compete for its CPU share. */
   async startCpuHogs(count: number): Promise<CpuHogs> {
-    const startHogCommand = `timeout ${HOG_SECONDS_MAX} sh -c 'while :; do :; done' >/dev/null 2>&1 & echo $!`;
+    const startHogCommand = `timeout ${MAX_HOG_SECONDS} sh -c 'while :; do :; done' >/dev/null 2>&1 & echo $!`;
     const output = await this.runInside(`for i in $(seq ${count}); do ${startHogCommand}; done`);
     const hogPids = output.split(/\s+/).filter((word) => /^\d+$/.test(word));
     const isHogPid = (pid: number): boolean => hogPids.includes(String(pid));
@@ -513,7 +520,7 @@ export class ContainerNode implements RuledNode, ClusterNode {
     // BusyBox's `timeout` is replaced by the loop. So the children count too.
     const listHogsAndChildren = async (): Promise<readonly ProcStat[]> => {
       const processes = await this.#listLiveProcesses();
-      return processes.filter((stat) => isHogPid(stat.pid) || isHogPid(stat.parent));
+      return processes.filter((stat) => isHogPid(stat.pid) || isHogPid(stat.parentPid));
     };
 
     return {
@@ -521,9 +528,9 @@ export class ContainerNode implements RuledNode, ClusterNode {
         const processes = await listHogsAndChildren();
         return processes.filter((stat) => isHogPid(stat.pid)).length;
       },
-      cpuMs: async () => {
+      readCpuTimeMs: async () => {
         const processes = await listHogsAndChildren();
-        return processes.reduce((totalMs, stat) => totalMs + stat.usedMs, 0);
+        return processes.reduce((totalMs, stat) => totalMs + stat.cpuTimeMs, 0);
       },
       stop: async () => {
         await this.runInside(`kill -TERM ${hogPids.join(' ')} 2>/dev/null; true`);
@@ -537,10 +544,10 @@ export class ContainerNode implements RuledNode, ClusterNode {
       if (this.#isAbandoned) return;
 
       const original = await this.inspect();
-      this.#removedContainerLogs = await this.logs();
+      this.#removedContainerLogs = await this.readLogs();
       await this.#container.remove({ v: true });
 
-      const clone = await cloneContainer(this.modules.engine, original, changes);
+      const clone = await cloneContainer(this.context.engine, original, changes);
       this.#containerId = clone.id;
       this.#knownRestartCount = 0;
     });
@@ -550,7 +557,7 @@ export class ContainerNode implements RuledNode, ClusterNode {
   async remove(): Promise<void> {
     await this.stop();
     await this.abandon();
-    this.#removedContainerLogs = await this.logs();
+    this.#removedContainerLogs = await this.readLogs();
     await this.#container.remove({ force: true, v: true });
   }
 
@@ -567,7 +574,7 @@ export class ContainerNode implements RuledNode, ClusterNode {
   }
 
   /** Waits while the engine is restarting the container because of its restart policy. */
-  async awaitRestart(): Promise<void> {
+  async waitForRestart(): Promise<void> {
     await pollUntil(() => !this.#isRestarting || this.#isAbandoned);
   }
 
@@ -582,7 +589,7 @@ export class ContainerNode implements RuledNode, ClusterNode {
 
   /** Returns the part of a log that explains why the node has exited. By default, this is the end of the log. */
   protected extractExitMessage(log: string): string {
-    return endOfLog(log);
+    return getLogTail(log);
   }
 
   /** Reports that the node has exited unexpectedly. */
@@ -591,11 +598,11 @@ export class ContainerNode implements RuledNode, ClusterNode {
   }
 
   get #container(): Container {
-    return this.modules.engine.container.getById(this.#containerId);
+    return this.context.engine.container.getById(this.#containerId);
   }
 
   get #canPause(): boolean {
-    return this.modules.features.missing.freeze === undefined;
+    return this.context.features.missing.freeze === undefined;
   }
 
   /** The engine's settings for each network of the node's namespace. Empty while the namespace's owner is stopped. */
@@ -614,8 +621,8 @@ export class ContainerNode implements RuledNode, ClusterNode {
    * firewall rules, and a checker could then report a failure that the lab has caused.
    */
   #refuseUnpausedStartDuringPartition(): void {
-    const cannotPauseReason = this.modules.features.missing.freeze;
-    if (cannotPauseReason !== undefined && this.modules.rules.hasCut)
+    const cannotPauseReason = this.context.features.missing.freeze;
+    if (cannotPauseReason !== undefined && this.context.rules.hasPartition)
       throw new FaultError(`${this.name} cannot be started during a partition, because ${cannotPauseReason}`);
   }
 
@@ -662,21 +669,26 @@ export class ContainerNode implements RuledNode, ClusterNode {
     script: string,
     { mayKillNode }: { readonly mayKillNode: boolean },
   ): Promise<string> {
-    const { engine, runId } = this.modules;
+    const { engine, runId } = this.context;
     const inspection = await this.#syncWithEngine();
     const pid = inspection.State.Pid;
     if (pid < MIN_CONTAINER_PID) throw new FaultError(`${this.name} does not run`);
 
     const incarnationBefore = this.#inspection?.State.StartedAt;
-    const { code, output } = await runBeside(engine, runId, { id: this.#containerId, pid }, script);
-    if (code !== 0) throw new FaultError(`${this.name} is out of reach: ${output}`);
+    const { exitCode, output } = await runWithProcessAccess(
+      engine,
+      runId,
+      { id: this.#containerId, pid },
+      script,
+    );
+    if (exitCode !== 0) throw new FaultError(`${this.name} is out of reach: ${output}`);
 
     const wasKilled = /^killed$/m.test(output);
     if (mayKillNode && wasKilled) {
       // Wait until the engine has noticed the exit.
       await pollUntil(async () => {
-        const currentStatus = await this.status();
-        return currentStatus.life !== incarnationBefore;
+        const currentStatus = await this.readStatus();
+        return currentStatus.incarnation !== incarnationBefore;
       });
     }
 
@@ -718,13 +730,13 @@ export class ContainerNode implements RuledNode, ClusterNode {
   async #reportUnexpectedExit(containerState: ContainerInspection['State']): Promise<void> {
     // If the container is already running again, only the engine's exit event has the exit code.
     const exitCode = isRunning(containerState) ? this.#lastExitCode : containerState.ExitCode;
-    const log = await this.logs();
+    const log = await this.readLogs();
     this.reportDeath({ node: this.name, exitCode, said: this.extractExitMessage(log) });
   }
 
   /** Sets up a container that has just started: opens the tunnel, starts the sidecar and loads the active rules. */
   async #handleStart(inspection: ContainerInspection, launchedAt: number): Promise<void> {
-    const { runId, rules } = this.modules;
+    const { runId, rules } = this.context;
     // The engine reports a container's name with a leading slash.
     const sidecarName = `${inspection.Name.slice(1)}-faults`;
 
@@ -747,7 +759,7 @@ export class ContainerNode implements RuledNode, ClusterNode {
     this.#state = inspection.State.Paused ? 'frozen' : 'running';
     this.#freezeMethod = 'cgroup';
     this.#isRestarting = false;
-    await rules.reassert(this.name, launchedAt);
+    await rules.reloadAfterRestart(this.name, launchedAt);
   }
 
   /**
@@ -766,7 +778,7 @@ export class ContainerNode implements RuledNode, ClusterNode {
     this.#recordRestartState(inspection);
     await this.#reportUnexpectedExit(inspection.State);
 
-    const sidecarContainer = this.modules.engine.container.getById(sidecarName);
+    const sidecarContainer = this.context.engine.container.getById(sidecarName);
     await sidecarContainer.remove({ force: true }).catch(() => undefined);
   }
 
@@ -787,10 +799,10 @@ export class ContainerNode implements RuledNode, ClusterNode {
     const host = networkSettings.find((settings) => Boolean(settings.IPAddress))?.IPAddress ?? '127.0.0.1';
 
     // The owner of a network namespace forwards the ports of all containers in the namespace.
-    const ports = this.networkOwner === this ? portsAt(this).map(([, port]) => port) : [];
+    const ports = this.networkOwner === this ? listNamespacePorts(this).map(([, port]) => port) : [];
     for (const port of new Set(ports.filter(isTcp))) {
       const isDirectlyReachable =
-        this.modules.features.hasLocalPorts && findPublishedEndpoint(inspection, port) !== undefined;
+        this.context.features.hasLocalPorts && findPublishedEndpoint(inspection, port) !== undefined;
       if (!isDirectlyReachable) await tunnel.forward({ host, port });
     }
     return tunnel;
@@ -805,7 +817,7 @@ export class ContainerNode implements RuledNode, ClusterNode {
     if (sidecar === null) return;
 
     // The sidecar keeps the old namespace alive, so the counters of the rules can be read one last time.
-    await this.modules.rules.keepProof(this, sidecar);
+    await this.context.rules.saveFinalState(this, sidecar);
     this.#tunnel?.close();
     await sidecar.remove();
   }

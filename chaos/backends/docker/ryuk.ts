@@ -5,7 +5,7 @@
  */
 import type { getReaper } from 'testcontainers';
 import type { ContainerRuntimeClient } from 'testcontainers';
-import { localBaseImage } from './image.ts';
+import { findLocalBaseImage } from './image.ts';
 
 type RyukClient = Awaited<ReturnType<typeof getReaper>>;
 
@@ -36,7 +36,7 @@ async function canObtainRyukImage(engine: ContainerRuntimeClient): Promise<boole
   if ('RYUK_CONTAINER_IMAGE' in process.env) return true;
 
   // Only a machine that cannot reach a registry has a local base image.
-  const localBaseImageName = await localBaseImage(engine);
+  const localBaseImageName = await findLocalBaseImage(engine);
   if (localBaseImageName === null) return true;
 
   const filters = { reference: ['testcontainers/ryuk'] };

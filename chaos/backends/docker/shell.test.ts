@@ -1,5 +1,5 @@
 import { spawn } from 'node:child_process';
-import { Shell, ShellPool, SHELLS_MAX } from './shell.ts';
+import { Shell, ShellPool, MAX_SHELLS } from './shell.ts';
 import { needs, POSIX_SHELL } from '../../test/support/requirements.ts';
 
 function started() {
@@ -32,7 +32,7 @@ needs(POSIX_SHELL).describe('a shell that stays open', () => {
     };
     const pool = new ShellPool(await open(), open);
     const impatient = new AbortController();
-    const numbers = Array.from({ length: 5 * SHELLS_MAX }, (_, i) => i);
+    const numbers = Array.from({ length: 5 * MAX_SHELLS }, (_, i) => i);
     const outputs = numbers.map((i) =>
       pool.run(['printf', String(i)], i % 2 === 0 ? impatient.signal : undefined).then(
         ({ output }) => output,
@@ -42,7 +42,7 @@ needs(POSIX_SHELL).describe('a shell that stays open', () => {
     impatient.abort();
     const said = await Promise.all(outputs);
     for (const { bash } of opened) bash.stdin.end();
-    expect(opened).toHaveLength(SHELLS_MAX);
-    expect(said).toEqual(numbers.map((i) => (i >= SHELLS_MAX && i % 2 === 0 ? 'left out' : String(i))));
+    expect(opened).toHaveLength(MAX_SHELLS);
+    expect(said).toEqual(numbers.map((i) => (i >= MAX_SHELLS && i % 2 === 0 ? 'left out' : String(i))));
   });
 });

@@ -10,14 +10,14 @@ import { PassThrough } from 'node:stream';
 import type { Readable, Writable } from 'node:stream';
 import type { Container } from './engine.ts';
 
-export interface Outcome {
+export interface ShellResult {
   readonly exitCode: number;
   /** What the command wrote to its standard output and its standard error. */
   readonly output: string;
 }
 
 /** The standard input and the standard output of a process in a container. */
-export interface Streams {
+export interface ProcessStreams {
   readonly input: Writable;
   readonly output: Readable;
 }
@@ -29,7 +29,7 @@ export class Shell {
   readonly #endMarker = randomUUID();
   /** The output of the current command that has arrived so far. */
   #receivedText = '';
-  #pendingResult: PromiseWithResolvers<Outcome> | null = null;
+  #pendingResult: PromiseWithResolvers<ShellResult> | null = null;
   #isClosed = false;
 
   /** Takes the standard input and the standard output of a bash process that has just started. */
@@ -44,7 +44,7 @@ export class Shell {
    * Runs a command. The caller must wait for the result before it runs the next command. The promise rejects if the
    * shell ends first, for example because its container stops.
    */
-  run(command: readonly string[]): Promise<Outcome> {
+  run(command: readonly string[]): Promise<ShellResult> {
     if (this.#isClosed) return Promise.reject(new Error('the shell has ended'));
 
     this.#pendingResult = Promise.withResolvers();
@@ -78,7 +78,7 @@ export class Shell {
  * This many shells can send ten probes a second even if every probe times out, and they stay within the process limit
  * of the helper container in which they run (./sidecar.ts).
  */
-export const SHELLS_MAX = 8;
+export const MAX_SHELLS = 8;
 
 /**
  * Runs concurrent commands, each in its own shell. When `MAX_SHELLS` commands are running, further commands wait. The
@@ -103,9 +103,9 @@ export class ShellPool {
    *
    * @param signal If the signal is aborted while the command waits, the promise rejects when the command's turn comes.
    */
-  async run(command: readonly string[], signal?: AbortSignal): Promise<Outcome> {
+  async run(command: readonly string[], signal?: AbortSignal): Promise<ShellResult> {
     this.#commandCount += 1;
-    if (this.#commandCount > SHELLS_MAX) {
+    if (this.#commandCount > MAX_SHELLS) {
       await new Promise<void>((resolve) => {
         this.#waitQueue.push(resolve);
       });
@@ -127,7 +127,7 @@ export class ShellPool {
 }
 
 /** Starts a command in a running container, and returns the streams of the new process. */
-export async function attach(container: Container, command: string[]): Promise<Streams> {
+export async function startAttachedProcess(container: Container, command: string[]): Promise<ProcessStreams> {
   const execution = await container.exec({ Cmd: command, AttachStdin: true, AttachStdout: true });
 
   // The engine provides one connection for both directions. The input is written to it directly, and the output arrives
@@ -144,7 +144,7 @@ export async function attach(container: Container, command: string[]): Promise<S
 
 /** Starts a shell in a running container. The shell ends when the container stops. */
 export async function openShell(container: Container): Promise<Shell> {
-  const { input, output } = await attach(container, ['bash']);
+  const { input, output } = await startAttachedProcess(container, ['bash']);
   return new Shell(input, output);
 }
 

@@ -11,13 +11,13 @@ import { isPodman } from './engine.ts';
 import type { ContainerInspection } from './engine.ts';
 import { FAULTS_IMAGE } from './image.ts';
 import { FaultError } from '../../core/fault.ts';
-import type { ProbeReach } from '../matrix.ts';
-import { NODE_FLAGS, programFiles, RemoteProxy } from '../proxy/remote-proxy.ts';
+import type { ProbeReach } from '../probe-matrix.ts';
+import { PROXY_NODE_FLAGS, readProxyProgramFiles, RemoteProxy } from '../proxy/remote-proxy.ts';
 import { getTunnelServerArguments } from '../proxy/tunnel.ts';
 import { parseTable, renderRemoval } from './nft.ts';
 import type { NftTableListing } from './nft.ts';
-import { attach, Shell, ShellPool } from './shell.ts';
-import type { Streams } from './shell.ts';
+import { startAttachedProcess, Shell, ShellPool } from './shell.ts';
+import type { ProcessStreams } from './shell.ts';
 
 /**
  * How long a probe waits for its connection. Over a Docker bridge, a response takes microseconds. TCP resends a SYN
@@ -111,8 +111,8 @@ export class Sidecar {
    *
    * @throws FaultError if `nft` rejects the script
    */
-  async load(ruleset: string): Promise<void> {
-    await this.shell('nft -f - <<<"$1"', ruleset);
+  async applyRuleset(ruleset: string): Promise<void> {
+    await this.runScript('nft -f - <<<"$1"', ruleset);
   }
 
   /**
@@ -121,12 +121,12 @@ export class Sidecar {
    * @returns the time at which the deletion was confirmed, in milliseconds since the epoch
    * @throws FaultError if the table still exists
    */
-  async unload(tableName: string): Promise<number> {
-    await this.load(renderRemoval(tableName));
+  async deleteTable(tableName: string): Promise<number> {
+    await this.applyRuleset(renderRemoval(tableName));
     const deletedAt = Date.now();
 
     const failIfTableExistsScript = 'tables=$(nft list tables) && ! grep -xF "table inet $1" <<<"$tables"';
-    await this.shell(failIfTableExistsScript, tableName);
+    await this.runScript(failIfTableExistsScript, tableName);
     return deletedAt;
   }
 
@@ -134,32 +134,32 @@ export class Sidecar {
   async readTable(tableName: string): Promise<NftTableListing | null> {
     const listTableScript =
       'if nft list tables | grep -qxF "table inet $1"; then nft -j list table inet "$1"; else echo none; fi';
-    const output = await this.shell(listTableScript, tableName);
+    const output = await this.runScript(listTableScript, tableName);
     return output === 'none' ? null : parseTable(output);
   }
 
   /** Returns whether a host name can be resolved from the node's namespace. */
-  async resolves(hostName: string): Promise<boolean> {
-    const lookupExitCode = await this.shell('timeout 2 getent hosts "$1" >/dev/null; echo $?', hostName);
+  async canResolve(hostName: string): Promise<boolean> {
+    const lookupExitCode = await this.runScript('timeout 2 getent hosts "$1" >/dev/null; echo $?', hostName);
     return lookupExitCode === '0';
   }
 
   /** Returns the proxy that runs in the node's namespace. The first call starts the proxy. */
-  proxy(): Promise<RemoteProxy> {
+  ensureProxy(): Promise<RemoteProxy> {
     this.#cachedProxy ??= this.#startProxy();
     return this.#cachedProxy;
   }
 
   /** Starts the process through which a `Tunnel` (../proxy/tunnel.ts) reaches the ports in the node's namespace. */
-  startTunnelServer(): Promise<Streams> {
+  startTunnelServer(): Promise<ProcessStreams> {
     return startSidecarProcess(this.#container, ['node', ...getTunnelServerArguments()]);
   }
 
   /** Returns whether the kernel has the module nft_socket, with which a rule can test for a listening socket. */
-  matchesSockets(): Promise<boolean> {
+  canMatchSockets(): Promise<boolean> {
     const sampleTable =
       'table inet t { chain c { type filter hook prerouting priority 0; socket transparent 0; }; }';
-    this.#cachedSocketMatchSupport ??= this.shell('nft --check "$1"', sampleTable).then(
+    this.#cachedSocketMatchSupport ??= this.runScript('nft --check "$1"', sampleTable).then(
       () => true,
       () => false,
     );
@@ -168,7 +168,7 @@ export class Sidecar {
 
   /** Returns the number of packets that the node's namespace has sent and received, without loopback traffic. */
   async countPackets(): Promise<number> {
-    const statistics = await this.shell('cat /proc/net/dev', '');
+    const statistics = await this.runScript('cat /proc/net/dev', '');
 
     let packetCount = 0;
     for (const [, countersText = ''] of statistics.matchAll(INTERFACE_LINE_PATTERN)) {
@@ -185,7 +185,7 @@ export class Sidecar {
    * @param argument The script gets this value as $1.
    * @throws FaultError if the script fails
    */
-  async shell(script: string, argument: string, signal?: AbortSignal): Promise<string> {
+  async runScript(script: string, argument: string, signal?: AbortSignal): Promise<string> {
     // The first word after the script becomes $0.
     return this.#runCommand(['bash', '-c', script, 'sidecar', argument], signal);
   }
@@ -205,10 +205,10 @@ export class Sidecar {
   }
 
   /** Returns whether a socket in the node's namespace is bound to the UDP port. */
-  async isBound(port: number, signal?: AbortSignal): Promise<boolean> {
+  async isUdpPortBound(port: number, signal?: AbortSignal): Promise<boolean> {
     const findSocketScript =
       'grep -qsE "^ *[0-9]+: [0-9A-F]+:$(printf %04X "$1") " /proc/net/udp /proc/net/udp6; echo $?';
-    const grepExitCode = await this.shell(findSocketScript, String(port), signal);
+    const grepExitCode = await this.runScript(findSocketScript, String(port), signal);
     return grepExitCode === '0';
   }
 
@@ -216,7 +216,7 @@ export class Sidecar {
    * Opens a TCP connection from the node's namespace. The streams close immediately if nothing listens at the endpoint.
    * To close the connection, destroy `input`.
    */
-  connect({ host, port }: Endpoint): Promise<Streams> {
+  connect({ host, port }: Endpoint): Promise<ProcessStreams> {
     // The script copies data in both directions, until either direction ends.
     const relayScript = 'exec 3<>"/dev/tcp/$0" || exit; cat <&3 & cat <&0 >&3 & wait -n; kill $(jobs -p)';
     return startSidecarProcess(this.#container, ['bash', '-c', relayScript, `${host}/${port}`]);
@@ -228,11 +228,11 @@ export class Sidecar {
 
   /** Copies the source files of the proxy into the sidecar, and runs them with Node.js. */
   async #startProxy(): Promise<RemoteProxy> {
-    const files = programFiles();
-    for (const [fileName, source] of files) await this.shell(`printf %s "$1" >/tmp/${fileName}`, source);
+    const files = readProxyProgramFiles();
+    for (const [fileName, source] of files) await this.runScript(`printf %s "$1" >/tmp/${fileName}`, source);
 
     const [mainFileName] = files.map(([fileName]) => fileName);
-    const command = ['node', ...NODE_FLAGS, `/tmp/${mainFileName}`];
+    const command = ['node', ...PROXY_NODE_FLAGS, `/tmp/${mainFileName}`];
     const { input, output } = await startSidecarProcess(this.#container, command);
     return new RemoteProxy(input, output);
   }
@@ -250,10 +250,13 @@ async function openSidecarShell(container: StartedTestContainer): Promise<Shell>
   return new Shell(input, output);
 }
 
-async function startSidecarProcess(container: StartedTestContainer, command: string[]): Promise<Streams> {
+async function startSidecarProcess(
+  container: StartedTestContainer,
+  command: string[],
+): Promise<ProcessStreams> {
   const { getContainerRuntimeClient } = await import('testcontainers');
   const engine = await getContainerRuntimeClient();
-  return attach(engine.container.getById(container.getId()), command);
+  return startAttachedProcess(engine.container.getById(container.getId()), command);
 }
 
 /**

@@ -6,8 +6,8 @@
  * container can a signal kill the node's main process. Such a signal also arrives within milliseconds, whereas a kill
  * through the engine takes more than a hundred.
  */
-import { FILE_CALLS } from '../../core/cluster.ts';
-import type { FileCall, Syscalls } from '../../core/cluster.ts';
+import { FILE_SYSCALLS } from '../../core/cluster.ts';
+import type { FileSyscall, SyscallTracer } from '../../core/cluster.ts';
 import { FaultError } from '../../core/fault.ts';
 
 /**
@@ -51,14 +51,14 @@ const VARIABLE_PATH_PART_PATTERN = /[\da-f-]*\d[\da-f-]*(?![a-z])/gi;
  */
 const IGNORED_PATH_PATTERN = /^\/(dev|proc|sys|run|tmp|memfd)\b|^[^/]|[^\w./*@+-]/;
 
-export function syscallsOf(runScript: ScriptRunner): Syscalls {
+export function createStraceSyscalls(runScript: ScriptRunner): SyscallTracer {
   return {
     record: async (durationMs) => {
       const output = await runScript(createRecordingScript(durationMs), false);
       throwIfTracingWasDenied(output);
-      return callsIn(output);
+      return parseFileCalls(output);
     },
-    hit: async (fileCall, fault) => {
+    injectFailure: async (fileCall, fault) => {
       const output = await runScript(createInjectionScript(fileCall, fault), true);
       throwIfTracingWasDenied(output);
       return /^hit$/m.test(output);
@@ -72,11 +72,11 @@ export function syscallsOf(runScript: ScriptRunner): Syscalls {
  *
  * @param trace Lines such as `fsync(5</data/wal/7.log>)` or `rename("/data/a.tmp", "/data/a")`.
  */
-export function callsIn(trace: string): readonly FileCall[] {
-  const fileCallsByKey = new Map<string, FileCall>();
+export function parseFileCalls(trace: string): readonly FileSyscall[] {
+  const fileCallsByKey = new Map<string, FileSyscall>();
 
   for (const [, callName, descriptorPath, quotedPath] of trace.matchAll(TRACE_LINE_PATTERN)) {
-    const call = FILE_CALLS.find((knownCall) => knownCall === callName);
+    const call = FILE_SYSCALLS.find((knownCall) => knownCall === callName);
     const filePath = descriptorPath ?? quotedPath ?? '';
     const fileGlob = filePath.replaceAll(VARIABLE_PATH_PART_PATTERN, '*');
     if (call === undefined || IGNORED_PATH_PATTERN.test(fileGlob)) continue;
@@ -90,7 +90,7 @@ export function callsIn(trace: string): readonly FileCall[] {
 /** Creates a script that traces the node for some time, and prints each distinct call on a file. */
 function createRecordingScript(durationMs: number): string {
   // The question mark makes strace accept a call that does not exist on this CPU architecture.
-  const callList = FILE_CALLS.map((call) => `?${call}`).join();
+  const callList = FILE_SYSCALLS.map((call) => `?${call}`).join();
   const traceCommand = `timeout ${durationMs / 1_000} ${STRACE} -y -e trace=${callList} 2>&1`;
 
   // sed removes the process id and the arguments after the file, so that `sort -u` can merge repeated calls.
@@ -105,9 +105,9 @@ function createRecordingScript(durationMs: number): string {
  *    relative to the node's working directory, because a program may use either form.
  * 2. It starts strace, which delays the call or makes it fail.
  * 3. It reads strace's output up to each opening parenthesis, because strace prints the start of a call before it
- *    delays the call. When the call appears, the script reacts and prints the line `hit`.
+ *    delays the call. When the call appears, the script reacts and prints the line `injectFailure`.
  */
-function createInjectionScript({ call, file }: FileCall, fault: SyscallFault): string {
+function createInjectionScript({ call, file }: FileSyscall, fault: SyscallFault): string {
   const shouldKill = fault === 'kill';
   const action = shouldKill ? `delay_enter=${TIMEOUT_SECONDS}s` : `error=${fault}:when=1`;
   const reactionCommands = shouldKill

@@ -15,13 +15,13 @@ import {
 } from 'node:fs';
 import os from 'node:os';
 import path from 'node:path';
-import { PID_SPACE, type Owner } from '../pid-space.ts';
+import { PID_SPACE, type RunOwner } from '../pid-space.ts';
 
 /** The name of every temporary directory of the lab begins with this prefix. */
 export const LAB_DIRECTORY_PREFIX = 'aethel-lab-';
 const RUN_FILE_NAME = 'run.json';
 
-interface RunFile extends Owner {
+interface RunFile extends RunOwner {
   /** The process ids of the nodes. */
   readonly nodes: readonly number[];
 }
@@ -103,7 +103,7 @@ function parseRunFile(text: string, directoryName: string): RunFile | null {
  * Returns whether a process is a node of the cluster in `directory`. Process ids are reused, so the function checks
  * that the process has its state directory there. The result is false if the process's environment cannot be read.
  */
-export function isNodeOf(pid: number, directory: string): boolean {
+export function isClusterNodeProcess(pid: number, directory: string): boolean {
   try {
     const environment = readFileSync(`/proc/${pid}/environ`, 'utf8');
     return environment.includes(`AETHEL_STATE_DIR=${directory}${path.sep}`);
@@ -116,7 +116,7 @@ export function isNodeOf(pid: number, directory: string): boolean {
  * Sends a signal to a node. Returns false if the process has exited, or is not a node of the cluster in `directory`.
  */
 export function signalNode(pid: number, directory: string, signal: NodeJS.Signals): boolean {
-  if (!isNodeOf(pid, directory)) return false;
+  if (!isClusterNodeProcess(pid, directory)) return false;
 
   try {
     return process.kill(pid, signal);

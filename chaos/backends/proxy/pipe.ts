@@ -4,25 +4,25 @@
  *
  * A pipe has two sockets: one from the client that connected to the proxy, and one to the server. Each direction has a
  * queue of events (data, a close or a reset), which the pipe passes on in their original order when the conditions
- * allow it. In the type `Direction`, the client is called the dialler and the server is called the target.
+ * allow it. In the type `DataDirection`, the client is called the dialler and the server is called the target.
  *
  * This file is copied into containers, so at run time it may import only Node's built-in modules.
  */
 import { STATUS_CODES } from 'node:http';
 import type net from 'node:net';
-import type { Action, LinkCondition, Direction, Silence } from '../../core/link.ts';
+import type { ProxyAction, LinkCondition, DataDirection, SilencedSide } from '../../core/link.ts';
 
-export interface PipeModules {
+export interface PipeDependencies {
   /** The active conditions. The owner of this set must call `recheckConditions` on the pipe after each change. */
   readonly conditions: ReadonlySet<LinkCondition>;
   /** Opens the connection to the server. Throws if the server has no address. */
-  dial(): net.Socket;
+  connectToServer(): net.Socket;
   /** Called for each chunk that arrives during a silence and is held back. */
-  kept(byteCount: number): void;
+  onDataWithheld(byteCount: number): void;
   /** Called for each chunk just before it is written to its receiver. */
-  delivered(direction: Direction, chunk: Buffer): void;
+  onDataDelivered(direction: DataDirection, chunk: Buffer): void;
   /** Called when both sockets have closed. */
-  ended(): void;
+  onClosed(): void;
 }
 
 /** What a socket has received: a chunk of data, the sender's close (FIN), or a reset. */
@@ -36,7 +36,7 @@ interface QueueEntry {
 
 /** One direction of the connection. */
 interface Channel {
-  readonly direction: Direction;
+  readonly direction: DataDirection;
   /** The events that one side has sent and the other side has not received yet. */
   readonly queue: QueueEntry[];
   /** The estimated memory that the queue uses. */
@@ -77,32 +77,32 @@ export class Pipe {
   readonly #clientSocket: net.Socket;
   /** The connection to the server, or null if `connect` has not opened it yet. */
   #serverSocket: net.Socket | null = null;
-  readonly #dependencies: PipeModules;
+  readonly #dependencies: PipeDependencies;
   readonly #toServer = createChannel('toTarget');
   readonly #toClient = createChannel('toDialler');
   /** Which side currently receives nothing, or null if there is no silence. */
-  #silence: Silence | null = null;
+  #silence: SilencedSide | null = null;
   /** The actions that conditions have chosen for a request, and that have not been performed yet. */
-  readonly #pendingActions = new Map<LinkCondition, Action>();
+  readonly #pendingActions = new Map<LinkCondition, ProxyAction>();
   /** How many requests the client has sent. The proxy knows no protocol, so every chunk counts as a request. */
   #requestCount = 0;
   /** Whether the pipe has stopped forwarding for good. */
   #isTerminated = false;
 
-  constructor(clientSocket: net.Socket, dependencies: PipeModules) {
+  constructor(clientSocket: net.Socket, dependencies: PipeDependencies) {
     this.#clientSocket = clientSocket;
     this.#dependencies = dependencies;
     this.#readIntoChannel(clientSocket, this.#toServer);
   }
 
-  get silent(): boolean {
+  get isSilent(): boolean {
     return this.#silence !== null;
   }
 
   /** Opens the connection to the server. */
   connect(): void {
     try {
-      this.#serverSocket = this.#dependencies.dial();
+      this.#serverSocket = this.#dependencies.connectToServer();
       this.#readIntoChannel(this.#serverSocket, this.#toClient);
     } catch {
       // The server is not running, so it has no address.
@@ -111,7 +111,7 @@ export class Pipe {
   }
 
   /** Holds back all events for one side or for both sides. Silences add up, until `resume` ends all of them. */
-  silence(addedSilence: Silence): void {
+  addSilence(addedSilence: SilencedSide): void {
     const isDifferentSilenceActive = this.#silence !== null && this.#silence !== addedSilence;
     this.#silence = isDifferentSilenceActive ? 'both' : addedSilence;
   }
@@ -131,11 +131,11 @@ export class Pipe {
       this.connect();
     }
 
-    this.wake();
+    this.recheckConditions();
   }
 
   /** Makes the waiting events compute their delay again from the current conditions. */
-  wake(): void {
+  recheckConditions(): void {
     this.#toServer.interruptWait();
     this.#toClient.interruptWait();
   }
@@ -177,7 +177,7 @@ export class Pipe {
     for (const socket of [this.#clientSocket, this.#serverSocket]) {
       if (socket !== null && !socket.destroyed) closeSocket(socket);
     }
-    this.wake();
+    this.recheckConditions();
   }
 
   #readIntoChannel(socket: net.Socket, channel: Channel): void {
@@ -190,13 +190,13 @@ export class Pipe {
       if (!this.#clientSocket.closed || isServerSocketOpen) return;
 
       this.destroy();
-      this.#dependencies.ended();
+      this.#dependencies.onClosed();
     });
   }
 
   #enqueue(channel: Channel, event: SocketEvent): void {
     if (this.#isTerminated) return;
-    if (isData(event) && this.#isSilenced(channel)) this.#dependencies.kept(event.length);
+    if (isData(event) && this.#isSilenced(channel)) this.#dependencies.onDataWithheld(event.length);
 
     channel.queuedBytes += estimateEntryBytes(event);
     if (channel.queuedBytes > MAX_QUEUED_BYTES) this.#getSender(channel)?.pause();
@@ -246,7 +246,7 @@ export class Pipe {
       for (const condition of delayingConditions) {
         if (notifiedConditions.has(condition)) continue;
         notifiedConditions.add(condition);
-        condition.hit?.();
+        condition.onHit?.();
       }
 
       if (this.#isSilenced(channel)) return Infinity;
@@ -278,7 +278,7 @@ export class Pipe {
       const startedAt = performance.now();
       this.#pendingActions.delete(condition);
       if (!conditions.has(condition)) continue;
-      condition.hit?.();
+      condition.onHit?.();
 
       if (action.do === 'delay') {
         // The delay ends early if the condition is lifted.
@@ -293,7 +293,7 @@ export class Pipe {
    * Performs an action that discards a chunk, or half of it, or that sends an HTTP error to the client instead. The
    * connection is then closed, because a stream with a gap would be garbage.
    */
-  #breakConnection(channel: Channel, chunk: Buffer, action: Action): void {
+  #breakConnection(channel: Channel, chunk: Buffer, action: ProxyAction): void {
     if (action.do === 'halve') {
       const firstHalf = chunk.subarray(0, Math.floor(chunk.length / 2));
       this.#getReceiver(channel)?.write(firstHalf);
@@ -305,12 +305,12 @@ export class Pipe {
 
   /** Lets a condition choose an action for a request. The wait ends early if the condition is lifted. */
   async #waitForDecision(condition: LinkCondition, chunk: Buffer, index: number): Promise<void> {
-    if (condition.decide === undefined) return;
+    if (condition.decideAction === undefined) return;
     if (this.#pendingActions.has(condition) || this.#isTerminated) return;
 
     let isUndecided = true;
     const request = { text: chunk.toString('utf8', 0, MAX_REQUEST_TEXT_BYTES), bytes: chunk.length, index };
-    void condition.decide(request).then((action) => {
+    void condition.decideAction(request).then((action) => {
       if (action !== null) this.#pendingActions.set(condition, action);
       isUndecided = false;
       this.#toServer.interruptWait();
@@ -354,10 +354,10 @@ export class Pipe {
         addDeliveredBytes(condition, channel, piece.length);
         const hasHadEffect =
           computePauseMs(condition, piece, chunk) > 0 || isByteLimitReached(condition, channel);
-        if (hasHadEffect) condition.hit?.();
+        if (hasHadEffect) condition.onHit?.();
       }
 
-      this.#dependencies.delivered(channel.direction, piece);
+      this.#dependencies.onDataDelivered(channel.direction, piece);
       await new Promise((resolve) => receiver.write(piece, resolve));
       offset += piece.length;
 
@@ -435,7 +435,7 @@ function deferWriteErrorsUntilEnd(socket: net.Socket): void {
   });
 }
 
-function createChannel(direction: Direction): Channel {
+function createChannel(direction: DataDirection): Channel {
   return {
     direction,
     queue: [],

@@ -12,11 +12,11 @@
 import { once } from 'node:events';
 import net from 'node:net';
 import { createInterface } from 'node:readline';
-import type { Action, LinkCondition, Request, Toxic } from '../../core/link.ts';
+import type { ProxyAction, LinkCondition, ProxiedRequest, Toxic } from '../../core/link.ts';
 import { TcpProxy } from './proxy.ts';
 
 /** Applies a condition to the connections from some addresses to one port of the node. */
-export interface Rule {
+export interface ProxyRule {
   /** Identifies the rule. If a later configuration repeats the id, existing links keep the condition that they have. */
   readonly id: string;
   /** The port of the node. */
@@ -32,11 +32,11 @@ export interface Rule {
 }
 
 /** A message from the lab to the program. */
-export type Order = Configuration | Decision;
+export type ProxyCommand = Configuration | Decision;
 
 /** Replaces all rules. A port that no longer has a rule is closed, together with its connections. */
 interface Configuration {
-  readonly rules: readonly Rule[];
+  readonly rules: readonly ProxyRule[];
   /**
    * Maps the first two bytes of a client's address to the first two bytes of the loopback address from which the proxy
    * connects to the node on behalf of that client. A NAT rule then restores the client's address.
@@ -49,11 +49,11 @@ interface Decision {
   /** The id of the decision request. */
   readonly answer: number;
   /** What to do with the client's request. Null lets the request pass. */
-  readonly action: Action | null;
+  readonly action: ProxyAction | null;
 }
 
 /** A message from the program to the lab. */
-export type Report = ConfigurationResult | HitReport | DecisionRequest;
+export type ProxyReport = ConfigurationResult | HitReport | DecisionRequest;
 
 /** The program sends exactly one result for each configuration. */
 interface ConfigurationResult {
@@ -74,7 +74,7 @@ interface DecisionRequest {
   readonly ask: number;
   /** The id of the rule that needs the decision. */
   readonly rule: string;
-  readonly request: Request;
+  readonly request: ProxiedRequest;
 }
 
 /** Accepts the redirected connections for one port of the node. */
@@ -92,12 +92,12 @@ interface Link {
 
 const listenersByNodePort = new Map<number, Listener>();
 /** The callbacks that wait for a decision of the lab, by the id of the decision request. */
-const pendingDecisions = new Map<number, (action: Action | null) => void>();
+const pendingDecisions = new Map<number, (action: ProxyAction | null) => void>();
 let lastDecisionId = 0;
 let configuration: Configuration = { rules: [], masks: {} };
 
 for await (const line of createInterface({ input: process.stdin })) {
-  const command = JSON.parse(line) as Order;
+  const command = JSON.parse(line) as ProxyCommand;
   const isDecision = 'answer' in command;
   if (isDecision) handleDecision(command);
   else await handleConfiguration(command);
@@ -209,15 +209,15 @@ function updateConditions(link: Link, nodePort: number, clientAddress: string): 
 }
 
 /** Creates the condition of a rule, with callbacks that send their calls on to the lab. */
-function createCondition(rule: Rule): LinkCondition {
-  const condition: LinkCondition = { ...rule.toxic, hit: () => sendReport({ hit: rule.id }) };
+function createCondition(rule: ProxyRule): LinkCondition {
+  const condition: LinkCondition = { ...rule.toxic, onHit: () => sendReport({ hit: rule.id }) };
 
   const needsDecisions = rule.asks;
   if (!needsDecisions) return condition;
-  return { ...condition, decide: (request) => requestDecision(rule.id, request) };
+  return { ...condition, decideAction: (request) => requestDecision(rule.id, request) };
 }
 
-function requestDecision(ruleId: string, request: Request): Promise<Action | null> {
+function requestDecision(ruleId: string, request: ProxiedRequest): Promise<ProxyAction | null> {
   return new Promise((resolve) => {
     lastDecisionId += 1;
     pendingDecisions.set(lastDecisionId, resolve);
@@ -225,6 +225,6 @@ function requestDecision(ruleId: string, request: Request): Promise<Action | nul
   });
 }
 
-function sendReport(report: Report): void {
+function sendReport(report: ProxyReport): void {
   process.stdout.write(`${JSON.stringify(report)}\n`);
 }

@@ -17,7 +17,7 @@
  */
 import net from 'node:net';
 import { once } from 'node:events';
-import type { LinkCondition, Direction, Silence } from '../../core/link.ts';
+import type { LinkCondition, DataDirection, SilencedSide } from '../../core/link.ts';
 import { Pipe } from './pipe.ts';
 
 /** Counts what conditions have done to the traffic since the proxy was created. */
@@ -34,7 +34,7 @@ export interface ProxyCounts {
 
 /** Collects the data that is delivered in one direction. */
 interface Recording {
-  readonly direction: Direction;
+  readonly direction: DataDirection;
   readonly chunks: Buffer[];
 }
 
@@ -99,7 +99,7 @@ export class TcpProxy {
    *
    * @returns a function that stops the recording and returns the recorded data
    */
-  tap(direction: Direction): () => Buffer {
+  startRecording(direction: DataDirection): () => Buffer {
     const recording: Recording = { direction, chunks: [] };
     this.#recordings.add(recording);
 
@@ -139,7 +139,7 @@ export class TcpProxy {
 
     // Even a silence in one direction blocks a new connection completely, because a handshake needs both directions.
     this.#counts.dials += 1;
-    pipe.silence('both');
+    pipe.addSilence('both');
   }
 
   /** Closes all connections, and stops listening. */
@@ -156,17 +156,18 @@ export class TcpProxy {
   #createPipe(clientSocket: net.Socket): Pipe {
     const pipe: Pipe = new Pipe(clientSocket, {
       conditions: this.#conditions,
-      dial: () => net.connect({ ...this.#getDestination(clientSocket), noDelay: true, allowHalfOpen: true }),
-      kept: (byteCount) => {
+      connectToServer: () =>
+        net.connect({ ...this.#getDestination(clientSocket), noDelay: true, allowHalfOpen: true }),
+      onDataWithheld: (byteCount) => {
         this.#counts.chunks += 1;
         this.#counts.bytes += byteCount;
       },
-      delivered: (direction, chunk) => {
+      onDataDelivered: (direction, chunk) => {
         for (const recording of this.#recordings) {
           if (recording.direction === direction) recording.chunks.push(chunk);
         }
       },
-      ended: () => this.#pipes.delete(pipe),
+      onClosed: () => this.#pipes.delete(pipe),
     });
     return pipe;
   }
@@ -179,13 +180,13 @@ export class TcpProxy {
   #applyConditions(): void {
     for (const pipe of this.#pipes) {
       const wasReset = this.#resetIfRequired(pipe);
-      if (!wasReset) pipe.wake();
+      if (!wasReset) pipe.recheckConditions();
     }
 
     const silence = combineSilences(this.#conditions);
     if (silence !== null) {
       this.#silentSince ??= performance.now();
-      for (const pipe of this.#pipes) pipe.silence(silence);
+      for (const pipe of this.#pipes) pipe.addSilence(silence);
     } else if (this.#silentSince !== null) {
       const silenceDurationMs = performance.now() - this.#silentSince;
       this.#resumeSilentPipesAfter(silenceDurationMs);
@@ -195,7 +196,7 @@ export class TcpProxy {
 
   /** Resumes the connections that are silent now after a delay, which imitates TCP's retransmission back-off. */
   #resumeSilentPipesAfter(delayMs: number): void {
-    const silentPipes = [...this.#pipes].filter((pipe) => pipe.silent);
+    const silentPipes = [...this.#pipes].filter((pipe) => pipe.isSilent);
 
     const timer = setTimeout(() => {
       this.#resumeTimers.delete(timer);
@@ -212,7 +213,7 @@ export class TcpProxy {
     const resetConditions = [...this.#conditions].filter((condition) => condition.reset);
     if (resetConditions.length === 0) return false;
 
-    for (const condition of resetConditions) condition.hit?.();
+    for (const condition of resetConditions) condition.onHit?.();
     this.#counts.resets += 1;
     this.#pipes.delete(pipe);
     pipe.reset();
@@ -221,8 +222,8 @@ export class TcpProxy {
 }
 
 /** Returns which side receives nothing under all the conditions together, or null if no condition has a silence. */
-function combineSilences(conditions: Iterable<LinkCondition>): Silence | null {
-  const silences = new Set<Silence>();
+function combineSilences(conditions: Iterable<LinkCondition>): SilencedSide | null {
+  const silences = new Set<SilencedSide>();
   for (const { silence } of conditions) {
     if (silence !== undefined) silences.add(silence);
   }

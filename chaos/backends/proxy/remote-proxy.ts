@@ -8,16 +8,16 @@ import { createInterface } from 'node:readline';
 import type { Readable, Writable } from 'node:stream';
 import { FaultError } from '../../core/fault.ts';
 import type { LinkCondition } from '../../core/link.ts';
-import { jsonOrText } from '../../core/util/json.ts';
-import type { Order, Report, Rule } from './proxy-program.ts';
+import { parseJsonOrKeepText } from '../../core/util/json.ts';
+import type { ProxyCommand, ProxyReport, ProxyRule } from './proxy-program.ts';
 
 /** A rule of the proxy as the lab sees it: with the complete condition, including its callbacks. */
-export interface Route extends Omit<Rule, 'toxic' | 'asks'> {
+export interface ProxyRoute extends Omit<ProxyRule, 'toxic' | 'asks'> {
   readonly condition: LinkCondition;
 }
 
 /** Reads the source files of the proxy program, so that they can be copied into a container. The main file is first. */
-export function programFiles(): readonly (readonly [name: string, source: string])[] {
+export function readProxyProgramFiles(): readonly (readonly [name: string, source: string])[] {
   return ['proxy-program.ts', 'proxy.ts', 'pipe.ts'].map((name) => {
     const source = readFileSync(new URL(`./${name}`, import.meta.url), 'utf8');
     return [name, source];
@@ -25,11 +25,11 @@ export function programFiles(): readonly (readonly [name: string, source: string
 }
 
 /** The flags of Node.js for the proxy program. The small heap makes V8 free forwarded data before it piles up. */
-export const NODE_FLAGS = ['--no-warnings', '--max-semi-space-size=1', '--max-old-space-size=256'];
+export const PROXY_NODE_FLAGS = ['--no-warnings', '--max-semi-space-size=1', '--max-old-space-size=256'];
 
 export class RemoteProxy {
   readonly #programInput: Writable;
-  readonly #routesByFaultId = new Map<string, readonly Route[]>();
+  readonly #routesByFaultId = new Map<string, readonly ProxyRoute[]>();
   /** The configurations that have been sent and that the program has not confirmed yet, oldest first. */
   readonly #pendingConfirmations: PromiseWithResolvers<void>[] = [];
   #loopbackPrefixes: Readonly<Record<string, string>> = {};
@@ -42,7 +42,7 @@ export class RemoteProxy {
     const lineReader = createInterface({ input: programOutput });
     lineReader.on('line', (line) => {
       // `Object` wraps a line that is not JSON, so that the line matches no kind of report and is ignored.
-      const report = Object(jsonOrText(line)) as Report;
+      const report = Object(parseJsonOrKeepText(line)) as ProxyReport;
       void this.#handleReport(report);
     });
     lineReader.on('close', () => this.#handleProgramEnd());
@@ -57,9 +57,9 @@ export class RemoteProxy {
    *   The default is the value from the previous call.
    * @throws FaultError if the program has ended or cannot apply the routes
    */
-  async set(
+  async setRoutes(
     faultId: string,
-    routes: readonly Route[],
+    routes: readonly ProxyRoute[],
     loopbackPrefixes = this.#loopbackPrefixes,
   ): Promise<void> {
     if (this.#hasProgramEnded) throw new FaultError('the proxy has ended');
@@ -77,18 +77,18 @@ export class RemoteProxy {
     await confirmation.promise;
   }
 
-  async #handleReport(report: Report): Promise<void> {
+  async #handleReport(report: ProxyReport): Promise<void> {
     // The program reports that a condition has affected the traffic.
     if ('hit' in report) {
       const condition = this.#findCondition(report.hit);
-      condition?.hit?.();
+      condition?.onHit?.();
     }
 
     // The program needs a decision about a client's request. If the route is gone, the request passes.
     if ('ask' in report) {
       const decisionId = report.ask;
       const condition = this.#findCondition(report.rule);
-      const action = await condition?.decide?.(report.request);
+      const action = await condition?.decideAction?.(report.request);
       this.#sendCommand({ answer: decisionId, action: action ?? null });
     }
 
@@ -106,7 +106,7 @@ export class RemoteProxy {
     for (const confirmation of confirmations) confirmation.reject(new FaultError('the proxy has ended'));
   }
 
-  #listAllRoutes(): readonly Route[] {
+  #listAllRoutes(): readonly ProxyRoute[] {
     return [...this.#routesByFaultId.values()].flat();
   }
 
@@ -114,14 +114,14 @@ export class RemoteProxy {
     return this.#listAllRoutes().find((route) => route.id === routeId)?.condition;
   }
 
-  #sendCommand(command: Order): void {
+  #sendCommand(command: ProxyCommand): void {
     this.#programInput.write(`${JSON.stringify(command)}\n`);
   }
 }
 
 /** Converts a route to the form that the program gets. `JSON.stringify` later drops the condition's callbacks. */
-function toRule(route: Route): Rule {
+function toRule(route: ProxyRoute): ProxyRule {
   const { condition, ...otherFields } = route;
-  const needsDecisions = condition.decide !== undefined;
+  const needsDecisions = condition.decideAction !== undefined;
   return { ...otherFields, toxic: condition, asks: needsDecisions };
 }

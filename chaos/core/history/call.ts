@@ -3,7 +3,7 @@
  * together with its completion, which is the next operation of the same client.
  */
 import { z } from 'zod';
-import { fits, HistoryUnreadableError } from './op.ts';
+import { validateOpValue, HistoryUnreadableError } from './op.ts';
 import type { Op } from './op.ts';
 
 /** A call has succeeded (`ok`), has certainly had no effect (`fail`), or has an unknown outcome (`info`). */
@@ -33,7 +33,7 @@ export class CallTracker {
   readonly #openCallsByProcess = new Map<number, Call>();
 
   /** The calls that have no completion so far. */
-  get open(): readonly Call[] {
+  get openCalls(): readonly Call[] {
     return [...this.#openCallsByProcess.values()];
   }
 
@@ -73,7 +73,7 @@ export class CallTracker {
 
   /** Removes and returns the calls that are still open at the end of the history. Their outcome is `info`. */
   close(): readonly Call[] {
-    const incompleteCalls = this.open;
+    const incompleteCalls = this.openCalls;
     this.#openCallsByProcess.clear();
     return incompleteCalls;
   }
@@ -115,15 +115,15 @@ export function defineCall<Input, Output, Failure = null>(
       if (call?.f !== f) return false;
 
       const outputSchema = call.outcome === 'ok' ? successSchema : failureSchema;
-      fits(inputSchema, call.input, f);
-      fits(outputSchema, call.output, f);
+      validateOpValue(inputSchema, call.input, f);
+      validateOpValue(outputSchema, call.output, f);
       return true;
     },
   };
 }
 
 /** Converts a call back to its operations: the invocation, followed by the completion if the call has one. */
-export function opsOf(call: Call): readonly Op[] {
+export function toOps(call: Call): readonly Op[] {
   const { process, f, input, output, outcome, error, invokedAt, endedAt } = call;
   const node = call.node === '' ? undefined : call.node;
   const invocation: Op = { process, type: 'invoke', f, value: input, time: invokedAt, node };

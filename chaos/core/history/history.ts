@@ -42,7 +42,7 @@ export class History {
   #clock: Time = MACHINE_TIME;
   readonly #listeners: ((op: Op) => void)[] = [];
   #startMonotonicMs = MACHINE_TIME.now();
-  #startEpochMs = MACHINE_TIME.epochMs();
+  #startEpochMs = MACHINE_TIME.getEpochMs();
   /** Each list begins with the client that has been idle for the longest time. */
   readonly #idleClientsByNode = new Map<string | undefined, IdleClient[]>();
   #clientCount = 0;
@@ -56,7 +56,7 @@ export class History {
   useClock(clock: Time): void {
     this.#clock = clock;
     this.#startMonotonicMs = clock.now();
-    this.#startEpochMs = clock.epochMs();
+    this.#startEpochMs = clock.getEpochMs();
   }
 
   /** Returns the current time on the history's clock, rounded to 0.1 ms. */
@@ -75,7 +75,7 @@ export class History {
   }
 
   /** Calls the listener with every operation that is added from now on. */
-  listen(listener: (op: Op) => void): void {
+  addListener(listener: (op: Op) => void): void {
     this.#listeners.push(listener);
   }
 

@@ -65,7 +65,7 @@ export class HistoryUnreadableError extends Error {
  */
 export interface EventType<Value, NodeArgument extends [] | [node: string] = []> {
   /** Creates an event of this type. The event has no time yet, because `History.add` supplies the time. */
-  op(value: Value, ...node: NodeArgument): Omit<EventOp<Value, NodeArgument>, 'time'>;
+  createOp(value: Value, ...node: NodeArgument): Omit<EventOp<Value, NodeArgument>, 'time'>;
   /**
    * Returns whether the operation is an event of this type.
    *
@@ -94,10 +94,10 @@ export type InferOp<Type> =
  */
 export function defineEvent<Value>(process: string, f: string, schema: z.ZodType<Value>): EventType<Value> {
   return {
-    op: (value) => ({ process, type: 'info', f, value }),
+    createOp: (value) => ({ process, type: 'info', f, value }),
     is: (op): op is Op<Value> => {
       if (op.f !== f || op.process !== process) return false;
-      fits(schema, op.value, f);
+      validateOpValue(schema, op.value, f);
       return true;
     },
   };
@@ -111,10 +111,10 @@ export function defineNodeEvent<Value>(
 ): EventType<Value, [node: string]> {
   const eventType = defineEvent(process, f, schema);
   return {
-    op: (value, node) => ({ ...eventType.op(value), node }),
+    createOp: (value, node) => ({ ...eventType.createOp(value), node }),
     is: (op): op is NodeOp<Value> => {
       if (!eventType.is(op)) return false;
-      fits(ShortText, op.node, f);
+      validateOpValue(ShortText, op.node, f);
       return true;
     },
   };
@@ -132,7 +132,7 @@ export const TRUSTED_VALUES = new WeakSet<object>();
  * @param operationName the name of the call or event, for the error message
  * @throws HistoryUnreadableError if the value does not match the schema
  */
-export function fits(schema: z.ZodType, value: unknown, operationName: string): void {
+export function validateOpValue(schema: z.ZodType, value: unknown, operationName: string): void {
   const isTrusted = typeof value === 'object' && value !== null && TRUSTED_VALUES.has(value);
   if (isTrusted) return;
 

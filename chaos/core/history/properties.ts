@@ -14,7 +14,7 @@ export type RunClaims = z.infer<typeof RunClaims>;
 export const Exceptions = z.record(Name, z.string().min(1).max(1_000)).readonly();
 export type Exceptions = z.infer<typeof Exceptions>;
 
-export interface Properties {
+export interface RunProperties {
   readonly claims: RunClaims;
   readonly exceptions: Exceptions;
 }

@@ -6,9 +6,9 @@ export class Tally {
   /** A fault has one event for each of its phases, so faults are counted by their distinct ids. */
   readonly #faultIds = new Set<number>();
   /** How many calls have succeeded (`ok`), have failed (`fail`), or have ended with an unknown outcome (`info`). */
-  readonly counts = { ok: 0, fail: 0, info: 0 };
+  readonly callCounts = { ok: 0, fail: 0, info: 0 };
 
-  get faults(): number {
+  get faultCount(): number {
     return this.#faultIds.size;
   }
 
@@ -16,6 +16,6 @@ export class Tally {
     if (FAULT_EVENT.is(op)) this.#faultIds.add(op.value.id);
 
     const isClientOperation = typeof op.process === 'number';
-    if (isClientOperation && op.type !== 'invoke') this.counts[op.type] += 1;
+    if (isClientOperation && op.type !== 'invoke') this.callCounts[op.type] += 1;
   }
 }

@@ -16,12 +16,12 @@ import { NodeStartError } from '../cluster.ts';
 import type { FaultFacts } from '../fault-kind.ts';
 import { createEvidence, FaultError } from '../fault.ts';
 import type { Evidence, Fault } from '../fault.ts';
-import { LimitExceededError, ScenarioUnsupportedError } from '../lab.ts';
-import type { RunContext } from '../lab.ts';
-import { errorMessage } from '../util/error-message.ts';
+import { LimitExceededError, ScenarioUnsupportedError } from '../run-context.ts';
+import type { RunContext } from '../run-context.ts';
+import { getErrorMessage } from '../util/error-message.ts';
 import { poll } from '../util/poll.ts';
-import type { Action, WorkloadClients, FaultHold, FaultWatch } from '../workload.ts';
-import { withLeader } from './schedule.ts';
+import type { WorkloadAction, WorkloadClients, FaultHold, FaultWatch } from '../workload.ts';
+import { swapInActualLeader } from './schedule.ts';
 import type { ScheduledAction, ScheduledFault, ScheduledStep } from './schedule.ts';
 import type { InferOp } from '../history/op.ts';
 import { LAB_EVENTS, FAULT_EVENT } from '../history/events.ts';
@@ -31,7 +31,7 @@ export interface NemesisOptions {
    * Whether a proof may probe the network between all pairs of nodes, which takes a second of processor time.
    * Default: true.
    */
-  readonly probes?: boolean;
+  readonly allowsProbes?: boolean;
   /**
    * How long the nemesis retries a failed proof of a fault that has no timing plan, in ms. The caller may heal such a
    * fault at once, but some evidence takes time: a clock must drift, or enough packets must pass. With 0, each proof
@@ -53,7 +53,7 @@ export interface StepTimingPlan {
   /** Resolves when the step may begin. */
   waitForStart(): Promise<void>;
   /** Is called when the step has begun. Returns a function that waits for the step's planned duration to pass. */
-  hold(begunAt: number): FaultHold;
+  startHold(begunAt: number): FaultHold;
   /** Whether no other fault is close in time, so that any measured effect can be attributed to this step. */
   readonly isAlone: boolean;
 }
@@ -62,14 +62,14 @@ export interface InjectedFault {
   /** The step, with the actual leader of the cluster in place of the planned leader. */
   readonly step: ScheduledFault;
   /** Describes how the backend implements the fault. */
-  readonly means: string;
+  readonly mechanism: string;
   /**
    * When the fault began, in ms since the start of the run. If the injection failed, it is null, and `heal` reports
    * why.
    */
   readonly begunAt: number | null;
   /** Collects evidence that the fault is active now, without recording the evidence. */
-  evidence(): Promise<Evidence>;
+  collectEvidence(): Promise<Evidence>;
   /**
    * Proves that the fault is active, lifts it, and checks that it is gone. A fault with a timing plan first lasts for
    * its planned duration. This method is idempotent.
@@ -81,11 +81,11 @@ export interface HealResult {
   /** When the fault was lifted, in ms since the start of the run. */
   readonly liftedAt: number;
   /** Describes each check that failed in the two proofs. The list is empty if the fault is proven. */
-  readonly doubts: readonly string[];
+  readonly failedChecks: readonly string[];
   /** The evidence that the fault was active, or null if the step failed before that evidence was collected. */
-  readonly inForce: Evidence | null;
+  readonly activeEvidence: Evidence | null;
   /** The evidence that the fault is gone. */
-  readonly gone: Evidence;
+  readonly goneEvidence: Evidence;
 }
 
 type FaultPhase = InferOp<typeof FAULT_EVENT>['value']['phase'];
@@ -169,7 +169,7 @@ export class Nemesis {
   }
 
   /** @throws ScenarioUnsupportedError if this cluster cannot run one of the steps */
-  require(steps: readonly ScheduledStep[]): void {
+  assertSupported(steps: readonly ScheduledStep[]): void {
     const reason = this.findUnsupportedReason(steps);
     if (reason !== null) throw new ScenarioUnsupportedError(reason);
   }
@@ -195,7 +195,7 @@ export class Nemesis {
    * @throws the reason of `signal`, if that signal is aborted
    */
   async inject(step: ScheduledFault, plan?: StepTimingPlan): Promise<InjectedFault> {
-    this.require([step]);
+    this.assertSupported([step]);
 
     // The whole step runs in the background. This method waits only until the injection has ended.
     const healRequest = Promise.withResolvers<void>();
@@ -218,8 +218,8 @@ export class Nemesis {
     const { fault, begunAt } = execution;
     return {
       step: execution.step,
-      means: fault.means,
-      evidence: () => fault.evidence({ probes: false }),
+      mechanism: fault.mechanism,
+      collectEvidence: () => fault.collectEvidence({ shouldProbe: false }),
       begunAt,
       heal,
     };
@@ -232,7 +232,7 @@ export class Nemesis {
   }
 
   /** Waits until the system has recovered from the latest round. Returns at once if a step is still in progress. */
-  async recover(): Promise<void> {
+  async waitForRecovery(): Promise<void> {
     if (this.isIdle) await this.#currentRound?.recovery.promise;
   }
 
@@ -258,7 +258,7 @@ export class Nemesis {
   async #runActionStep(round: Round, plannedStep: ScheduledAction, plan: StepTimingPlan): Promise<void> {
     const { history } = this.lab;
     const step = await this.#beginStep(round, plannedStep, plan);
-    await this.#getAction(step).perform(plan.hold(history.now()));
+    await this.#getAction(step).perform(plan.startHold(history.now()));
     this.#endStep(round, history.now());
   }
 
@@ -268,7 +268,7 @@ export class Nemesis {
     const execution = this.#createExecution(round, step, control);
     const { fault } = execution;
 
-    this.lab.progress(`#${step.id} ${fault.name}: ${fault.means}`);
+    this.lab.reportProgress(`#${step.id} ${fault.name}: ${fault.mechanism}`);
     const watches = await this.#startWatches(execution);
     this.signal.throwIfAborted();
 
@@ -335,10 +335,10 @@ export class Nemesis {
     execution: FaultExecution,
     watches: readonly (FaultWatch | undefined)[],
   ): Promise<FaultEndTimes> {
-    const { history, progress } = this.lab;
+    const { history, reportProgress } = this.lab;
     const { step, fault, control } = execution;
 
-    const injectionTimes = await classifyErrors(fault.inject({ probes: this.#mayProbe(execution) }));
+    const injectionTimes = await classifyErrors(fault.inject({ shouldProbe: this.#mayProbe(execution) }));
     const begunAt = this.#recordPhase(execution, 'begun', history.fromEpochMs(injectionTimes.beganAt));
     execution.begunAt = begunAt;
     const completeAt = this.#recordPhase(
@@ -350,14 +350,14 @@ export class Nemesis {
     // A fault with a plan lasts for its planned duration. Any other fault lasts until the caller heals it.
     const waitForHealRequest = (): Promise<void> =>
       control.healRequest.then(() => this.signal.throwIfAborted());
-    const hold: FaultHold = control.plan?.hold(begunAt) ?? waitForHealRequest;
+    const hold: FaultHold = control.plan?.startHold(begunAt) ?? waitForHealRequest;
     control.onInjectionEnded(execution);
     await Promise.all(watches.map(async (watch) => watch?.onActive?.({ begunAt, completeAt, hold })));
 
     // The evidence is collected after half of the duration, so that collecting it does not lengthen the outage.
     await hold(0.5);
     const collectEvidence = (): Promise<Evidence> =>
-      classifyErrors(fault.evidence({ probes: this.#mayProbe(execution) }));
+      classifyErrors(fault.collectEvidence({ shouldProbe: this.#mayProbe(execution) }));
     const activeEvidence = await this.#prove(control.plan, collectEvidence);
     execution.activeEvidence = activeEvidence;
     if (!activeEvidence.ok) this.#recordPhase(execution, 'unproven');
@@ -367,7 +367,7 @@ export class Nemesis {
     const liftingStartedAt = this.#recordPhase(execution, 'lifting');
     const liftedEpochMs = await classifyErrors(fault.lift());
     const liftedAt = this.#recordPhase(execution, 'lifted', history.fromEpochMs(liftedEpochMs));
-    progress(`#${step.id} ${fault.name} healed`);
+    reportProgress(`#${step.id} ${fault.name} healed`);
     await Promise.all(watches.map(async (watch) => watch?.onHealed?.(liftedAt)));
 
     // For a restart, `liftedAt` is the time when the node ran again, which can be long before the step ends.
@@ -391,14 +391,15 @@ export class Nemesis {
     execution.isLastInRound ??= this.#endStep(round, endedAt);
     const { isLastInRound } = execution;
 
-    const checksAfterRecovery = isLastInRound && this.#workloads.some((workload) => workload.checksHealLate);
+    const checksAfterRecovery =
+      isLastInRound && this.#workloads.some((workload) => workload.verifiesHealAfterRecovery);
     if (checksAfterRecovery) await round.recovery.promise.catch(() => undefined);
 
     const collectEvidence = (): Promise<Evidence> => {
       // Network probes would disturb a recovery that is being measured, or a later round.
       const isBetweenRounds = checksAfterRecovery && round === this.#currentRound;
       const areProbesHarmless = !isLastInRound || isBetweenRounds;
-      return fault.heal({ probes: this.#mayProbe(execution) && areProbesHarmless });
+      return fault.heal({ shouldProbe: this.#mayProbe(execution) && areProbesHarmless });
     };
     const goneEvidence = await this.#prove(control.plan, collectEvidence);
     this.#recordPhase(execution, 'gone');
@@ -406,20 +407,20 @@ export class Nemesis {
 
     return {
       liftedAt,
-      doubts: execution.failedChecks,
-      inForce: execution.activeEvidence,
-      gone: goneEvidence,
+      failedChecks: execution.failedChecks,
+      activeEvidence: execution.activeEvidence,
+      goneEvidence,
     };
   }
 
   /** Returns whether a proof of this fault may probe the network. */
   #mayProbe(execution: FaultExecution): boolean {
-    return isOnlyFault(execution) && this.#options.probes !== false;
+    return isOnlyFault(execution) && this.#options.allowsProbes !== false;
   }
 
   /** Adds a phase of the fault to the history, and returns the recorded time. */
   #recordPhase({ step, facts }: FaultExecution, phase: FaultPhase, time = this.lab.history.now()): number {
-    return this.lab.history.add(FAULT_EVENT.op({ id: step.id, phase, ...facts }), time);
+    return this.lab.history.add(FAULT_EVENT.createOp({ id: step.id, phase, ...facts }), time);
   }
 
   #recordProof(execution: FaultExecution, provenState: string, evidence: Evidence): void {
@@ -484,13 +485,13 @@ export class Nemesis {
 
     if (plannedStep.leader === undefined) return plannedStep;
     const actualLeader = (await this.lab.cluster.findLeader?.()) ?? null;
-    return actualLeader === null ? plannedStep : (withLeader(plannedStep, actualLeader) as Step);
+    return actualLeader === null ? plannedStep : (swapInActualLeader(plannedStep, actualLeader) as Step);
   }
 
   /** Waits for the start time of a first step that has no plan, and then until every workload is ready for a round. */
   async #prepareRound(firstStep: ScheduledStep, plan: StepTimingPlan | undefined): Promise<void> {
     if (plan === undefined) await this.lab.time.wait(firstStep.at, this.signal);
-    for (const workload of this.#workloads) await workload.beforeRound?.();
+    for (const workload of this.#workloads) await workload.prepareRound?.();
   }
 
   /**
@@ -511,7 +512,7 @@ export class Nemesis {
   /** Records that all faults of the round are healed, and waits until the system serves every workload as before. */
   async #runRecovery(round: Round): Promise<void> {
     const healedAt = Math.max(round.healedAt, await round.startTime);
-    this.lab.history.add(LAB_EVENTS.mark.op('healed'), healedAt);
+    this.lab.history.add(LAB_EVENTS.mark.createOp('healed'), healedAt);
     for (const workload of this.#workloads) await workload.recover?.(healedAt);
   }
 
@@ -577,7 +578,7 @@ export class Nemesis {
   }
 
   /** @throws ScenarioUnsupportedError if no workload implements the step's action */
-  #getAction(step: ScheduledAction): Action {
+  #getAction(step: ScheduledAction): WorkloadAction {
     const [action] = this.#workloads.flatMap((workload) => workload.findAction?.(step) ?? []);
     if (action === undefined) throw new ScenarioUnsupportedError(`this run has no step ${step.action}`);
     return action;
@@ -601,6 +602,6 @@ async function classifyErrors<T>(faultOperation: Promise<T>): Promise<T> {
     if (error instanceof NodeStartError)
       throw new LimitExceededError(`${error.node} to restart`, NODE_START_LIMIT_MS, error.message);
     if (error instanceof FaultError) throw error;
-    throw new FaultError(errorMessage(error), { cause: error });
+    throw new FaultError(getErrorMessage(error), { cause: error });
   }
 }

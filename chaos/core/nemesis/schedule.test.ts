@@ -1,13 +1,18 @@
-import { isolate } from '../grudges.ts';
+import { isolateNode } from '../partitions.ts';
 import fc from 'fast-check';
 import { scheduleOf } from '../../test/support/small-schedule.ts';
-import { withLeader, Schedule } from './schedule.ts';
+import { swapInActualLeader, Schedule } from './schedule.ts';
 
 it('cuts the real leader off, also from services that are no nodes', () => {
   const cutOf = (node: string) =>
-    ({ kind: 'partition', grudges: isolate(['a', 'b', 'c'], node), how: 'drop', isolated: [node] }) as const;
+    ({
+      kind: 'partition',
+      grudges: isolateNode(['a', 'b', 'c'], node),
+      how: 'drop',
+      isolated: [node],
+    }) as const;
   const step = { id: 0, at: 0, holdMs: 1_000, do: 'fault', leader: 'a' } as const;
-  expect(withLeader({ ...step, spec: cutOf('a') }, 'b')).toEqual({ ...step, spec: cutOf('b') });
+  expect(swapInActualLeader({ ...step, spec: cutOf('a') }, 'b')).toEqual({ ...step, spec: cutOf('b') });
 });
 
 describe('a schedule in a file', () => {

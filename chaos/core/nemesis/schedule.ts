@@ -6,15 +6,15 @@
  * The steps are grouped into rounds. After each round, the lab waits until the system has recovered.
  */
 import { z } from 'zod';
-import { FaultSpec, NODES_MAX } from '../fault-spec.ts';
+import { FaultSpec, MAX_NODES } from '../fault-spec.ts';
 import { RunClaims, Exceptions } from '../history/properties.ts';
 import { Name } from '../util/files.ts';
 
 const DAY_MS = 86_400_000;
-export const STEPS_MAX = 10_000;
+export const MAX_SCHEDULE_STEPS = 10_000;
 
 const DurationMs = z.number().min(0).max(DAY_MS);
-const NodeNames = z.array(z.string().min(1).max(100)).min(1).max(NODES_MAX).readonly();
+const NodeNames = z.array(z.string().min(1).max(100)).min(1).max(MAX_NODES).readonly();
 /** Fields whose meaning only the target (the system under test) knows. */
 const CustomFields = z.record(z.string().max(100), z.unknown()).readonly();
 
@@ -76,13 +76,13 @@ export const Schedule = z
     /** The chapters in the order in which they run. If there are chapters, each step names its chapter. */
     chapters: z.array(Chapter).max(1_000).readonly().optional(),
     /** The steps, sorted by round and then by time. */
-    steps: z.array(ScheduledStep).max(STEPS_MAX).readonly(),
+    steps: z.array(ScheduledStep).max(MAX_SCHEDULE_STEPS).readonly(),
   })
   .readonly();
 export type Schedule = z.infer<typeof Schedule>;
 
 /** Returns the steps of each round, in the order of the rounds. A schedule without steps has one empty round. */
-export function roundsOf({ steps }: Pick<Schedule, 'steps'>): readonly (readonly ScheduledStep[])[] {
+export function groupStepsByRound({ steps }: Pick<Schedule, 'steps'>): readonly (readonly ScheduledStep[])[] {
   if (steps.length === 0) return [[]];
 
   const stepsByRound = Map.groupBy(steps, (step) => step.round ?? 1);
@@ -91,17 +91,17 @@ export function roundsOf({ steps }: Pick<Schedule, 'steps'>): readonly (readonly
 }
 
 /** Returns when the step is planned to end, in ms since its round began. */
-export function endOf(step: Pick<ScheduledStep, 'at' | 'holdMs'>): number {
+export function getStepEndMs(step: Pick<ScheduledStep, 'at' | 'holdMs'>): number {
   return step.at + step.holdMs;
 }
 
-export function specsOf({ steps }: Pick<Schedule, 'steps'>): readonly FaultSpec[] {
+export function listFaultSpecs({ steps }: Pick<Schedule, 'steps'>): readonly FaultSpec[] {
   const faultSteps = steps.filter((step) => step.do === 'fault');
   return faultSteps.map((step) => step.spec);
 }
 
 /** Returns a copy of the step in which the planned leader and the actual leader have swapped places. */
-export function withLeader(step: ScheduledStep, actualLeader: string): ScheduledStep {
+export function swapInActualLeader(step: ScheduledStep, actualLeader: string): ScheduledStep {
   const plannedLeader = step.leader ?? actualLeader;
   const swapNode = (node: string): string => {
     if (node === plannedLeader) return actualLeader;

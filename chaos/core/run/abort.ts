@@ -14,17 +14,17 @@ export type AbortKind = (typeof ABORT_KINDS)[number];
 export interface Abort {
   readonly kind: AbortKind;
   /** The kind and the reason in the form `kind: reason`, which is how results.json stores the abort. */
-  readonly said: string;
+  readonly message: string;
 }
 
-export function abortOf(kind: AbortKind, reason: string): Abort {
-  return { kind, said: `${kind}: ${reason}` };
+export function createAbort(kind: AbortKind, reason: string): Abort {
+  return { kind, message: `${kind}: ${reason}` };
 }
 
 /**
  * Restores an abort from its message in results.json. A message without a known kind counts as a failure of the lab.
  */
-export function readAbort(message: string): Abort {
+export function parseAbort(message: string): Abort {
   const kind = ABORT_KINDS.find((candidate) => message.startsWith(`${candidate}: `));
-  return { kind: kind ?? 'harness', said: message };
+  return { kind: kind ?? 'harness', message };
 }

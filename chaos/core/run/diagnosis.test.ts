@@ -1,7 +1,7 @@
 import { FAULT_EVENT, LAB_EVENTS } from '../history/events.ts';
 import { CheckerSet } from '../checker.ts';
-import { staysUp } from '../stays-up.ts';
-import { Diagnosing, diagnosisLines, lastWordsIn } from './diagnosis.ts';
+import { staysUpChecker } from '../stays-up-checker.ts';
+import { DiagnosisBuilder, formatDiagnosis, extractLastLogLines } from './diagnosis.ts';
 
 const CRASH = [
   'node:events:487',
@@ -23,7 +23,7 @@ it('names the first error since the fault, the new kinds of line, and the reason
     db: logOf([-5, 'ready', 'FATAL: old'], [11, 'ready', 'FATAL: old']),
     redis: logOf([1, 'ready'], [11, 'ready']),
   });
-  expect(diagnosisLines(diagnosis)).toEqual([
+  expect(formatDiagnosis(diagnosis)).toEqual([
     'calls that failed:',
     '  2 × shop.buy: 503 order 1',
     'new in the log of api, which ended by itself once:',
@@ -40,24 +40,24 @@ it('names the first error since the fault, the new kinds of line, and the reason
 });
 
 it('counts and shows a death that the target excuses', () => {
-  const checkers = new CheckerSet([staysUp], ['api']);
-  checkers.add({ ...LAB_EVENTS.died.op({ exitCode: 1, said: '', isExcused: true }, 'api'), time: 1 });
+  const checkers = new CheckerSet([staysUpChecker], ['api']);
+  checkers.add({ ...LAB_EVENTS.died.createOp({ exitCode: 1, said: '', isExcused: true }, 'api'), time: 1 });
   expect(checkers.evaluate()).toMatchObject([
     { verdict: 'pass', detail: expect.stringContaining('api 1 ×') },
   ]);
 });
 
 it('finds the last words of a process before a dumped object', () => {
-  expect(lastWordsIn(logOf([1, ...CRASH]))).toBe(`${CRASH[0]}\n${CRASH[2]}\n${CRASH.at(-1)}`);
+  expect(extractLastLogLines(logOf([1, ...CRASH]))).toBe(`${CRASH[0]}\n${CRASH[2]}\n${CRASH.at(-1)}`);
 });
 
 /** The fault begins at 10 ms. */
 function diagnosed(logs: Readonly<Record<string, string>>) {
-  const diagnosing = new Diagnosing();
+  const diagnosing = new DiagnosisBuilder();
   const failed = (time: number, error: string) =>
     ({ process: 1, type: 'info', f: 'shop.buy', value: null, time, error }) as const;
   const spec = { kind: 'link', nodes: ['db'], from: ['api'] };
-  const fault = FAULT_EVENT.op({
+  const fault = FAULT_EVENT.createOp({
     id: 0,
     phase: 'begun',
     spec,
@@ -66,7 +66,7 @@ function diagnosed(logs: Readonly<Record<string, string>>) {
     destroysState: false,
     nodes: ['db'],
   });
-  const death = { ...LAB_EVENTS.died.op({ exitCode: 1, said: '', isExcused: true }, 'api'), time: 13 };
+  const death = { ...LAB_EVENTS.died.createOp({ exitCode: 1, said: '', isExcused: true }, 'api'), time: 13 };
   for (const op of [
     failed(1, 'early'),
     { ...fault, time: 10 },
@@ -75,7 +75,7 @@ function diagnosed(logs: Readonly<Record<string, string>>) {
     death,
   ])
     diagnosing.add(op);
-  return diagnosing.end(
+  return diagnosing.build(
     new Map(Object.entries(logs)),
     [
       ['api', 'db'],

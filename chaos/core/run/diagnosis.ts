@@ -38,7 +38,7 @@ interface LogLine {
 }
 
 /** Reads the operations of a run while they are recorded, and combines them with the nodes' logs at the end. */
-export class Diagnosing {
+export class DiagnosisBuilder {
   readonly #failedCallsByPattern = new Map<string, MessageGroup>();
   /** The name of a node appears here once for each time that the node exited unexpectedly. */
   readonly #exitedNodes: string[] = [];
@@ -63,7 +63,7 @@ export class Diagnosing {
    * @param knownLinks the pairs of nodes in which the first node is known to connect to the second
    * @param toRunTime converts ms since the Unix epoch to ms since the run began
    */
-  end(
+  build(
     logs: ReadonlyMap<string, string>,
     knownLinks: Cluster['dependencies'],
     toRunTime: (epochMs: number) => number,
@@ -120,36 +120,36 @@ export class Diagnosing {
     for (const { text, epochMs } of parseLogLines(log)) {
       const time = toRunTime(epochMs);
       if (time >= this.#firstFaultAt) {
-        if (!patternsBeforeFault.has(kindOf(text))) countMessage(newGroups, text, time);
+        if (!patternsBeforeFault.has(toMessagePattern(text))) countMessage(newGroups, text, time);
       } else if (patternsBeforeFault.size < MAX_PATTERNS) {
         // If runs share a cluster, the log also contains the errors of earlier runs, which must not count as normal.
         const isErrorOfEarlierRun = time < 0 && ERROR_WORDS.test(text);
-        if (!isErrorOfEarlierRun) patternsBeforeFault.add(kindOf(text));
+        if (!isErrorOfEarlierRun) patternsBeforeFault.add(toMessagePattern(text));
       }
     }
 
     // The first error is reported separately, so it is removed from the other messages.
     const firstError = [...newGroups.values()].find(({ text }) => ERROR_WORDS.test(text)) ?? null;
-    newGroups.delete(kindOf(firstError?.text ?? ''));
+    newGroups.delete(toMessagePattern(firstError?.text ?? ''));
     return { firstError, lines: selectTopGroups(newGroups) };
   }
 }
 
 /** Returns the last few lines of a log, without the lines that belong to a stack trace or to a printed object. */
-export function lastWordsIn(log: string): string {
+export function extractLastLogLines(log: string): string {
   const logTail = log.slice(-LOG_TAIL_CHARS);
   const lastLines = parseLogLines(logTail).slice(-LAST_LINES_COUNT);
   return lastLines.map(({ text }) => text.slice(0, MAX_LINE_CHARS)).join('\n');
 }
 
 /** Returns the message without the words that contain digits, such as ids, counts and times. */
-export function kindOf(message: string): string {
+export function toMessagePattern(message: string): string {
   const words = message.slice(0, MAX_LINE_CHARS).split(/[^\w.:-]+/);
   return words.filter((word) => !/\d/.test(word)).join(' ');
 }
 
 /** Formats a diagnosis as lines of text, for a terminal or for the failure message of a test. */
-export function diagnosisLines({ nodes, failedCalls }: Diagnosis): readonly string[] {
+export function formatDiagnosis({ nodes, failedCalls }: Diagnosis): readonly string[] {
   const failedCallLines =
     failedCalls.length === 0 ? [] : ['calls that failed:', ...failedCalls.map(formatGroup)];
   return [...failedCallLines, ...nodes.flatMap(formatNodeDiagnosis)];
@@ -188,7 +188,7 @@ function parseLogLines(log: string): readonly LogLine[] {
 
 /** Counts a message in the group of its pattern. Once the map is full, messages with new patterns are ignored. */
 function countMessage(groupsByPattern: Map<string, MessageGroup>, message: string, time: number): void {
-  const pattern = kindOf(message);
+  const pattern = toMessagePattern(message);
   const group = groupsByPattern.get(pattern);
   if (group !== undefined) {
     groupsByPattern.set(pattern, { ...group, times: group.times + 1 });

@@ -3,14 +3,14 @@ import { readFileSync } from 'node:fs';
 import path from 'node:path';
 import { newDirectory } from '../../test/support/directory.ts';
 import { sampleResults } from '../../test/support/sample-results.ts';
-import { recoveryFrom } from '../history/measures.ts';
-import type { Results } from './results.ts';
-import { runGateAndReport } from '../../report/write.ts';
+import { formatRecoveryMeasurementName } from '../history/measurement-names.ts';
+import type { RunResults } from './results.ts';
+import { runGateAndReport } from '../../report/reporting.ts';
 import type { Target } from '../target.ts';
 import type { GateOptions } from './gate.ts';
 
 const { jest } = import.meta;
-type Check = Results['checks'][number];
+type Check = RunResults['checks'][number];
 
 const check = (checker: string, verdict: Check['verdict'], ...promises: ('P1' | 'P2')[]): Check => ({
   checker,
@@ -126,9 +126,9 @@ it('shows what the checkers concluded about each promise, what is not covered, a
 });
 
 it('shows the slowest recovery, even if its scenario sets no budget', async () => {
-  const recovery = (ms: number, budgetMs: number | null): Partial<Results> => ({
+  const recovery = (ms: number, budgetMs: number | null): Partial<RunResults> => ({
     ...PASS,
-    measurements: [{ what: recoveryFrom(0), from: 0, ms, budgetMs, round: 0 }],
+    measurements: [{ what: formatRecoveryMeasurementName(0), from: 0, ms, budgetMs, round: 0 }],
   });
   const { text } = await gateOf({ a: [recovery(8_000, 2_000)], b: [recovery(27_000, null)] });
   expect(text).toMatch(/^fault N healed .* 8000 ms +2000 ms +0\/1\nfault N healed .* 27000 ms +no budget$/m);
@@ -160,7 +160,7 @@ it('links its page to the runs, and lets no text become markup', async () => {
 
 /** @param scenarios by name: the results of its attempts */
 async function gateOf(
-  scenarios: Readonly<Record<string, readonly Partial<Results>[]>>,
+  scenarios: Readonly<Record<string, readonly Partial<RunResults>[]>>,
   {
     CI = '',
     breaks = [],
@@ -168,8 +168,8 @@ async function gateOf(
     ...options
   }: Partial<GateOptions & Record<'CI' | 'name', string> & { breaks: string[] }> = {},
 ) {
-  const resultsIn = newDirectory();
-  const GITHUB_STEP_SUMMARY = path.join(resultsIn, 'summary.txt');
+  const resultsDirectory = newDirectory();
+  const GITHUB_STEP_SUMMARY = path.join(resultsDirectory, 'summary.txt');
   // A dumb terminal gets neither a bar nor colours, so the text is the same wherever jest runs.
   jest.replaceProperty(process, 'env', { ...process.env, CI, GITHUB_STEP_SUMMARY, TERM: 'dumb' });
   const write = jest.spyOn(process.stdout, 'write').mockReturnValue(true);
@@ -179,10 +179,10 @@ async function gateOf(
     properties: ['P1', 'P2'],
     promises: {
       P1: {
-        says: 'acknowledged writes survive',
+        statement: 'acknowledged writes survive',
         gap: 'no scenario kills all nodes at the moment when a writer loses its disk',
       },
-      P2: { says: 'the nodes converge' },
+      P2: { statement: 'the nodes converge' },
     },
     translations: { 'acknowledged writes survive': 'escritas confirmadas sobrevivem' },
     ...(name === undefined && { budgetsDescription: 'A missed budget may pass.' }),
@@ -192,7 +192,16 @@ async function gateOf(
   } as unknown as Target;
   const { signal } = new AbortController();
   const { results, directory } = await runGateAndReport(
-    { target, backend: 'processes', nodes: null, seed: 7, resultsIn, signal, verbose: true, ...options },
+    {
+      target,
+      backend: 'processes',
+      nodes: null,
+      seed: 7,
+      resultsDirectory,
+      signal,
+      verbose: true,
+      ...options,
+    },
     async ({ scenario: { name: scenario } }) => {
       const attempt = left.get(scenario)?.shift();
       if (attempt === undefined) throw new Error('connect ENOENT /var/run/docker.sock');

@@ -7,30 +7,38 @@
  */
 import path from 'node:path';
 import type { Op } from '../history/op.ts';
-import { inChapters } from '../scenario/chapters.ts';
+import { combineAsChapters } from '../scenario/chapters.ts';
 import type { Scenario } from '../scenario/scenario.ts';
-import { gateOn } from '../target.ts';
+import { listGateEntries } from '../target.ts';
 import type { GateEntry } from '../target.ts';
 import { isInterrupted } from '../util/interrupt.ts';
 import type { Verdict } from '../verdict.ts';
-import { listCheckers } from './judgement.ts';
-import { failedChapters, GATE_VERSION, scenariosIn, toldByGate } from './results.ts';
-import type { Attempt, Environment, Gate, GateResults, GateScope, Results, Run } from './results.ts';
-import { FILES, makeRunDirectory, newRunId, writeJson } from './run-directory.ts';
+import { listCheckers } from './history-evaluator.ts';
+import { listFailedChapters, GATE_FORMAT_VERSION, listRunScenarios, summarizeRunForGate } from './results.ts';
+import type {
+  GateAttempt,
+  Environment,
+  CompletedGate,
+  GateResults,
+  GateScope,
+  RunResults,
+  Run,
+} from './results.ts';
+import { RUN_FILES, makeRunDirectory, createRunId, writeJson } from './run-directory.ts';
 import { hasLostEngine } from './run.ts';
 import type { RunOptions } from './run.ts';
-import { comparedWith, verdictOfGate } from './verdict.ts';
+import { applyKnownFailures, computeGateVerdict } from './verdict.ts';
 
 export interface GateOptions
-  extends GateChoices, SeedChoice, Omit<RunOptions, 'scenario' | 'rounds' | 'durationMs' | 'progress'> {
+  extends GateFlags, SeedOptions, Omit<RunOptions, 'scenario' | 'rounds' | 'durationMs' | 'reportProgress'> {
   /** Whether to run all scenarios or only the few quick ones. Default: all scenarios. */
   readonly scope?: GateScope;
   /** Returns how often the steps of a scenario are repeated. Default: the steps run once. */
-  readonly roundsOf?: (scenario: Scenario) => number;
+  readonly getRoundCount?: (scenario: Scenario) => number;
 }
 
 /** The options of a gate that come directly from flags on the command line. */
-export interface GateChoices {
+export interface GateFlags {
   /** If the environment variable `CI` is set, the gate passes only if every unsupported scenario is in this list. */
   readonly allowSkip?: readonly string[] | undefined;
   /** Splits the gate into `count` parts, and runs only the part with this `index`. The first part has the index 1. */
@@ -39,7 +47,7 @@ export interface GateChoices {
   readonly failFast?: boolean | undefined;
 }
 
-export interface SeedChoice {
+export interface SeedOptions {
   readonly seed: number;
   /** Whether the user set the seed with `--seed`. Such a seed overrides the seed of a scenario. Default: false. */
   readonly isSeedGiven?: boolean;
@@ -60,13 +68,13 @@ export interface RunStart {
 
 /** Receives the events of a running gate, in order to show its progress. */
 export interface GateObserver {
-  gateStarted(directory: string, runs: readonly PlannedRun[]): void;
-  runStarted(start: RunStart): void;
+  onGateStarted(directory: string, runs: readonly PlannedRun[]): void;
+  onRunStarted(start: RunStart): void;
   /** Receives a line of text that describes what the current run is doing. */
-  step(line: string): void;
+  onProgress(line: string): void;
   /** Receives each operation that the current run adds to its history. */
-  operationAdded(op: Op): void;
-  runEnded(attempt: Attempt): void;
+  onOperationAdded(op: Op): void;
+  onRunEnded(attempt: GateAttempt): void;
 }
 
 interface GateDependencies {
@@ -79,7 +87,7 @@ interface GateDependencies {
  * Runs the gate and writes its results.json. If the container engine disappears after the first run, the gate stops
  * and still writes that file. Any other error that a run throws reaches the caller.
  */
-export async function runGate(options: GateOptions, dependencies: GateDependencies): Promise<Gate> {
+export async function runGate(options: GateOptions, dependencies: GateDependencies): Promise<CompletedGate> {
   const runner = new GateRunner(options, dependencies);
   return await runner.run();
 }
@@ -88,11 +96,13 @@ export async function runGate(options: GateOptions, dependencies: GateDependenci
  * Plans the runs for the gate entries that the options select. Entries that name the same cluster become the chapters
  * of one run. The result may be empty if the options select a shard.
  */
-export function runsOf(
-  options: Pick<GateOptions, 'target' | 'backend' | 'scope' | 'shard' | 'roundsOf'>,
+export function planGateRuns(
+  options: Pick<GateOptions, 'target' | 'backend' | 'scope' | 'shard' | 'getRoundCount'>,
 ): readonly PlannedRun[] {
-  const { target, backend, scope, shard = { index: 1, count: 1 }, roundsOf } = options;
-  const entriesInScope = gateOn(target, backend).filter((entry) => scope !== 'quick' || entry.quick === true);
+  const { target, backend, scope, shard = { index: 1, count: 1 }, getRoundCount } = options;
+  const entriesInScope = listGateEntries(target, backend).filter(
+    (entry) => scope !== 'quick' || entry.isInQuickGate === true,
+  );
 
   // A shard consists of consecutive entries. These tend to share a cluster, so each shard needs few clusters.
   const getShardIndex = (position: number): number =>
@@ -101,7 +111,7 @@ export function runsOf(
 
   // The key of a group is the name of a shared cluster, or the entry itself if the entry needs its own cluster.
   const entriesByCluster = Map.groupBy(entriesInShard, (entry): GateEntry | string => {
-    const roundCount = roundsOf?.(entry.scenario) ?? 1;
+    const roundCount = getRoundCount?.(entry.scenario) ?? 1;
     if (roundCount > 1) return entry;
     return entry.cluster ?? entry;
   });
@@ -112,7 +122,10 @@ export function runsOf(
 }
 
 /** Returns the options for running one gate entry. A seed or node count from the user overrides that of the entry. */
-export function runOf(entry: GateEntry, options: GateOptions): Omit<RunOptions, 'progress'> {
+export function createGateRunOptions(
+  entry: GateEntry,
+  options: GateOptions,
+): Omit<RunOptions, 'reportProgress'> {
   const { scenario } = entry;
   const defaultSeed = scenario.seed ?? options.seed;
   return {
@@ -120,7 +133,7 @@ export function runOf(entry: GateEntry, options: GateOptions): Omit<RunOptions, 
     scenario,
     nodes: options.nodes ?? entry.nodes ?? null,
     seed: options.isSeedGiven === true ? options.seed : defaultSeed,
-    rounds: options.roundsOf?.(scenario) ?? 1,
+    rounds: options.getRoundCount?.(scenario) ?? 1,
     durationMs: null,
   };
 }
@@ -133,7 +146,7 @@ class GateRunner {
   readonly #startMonotonicMs = performance.now();
   readonly #gateId: string;
   readonly #directory: string;
-  readonly #attempts: Attempt[] = [];
+  readonly #attempts: GateAttempt[] = [];
   /** The names of the unsupported scenarios that do not prevent the gate from passing. */
   readonly #allowedSkips: string[] = [];
   /** The entries that have run or were skipped as unsupported. */
@@ -144,17 +157,17 @@ class GateRunner {
   constructor(options: GateOptions, dependencies: GateDependencies) {
     this.#options = options;
     this.#dependencies = dependencies;
-    this.#gateId = `${options.target.name}-${newRunId()}`;
-    this.#directory = makeRunDirectory(options.resultsIn, this.#gateId);
+    this.#gateId = `${options.target.name}-${createRunId()}`;
+    this.#directory = makeRunDirectory(options.resultsDirectory, this.#gateId);
   }
 
-  async run(): Promise<Gate> {
-    const plannedRuns = runsOf(this.#options);
-    this.#dependencies.observer?.gateStarted(this.#directory, plannedRuns);
+  async run(): Promise<CompletedGate> {
+    const plannedRuns = planGateRuns(this.#options);
+    this.#dependencies.observer?.onGateStarted(this.#directory, plannedRuns);
     await this.#runAll(plannedRuns);
 
     const results = await this.#createResults();
-    writeJson(this.#directory, FILES.results, results);
+    writeJson(this.#directory, RUN_FILES.results, results);
 
     const { target } = this.#options;
     const checkers = new Set(target.gate.flatMap(({ scenario }) => listCheckers(target, scenario)));
@@ -206,7 +219,7 @@ class GateRunner {
     this.#isEngineLost = hasLostEngine(attempt.results);
     if (this.#isEngineLost) return false;
 
-    const skippedScenarios = scenariosIn(attempt.results).filter(({ isSkipped }) => isSkipped);
+    const skippedScenarios = listRunScenarios(attempt.results).filter(({ isSkipped }) => isSkipped);
     const skippedNames = skippedScenarios.map(({ name }) => name);
     const areSkipsAllowed = skippedNames.every((name) => this.#maySkip(name));
     this.#allowedSkips.push(...skippedNames.filter((name) => this.#maySkip(name)));
@@ -221,27 +234,27 @@ class GateRunner {
     return hasPassed || failFast !== true;
   }
 
-  async #runOnce(start: RunStart): Promise<Attempt> {
+  async #runOnce(start: RunStart): Promise<GateAttempt> {
     const { run, observer } = this.#dependencies;
     const knownFailures = start.run.breaks ?? [];
 
-    observer?.runStarted(start);
+    observer?.onRunStarted(start);
     const completedRun = await run({
-      ...runOf(start.run, this.#options),
-      resultsIn: this.#directory,
-      progress: (line) => observer?.step(line),
-      listener: (op) => observer?.operationAdded(op),
+      ...createGateRunOptions(start.run, this.#options),
+      resultsDirectory: this.#directory,
+      reportProgress: (line) => observer?.onProgress(line),
+      onOperation: (op) => observer?.onOperationAdded(op),
     });
 
-    const { verdict, reasons } = comparedWith(knownFailures, completedRun.results);
-    const attempt: Attempt = { ...completedRun, verdict, reasons, breaks: knownFailures, isRepeated: false };
-    observer?.runEnded(attempt);
+    const { verdict, reasons } = applyKnownFailures(knownFailures, completedRun.results);
+    const attempt: GateAttempt = { ...completedRun, verdict, reasons, knownFailures, isRepeated: false };
+    observer?.onRunEnded(attempt);
     return attempt;
   }
 
   /** A run that ends early does not reach all its chapters, so only the chapters in its results count as attempted. */
-  #recordAttemptedEntries(plannedRun: PlannedRun, results: Results): void {
-    const reportedNames = scenariosIn(results).map(({ name }) => name);
+  #recordAttemptedEntries(plannedRun: PlannedRun, results: RunResults): void {
+    const reportedNames = listRunScenarios(results).map(({ name }) => name);
     for (const entry of plannedRun.parts) {
       const isWholeRun = entry.scenario === plannedRun.scenario;
       if (isWholeRun || reportedNames.includes(entry.scenario.name)) this.#attemptedEntries.add(entry);
@@ -259,10 +272,12 @@ class GateRunner {
     const { target, backend, scope = 'full', seed } = this.#options;
     const runs = this.#attempts.map(summarizeAttempt);
     const nodeCounts = this.#attempts.map(({ results }) => results.nodes.length);
-    const entriesNotRun = gateOn(target, backend).filter((entry) => !this.#attemptedEntries.has(entry));
+    const entriesNotRun = listGateEntries(target, backend).filter(
+      (entry) => !this.#attemptedEntries.has(entry),
+    );
 
     return {
-      version: GATE_VERSION,
+      version: GATE_FORMAT_VERSION,
       gateId: this.#gateId,
       target: target.name,
       scope,
@@ -284,7 +299,7 @@ class GateRunner {
     const { signal } = this.#options;
     if (isInterrupted(signal)) return 'interrupted';
     if (signal.aborted || this.#isEngineLost) return 'error';
-    return verdictOfGate({ runs, allowedSkips: this.#allowedSkips });
+    return computeGateVerdict({ runs, allowedSkips: this.#allowedSkips });
   }
 
   /** A container engine that has disappeared cannot be described, so the description from the first run is used. */
@@ -297,10 +312,10 @@ class GateRunner {
 }
 
 /** Plans a run of the first failed chapter alone. Returns null if no chapter failed, or if the run had only one. */
-function planReplay(plannedRun: PlannedRun, results: Results): PlannedRun | null {
-  if (scenariosIn(results).length <= 1) return null;
+function planReplay(plannedRun: PlannedRun, results: RunResults): PlannedRun | null {
+  if (listRunScenarios(results).length <= 1) return null;
 
-  const [failedChapterName] = failedChapters(results);
+  const [failedChapterName] = listFailedChapters(results);
   const failedEntries = plannedRun.parts.filter(({ scenario }) => scenario.name === failedChapterName);
   if (failedEntries.length === 0) return null;
   return combineEntries(`${failedChapterName}-alone`, failedEntries);
@@ -309,13 +324,14 @@ function planReplay(plannedRun: PlannedRun, results: Results): PlannedRun | null
 /** Plans one run with this name, in which each of the entries is a chapter. */
 function combineEntries(name: string, entries: readonly GateEntry[]): PlannedRun {
   const scenarios = entries.map(({ scenario }) => scenario);
-  return { scenario: inChapters(name, scenarios), nodes: entries[0]?.nodes ?? null, parts: entries };
+  return { scenario: combineAsChapters(name, scenarios), nodes: entries[0]?.nodes ?? null, parts: entries };
 }
 
 /** Returns the entry for one attempt in the gate's results.json. */
-function summarizeAttempt(attempt: Attempt): GateResults['runs'][number] {
-  const summary = toldByGate(attempt.results, path.basename(attempt.directory));
-  if (attempt.breaks.length > 0) summary.known = { breaks: attempt.breaks, verdict: attempt.verdict };
+function summarizeAttempt(attempt: GateAttempt): GateResults['runs'][number] {
+  const summary = summarizeRunForGate(attempt.results, path.basename(attempt.directory));
+  if (attempt.knownFailures.length > 0)
+    summary.known = { breaks: attempt.knownFailures, verdict: attempt.verdict };
   if (attempt.isRepeated) summary.isRepeated = true;
   return summary;
 }

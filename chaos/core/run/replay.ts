@@ -11,9 +11,9 @@ import type { RunOptions } from './run.ts';
  *
  * @throws RunUnreadableError if schedule.json is missing or invalid
  */
-export function recordedIn(
+export function readReplayOptions(
   directory: string,
-): Omit<RunOptions, 'target' | 'resultsIn' | 'signal' | 'progress'> {
+): Omit<RunOptions, 'target' | 'resultsDirectory' | 'signal' | 'reportProgress'> {
   const {
     scenario: scenarioName,
     says: description,
@@ -25,7 +25,7 @@ export function recordedIn(
     says: description,
     claims: recordedSchedule.claims,
     exceptions: recordedSchedule.exceptions,
-    schedule: () => recordedSchedule,
+    createSchedule: () => recordedSchedule,
   };
   return { ...options, scenario };
 }

@@ -8,13 +8,13 @@
  */
 import { z } from 'zod';
 import type { Checker } from '../checker.ts';
-import { NODES_MAX } from '../fault-spec.ts';
+import { MAX_NODES } from '../fault-spec.ts';
 import { Name } from '../util/files.ts';
 import { Verdict } from '../verdict.ts';
 import { Chapter, Schedule } from '../nemesis/schedule.ts';
 
 /** The format version of the three files of a run. */
-export const VERSION = 1;
+export const RUN_FORMAT_VERSION = 1;
 
 const Text = z.string().max(20_000);
 const TextList = z.array(Text).max(10_000).readonly();
@@ -60,11 +60,11 @@ const CheckResult = z.strictObject({
 const Exception = z.strictObject({ checker: z.string().max(100), reason: Text });
 
 /** A chapter that began or was skipped, with the times of its start and its end. */
-const PlayedChapter = Chapter.omit({ claims: true, settings: true }).extend({
+const RecordedChapter = Chapter.omit({ claims: true, settings: true }).extend({
   from: z.number(),
   to: z.number(),
 });
-export type PlayedChapter = z.infer<typeof PlayedChapter>;
+export type RecordedChapter = z.infer<typeof RecordedChapter>;
 
 /** The evidence that a fault took effect, or that it was gone afterwards. */
 const Proof = z.strictObject({
@@ -143,8 +143,8 @@ const Diagnosis = z.strictObject({
 export type Diagnosis = z.infer<typeof Diagnosis>;
 
 /** The content of a run's results.json. */
-export const Results = z.strictObject({
-  version: z.literal(VERSION),
+export const RunResults = z.strictObject({
+  version: z.literal(RUN_FORMAT_VERSION),
   runId: z.string().max(100),
   scenario: z.string().max(100),
   /** The name of the system under test. */
@@ -165,7 +165,7 @@ export const Results = z.strictObject({
   /** The first reason why a fault of this run is not proven, or null if all faults are proven. */
   unproven: Text.nullable(),
   /** The chapters that began or were skipped. The field is absent if the run had no chapters. */
-  chapters: z.array(PlayedChapter).max(1_000).readonly().optional(),
+  chapters: z.array(RecordedChapter).max(1_000).readonly().optional(),
   /** How many calls of clients succeeded (`ok`), failed (`fail`), or had an unknown outcome (`info`). */
   calls: z.strictObject({ ok: Count, fail: Count, info: Count }),
   measurements: z.array(Measurement).max(100_000).readonly(),
@@ -180,11 +180,11 @@ export const Results = z.strictObject({
   cleanUp: z.strictObject({ leftovers: TextList, removed: Count }),
   environment: Environment,
 });
-export type Results = z.infer<typeof Results>;
+export type RunResults = z.infer<typeof RunResults>;
 
 /** The content of a run's evidence.json. */
 export const EvidenceFile = z.strictObject({
-  version: z.literal(VERSION),
+  version: z.literal(RUN_FORMAT_VERSION),
   proofs: z.array(Proof).max(100_000).readonly(),
 });
 export type EvidenceFile = z.infer<typeof EvidenceFile>;
@@ -194,13 +194,13 @@ export type EvidenceFile = z.infer<typeof EvidenceFile>;
  * the first step, and the `replay` command runs the schedule again.
  */
 export const RunPlan = z.strictObject({
-  version: z.literal(VERSION),
+  version: z.literal(RUN_FORMAT_VERSION),
   scenario: Name,
   /** The description of the scenario. */
   says: Text,
   backend: Backend,
   /** How many nodes serve clients, or null for the target's default. */
-  nodes: z.int().min(1).max(NODES_MAX).nullable(),
+  nodes: z.int().min(1).max(MAX_NODES).nullable(),
   rounds: Count,
   durationMs: Milliseconds.nullable(),
   strictTiming: z.boolean().default(false),
@@ -210,14 +210,17 @@ export const RunPlan = z.strictObject({
 export type RunPlan = z.infer<typeof RunPlan>;
 
 /** The format version of a gate's results.json. */
-export const GATE_VERSION = 1;
+export const GATE_FORMAT_VERSION = 1;
 
 /**
  * The checkers that are known to fail in a scenario (`breaks`), and the verdict that the run has for the gate. That
  * verdict is `pass` if exactly these checkers failed.
  */
-const Known = z.strictObject({ breaks: z.array(z.string().max(100)).max(100).readonly(), verdict: Verdict });
-export type Known = z.infer<typeof Known>;
+const KnownFailures = z.strictObject({
+  breaks: z.array(z.string().max(100)).max(100).readonly(),
+  verdict: Verdict,
+});
+export type KnownFailures = z.infer<typeof KnownFailures>;
 
 /** Which gate was run. The quick gate has only the few scenarios that every change must pass. */
 const GateScope = z.enum(['quick', 'full']);
@@ -225,7 +228,7 @@ export type GateScope = z.infer<typeof GateScope>;
 
 /** The content of a gate's results.json. The runs of the gate are in directories next to that file. */
 export const GateResults = z.strictObject({
-  version: z.literal(GATE_VERSION),
+  version: z.literal(GATE_FORMAT_VERSION),
   gateId: z.string().max(100),
   /** The name of the system under test. */
   target: z.string().max(100),
@@ -250,8 +253,8 @@ export const GateResults = z.strictObject({
         tookMs: Milliseconds,
         /** How many calls of clients succeeded. */
         succeeded: Count,
-        chapters: Results.shape.chapters,
-        known: Known.optional(),
+        chapters: RunResults.shape.chapters,
+        known: KnownFailures.optional(),
         /** Whether this run was inconclusive, so that the next run counts in its place. */
         isRepeated: z.literal(true).optional(),
       }),
@@ -267,28 +270,28 @@ export const GateResults = z.strictObject({
 export type GateResults = z.infer<typeof GateResults>;
 
 /** Returns the part of a run's results that the gate's results repeat. */
-export function toldByGate(results: Results, directory: string): GateResults['runs'][number] {
+export function summarizeRunForGate(results: RunResults, directory: string): GateResults['runs'][number] {
   const { scenario, verdict, reasons, tookMs, calls, chapters } = results;
   const summary = { scenario, directory, verdict, reasons, tookMs, succeeded: calls.ok };
   return chapters === undefined ? summary : { ...summary, chapters };
 }
 
 /** Lists the scenarios that a run covers: its chapters, or its only scenario if it has no chapters. */
-export function scenariosIn(
-  run: Pick<Results, 'scenario' | 'verdict' | 'chapters'>,
+export function listRunScenarios(
+  run: Pick<RunResults, 'scenario' | 'verdict' | 'chapters'>,
 ): readonly { readonly name: string; readonly isSkipped: boolean }[] {
   if (run.chapters === undefined) return [{ name: run.scenario, isSkipped: run.verdict === 'unsupported' }];
   return run.chapters.map(({ name, skipped }) => ({ name, isSkipped: skipped !== undefined }));
 }
 
 /** Returns the names of the chapters in which a checker found a violation, in the order in which they ran. */
-export function failedChapters({ checks, chapters = [] }: Results): readonly string[] {
+export function listFailedChapters({ checks, chapters = [] }: RunResults): readonly string[] {
   const violations = checks.flatMap((check) => check.violations);
   const violationTimes = violations.map(({ at }) => at).filter((time) => time !== null);
   const executedChapters = chapters.filter(({ skipped }) => skipped === undefined);
 
   // A fault reports its times in whole ms of another clock, so a time may be 1 ms before the start of its chapter.
-  const findChapterAt = (time: number): PlayedChapter | undefined =>
+  const findChapterAt = (time: number): RecordedChapter | undefined =>
     executedChapters.findLast(({ from, to }) => from - 1 <= time && time <= to);
   const chaptersWithViolations = new Set(violationTimes.map(findChapterAt));
 
@@ -297,15 +300,15 @@ export function failedChapters({ checks, chapters = [] }: Results): readonly str
 
 /** A completed run: its results, the evidence of its faults, and the directory that contains its files. */
 export interface Run {
-  readonly results: Results;
+  readonly results: RunResults;
   readonly proofs: readonly Proof[];
   readonly directory: string;
 }
 
 /** One run within a gate. */
-export interface Attempt extends Run {
+export interface GateAttempt extends Run {
   /** The names of the checkers that are known to fail in this scenario. */
-  readonly breaks: readonly string[];
+  readonly knownFailures: readonly string[];
   /** The verdict that counts for the gate. If checkers are known to fail, it is `pass` only if exactly those failed. */
   readonly verdict: Verdict;
   readonly reasons: readonly string[];
@@ -330,15 +333,15 @@ export interface TargetTexts {
 /** A guarantee that a target gives to its users. */
 interface TargetPromise {
   /** The guarantee as a sentence. */
-  readonly says: string;
+  readonly statement: string;
   /** Describes the part of the guarantee that the gate does not test. */
   readonly gap?: string;
 }
 
 /** A completed gate, with everything that its reports need. */
-export interface Gate {
+export interface CompletedGate {
   readonly results: GateResults;
-  readonly attempts: readonly Attempt[];
+  readonly attempts: readonly GateAttempt[];
   /** How many scenarios the gate set out to run. It runs fewer if it stops early. */
   readonly plannedCount: number;
   /** The target's texts, and the `properties` that the report lists: ids of promises, or names of checkers. */
@@ -352,7 +355,7 @@ export interface Gate {
 }
 
 /** Returns the names of the checkers that failed. */
-export function failedIn({ checks }: Pick<Results, 'checks'>): readonly string[] {
+export function listFailedCheckers({ checks }: Pick<RunResults, 'checks'>): readonly string[] {
   const failedChecks = checks.filter(({ verdict }) => verdict === 'fail');
   return failedChecks.map(({ checker }) => checker);
 }

@@ -16,11 +16,11 @@ import path from 'node:path';
 import { randomInt } from 'node:crypto';
 import { z } from 'zod';
 import type { ZodType } from 'zod';
-import { errorMessage } from '../util/error-message.ts';
-import { EvidenceFile, GateResults, RunPlan, Results } from './results.ts';
+import { getErrorMessage } from '../util/error-message.ts';
+import { EvidenceFile, GateResults, RunPlan, RunResults } from './results.ts';
 
 /** The names of the files in the directory of a run. */
-export const FILES = {
+export const RUN_FILES = {
   results: 'results.json',
   evidence: 'evidence.json',
   schedule: 'schedule.json',
@@ -33,7 +33,7 @@ export const FILES = {
 const LATEST_LINK_NAME = 'latest';
 
 /** Returns a unique id such as `20250131-235959-0a3f`: the UTC date and time, followed by four random hex digits. */
-export function newRunId(): string {
+export function createRunId(): string {
   // The first 19 characters of an ISO time have the form 2025-01-31T23:59:59.
   const isoTime = new Date().toISOString().slice(0, 19);
   const sortableTime = isoTime.replaceAll(/[-:]/g, '').replace('T', '-');
@@ -57,7 +57,7 @@ export function makeRunDirectory(resultsDirectory: string, runId: string): strin
   try {
     mkdirSync(directory, { recursive: true });
   } catch (cause) {
-    throw new ResultsUnwritableError(`cannot write reports: ${errorMessage(cause)}`, { cause });
+    throw new ResultsUnwritableError(`cannot write reports: ${getErrorMessage(cause)}`, { cause });
   }
 
   const linkPath = path.join(resultsDirectory, LATEST_LINK_NAME);
@@ -88,25 +88,25 @@ export class RunUnreadableError extends Error {
  */
 export function findRun(pathOrId: string, resultsDirectory: string): string {
   const candidates = [path.resolve(pathOrId), path.join(resultsDirectory, pathOrId)];
-  const directory = candidates.find((candidate) => isFile(path.join(candidate, FILES.results)));
+  const directory = candidates.find((candidate) => isFile(path.join(candidate, RUN_FILES.results)));
   if (directory === undefined)
     throw new RunUnreadableError(`there is no run ${pathOrId} here or in ${resultsDirectory}`);
   return realpathSync(directory);
 }
 
 /** @throws RunUnreadableError if the run's results.json is missing or invalid */
-export function readResults(directory: string): Results {
-  return readJsonFile(Results, directory, FILES.results);
+export function readResults(directory: string): RunResults {
+  return readJsonFile(RunResults, directory, RUN_FILES.results);
 }
 
 /** @throws RunUnreadableError if the run's schedule.json is missing or invalid */
 export function readRunPlan(directory: string): RunPlan {
-  return readJsonFile(RunPlan, directory, FILES.schedule);
+  return readJsonFile(RunPlan, directory, RUN_FILES.schedule);
 }
 
 /** @throws RunUnreadableError if the run's evidence.json is missing or invalid */
 export function readEvidence(directory: string): EvidenceFile {
-  return readJsonFile(EvidenceFile, directory, FILES.evidence);
+  return readJsonFile(EvidenceFile, directory, RUN_FILES.evidence);
 }
 
 /**
@@ -114,15 +114,15 @@ export function readEvidence(directory: string): EvidenceFile {
  * @throws RunUnreadableError if the gate's results.json is missing or invalid
  */
 export function readGate(directory: string): GateResults {
-  return readJsonFile(GateResults, directory, FILES.results);
+  return readJsonFile(GateResults, directory, RUN_FILES.results);
 }
 
 /**
  * Reads the results of either a single run or a gate.
  * @throws RunUnreadableError if results.json is missing or invalid
  */
-export function readRunOrGate(directory: string): Results | GateResults {
-  return readJsonFile(z.union([Results, GateResults]), directory, FILES.results);
+export function readRunOrGate(directory: string): RunResults | GateResults {
+  return readJsonFile(z.union([RunResults, GateResults]), directory, RUN_FILES.results);
 }
 
 function readJsonFile<T>(schema: ZodType<T>, directory: string, fileName: string): T {
@@ -131,7 +131,7 @@ function readJsonFile<T>(schema: ZodType<T>, directory: string, fileName: string
   try {
     json = JSON.parse(readFileSync(file, 'utf8'));
   } catch (error) {
-    throw new RunUnreadableError(`${file}: ${errorMessage(error)}`);
+    throw new RunUnreadableError(`${file}: ${getErrorMessage(error)}`);
   }
 
   const result = schema.safeParse(json);

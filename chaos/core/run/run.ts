@@ -17,26 +17,26 @@ import { FaultError, FaultUnsupportedError } from '../fault.ts';
 import { isInterrupted, UncaughtError } from '../util/interrupt.ts';
 import { poll } from '../util/poll.ts';
 import { Secrets } from '../util/secrets.ts';
-import { seeded } from '../util/seeded.ts';
+import { createSeededRandom } from '../util/random.ts';
 import { MACHINE_TIME } from '../util/time.ts';
 import { runClients } from '../workload.ts';
 import type { WorkloadClients } from '../workload.ts';
 import { Nemesis } from '../nemesis/nemesis.ts';
-import { play, playChapters } from '../nemesis/play.ts';
-import { specsOf } from '../nemesis/schedule.ts';
+import { runScheduledSteps, runChapters } from '../nemesis/schedule-runner.ts';
+import { listFaultSpecs } from '../nemesis/schedule.ts';
 import type { Schedule } from '../nemesis/schedule.ts';
-import { LimitExceededError, NotSteadyError, ScenarioUnsupportedError } from '../lab.ts';
-import type { RunContext, Measurement } from '../lab.ts';
-import { VERSION } from './results.ts';
-import type { Diagnosis, Environment, EvidenceFile, RunPlan, Proof, Results, Run } from './results.ts';
-import { abortOf } from './abort.ts';
+import { LimitExceededError, NotSteadyError, ScenarioUnsupportedError } from '../run-context.ts';
+import type { RunContext, Measurement } from '../run-context.ts';
+import { RUN_FORMAT_VERSION } from './results.ts';
+import type { Diagnosis, Environment, EvidenceFile, RunPlan, Proof, RunResults, Run } from './results.ts';
+import { createAbort } from './abort.ts';
 import type { Abort, AbortKind } from './abort.ts';
 import type { Scenario, ScheduleOptions } from '../scenario/scenario.ts';
-import { Diagnosing } from './diagnosis.ts';
-import { Judgement } from './judgement.ts';
-import { unprovenOf, verdictOf } from './verdict.ts';
-import type { Findings } from './verdict.ts';
-import { FILES, makeRunDirectory, newRunId, writeJson } from './run-directory.ts';
+import { DiagnosisBuilder } from './diagnosis.ts';
+import { HistoryEvaluator } from './history-evaluator.ts';
+import { listUnprovenReasons, computeRunVerdict } from './verdict.ts';
+import type { RunFindings } from './verdict.ts';
+import { RUN_FILES, makeRunDirectory, createRunId, writeJson } from './run-directory.ts';
 import type { OpenedTarget, OpenOptions, Target } from '../target.ts';
 import type { Op } from '../history/op.ts';
 import { LAB_EVENTS } from '../history/events.ts';
@@ -54,14 +54,14 @@ export interface RunOptions {
   readonly durationMs: number | null;
   readonly seed: number;
   /** The directory in which the run creates its own directory. It is usually ./chaos-results. */
-  readonly resultsIn: string;
+  readonly resultsDirectory: string;
   readonly signal: AbortSignal;
   /** Receives lines of text that describe what the run is doing. */
-  readonly progress: (line: string) => void;
+  readonly reportProgress: (line: string) => void;
   /** Whether real nodes must meet their time budgets exactly. By default, more generous limits apply to them. */
   readonly strictTiming?: boolean;
   /** Receives every operation that is added to the history. */
-  readonly listener?: (op: Op) => void;
+  readonly onOperation?: (op: Op) => void;
   /**
    * What the cluster must be ready for besides the scenario's steps, usually the faults that `runCustomSteps` injects.
    */
@@ -70,7 +70,7 @@ export interface RunOptions {
    * Runs in place of the scenario's steps, and uses the nemesis (the fault injector) directly. Any fault that is still
    * active afterwards is healed.
    */
-  readonly act?: (nemesis: Nemesis, clients: readonly WorkloadClients[]) => Promise<void>;
+  readonly runCustomSteps?: (nemesis: Nemesis, clients: readonly WorkloadClients[]) => Promise<void>;
 }
 
 /**
@@ -96,12 +96,12 @@ export function run(options: RunOptions): Promise<Run> {
  * @param findUnsupportedReason returns why the cluster does not support a fault. Default: every fault is supported.
  * @throws ScenarioUnsupportedError if the scenario does not fit the cluster
  */
-export function scheduleOf(
+export function createRunSchedule(
   options: Pick<RunOptions, 'target' | 'scenario' | 'nodes' | 'seed' | 'rounds' | 'durationMs'>,
   findUnsupportedReason: ScheduleOptions['findUnsupportedReason'] = () => null,
 ): Schedule {
   const { target, scenario, nodes, seed, rounds, durationMs } = options;
-  return scenario.schedule({
+  return scenario.createSchedule({
     layout: target.createLayout(nodes),
     seed,
     rounds,
@@ -111,19 +111,22 @@ export function scheduleOf(
 }
 
 /** Returns whether a run used containers, and the container engine no longer responded at the end of the run. */
-export function hasLostEngine({ backend, environment }: Pick<Results, 'backend' | 'environment'>): boolean {
+export function hasLostEngine({
+  backend,
+  environment,
+}: Pick<RunResults, 'backend' | 'environment'>): boolean {
   return backend === 'containers' && environment.engine === null;
 }
 
 /** Holds the state of one run. */
 class ScenarioRunner {
   readonly #options: RunOptions;
-  readonly #runId = newRunId();
+  readonly #runId = createRunId();
   readonly #nodeNames: readonly string[];
   readonly #directory: string;
   readonly #history: History;
-  readonly #evaluator: Judgement;
-  readonly #diagnosisBuilder = new Diagnosing();
+  readonly #evaluator: HistoryEvaluator;
+  readonly #diagnosisBuilder = new DiagnosisBuilder();
   /** The log of each node, with secrets redacted. */
   readonly #logsByNode = new Map<string, string>();
   readonly #secrets: Secrets;
@@ -143,14 +146,17 @@ class ScenarioRunner {
 
     const publicNames = [target.name, scenario.name, ...nodes, ...services.keys(), ...ports];
     this.#secrets = new Secrets(publicNames);
-    this.#options = { ...options, progress: (line) => options.progress(this.#secrets.redact(line)) };
+    this.#options = {
+      ...options,
+      reportProgress: (line) => options.reportProgress(this.#secrets.redact(line)),
+    };
 
-    this.#directory = makeRunDirectory(options.resultsIn, `${scenario.name}-${this.#runId}`);
-    this.#history = new History(path.join(this.#directory, FILES.history));
-    this.#evaluator = new Judgement(target, scenario, this.#nodeNames);
-    this.#history.listen((op) => this.#evaluator.add(op));
-    this.#history.listen((op) => this.#diagnosisBuilder.add(op));
-    if (options.listener !== undefined) this.#history.listen(options.listener);
+    this.#directory = makeRunDirectory(options.resultsDirectory, `${scenario.name}-${this.#runId}`);
+    this.#history = new History(path.join(this.#directory, RUN_FILES.history));
+    this.#evaluator = new HistoryEvaluator(target, scenario, this.#nodeNames);
+    this.#history.addListener((op) => this.#evaluator.add(op));
+    this.#history.addListener((op) => this.#diagnosisBuilder.add(op));
+    if (options.onOperation !== undefined) this.#history.addListener(options.onOperation);
   }
 
   async run(): Promise<Run> {
@@ -176,8 +182,11 @@ class ScenarioRunner {
     const results = this.#createResults(findings, { startedAt, tookMs, environment });
 
     const { proofs } = findings;
-    writeJson(this.#directory, FILES.results, results);
-    writeJson(this.#directory, FILES.evidence, { version: VERSION, proofs } satisfies EvidenceFile);
+    writeJson(this.#directory, RUN_FILES.results, results);
+    writeJson(this.#directory, RUN_FILES.evidence, {
+      version: RUN_FORMAT_VERSION,
+      proofs,
+    } satisfies EvidenceFile);
     return { results, proofs, directory: this.#directory };
   }
 
@@ -186,7 +195,7 @@ class ScenarioRunner {
     this.#recordRunStart();
 
     // Until the cluster has started, the schedule assumes that the cluster supports every fault.
-    const draftSchedule = scheduleOf(this.#options);
+    const draftSchedule = createRunSchedule(this.#options);
     const clusterStart = target.open(this.#createOpenOptions(draftSchedule));
     // The schedule is written only afterwards, because the target identifies its secrets while the cluster starts.
     this.#openedTarget = await clusterStart.finally(() => this.#writeRunPlan(draftSchedule));
@@ -194,7 +203,7 @@ class ScenarioRunner {
     const { cluster } = this.#openedTarget;
     if (cluster.time !== undefined) this.#history.useClock(cluster.time);
     const injector = createInjector(target.faults, cluster);
-    const schedule = scheduleOf(this.#options, injector.findUnsupportedReason);
+    const schedule = createRunSchedule(this.#options, injector.findUnsupportedReason);
     this.#writeRunPlan(schedule);
 
     const context = this.#createContext(cluster, injector);
@@ -210,7 +219,7 @@ class ScenarioRunner {
 
   #recordRunStart(): void {
     const { scenario, backend, seed } = this.#options;
-    const event = LAB_EVENTS.run.op({
+    const event = LAB_EVENTS.run.createOp({
       version: 2,
       runId: this.#runId,
       scenario: scenario.name,
@@ -224,8 +233,8 @@ class ScenarioRunner {
   }
 
   #createOpenOptions(schedule: Schedule): OpenOptions {
-    const { backend, nodes, signal, progress, preparation = { faults: [] } } = this.#options;
-    const possibleFaults = [...specsOf(schedule), ...preparation.faults];
+    const { backend, nodes, signal, reportProgress, preparation = { faults: [] } } = this.#options;
+    const possibleFaults = [...listFaultSpecs(schedule), ...preparation.faults];
     return {
       runId: this.#runId,
       backend,
@@ -233,10 +242,10 @@ class ScenarioRunner {
       schedule,
       preparation: { ...preparation, faults: possibleFaults },
       signal,
-      progress,
+      reportProgress,
       onDeath: (death) => this.#handleNodeExit(death),
       secrets: this.#secrets,
-      keepLogs: (startedNodes) => this.#saveLogs(startedNodes),
+      saveLogs: (startedNodes) => this.#saveLogs(startedNodes),
       onCleanUp: (report) => {
         this.#cleanUpReport = report;
       },
@@ -244,23 +253,23 @@ class ScenarioRunner {
   }
 
   #createContext(cluster: Cluster, injector: Injector): RunContext {
-    const { seed, signal, progress } = this.#options;
+    const { seed, signal, reportProgress } = this.#options;
     return {
       cluster,
       faults: injector,
       history: this.#history,
       time: cluster.time ?? MACHINE_TIME,
-      random: seeded(seed),
+      random: createSeededRandom(seed),
       signal,
       secrets: this.#secrets,
-      progress,
+      reportProgress,
       recordMeasurement: (measurement) => this.#recordMeasurement(measurement),
       recordProof: (what, evidence) => this.#proofs.push({ what, at: this.#history.now(), evidence }),
     };
   }
 
   #createNemesis(context: RunContext, workloads: readonly WorkloadClients[], schedule: Schedule): Nemesis {
-    if (this.#options.act === undefined) return new Nemesis(context, workloads);
+    if (this.#options.runCustomSteps === undefined) return new Nemesis(context, workloads);
 
     // Custom steps are not known in advance, so schedule.json is updated as they run. That makes the run replayable.
     return new Nemesis(context, workloads, {
@@ -271,7 +280,7 @@ class ScenarioRunner {
   /** @throws ScenarioUnsupportedError if the cluster does not support a step, or a fault that the caller may inject */
   #assertSupported(nemesis: Nemesis, injector: Injector, schedule: Schedule): void {
     // A schedule with chapters combines several scenarios, and skips the unsupported ones instead of failing.
-    if (schedule.chapters === undefined) nemesis.require(schedule.steps);
+    if (schedule.chapters === undefined) nemesis.assertSupported(schedule.steps);
 
     const additionalFaults = this.#options.preparation?.faults ?? [];
     const [unsupportedReason] = additionalFaults.flatMap(
@@ -285,14 +294,14 @@ class ScenarioRunner {
     workloads: readonly WorkloadClients[],
     schedule: Schedule,
   ): Promise<void> {
-    const { act } = this.#options;
+    const { runCustomSteps } = this.#options;
     // Custom steps replace the scenario's steps, so the recorded schedule starts empty.
-    if (act !== undefined) this.#writeRunPlan({ ...schedule, steps: [] });
+    if (runCustomSteps !== undefined) this.#writeRunPlan({ ...schedule, steps: [] });
 
     try {
-      if (schedule.chapters !== undefined) await playChapters(nemesis, workloads, schedule);
-      else if (act !== undefined) await act(nemesis, workloads);
-      else await play(nemesis, schedule.steps);
+      if (schedule.chapters !== undefined) await runChapters(nemesis, workloads, schedule);
+      else if (runCustomSteps !== undefined) await runCustomSteps(nemesis, workloads);
+      else await runScheduledSteps(nemesis, schedule.steps);
     } finally {
       await nemesis.end();
     }
@@ -302,7 +311,7 @@ class ScenarioRunner {
   #writeRunPlan(schedule: Schedule): void {
     const redactSettings = <Part extends Pick<Schedule, 'settings'>>(part: Part): Part => ({
       ...part,
-      settings: this.#secrets.redactAll(part.settings, true),
+      settings: this.#secrets.redactJson(part.settings, true),
     });
     const redactedSchedule = {
       ...redactSettings(schedule),
@@ -311,7 +320,7 @@ class ScenarioRunner {
 
     const { scenario, backend, nodes, rounds, durationMs, seed, strictTiming = false } = this.#options;
     const runPlan: RunPlan = {
-      version: VERSION,
+      version: RUN_FORMAT_VERSION,
       scenario: scenario.name,
       says: scenario.says,
       backend,
@@ -322,32 +331,32 @@ class ScenarioRunner {
       strictTiming,
       schedule: redactedSchedule,
     };
-    writeJson(this.#directory, FILES.schedule, runPlan);
+    writeJson(this.#directory, RUN_FILES.schedule, runPlan);
   }
 
   #handleNodeExit({ node, ...exitDetails }: Death): void {
     if (exitDetails.isExcused !== true) this.#hasNodeCrashed = true;
-    this.#options.progress(`${node} ended by itself`);
+    this.#options.reportProgress(`${node} ended by itself`);
 
     const lastLogLines = this.#secrets.redact(exitDetails.said);
-    this.#history.add(LAB_EVENTS.died.op({ ...exitDetails, said: lastLogLines }, node));
+    this.#history.add(LAB_EVENTS.died.createOp({ ...exitDetails, said: lastLogLines }, node));
   }
 
   #recordMeasurement(measurement: Measurement): void {
-    const { strictTiming = false, progress } = this.#options;
+    const { strictTiming = false, reportProgress } = this.#options;
     const { ms, what, from, budgetMs, round } = measurement;
 
     // A negative duration means that the new state appeared before its supposed cause, so there is nothing to measure.
     if (ms < 0) {
-      progress(`not measured, the new state was there before its cause: ${what}`);
+      reportProgress(`not measured, the new state was there before its cause: ${what}`);
       const why = 'the new state was there before its cause';
       if (budgetMs !== null)
-        this.#history.add(LAB_EVENTS.unmeasured.op({ from, what, why, budgetMs, round }));
+        this.#history.add(LAB_EVENTS.unmeasured.createOp({ from, what, why, budgetMs, round }));
       return;
     }
 
     const storedMeasurement = toStoredMeasurement(measurement);
-    const event = LAB_EVENTS.measured.op(
+    const event = LAB_EVENTS.measured.createOp(
       strictTiming ? { ...storedMeasurement, isStrict: true } : storedMeasurement,
     );
     this.#history.add(event);
@@ -359,9 +368,9 @@ class ScenarioRunner {
 
     if (error instanceof LimitExceededError) {
       const { what, limitMs, seen } = error;
-      this.#history.add(LAB_EVENTS.limit.op({ what, limitMs, seen: this.#secrets.redactAll(seen) }));
+      this.#history.add(LAB_EVENTS.limit.createOp({ what, limitMs, seen: this.#secrets.redactJson(seen) }));
     } else if (error instanceof ScenarioUnsupportedError) {
-      this.#addAbort('unsupported', error.why);
+      this.#addAbort('unsupported', error.reason);
     } else if (error instanceof FaultUnsupportedError) {
       const hasClusterStarted = this.#openedTarget !== null;
       this.#addAbort(hasClusterStarted ? 'inconclusive' : 'unsupported', formatError(error));
@@ -369,7 +378,7 @@ class ScenarioRunner {
       this.#addAbort('inconclusive', formatError(error));
     } else if (await this.#waitForCrashReport()) {
       // A crashed node caused the error. The history already records the crash as a failure of the target.
-      this.#options.progress(`given up: ${formatError(error)}`);
+      this.#options.reportProgress(`given up: ${formatError(error)}`);
     } else {
       this.#addAbort(error instanceof FaultError ? 'inconclusive' : 'harness', formatError(error));
     }
@@ -383,7 +392,7 @@ class ScenarioRunner {
   }
 
   #addAbort(kind: AbortKind, reason: string): void {
-    this.#aborts.push(abortOf(kind, reason));
+    this.#aborts.push(createAbort(kind, reason));
   }
 
   /** Writes the log of each node to a file, and keeps it for the diagnosis. An unreadable log counts as empty. */
@@ -391,7 +400,7 @@ class ScenarioRunner {
     for (const { name } of nodes) this.#logsByNode.set(name, '');
 
     const saveLog = async (node: ClusterNode): Promise<void> => {
-      const log = this.#secrets.redact(await node.logs());
+      const log = this.#secrets.redact(await node.readLogs());
       this.#logsByNode.set(node.name, log);
       writeFileSync(path.join(this.#directory, `${node.name}.log`), log);
     };
@@ -401,7 +410,7 @@ class ScenarioRunner {
   async #cleanUp(): Promise<void> {
     const openedTarget = this.#openedTarget;
     if (openedTarget !== null) {
-      this.#options.progress('cleaning up');
+      this.#options.reportProgress('cleaning up');
       await this.#saveLogs(openedTarget.cluster.nodes);
 
       // A cluster that outlives this run is released instead of closed.
@@ -412,36 +421,38 @@ class ScenarioRunner {
   }
 
   /** Collects everything that the verdict depends on, with secrets redacted. */
-  #collectFindings(environment: Environment, wasInterrupted: boolean): Findings {
+  #collectFindings(environment: Environment, wasInterrupted: boolean): RunFindings {
     // Without the container engine, the nodes were unreachable. Timeouts and errors then prove nothing about the
     // nodes, so the loss of the engine replaces all other aborts and all results of checkers.
     const isEngineLost = hasLostEngine({ backend: this.#options.backend, environment });
-    const rawAborts = isEngineLost ? [abortOf('harness', 'the container engine went away')] : this.#aborts;
+    const rawAborts = isEngineLost
+      ? [createAbort('harness', 'the container engine went away')]
+      : this.#aborts;
 
-    const proofs = this.#secrets.redactAll(this.#proofs);
-    const aborts = this.#secrets.redactAll(rawAborts);
+    const proofs = this.#secrets.redactJson(this.#proofs);
+    const aborts = this.#secrets.redactJson(rawAborts);
     const isRunComplete = !wasInterrupted && aborts.length === 0;
     return {
-      checks: isEngineLost ? [] : this.#evaluator.checks(isRunComplete),
+      checks: isEngineLost ? [] : this.#evaluator.evaluate(isRunComplete),
       proofs,
       aborts,
       leftovers: this.#cleanUpReport.leftovers,
-      faults: this.#evaluator.tally.faults,
+      faultCount: this.#evaluator.tally.faultCount,
       interrupted: wasInterrupted,
     };
   }
 
   #createResults(
-    findings: Findings,
-    details: Pick<Results, 'startedAt' | 'tookMs' | 'environment'>,
-  ): Results {
+    findings: RunFindings,
+    details: Pick<RunResults, 'startedAt' | 'tookMs' | 'environment'>,
+  ): RunResults {
     const { target, scenario, backend, rounds, seed } = this.#options;
     const { tally, measurements, chapters } = this.#evaluator;
-    const { verdict, reasons } = verdictOf(findings);
+    const { verdict, reasons } = computeRunVerdict(findings);
     const diagnosis = this.#buildDiagnosis();
 
     return {
-      version: VERSION,
+      version: RUN_FORMAT_VERSION,
       runId: this.#runId,
       scenario: scenario.name,
       target: target.name,
@@ -454,14 +465,14 @@ class ScenarioRunner {
       tookMs: details.tookMs,
       verdict,
       reasons,
-      unproven: unprovenOf(findings)[0] ?? null,
+      unproven: listUnprovenReasons(findings)[0] ?? null,
       ...(chapters.length > 0 ? { chapters } : {}),
-      calls: tally.counts,
+      calls: tally.callCounts,
       measurements: measurements.map(toStoredMeasurement),
       checks: findings.checks,
       exceptions: Object.entries(scenario.exceptions).map(([checker, reason]) => ({ checker, reason })),
       ...(diagnosis !== null ? { diagnosis } : {}),
-      aborts: findings.aborts.map((abort) => abort.said),
+      aborts: findings.aborts.map((abort) => abort.message),
       interrupted: findings.interrupted,
       cleanUp: this.#cleanUpReport,
       environment: details.environment,
@@ -473,12 +484,12 @@ class ScenarioRunner {
     if (this.#options.target.omitsDiagnosis === true || this.#openedTarget === null) return null;
 
     const toRunTime = (epochMs: number): number => this.#history.fromEpochMs(epochMs);
-    return this.#diagnosisBuilder.end(this.#logsByNode, this.#openedTarget.cluster.dependencies, toRunTime);
+    return this.#diagnosisBuilder.build(this.#logsByNode, this.#openedTarget.cluster.dependencies, toRunTime);
   }
 }
 
 /** The duration of something that never happened is Infinity. JSON has no Infinity, so it is stored as null. */
-function toStoredMeasurement(measurement: Measurement): Results['measurements'][number] {
+function toStoredMeasurement(measurement: Measurement): RunResults['measurements'][number] {
   return { ...measurement, ms: Number.isFinite(measurement.ms) ? measurement.ms : null };
 }
 

@@ -100,7 +100,7 @@ export class SharedCluster {
       });
       this.#cachedCluster = { key, secrets, openedTarget };
     }
-    secrets.adopt(this.#cachedCluster.secrets);
+    secrets.copyFrom(this.#cachedCluster.secrets);
 
     const release = (): void => {
       this.#onNodeExit = null;

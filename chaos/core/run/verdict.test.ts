@@ -1,9 +1,9 @@
 import { EXIT_CODES } from '../verdict.ts';
-import { verdictOf, worstOf } from './verdict.ts';
-import type { Findings } from './verdict.ts';
-import { abortOf } from './abort.ts';
+import { computeRunVerdict, combineVerdicts } from './verdict.ts';
+import type { RunFindings } from './verdict.ts';
+import { createAbort } from './abort.ts';
 
-const good: Findings = {
+const good: RunFindings = {
   checks: [{ checker: 'well', claim: 'all is well', verdict: 'pass', detail: '', violations: [] }],
   proofs: [
     {
@@ -14,10 +14,10 @@ const good: Findings = {
   ],
   aborts: [],
   leftovers: [],
-  faults: 0,
+  faultCount: 0,
   interrupted: false,
 };
-const broken: Findings['checks'] = [
+const broken: RunFindings['checks'] = [
   {
     checker: 'lost',
     claim: 'nothing is lost',
@@ -26,7 +26,7 @@ const broken: Findings['checks'] = [
     violations: [{ what: 'k', at: 1, node: 'a' }],
   },
 ];
-const unproven: Findings['proofs'] = [
+const unproven: RunFindings['proofs'] = [
   {
     what: 'the cut bites',
     at: 1,
@@ -34,7 +34,7 @@ const unproven: Findings['proofs'] = [
   },
 ];
 /** Nothing speaks against it, and nothing for it. */
-const empty: Findings['proofs'] = [
+const empty: RunFindings['proofs'] = [
   { what: 'the cut bites', at: 1, evidence: { ok: true, checks: [], dropped: 0, droppedBytes: 0 } },
 ];
 
@@ -45,29 +45,29 @@ describe('the verdict', () => {
     ['fail', { checks: broken, proofs: unproven }],
     ['inconclusive', { proofs: unproven }],
     ['inconclusive', { checks: [] }],
-    ['pass', { faults: 1, proofs: [...good.proofs, ...good.proofs] }],
-    ['inconclusive', { faults: 1, proofs: [] }],
-    ['inconclusive', { faults: 1 }],
-    ['inconclusive', { faults: 2, proofs: [...good.proofs, ...good.proofs] }],
+    ['pass', { faultCount: 1, proofs: [...good.proofs, ...good.proofs] }],
+    ['inconclusive', { faultCount: 1, proofs: [] }],
+    ['inconclusive', { faultCount: 1 }],
+    ['inconclusive', { faultCount: 2, proofs: [...good.proofs, ...good.proofs] }],
     ['inconclusive', { proofs: empty }],
     [
       'inconclusive',
       { checks: [{ checker: 'x', claim: 'x', verdict: 'unknown', detail: 'too little', violations: [] }] },
     ],
-    ['inconclusive', { aborts: [abortOf('inconclusive', 'a rule could not be lifted')] }],
-    ['unsupported', { checks: [], proofs: [], aborts: [abortOf('unsupported', 'no disk to fill')] }],
-    ['fail', { checks: broken, aborts: [abortOf('unsupported', 'no disk to fill')] }],
-    ['error', { aborts: [abortOf('harness', 'no disk')] }],
+    ['inconclusive', { aborts: [createAbort('inconclusive', 'a rule could not be lifted')] }],
+    ['unsupported', { checks: [], proofs: [], aborts: [createAbort('unsupported', 'no disk to fill')] }],
+    ['fail', { checks: broken, aborts: [createAbort('unsupported', 'no disk to fill')] }],
+    ['error', { aborts: [createAbort('harness', 'no disk')] }],
     ['error', { leftovers: ['container x'] }],
     ['interrupted', { interrupted: true, checks: [] }],
-  ] satisfies readonly (readonly [string, Partial<Findings>])[])('is %s for %j', (verdict, change) => {
-    const found = verdictOf({ ...good, ...change });
+  ] satisfies readonly (readonly [string, Partial<RunFindings>])[])('is %s for %j', (verdict, change) => {
+    const found = computeRunVerdict({ ...good, ...change });
     expect(found.verdict).toBe(verdict);
     expect(found.reasons.length > 0).toBe(verdict !== 'pass' && verdict !== 'interrupted');
   });
 
   it('names the broken claims of an interrupted run', () => {
-    const { reasons } = verdictOf({ ...good, checks: broken, interrupted: true });
+    const { reasons } = computeRunVerdict({ ...good, checks: broken, interrupted: true });
     expect(JSON.stringify(reasons)).toContain('nothing is lost');
   });
 
@@ -88,6 +88,6 @@ describe('the verdict of several runs', () => {
     ['inconclusive', ['unsupported']],
     ['inconclusive', []],
   ] as const)('is %s for %j', (worst, verdicts) => {
-    expect(worstOf(verdicts)).toBe(worst);
+    expect(combineVerdicts(verdicts)).toBe(worst);
   });
 });

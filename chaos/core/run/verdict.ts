@@ -5,12 +5,12 @@
  */
 import type { CheckerResult } from '../checker.ts';
 import type { Verdict } from '../verdict.ts';
-import { scenariosIn } from './results.ts';
-import type { GateResults, Proof, Results } from './results.ts';
+import { listRunScenarios } from './results.ts';
+import type { GateResults, Proof, RunResults } from './results.ts';
 import type { Abort, AbortKind } from './abort.ts';
 
 /** Everything that the verdict of a run depends on. */
-export interface Findings {
+export interface RunFindings {
   readonly checks: readonly CheckerResult[];
   /** The evidence that each fault took effect and was gone afterwards. */
   readonly proofs: readonly Proof[];
@@ -19,7 +19,7 @@ export interface Findings {
   /** The resources that the clean-up could not remove. */
   readonly leftovers: readonly string[];
   /** How many faults were injected, according to the history. */
-  readonly faults: number;
+  readonly faultCount: number;
   /** Whether the user stopped the run. */
   readonly interrupted: boolean;
 }
@@ -41,10 +41,10 @@ const VERDICTS_FROM_WORST_TO_BEST = [
 /** Each fault needs a proof that it took effect, and a proof that it is gone. */
 const PROOFS_PER_FAULT = 2;
 
-export function verdictOf(findings: Findings): ExplainedVerdict {
+export function computeRunVerdict(findings: RunFindings): ExplainedVerdict {
   const { checks, aborts, leftovers, interrupted } = findings;
   const listAbortMessages = (kind: AbortKind): readonly string[] =>
-    aborts.filter((abort) => abort.kind === kind).map((abort) => abort.said);
+    aborts.filter((abort) => abort.kind === kind).map((abort) => abort.message);
 
   const leftoverReasons = leftovers.map((resource) => `left behind: ${resource}`);
   const failureReasons = checks.filter(({ verdict }) => verdict === 'fail').flatMap(describeCheck);
@@ -54,7 +54,7 @@ export function verdictOf(findings: Findings): ExplainedVerdict {
   const inconclusiveReasons = [
     ...listAbortMessages('inconclusive'),
     ...checks.filter(({ verdict }) => verdict === 'unknown').flatMap(describeCheck),
-    ...unprovenOf(findings),
+    ...listUnprovenReasons(findings),
   ];
   if (checks.length === 0) inconclusiveReasons.push('nothing was checked');
   const unsupportedReasons = listAbortMessages('unsupported');
@@ -68,11 +68,14 @@ export function verdictOf(findings: Findings): ExplainedVerdict {
 }
 
 /** Returns the reasons why the faults of a run are not proven. The list is empty if all faults are proven. */
-export function unprovenOf({ faults, proofs }: Pick<Findings, 'faults' | 'proofs'>): readonly string[] {
+export function listUnprovenReasons({
+  faultCount,
+  proofs,
+}: Pick<RunFindings, 'faultCount' | 'proofs'>): readonly string[] {
   const reasons = proofs.flatMap(listProofProblems);
-  const requiredProofCount = PROOFS_PER_FAULT * faults;
+  const requiredProofCount = PROOFS_PER_FAULT * faultCount;
   if (proofs.length < requiredProofCount)
-    reasons.push(`${faults} faults need ${requiredProofCount} proofs, but there are ${proofs.length}`);
+    reasons.push(`${faultCount} faults need ${requiredProofCount} proofs, but there are ${proofs.length}`);
   return reasons;
 }
 
@@ -82,7 +85,7 @@ export function unprovenOf({ faults, proofs }: Pick<Findings, 'faults' | 'proofs
  *
  * @param knownFailures the names of the checkers that are known to fail
  */
-export function comparedWith(knownFailures: readonly string[], results: Results): ExplainedVerdict {
+export function applyKnownFailures(knownFailures: readonly string[], results: RunResults): ExplainedVerdict {
   const { verdict, checks, aborts, unproven } = results;
   const isPassOrFail = verdict === 'pass' || verdict === 'fail';
   if (knownFailures.length === 0 || !isPassOrFail) return { verdict, reasons: results.reasons };
@@ -108,26 +111,29 @@ export function comparedWith(knownFailures: readonly string[], results: Results)
  * Combines the verdicts of all scenarios of a gate. A run that was repeated does not count. An unsupported scenario
  * counts as inconclusive, unless the gate may skip it.
  */
-export function verdictOfGate({ runs, allowedSkips }: Pick<GateResults, 'runs' | 'allowedSkips'>): Verdict {
+export function computeGateVerdict({
+  runs,
+  allowedSkips,
+}: Pick<GateResults, 'runs' | 'allowedSkips'>): Verdict {
   const scenarioVerdicts: Verdict[] = [];
   for (const run of runs) {
     if (run.isRepeated === true) continue;
 
     // If checkers are known to fail in this run, the verdict that takes them into account applies.
     const runVerdict = run.known?.verdict ?? run.verdict;
-    for (const { name, isSkipped } of scenariosIn(run)) {
+    for (const { name, isSkipped } of listRunScenarios(run)) {
       const skipVerdict = allowedSkips.includes(name) ? 'unsupported' : 'inconclusive';
       scenarioVerdicts.push(isSkipped ? skipVerdict : runVerdict);
     }
   }
-  return worstOf(scenarioVerdicts);
+  return combineVerdicts(scenarioVerdicts);
 }
 
 /**
  * Returns the worst of the verdicts, ignoring `unsupported`. However, if more than half of the verdicts are
  * `unsupported`, too little was tested for a pass, and the result is `inconclusive` instead.
  */
-export function worstOf(verdicts: readonly Verdict[]): Verdict {
+export function combineVerdicts(verdicts: readonly Verdict[]): Verdict {
   const worstVerdict =
     VERDICTS_FROM_WORST_TO_BEST.find((verdict) => verdicts.includes(verdict)) ?? 'inconclusive';
   const passCount = verdicts.filter((verdict) => verdict === 'pass').length;
@@ -136,7 +142,7 @@ export function worstOf(verdicts: readonly Verdict[]): Verdict {
 }
 
 /** Returns a summary line for the result of a checker, followed by a line for each violation if the checker failed. */
-function describeCheck(check: Results['checks'][number]): readonly string[] {
+function describeCheck(check: RunResults['checks'][number]): readonly string[] {
   const summary = `${check.claim}: ${check.detail}`;
   if (check.verdict !== 'fail') return [summary];
   return [summary, ...check.violations.map((violation) => violation.what)];

@@ -6,8 +6,8 @@
  */
 import { crc32 } from 'node:zlib';
 import type { Exceptions } from '../history/properties.ts';
-import { ScenarioUnsupportedError } from '../lab.ts';
-import { roundsOf } from '../nemesis/schedule.ts';
+import { ScenarioUnsupportedError } from '../run-context.ts';
+import { groupStepsByRound } from '../nemesis/schedule.ts';
 import type { Chapter, Schedule, ScheduledStep } from '../nemesis/schedule.ts';
 import type { Scenario, ScheduleOptions } from './scenario.ts';
 
@@ -22,7 +22,7 @@ interface PlannedChapter {
  *
  * @param scenarios at least one scenario. The cluster starts with the settings of the first one that is not skipped.
  */
-export function inChapters(name: string, scenarios: readonly Scenario[]): Scenario {
+export function combineAsChapters(name: string, scenarios: readonly Scenario[]): Scenario {
   const exceptions = Object.fromEntries(scenarios.flatMap((scenario) => Object.entries(scenario.exceptions)));
   const chapterNames = scenarios.map((scenario) => scenario.name);
   return {
@@ -30,7 +30,7 @@ export function inChapters(name: string, scenarios: readonly Scenario[]): Scenar
     says: `one cluster, in the chapters ${chapterNames.join(', ')}`,
     claims: {},
     exceptions,
-    schedule: (options) => createCombinedSchedule(scenarios, exceptions, options),
+    createSchedule: (options) => createCombinedSchedule(scenarios, exceptions, options),
   };
 }
 
@@ -44,7 +44,7 @@ function createCombinedSchedule(
   const firstSupportedChapter = chapters.find((chapter) => chapter.skipped === undefined);
 
   // Each chapter numbers its rounds and steps from the start, so they are renumbered across all chapters.
-  const rounds = plannedChapters.flatMap(({ steps }) => roundsOf({ steps }));
+  const rounds = plannedChapters.flatMap(({ steps }) => groupStepsByRound({ steps }));
   const allSteps = rounds.flatMap((roundSteps, index) =>
     roundSteps.map((step) => ({ ...step, round: index + 1 })),
   );
@@ -69,13 +69,13 @@ function planChapter(scenario: Scenario, options: ScheduleOptions): PlannedChapt
   const seed = crc32(name, options.seed);
 
   try {
-    const { settings, steps } = scenario.schedule({ ...options, seed });
+    const { settings, steps } = scenario.createSchedule({ ...options, seed });
     return {
       chapter: { name, says: scenario.says, claims, settings },
       steps: steps.map((step) => ({ ...step, chapter: name })),
     };
   } catch (error) {
     if (!(error instanceof ScenarioUnsupportedError)) throw error;
-    return { chapter: { name, says: scenario.says, claims, settings: {}, skipped: error.why }, steps: [] };
+    return { chapter: { name, says: scenario.says, claims, settings: {}, skipped: error.reason }, steps: [] };
   }
 }

@@ -7,8 +7,8 @@
 import { z } from 'zod';
 import { describeUnknownKeys, Duration } from '../util/files.ts';
 import type { Layout } from './scenario.ts';
-import type { PlanContext, PlannedStep } from './scheduled.ts';
-import { problemOfWho, select, Who } from './selectors.ts';
+import type { PlanContext, PlannedStep } from './definition.ts';
+import { findSelectorProblem, resolveSelector, NodeSelector } from './selectors.ts';
 import type { Verb } from './verb.ts';
 
 const DEFAULT_AFTER_MS = 2_000;
@@ -23,7 +23,7 @@ const MAX_REPETITION_SPAN_MS = 3_600_000;
 const MAX_QUOTED_KEYS_CHARS = 200;
 
 /** The schemas of the timing fields, which every step accepts. */
-export const TIMING = {
+export const STEP_TIMING_FIELDS = {
   after: Duration.optional().describe('calm time after the recovery from all earlier steps; default 2s'),
   at: Duration.optional().describe('from the last recovery, without waiting for earlier steps'),
   for: Duration.default(5_000).describe('how long it lasts; a crash has no length'),
@@ -32,22 +32,22 @@ export const TIMING = {
 };
 
 /** A parsed step. Its durations are in ms. */
-export interface FileStep extends z.output<z.ZodObject<typeof TIMING>> {
+export interface FileStep extends z.output<z.ZodObject<typeof STEP_TIMING_FIELDS>> {
   readonly verb: Verb;
   /** Selects the nodes that the step affects. */
-  readonly who: Who;
+  readonly selector: NodeSelector;
   /** The options of the verb. */
   readonly fields: Readonly<Record<string, unknown>>;
 }
 
 /** Creates the schema of a step that uses this verb. */
-export function schemaOf(verbName: string, verb: Verb): z.ZodObject {
-  const selectorSchema = verb.isForAll === true ? z.literal('all') : Who;
-  return z.strictObject({ [verbName]: selectorSchema, ...verb.fields, ...TIMING });
+export function createVerbStepSchema(verbName: string, verb: Verb): z.ZodObject {
+  const selectorSchema = verb.isClusterWide === true ? z.literal('all') : NodeSelector;
+  return z.strictObject({ [verbName]: selectorSchema, ...verb.fields, ...STEP_TIMING_FIELDS });
 }
 
 /** Creates a schema that parses a step with any of these verbs, and checks that the step fits the cluster's layout. */
-export function fileStep(verbs: ReadonlyMap<string, Verb>, layout: Layout): z.ZodType<FileStep> {
+export function createFileStepSchema(verbs: ReadonlyMap<string, Verb>, layout: Layout): z.ZodType<FileStep> {
   return z.looseObject({}).transform((rawStep, context) => {
     const keys = Object.keys(rawStep);
     const [verbName = '', ...otherVerbNames] = findVerbNames(keys, verbs);
@@ -57,7 +57,7 @@ export function fileStep(verbs: ReadonlyMap<string, Verb>, layout: Layout): z.Zo
       return z.NEVER;
     }
 
-    const result = schemaOf(verbName, verb).safeParse(rawStep, { error: describeUnknownKeys });
+    const result = createVerbStepSchema(verbName, verb).safeParse(rawStep, { error: describeUnknownKeys });
     if (!result.success) {
       for (const issue of result.error.issues) context.addIssue({ ...issue });
       return z.NEVER;
@@ -81,13 +81,15 @@ export function fileStep(verbs: ReadonlyMap<string, Verb>, layout: Layout): z.Zo
  *
  * @throws ScenarioUnsupportedError if a step does not fit the cluster
  */
-export function plannedOf(steps: readonly FileStep[], context: PlanContext): readonly PlannedStep[] {
+export function planFileSteps(steps: readonly FileStep[], context: PlanContext): readonly PlannedStep[] {
   const plannedSteps: PlannedStep[] = [];
   let round = 1;
   for (const step of steps) {
     const firstStartMs = step.at ?? step.after ?? DEFAULT_AFTER_MS;
     const intervalMs = step.every ?? 0;
-    const selections = Array.from({ length: step.times }, () => select(step.who, context)).flat();
+    const selections = Array.from({ length: step.times }, () =>
+      resolveSelector(step.selector, context),
+    ).flat();
 
     for (const [repetition, { nodes, leader }] of selections.entries()) {
       const beginsRound = step.at === undefined && (repetition === 0 || step.every === undefined);
@@ -125,14 +127,14 @@ function describeMissingVerb(keys: readonly string[], verbs: ReadonlyMap<string,
 function toFileStep(verbName: string, verb: Verb, validatedStep: Record<string, unknown>): FileStep {
   const { [verbName]: selector, after, at, for: durationMs, times, every, ...fields } = validatedStep;
   const holdMs = verb.isInstant === true ? 0 : durationMs;
-  return { verb, who: selector, fields, after, at, for: holdMs, times, every } as FileStep;
+  return { verb, selector, fields, after, at, for: holdMs, times, every } as FileStep;
 }
 
 /** Yields the problems that the schema cannot detect, because they depend on the cluster or on several fields. */
 function* listStepProblems(step: FileStep, layout: Layout): Generator<string> {
   const { verb, fields, at, after, times, every } = step;
   const selectorOrOptionProblem =
-    problemOfWho(step.who, layout) ?? verb.findProblem?.(fields, layout) ?? null;
+    findSelectorProblem(step.selector, layout) ?? verb.findProblem?.(fields, layout) ?? null;
   if (selectorOrOptionProblem !== null) yield selectorOrOptionProblem;
 
   const portNames = (fields['ports'] ?? []) as readonly string[];
@@ -143,7 +145,7 @@ function* listStepProblems(step: FileStep, layout: Layout): Generator<string> {
 
   if (at !== undefined && after !== undefined) yield 'takes `at` or `after`, not both';
 
-  const isRepeated = times > 1 || step.who === 'each';
+  const isRepeated = times > 1 || step.selector === 'each';
   if (every !== undefined && !isRepeated) yield '`every` needs `times` or `each`';
   if (every === undefined && isRepeated && at !== undefined)
     yield 'a step that repeats `at` a time needs `every`';

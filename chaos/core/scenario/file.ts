@@ -6,19 +6,19 @@
  * @see docs/reference/scenarios.md
  */
 import { z } from 'zod';
-import type { RunClaims, Properties } from '../history/properties.ts';
+import type { RunClaims, RunProperties } from '../history/properties.ts';
 import { Name, parseText, parseValue, readText } from '../util/files.ts';
-import { roundsOf, STEPS_MAX } from '../nemesis/schedule.ts';
+import { groupStepsByRound, MAX_SCHEDULE_STEPS } from '../nemesis/schedule.ts';
 import type { Schedule } from '../nemesis/schedule.ts';
-import { ScenarioUnsupportedError } from '../lab.ts';
-import { fileStep, plannedOf, schemaOf } from './file-step.ts';
+import { ScenarioUnsupportedError } from '../run-context.ts';
+import { createFileStepSchema, planFileSteps, createVerbStepSchema } from './file-step.ts';
 import type { FileStep } from './file-step.ts';
 import type { Layout, Scenario } from './scenario.ts';
 import type { TargetSchema } from './target-schema.ts';
-import { defineScenario } from './scheduled.ts';
-import type { ScenarioDefinition } from './scheduled.ts';
+import { defineScenario } from './definition.ts';
+import type { ScenarioDefinition } from './definition.ts';
 import type { TargetWorkload } from '../workload.ts';
-import { verbsOf } from './verbs.ts';
+import { collectVerbs } from './verbs.ts';
 
 /** The fields `claims` and `except`, in the form that they have in a file. */
 export interface StatedClaims {
@@ -29,7 +29,8 @@ export interface StatedClaims {
 }
 
 /** The parsed content of a scenario file. `toScenario` converts it to a scenario that can run. */
-export interface ScenarioFile extends StatedClaims, Pick<ScenarioDefinition, 'name' | 'says' | 'steps'> {
+export interface ScenarioFile
+  extends StatedClaims, Pick<ScenarioDefinition, 'name' | 'description' | 'planSteps'> {
   /** The fields of the file that are specific to the target. */
   readonly settings: Schedule['settings'];
   readonly seed: number | undefined;
@@ -67,13 +68,13 @@ export function readScenarioFile(
   const { name, hypothesis, steps: fileSteps, claims, except, seed, ...settings } = content;
   return {
     name,
-    says: hypothesis ?? name,
+    description: hypothesis ?? name,
     claims,
     except,
     seed,
     ...(isText ? { source } : {}),
     settings,
-    steps: (context) => plannedOf(fileSteps, context),
+    planSteps: (context) => planFileSteps(fileSteps, context),
   };
 }
 
@@ -82,7 +83,7 @@ export function readScenarioFile(
  *
  * @param properties the claims and exceptions of the scenario. Default: those that the file states.
  */
-export function toScenario(file: ScenarioFile, properties = propertiesOf([file])): Scenario {
+export function toScenario(file: ScenarioFile, properties = mergeStatedClaims([file])): Scenario {
   const scenario = defineScenario({ ...file, ...properties });
   return { ...scenario, source: file.source, seed: file.seed };
 }
@@ -91,7 +92,7 @@ export function toScenario(file: ScenarioFile, properties = propertiesOf([file])
  * Merges the claims from several sources, such as the defaults, the target's file and the scenario's file. Later
  * sources override earlier ones. A claim that is withdrawn with `false` is recorded as an exception.
  */
-export function propertiesOf(sources: readonly StatedClaims[]): Properties {
+export function mergeStatedClaims(sources: readonly StatedClaims[]): RunProperties {
   const claims = new Map<string, RunClaims[string]>();
   const exceptions = new Map<string, string>();
 
@@ -116,22 +117,27 @@ export function propertiesOf(sources: readonly StatedClaims[]): Properties {
 }
 
 /** Returns the claims that the target's workloads make unless a file withdraws them. */
-export function defaultsOf({ workloads }: Pick<TargetSchema, 'workloads'>): StatedClaims {
+export function collectDefaultClaims({ workloads }: Pick<TargetSchema, 'workloads'>): StatedClaims {
   const entries = workloads.flatMap((workload) => Object.entries(workload.defaultClaims ?? {}));
   return { claims: Object.fromEntries(entries) };
 }
 
 /** Returns the schema of each claim that a file may state under `claims`, by the name of the claim. */
-export function claimsOf(target: Pick<TargetSchema, 'workloads'>): NonNullable<TargetWorkload['claims']> {
+export function collectClaimSchemas(
+  target: Pick<TargetSchema, 'workloads'>,
+): NonNullable<TargetWorkload['claims']> {
   const entries = target.workloads.flatMap((workload) => Object.entries(workload.claims ?? {}));
   return Object.fromEntries(entries);
 }
 
 /** Creates the schema of the field `except`, which gives a reason for each checker that is switched off. */
-export function exceptSchema(target: Pick<TargetSchema, 'workloads'>) {
+export function createExceptSchema(target: Pick<TargetSchema, 'workloads'>) {
   // Some checkers run even if a scenario makes no claims. A file may switch these off as well.
   const unconditionalCheckers = target.workloads.flatMap((workload) => workload.createCheckers({}));
-  const checkerNames = [...Object.keys(claimsOf(target)), ...unconditionalCheckers.map(({ name }) => name)];
+  const checkerNames = [
+    ...Object.keys(collectClaimSchemas(target)),
+    ...unconditionalCheckers.map(({ name }) => name),
+  ];
 
   const reasonSchema = z.string('must be a reason').trim().min(1).max(1_000).optional();
   const shape = Object.fromEntries(checkerNames.map((name) => [name, reasonSchema]));
@@ -139,8 +145,8 @@ export function exceptSchema(target: Pick<TargetSchema, 'workloads'>) {
 }
 
 /** Creates the JSON Schema of this target's scenario files, with which editors offer completion and validation. */
-export function jsonSchemaOf(target: TargetSchema): object {
-  const verbSchemas = Array.from(verbsOf(target), ([name, verb]) => schemaOf(name, verb));
+export function createScenarioJsonSchema(target: TargetSchema): object {
+  const verbSchemas = Array.from(collectVerbs(target), ([name, verb]) => createVerbStepSchema(name, verb));
   const fileSchema = createFileSchema(target, z.array(z.union(verbSchemas)));
   return z.toJSONSchema(fileSchema, { io: 'input' });
 }
@@ -155,15 +161,15 @@ function createFileSchema<StepListSchema extends z.ZodType>(
     name: Name,
     hypothesis: z.string().min(1).max(1_000).optional(),
     steps: stepListSchema,
-    claims: z.strictObject(claimsOf(target)).default({}),
-    except: exceptSchema(target),
+    claims: z.strictObject(collectClaimSchemas(target)).default({}),
+    except: createExceptSchema(target),
     seed: z.int().min(0).max(0xffff_ffff).optional().describe('--seed overrides it; default: a random one'),
   });
 }
 
 /** Creates a schema that validates each step, and then checks that the target can run the steps together. */
 function createStepListSchema(target: TargetSchema, layout: Layout, minSteps: number) {
-  const stepSchema = fileStep(verbsOf(target), layout);
+  const stepSchema = createFileStepSchema(collectVerbs(target), layout);
   const listSchema = z.array(stepSchema).min(minSteps).max(MAX_FILE_STEPS);
 
   return listSchema.superRefine((steps, context) => {
@@ -186,19 +192,25 @@ function findScheduleProblem(
   target: TargetSchema,
   layout: Layout,
 ): string | null {
-  const draft = defineScenario({ name: '', says: '', steps: (context) => plannedOf(fileSteps, context) });
+  const draft = defineScenario({
+    name: '',
+    description: '',
+    planSteps: (context) => planFileSteps(fileSteps, context),
+  });
   try {
-    const schedule = draft.schedule({
+    const schedule = draft.createSchedule({
       layout,
       seed: 0,
       rounds: 1,
       durationMs: null,
       findUnsupportedReason: () => null,
     });
-    if (schedule.steps.length > STEPS_MAX)
-      return `make more than ${STEPS_MAX} faults on ${layout.nodes.length} nodes`;
+    if (schedule.steps.length > MAX_SCHEDULE_STEPS)
+      return `make more than ${MAX_SCHEDULE_STEPS} faults on ${layout.nodes.length} nodes`;
 
-    const problems = roundsOf(schedule).flatMap((roundSteps) => target.findProblem?.(roundSteps) ?? []);
+    const problems = groupStepsByRound(schedule).flatMap(
+      (roundSteps) => target.findProblem?.(roundSteps) ?? [],
+    );
     return problems[0] ?? null;
   } catch (error) {
     // A scenario that does not fit this cluster is still a valid file, because it may fit a larger cluster.

@@ -6,10 +6,10 @@
  * that are written in YAML or JSON.
  */
 import type { FaultSpec } from '../fault-spec.ts';
-import type { Properties } from '../history/properties.ts';
+import type { RunProperties } from '../history/properties.ts';
 import type { Schedule } from '../nemesis/schedule.ts';
 
-export interface Scenario extends Properties {
+export interface Scenario extends RunProperties {
   readonly name: string;
   /** Describes what the scenario does and what result is expected. */
   readonly says: string;
@@ -24,12 +24,12 @@ export interface Scenario extends Properties {
    * variables.
    * @throws UsageError if the variables are invalid
    */
-  withVariables?(variables: Readonly<Record<string, string>>): Scenario;
+  applyVariables?(variables: Readonly<Record<string, string>>): Scenario;
   /**
    * Creates the schedule, which lists everything that will happen in the run.
    * @throws ScenarioUnsupportedError if the cluster has too few nodes
    */
-  schedule(options: ScheduleOptions): Schedule;
+  createSchedule(options: ScheduleOptions): Schedule;
 }
 
 export interface ScheduleOptions {

@@ -3,9 +3,9 @@
  * selector is a role, the name of a service, the name of a node, or a list of these.
  */
 import { z } from 'zod';
-import { shuffled } from '../util/seeded.ts';
-import { ScenarioUnsupportedError } from '../lab.ts';
-import type { PlanContext } from './scheduled.ts';
+import { toShuffled } from '../util/random.ts';
+import { ScenarioUnsupportedError } from '../run-context.ts';
+import type { PlanContext } from './definition.ts';
 import type { Layout } from './scenario.ts';
 
 /**
@@ -25,15 +25,15 @@ const LEADER_DEPENDENT_ROLES = ['leader', 'follower', 'minority', 'majority'];
 const ROLES = [...LEADER_DEPENDENT_ROLES, 'one', 'all', 'each', ...POSITION_ROLES.keys()];
 
 const SelectorName = z.string().min(1).max(100);
-export const Who = z
+export const NodeSelector = z
   .union(
     [SelectorName, z.array(SelectorName).min(1).max(20)],
     'must name nodes, such as leader or [first, second]',
   )
   .describe(`${ROLES.join(', ')}, the name of a service or a node, or a list of these`);
-export type Who = z.infer<typeof Who>;
+export type NodeSelector = z.infer<typeof NodeSelector>;
 
-export interface Selection {
+export interface NodeSelection {
   readonly nodes: readonly string[];
   /**
    * The node that stands in for the leader, if the selection depends on the leader. When the step begins, this node and
@@ -43,7 +43,7 @@ export interface Selection {
 }
 
 /** Returns why the selector is invalid for this cluster, or null if it is valid. */
-export function problemOfWho(selector: Who, { services, nodes }: Layout): string | null {
+export function findSelectorProblem(selector: NodeSelector, { services, nodes }: Layout): string | null {
   const knownNames = [...new Set([...ROLES, ...services.keys(), ...nodes])];
   const unknownName = toNameList(selector).find((name) => !knownNames.includes(name));
   if (unknownName !== undefined)
@@ -59,7 +59,7 @@ export function problemOfWho(selector: Who, { services, nodes }: Layout): string
  * @returns a single selection, except that the role `each` gives one selection for each node that serves clients
  * @throws ScenarioUnsupportedError if a role matches no node, because the cluster is too small
  */
-export function select(selector: Who, context: PlanContext): readonly Selection[] {
+export function resolveSelector(selector: NodeSelector, context: PlanContext): readonly NodeSelection[] {
   const { layout, nodes: servers, random } = context;
   // A service or a node may have the same name as a role, such as `leader`. The name then does not mean the role.
   const isRole = (name: string): boolean => findNodesByName(name, layout) === undefined;
@@ -69,7 +69,7 @@ export function select(selector: Who, context: PlanContext): readonly Selection[
   const roles = names.filter(isRole);
   const dependsOnLeader = roles.some((role) => LEADER_DEPENDENT_ROLES.includes(role));
   const needsShuffle = dependsOnLeader || roles.includes('one');
-  const reshuffledServers = needsShuffle ? shuffled(servers, random) : servers;
+  const reshuffledServers = needsShuffle ? toShuffled(servers, random) : servers;
   const nodesByRole = assignRoles(context, reshuffledServers);
 
   const selectedNodes = names.flatMap((name) => {
@@ -83,7 +83,7 @@ export function select(selector: Who, context: PlanContext): readonly Selection[
   return dependsOnLeader && leader !== undefined ? [{ nodes, leader }] : [{ nodes }];
 }
 
-function toNameList(selector: Who): readonly string[] {
+function toNameList(selector: NodeSelector): readonly string[] {
   return Array.isArray(selector) ? selector : [selector];
 }
 

@@ -6,13 +6,13 @@
 import { z } from 'zod';
 import type { FaultSpec } from '../fault-spec.ts';
 import type { Layout } from './scenario.ts';
-import type { PlanContext, StepBody } from './scheduled.ts';
+import type { PlanContext, StepBody } from './definition.ts';
 
 export interface Verb {
   /** The schema of each option, by the option's name. */
   readonly fields: z.ZodRawShape;
   /** Whether the verb affects the whole cluster, so that `all` is the only valid selection of nodes. */
-  readonly isForAll?: boolean;
+  readonly isClusterWide?: boolean;
   /** Whether the step ends at once, so that its duration (`for`) is ignored. */
   readonly isInstant?: boolean;
   /** Checks the parsed options in combination. Returns what is wrong with them, or null if they are valid. */
@@ -32,7 +32,7 @@ export interface Verb {
  * @param fields the schemas of the verb's options
  * @param createSpec returns the description of the fault for the selected nodes and the parsed options
  */
-export function faultVerb<Shape extends z.ZodRawShape>(
+export function createFaultVerb<Shape extends z.ZodRawShape>(
   fields: Shape,
   createSpec: (
     nodes: readonly string[],

@@ -4,13 +4,13 @@
  */
 import type { z } from 'zod';
 import type { FaultKind } from '../fault-kind.ts';
-import { fieldsOf } from '../fault-kind.ts';
+import { getSpecFields } from '../fault-kind.ts';
 import type { TargetSchema } from './target-schema.ts';
 import type { Verb } from './verb.ts';
-import { faultVerb } from './verb.ts';
+import { createFaultVerb } from './verb.ts';
 
 /** Returns all verbs by name. If two verbs have the same name, the later one wins. */
-export function verbsOf(target: Pick<TargetSchema, 'faults' | 'workloads'>): ReadonlyMap<string, Verb> {
+export function collectVerbs(target: Pick<TargetSchema, 'faults' | 'workloads'>): ReadonlyMap<string, Verb> {
   const verbs = new Map<string, Verb>();
 
   for (const kind of target.faults) {
@@ -28,14 +28,14 @@ export function verbsOf(target: Pick<TargetSchema, 'faults' | 'workloads'>): Rea
 /** Creates the verb for a kind of fault that declares no verbs. The verb's options are the fields of the fault. */
 function createDefaultVerb(kind: FaultKind): Verb {
   // The field `nodes` is not an option, because a step selects its nodes in the value of the verb.
-  const { nodes: nodesSchema, ...optionSchemas } = fieldsOf(kind);
+  const { nodes: nodesSchema, ...optionSchemas } = getSpecFields(kind);
   const takesNodes = nodesSchema !== undefined;
 
-  const verb = faultVerb(optionSchemas, (nodes, options) => {
+  const verb = createFaultVerb(optionSchemas, (nodes, options) => {
     if (takesNodes) return { kind: kind.name, nodes, ...options };
     return { kind: kind.name, ...options };
   });
-  return { ...verb, isForAll: !takesNodes, isInstant: kind.isInstant === true };
+  return { ...verb, isClusterWide: !takesNodes, isInstant: kind.isInstant === true };
 }
 
 function createActionVerb(actionName: string, optionSchemas: z.ZodRawShape): Verb {

@@ -15,7 +15,7 @@ import assert from 'node:assert';
 import { isNetworkCapability } from '../cluster.ts';
 import type { FaultKind } from '../fault-kind.ts';
 import type { Layout } from '../scenario/scenario.ts';
-import { oneOf } from '../util/seeded.ts';
+import { pickRandom } from '../util/random.ts';
 import { listVariants } from './variants.ts';
 import type { ExploreVariant, ListedVariant, StepFields } from './variants.ts';
 
@@ -28,8 +28,8 @@ import type { ExploreVariant, ListedVariant, StepFields } from './variants.ts';
  * - `start`: within 0.5 s after a stopped node was started again
  * - `recovery`: 0.5 to 2 s after another fault has ended
  */
-export const MOMENTS = ['calm', 'overlap', 'election', 'start', 'recovery'] as const;
-type Moment = (typeof MOMENTS)[number];
+export const FAULT_MOMENTS = ['calm', 'overlap', 'election', 'start', 'recovery'] as const;
+type Moment = (typeof FAULT_MOMENTS)[number];
 
 /** A variant of a fault, together with the nodes that it affects (its victims). */
 export interface FaultChoice {
@@ -40,7 +40,7 @@ export interface FaultChoice {
 }
 
 /** A generated fault with its timing. */
-export interface DrawnFault extends FaultChoice {
+export interface GeneratedFault extends FaultChoice {
   readonly moment: Moment;
   readonly round: number;
   /** When the fault begins, in ms since the recovery before its round. */
@@ -110,11 +110,11 @@ export class FaultGenerator {
    * @param choices at least one choice. If two choices were tried equally often, the earlier one is preferred.
    * @param earlierFaults the faults of all earlier batches
    */
-  drawRounds(
+  generateRounds(
     choices: readonly FaultChoice[],
-    earlierFaults: readonly DrawnFault[],
+    earlierFaults: readonly GeneratedFault[],
     random: () => number,
-  ): readonly DrawnFault[] {
+  ): readonly GeneratedFault[] {
     const usage = new ChoiceUsage(earlierFaults);
 
     // The swarm contains the variant of the least tried choice, and each other variant with a probability of 50%.
@@ -123,7 +123,7 @@ export class FaultGenerator {
     const swarmVariantNames = variantNames.filter((name) => name === requiredVariantName || random() < 0.5);
     const swarm = choices.filter(({ kind }) => swarmVariantNames.includes(kind));
 
-    const faults: DrawnFault[] = [];
+    const faults: GeneratedFault[] = [];
     for (let round = 1; round <= ROUNDS_PER_BATCH; round += 1) {
       const firstFault = this.#generateFirstFault(round, swarm, usage, random);
       const secondFault = this.#generateSecondFault(firstFault, swarm, random);
@@ -138,7 +138,7 @@ export class FaultGenerator {
    * Converts faults to the steps of a scenario file. Shrinking may have removed the first fault of a round, so the
    * times are shifted to make the earliest remaining fault of each round begin after `CALM_MS`.
    */
-  toSteps(faults: readonly DrawnFault[]): readonly StepFields[] {
+  toSteps(faults: readonly GeneratedFault[]): readonly StepFields[] {
     return faults.map((fault) => {
       const firstOfRound = faults.find(({ round }) => round === fault.round) ?? fault;
       const { verb, fields } = this.#getVariant(fault.kind);
@@ -169,22 +169,22 @@ export class FaultGenerator {
     swarm: readonly FaultChoice[],
     usage: ChoiceUsage,
     random: () => number,
-  ): DrawnFault {
+  ): GeneratedFault {
     const choice = usage.findLeastTried(swarm);
     const isFirstTry = usage.getTryCount(choice) === 0;
-    const holdMs = isFirstTry ? LONGEST_DURATION_MS : oneOf(FIRST_FAULT_DURATIONS_MS, random);
+    const holdMs = isFirstTry ? LONGEST_DURATION_MS : pickRandom(FIRST_FAULT_DURATIONS_MS, random);
 
     const blocksOnePort = this.isPartition(choice) && this.#peerPorts.length > 0 && random() < 0.5;
-    const portField = blocksOnePort ? { port: oneOf(this.#peerPorts, random) } : {};
+    const portField = blocksOnePort ? { port: pickRandom(this.#peerPorts, random) } : {};
     return { ...choice, ...portField, moment: 'calm', round, at: CALM_MS, holdMs };
   }
 
   /** Returns a second fault for the round of `firstFault`, or null if the round gets no second fault. */
   #generateSecondFault(
-    firstFault: DrawnFault,
+    firstFault: GeneratedFault,
     swarm: readonly FaultChoice[],
     random: () => number,
-  ): DrawnFault | null {
+  ): GeneratedFault | null {
     const firstVariant = this.#getVariant(firstFault.kind);
     const { moment, at } = pickSecondFaultStart(firstFault, firstVariant, random);
     if (moment === 'calm') return null;
@@ -204,10 +204,12 @@ export class FaultGenerator {
     }
     if (candidates.length === 0) return null;
 
-    const choice = oneOf(candidates, random);
+    const choice = pickRandom(candidates, random);
     // After the first fault, there may be no single leader, so the victim is selected by its position instead.
-    const victim = LEADER_DEPENDENT_ROLES.has(choice.who) ? oneOf(['first', 'second'], random) : choice.who;
-    const holdMs = oneOf(SECOND_FAULT_DURATIONS_MS, random);
+    const victim = LEADER_DEPENDENT_ROLES.has(choice.who)
+      ? pickRandom(['first', 'second'], random)
+      : choice.who;
+    const holdMs = pickRandom(SECOND_FAULT_DURATIONS_MS, random);
     return { kind: choice.kind, who: victim, moment, round: firstFault.round, at, holdMs };
   }
 
@@ -223,7 +225,7 @@ export class FaultGenerator {
  * nodes that serve clients. The role `all` does not single out any service, so it counts only if all nodes serve
  * clients.
  */
-export function findSparedServices(faults: readonly FaultChoice[], layout: Layout): readonly string[] {
+export function listUntargetedServices(faults: readonly FaultChoice[], layout: Layout): readonly string[] {
   const { nodes, servers, services } = layout;
   const doAllNodesServeClients = servers.length === nodes.length;
   const targetedNodes = faults.flatMap(({ who: victim }) => {
@@ -241,12 +243,12 @@ export function findSparedServices(faults: readonly FaultChoice[], layout: Layou
 }
 
 /** Describes faults in one line, such as `isolate leader 10s + kill first 1s (overlap); freeze all 6s`. */
-export function describeFaults(faults: readonly DrawnFault[]): string {
+export function describeFaults(faults: readonly GeneratedFault[]): string {
   const rounds = [...Map.groupBy(faults, ({ round }) => round).values()];
   return rounds.map(describeRound).join('; ');
 }
 
-function describeRound(faults: readonly DrawnFault[]): string {
+function describeRound(faults: readonly GeneratedFault[]): string {
   const descriptions = faults.map((fault, index) => {
     const words = [fault.kind, fault.who];
     if (fault.port !== undefined) words.push(`(${fault.port})`);
@@ -263,11 +265,11 @@ class ChoiceUsage {
   readonly #tryCounts = new Map<string, number>();
   readonly #usedVictims = new Set<string>();
 
-  constructor(faults: readonly DrawnFault[]) {
+  constructor(faults: readonly GeneratedFault[]) {
     this.add(faults);
   }
 
-  add(faults: readonly DrawnFault[]): void {
+  add(faults: readonly GeneratedFault[]): void {
     for (const fault of faults) {
       this.#usedVictims.add(fault.who);
       const isFirstOfRound = fault.moment === 'calm';
@@ -302,16 +304,16 @@ function getChoiceKey(choice: FaultChoice): string {
 
 /** Picks one of the moments that the first fault makes possible. The result `calm` means "no second fault". */
 function pickSecondFaultStart(
-  firstFault: DrawnFault,
+  firstFault: GeneratedFault,
   firstVariant: Variant,
   random: () => number,
-): Pick<DrawnFault, 'moment' | 'at'> {
+): Pick<GeneratedFault, 'moment' | 'at'> {
   const { at: firstStartMs, holdMs } = firstFault;
   const firstEndMs = firstStartMs + holdMs;
   const pickDelayMs = (minMs: number, maxMs: number): number =>
     minMs + DELAY_STEP_MS * Math.floor((random() * (maxMs - minMs)) / DELAY_STEP_MS);
 
-  const starts: Pick<DrawnFault, 'moment' | 'at'>[] = [
+  const starts: Pick<GeneratedFault, 'moment' | 'at'>[] = [
     { moment: 'calm', at: 0 },
     { moment: 'recovery', at: firstEndMs + pickDelayMs(500, 2_000) },
   ];
@@ -323,7 +325,7 @@ function pickSecondFaultStart(
     if (firstFault.who === 'leader')
       starts.push({ moment: 'election', at: firstStartMs + pickDelayMs(500, 2_000) });
   }
-  return oneOf(starts, random);
+  return pickRandom(starts, random);
 }
 
 /** Returns the roles and nodes that the variant can hit. Those most likely to cause a failure come first. */

@@ -1,16 +1,16 @@
 import { BUILT_IN_FAULTS } from '../../faults/index.ts';
-import { isCut } from '../grudges.ts';
-import { ScenarioUnsupportedError } from '../lab.ts';
-import { endOf, roundsOf, specsOf } from '../nemesis/schedule.ts';
+import { isCut } from '../partitions.ts';
+import { ScenarioUnsupportedError } from '../run-context.ts';
+import { getStepEndMs, groupStepsByRound, listFaultSpecs } from '../nemesis/schedule.ts';
 import type { Schedule } from '../nemesis/schedule.ts';
 import type { ScheduleOptions } from '../scenario/scenario.ts';
-import { defineScenario } from '../scenario/scheduled.ts';
-import { drawRandomSteps } from './random-steps.ts';
+import { defineScenario } from '../scenario/definition.ts';
+import { generateRandomSteps } from './random-steps.ts';
 
 const HOUR_MS = 3_600_000;
 
 it('draws faults of links, processes, disks and names, but none that destroys data', () => {
-  const kinds = new Set(specsOf(drawSchedule(5)).map(({ kind }) => kind));
+  const kinds = new Set(listFaultSpecs(drawSchedule(5)).map(({ kind }) => kind));
 
   expect([...kinds].toSorted()).toEqual([
     'disk-full',
@@ -27,15 +27,15 @@ it('draws faults of links, processes, disks and names, but none that destroys da
 });
 
 it('overlaps only a partition with a signal to one node', () => {
-  const overlaps = roundsOf(drawSchedule(5)).filter((steps) => steps.length > 1);
+  const overlaps = groupStepsByRound(drawSchedule(5)).filter((steps) => steps.length > 1);
 
   expect(overlaps.length).toBeGreaterThan(0);
   for (const steps of overlaps) {
-    expect(specsOf({ steps })).toMatchObject([
+    expect(listFaultSpecs({ steps })).toMatchObject([
       { kind: 'partition' },
       { kind: expect.stringMatching(/^(kill|stop|freeze|restart)$/), nodes: [expect.any(String)] },
     ]);
-    const [partitionEnd = 0, signalEnd = 0] = steps.map(endOf);
+    const [partitionEnd = 0, signalEnd = 0] = steps.map(getStepEndMs);
     expect(signalEnd).toBeLessThan(partitionEnd);
   }
 });
@@ -43,12 +43,12 @@ it('overlaps only a partition with a signal to one node', () => {
 it('begins with different faults for different seeds', () => {
   const schedules = Array.from({ length: 20 }, (_, seed) => drawSchedule(5, { seed, durationMs: 20_000 }));
 
-  expect(new Set(schedules.map((schedule) => specsOf(schedule)[0]?.kind)).size).toBeGreaterThan(3);
+  expect(new Set(schedules.map((schedule) => listFaultSpecs(schedule)[0]?.kind)).size).toBeGreaterThan(3);
 });
 
 it.each([1, 2, 3])('fills the duration on %i nodes, which do not fit every fault', (nodeCount) => {
-  const rounds = roundsOf(drawSchedule(nodeCount));
-  const totalMs = rounds.reduce((sum, steps) => sum + Math.max(...steps.map(endOf)), 0);
+  const rounds = groupStepsByRound(drawSchedule(nodeCount));
+  const totalMs = rounds.reduce((sum, steps) => sum + Math.max(...steps.map(getStepEndMs)), 0);
 
   expect(totalMs).toBeGreaterThan(0.99 * HOUR_MS);
   expect(totalMs).toBeLessThanOrEqual(HOUR_MS);
@@ -71,11 +71,11 @@ it('never cuts only between replicas that may not talk to each other', () => {
   };
   const scenario = defineScenario({
     name: 'random',
-    says: '',
-    steps: (context) => drawRandomSteps(context, BUILT_IN_FAULTS),
+    description: '',
+    planSteps: (context) => generateRandomSteps(context, BUILT_IN_FAULTS),
   });
 
-  const schedule = scenario.schedule({
+  const schedule = scenario.createSchedule({
     layout,
     seed: 1,
     rounds: 1,
@@ -83,7 +83,7 @@ it('never cuts only between replicas that may not talk to each other', () => {
     findUnsupportedReason: () => null,
   });
 
-  const cuts = specsOf(schedule).flatMap(({ grudges }) => (grudges === undefined ? [] : [grudges]));
+  const cuts = listFaultSpecs(schedule).flatMap(({ grudges }) => (grudges === undefined ? [] : [grudges]));
   expect(cuts.length).toBeGreaterThan(0);
   expect(cuts.filter((grudges) => !servers.some((web) => isCut(grudges, web, 'db')))).toEqual([]);
 });
@@ -97,10 +97,10 @@ function drawSchedule(nodeCount: number, options: Partial<ScheduleOptions> = {})
   const layout = { nodes, servers: nodes, services: new Map([['db', nodes]]), ports: ['peer'] };
   const scenario = defineScenario({
     name: 'random',
-    says: '',
-    steps: (context) => drawRandomSteps(context, BUILT_IN_FAULTS, ['peer']),
+    description: '',
+    planSteps: (context) => generateRandomSteps(context, BUILT_IN_FAULTS, ['peer']),
   });
-  return scenario.schedule({
+  return scenario.createSchedule({
     layout,
     seed: 1,
     rounds: 1,

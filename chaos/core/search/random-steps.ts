@@ -4,15 +4,15 @@
  * faults from ./generator.ts that can be proven reliably.
  */
 import type { FaultKind } from '../fault-kind.ts';
-import { ScenarioUnsupportedError } from '../lab.ts';
-import { endOf } from '../nemesis/schedule.ts';
-import { fileStep, plannedOf } from '../scenario/file-step.ts';
+import { ScenarioUnsupportedError } from '../run-context.ts';
+import { getStepEndMs } from '../nemesis/schedule.ts';
+import { createFileStepSchema, planFileSteps } from '../scenario/file-step.ts';
 import type { Layout } from '../scenario/scenario.ts';
-import type { PlanContext, PlannedStep } from '../scenario/scheduled.ts';
-import { verbsOf } from '../scenario/verbs.ts';
-import { shuffled } from '../util/seeded.ts';
+import type { PlanContext, PlannedStep } from '../scenario/definition.ts';
+import { collectVerbs } from '../scenario/verbs.ts';
+import { toShuffled } from '../util/random.ts';
 import { FaultGenerator } from './generator.ts';
-import type { DrawnFault, FaultChoice } from './generator.ts';
+import type { GeneratedFault, FaultChoice } from './generator.ts';
 
 const DEFAULT_DURATION_MS = 60_000;
 const MIN_FAULT_DURATION_MS = 1_000;
@@ -30,17 +30,17 @@ const MIN_NODES_FOR_SHAPES = 4;
  * @param peerPorts the ports that nodes use to talk to each other. A partition may block just one of these ports.
  * @throws ScenarioUnsupportedError if the cluster supports none of the faults
  */
-export function drawRandomSteps(
+export function generateRandomSteps(
   context: PlanContext,
   kinds: readonly FaultKind[],
   peerPorts: readonly string[] = [],
 ): readonly PlannedStep[] {
   const generator = new FaultGenerator(kinds, { purpose: 'random', peerPorts });
-  const stepSchema = fileStep(verbsOf({ faults: kinds, workloads: [] }), context.layout);
-  const planSupportedSteps = (faults: readonly DrawnFault[]): readonly PlannedStep[] => {
+  const stepSchema = createFileStepSchema(collectVerbs({ faults: kinds, workloads: [] }), context.layout);
+  const planSupportedSteps = (faults: readonly GeneratedFault[]): readonly PlannedStep[] => {
     try {
       const fileSteps = generator.toSteps(faults).map((step) => stepSchema.parse(step));
-      return takeWhileSupported(plannedOf(fileSteps, context), context);
+      return takeWhileSupported(planFileSteps(fileSteps, context), context);
     } catch (error) {
       if (error instanceof ScenarioUnsupportedError) return [];
       throw error;
@@ -48,13 +48,13 @@ export function drawRandomSteps(
   };
 
   // Without the shuffling, every short run would have the same faults.
-  let choices = shuffled(listProvableChoices(generator, context.layout, peerPorts), context.random);
+  let choices = toShuffled(listProvableChoices(generator, context.layout, peerPorts), context.random);
   let remainingMs = context.durationMs ?? DEFAULT_DURATION_MS;
-  const generatedFaults: DrawnFault[] = [];
+  const generatedFaults: GeneratedFault[] = [];
   const steps: PlannedStep[] = [];
 
   while (choices.length > 0) {
-    const batch = generator.drawRounds(choices, generatedFaults, context.random);
+    const batch = generator.generateRounds(choices, generatedFaults, context.random);
     generatedFaults.push(...batch);
 
     // The first fault of each round is the one that begins while the system is calm.
@@ -74,7 +74,7 @@ export function drawRandomSteps(
         continue;
       }
 
-      remainingMs -= endOf(firstFault);
+      remainingMs -= getStepEndMs(firstFault);
       const previousRound = steps.at(-1)?.round ?? 0;
       steps.push(...roundSteps.map((step) => ({ ...step, round: previousRound + 1 })));
     }
@@ -105,12 +105,12 @@ function listProvableChoices(
  * to a single node's process in the middle of a partition, because the partition has already dropped packets by then.
  */
 function isProvableOverlap(
-  firstFault: DrawnFault,
-  secondFault: DrawnFault,
+  firstFault: GeneratedFault,
+  secondFault: GeneratedFault,
   generator: FaultGenerator,
 ): boolean {
   const beginsDuringFirst = secondFault.round === firstFault.round && secondFault.moment === 'overlap';
-  const liesWithinFirst = beginsDuringFirst && endOf(secondFault) < endOf(firstFault);
+  const liesWithinFirst = beginsDuringFirst && getStepEndMs(secondFault) < getStepEndMs(firstFault);
   if (!liesWithinFirst || !generator.isPartition(firstFault)) return false;
 
   return generator.isSignal(secondFault) && secondFault.who !== 'all';

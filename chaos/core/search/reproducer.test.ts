@@ -1,9 +1,9 @@
 import fc from 'fast-check';
 import { FailureReproducer } from './reproducer.ts';
-import type { Judged, ShrinkOptions } from './reproducer.ts';
+import type { AttemptOutcome, ShrinkOptions } from './reproducer.ts';
 
-const FAILED: Judged = { verdict: 'fail', failed: ['safe'] };
-const PASSED: Judged = { verdict: 'pass', failed: [] };
+const FAILED: AttemptOutcome = { verdict: 'fail', failedCheckers: ['safe'] };
+const PASSED: AttemptOutcome = { verdict: 'pass', failedCheckers: [] };
 
 describe('a failure', () => {
   it('shrinks to the steps that it needs', async () => {
@@ -34,11 +34,11 @@ describe('a failure', () => {
       fc.asyncProperty(
         fc.uniqueArray(fc.nat(15), { maxLength: 4 }),
         fc.integer({ min: 1, max: 60 }),
-        async (needed, runsMax) => {
+        async (needed, maxRuns) => {
           const fails = (steps: readonly number[]): boolean => needed.every((step) => steps.includes(step));
-          const { steps, runs } = await shrink(countTo(16), fails, { runsMax });
+          const { steps, runs } = await shrink(countTo(16), fails, { maxRuns });
           expect(fails(steps)).toBe(true);
-          expect(runs).toBeLessThanOrEqual(runsMax);
+          expect(runs).toBeLessThanOrEqual(maxRuns);
         },
       ),
     );
@@ -51,15 +51,15 @@ async function shrink(
   options: ShrinkOptions<number> = {},
 ): Promise<{ steps: readonly number[]; runs: number }> {
   let runs = 0;
-  const attempt = async (candidate: readonly number[]): Promise<Judged> => {
+  const runAttempt = async (candidate: readonly number[]): Promise<AttemptOutcome> => {
     runs += 1;
     return fails(candidate) ? FAILED : PASSED;
   };
   const reproducer = new FailureReproducer({
     repeats: 0,
-    attempt,
+    runAttempt,
     describe: String,
-    progress: () => undefined,
+    reportProgress: () => undefined,
   });
   const found = { checker: 'safe', steps, seed: 1, attempt: FAILED, repeated: { failed: 0, of: 0 } };
   const shrunk = await reproducer.shrink(found, options);

@@ -3,14 +3,14 @@
  * steps that still fail, and counts how often the failure repeats. The commands `explore`, `sweep` and `shrink` use it,
  * each with its own types for a step and for the result of a run (an attempt).
  */
-import { ddmin } from '../util/ddmin.ts';
+import { generateShrinkCandidates } from '../util/ddmin.ts';
 import type { Verdict } from '../verdict.ts';
 
 /** What the reproducer needs to know about one run. */
-export interface Judged {
+export interface AttemptOutcome {
   readonly verdict: Verdict;
   /** The names of the checkers that failed. The most serious failures, such as lost data, come first. */
-  readonly failed: readonly string[];
+  readonly failedCheckers: readonly string[];
 }
 
 /** Steps that make a checker fail. */
@@ -29,30 +29,30 @@ export interface ReproducerOptions<Step, Attempt> {
   /** How often `repeat` runs the steps of a failure. */
   readonly repeats: number;
   /** Runs the steps once. Throws if the run is interrupted. */
-  readonly attempt: (steps: readonly Step[], seed: number) => Promise<Attempt>;
+  readonly runAttempt: (steps: readonly Step[], seed: number) => Promise<Attempt>;
   /** Describes the steps for a progress message. */
   readonly describe: (steps: readonly Step[]) => string;
-  readonly progress: (line: string) => void;
+  readonly reportProgress: (line: string) => void;
 }
 
 export interface ShrinkOptions<Step> {
   /** Each of these steps is first tried alone, because most failures need only one fault. */
-  readonly singles?: readonly Step[];
+  readonly stepsToTryAlone?: readonly Step[];
   /**
    * Returns a shorter version of a step, or null if the step is short enough. By default, steps keep their durations,
    * because the shortest fault that can cause a failure causes it only occasionally.
    */
   readonly shorten?: (step: Step) => Step | null;
   /** How many runs the shrinking may use. Default: no limit. */
-  readonly runsMax?: number;
+  readonly maxRuns?: number;
 }
 
 /** A failure counts as reliable if it repeats in at least this fraction of the runs. */
-export const RELIABLE_SHARE = 0.8;
+export const MIN_RELIABLE_FAILURE_RATE = 0.8;
 /** A progress message shows at most this many characters of the description of the steps. */
 const MAX_DESCRIPTION_CHARS = 300;
 
-export class FailureReproducer<Step, Attempt extends Judged> {
+export class FailureReproducer<Step, Attempt extends AttemptOutcome> {
   readonly #options: ReproducerOptions<Step, Attempt>;
 
   constructor(options: ReproducerOptions<Step, Attempt>) {
@@ -61,7 +61,7 @@ export class FailureReproducer<Step, Attempt extends Judged> {
 
   /** Returns a copy of the failure that has the fewest steps with which its checker still fails. */
   async shrink<F extends Failure<Step, Attempt>>(failure: F, options: ShrinkOptions<Step> = {}): Promise<F> {
-    const { singles = [], shorten = () => null, runsMax = Infinity } = options;
+    const { stepsToTryAlone = [], shorten = () => null, maxRuns = Infinity } = options;
     let smallestFailure = failure;
     let runCount = 0;
 
@@ -70,11 +70,11 @@ export class FailureReproducer<Step, Attempt extends Judged> {
     /** Runs the steps, and returns whether they fail. If they do, they become the smallest failure. */
     const keepIfFailing = async (steps: readonly Step[]): Promise<boolean> => {
       const key = JSON.stringify(steps);
-      if (triedKeys.has(key) || runCount >= runsMax) return false;
+      if (triedKeys.has(key) || runCount >= maxRuns) return false;
       triedKeys.add(key);
       runCount += 1;
 
-      const attempt = await this.failing({ ...smallestFailure, steps }, 'shrinking');
+      const attempt = await this.tryToReproduce({ ...smallestFailure, steps }, 'shrinking');
       if (attempt === null) return false;
       smallestFailure = { ...smallestFailure, steps, attempt };
       return true;
@@ -82,7 +82,7 @@ export class FailureReproducer<Step, Attempt extends Judged> {
 
     /** Removes as many steps as possible, by delta debugging. */
     const removeSteps = async (): Promise<void> => {
-      const candidates = ddmin(() => smallestFailure.steps);
+      const candidates = generateShrinkCandidates(() => smallestFailure.steps);
       let candidate = candidates.next();
       while (candidate.done !== true) {
         const stillFails = await keepIfFailing(candidate.value);
@@ -104,7 +104,7 @@ export class FailureReproducer<Step, Attempt extends Judged> {
       return smallestFailure !== failureBefore;
     };
 
-    for (const step of singles) {
+    for (const step of stepsToTryAlone) {
       const failsAlone = await keepIfFailing([step]);
       if (failsAlone) return smallestFailure;
     }
@@ -128,10 +128,10 @@ export class FailureReproducer<Step, Attempt extends Judged> {
     while (runCount < repeats) {
       const remainingRuns = repeats - runCount;
       const bestPossibleRate = (failureCount + remainingRuns) / repeats;
-      if (bestPossibleRate < RELIABLE_SHARE) break;
+      if (bestPossibleRate < MIN_RELIABLE_FAILURE_RATE) break;
 
       runCount += 1;
-      const attempt = await this.failing(failure, `repeat ${runCount} of ${repeats}`);
+      const attempt = await this.tryToReproduce(failure, `repeat ${runCount} of ${repeats}`);
       if (attempt !== null) {
         latestFailedAttempt = attempt;
         failureCount += 1;
@@ -141,9 +141,9 @@ export class FailureReproducer<Step, Attempt extends Judged> {
   }
 
   /** Runs the steps of the failure once. Returns the attempt if the same checker fails again, and null otherwise. */
-  async failing(failure: Failure<Step, Attempt>, label: string): Promise<Attempt | null> {
-    const attempt = await this.play(failure, label);
-    return attempt.failed.includes(failure.checker) ? attempt : null;
+  async tryToReproduce(failure: Failure<Step, Attempt>, label: string): Promise<Attempt | null> {
+    const attempt = await this.runOnce(failure, label);
+    return attempt.failedCheckers.includes(failure.checker) ? attempt : null;
   }
 
   /**
@@ -151,20 +151,20 @@ export class FailureReproducer<Step, Attempt extends Judged> {
    *
    * @param label names the purpose of the run in the progress message
    */
-  async play({ steps, seed }: Failure<Step, Attempt>, label: string): Promise<Attempt> {
-    const { describe, progress } = this.#options;
-    const attempt = await this.#options.attempt(steps, seed);
+  async runOnce({ steps, seed }: Failure<Step, Attempt>, label: string): Promise<Attempt> {
+    const { describe, reportProgress } = this.#options;
+    const attempt = await this.#options.runAttempt(steps, seed);
 
-    const { failed, verdict } = attempt;
-    const outcome = failed.length > 0 ? `breaks ${failed.join(', ')}` : `no (${verdict})`;
+    const { failedCheckers, verdict } = attempt;
+    const outcome = failedCheckers.length > 0 ? `breaks ${failedCheckers.join(', ')}` : `no (${verdict})`;
     const description = describe(steps).slice(0, MAX_DESCRIPTION_CHARS);
-    progress(`${label}: ${description}: ${outcome}`);
+    reportProgress(`${label}: ${description}: ${outcome}`);
     return attempt;
   }
 }
 
 /** Returns the fraction of the repeated runs that failed, or 0 if the failure has not been repeated. */
-export function shareOf({ repeated }: Pick<Failure<unknown, unknown>, 'repeated'>): number {
+export function computeFailureRate({ repeated }: Pick<Failure<unknown, unknown>, 'repeated'>): number {
   const runCount = repeated.of;
   return runCount === 0 ? 0 : repeated.failed / runCount;
 }

@@ -14,7 +14,9 @@
  *
  * @param getItems returns the current list
  */
-export function* ddmin<T>(getItems: () => readonly T[]): Generator<readonly T[], void, boolean> {
+export function* generateShrinkCandidates<T>(
+  getItems: () => readonly T[],
+): Generator<readonly T[], void, boolean> {
   let chunkSize = Math.ceil(getItems().length / 2);
   while (chunkSize >= 1) {
     let chunkStart = 0;

@@ -9,7 +9,7 @@ import { pathToFileURL } from 'node:url';
 import { isAlias, isMap, isNode, isSeq, LineCounter, parseDocument } from 'yaml';
 import type { Document, YAMLSeq } from 'yaml';
 import { z } from 'zod';
-import { errorMessage } from './error-message.ts';
+import { getErrorMessage } from './error-message.ts';
 
 /** This limit is a guess. It is far more than anybody writes by hand. */
 const MAX_FILE_BYTES = 1_048_576;
@@ -63,7 +63,7 @@ export function readText(file: string): string {
 export async function importModule(file: string): Promise<unknown> {
   if (!existsSync(file)) throw new BadFileError(`${file}: there is no such module`);
   return import(pathToFileURL(file).href).catch((cause: unknown) => {
-    throw new BadFileError(`${file}: ${errorMessage(cause)}`, { cause });
+    throw new BadFileError(`${file}: ${getErrorMessage(cause)}`, { cause });
   });
 }
 
@@ -148,7 +148,7 @@ export function describeUnknownKeys(issue: z.core.$ZodRawIssue): string | undefi
  * @param keyPath the keys that lead to the setting
  * @returns `FILE:LINE` of the setting, or else of its nearest parent, or else just the name of the first file
  */
-export function placeOf(files: readonly string[], keyPath: readonly PropertyKey[]): string {
+export function findSettingLocation(files: readonly string[], keyPath: readonly PropertyKey[]): string {
   let bestLocation = files[0] ?? '';
   // A file counts only if it contains at least the first key of the path.
   let requiredDepth = 1;

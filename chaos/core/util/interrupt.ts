@@ -12,7 +12,7 @@ export interface Interrupt {
   /** This signal is aborted when the program is interrupted. */
   readonly signal: AbortSignal;
   /** Returns the exit code for the interruption, which is 130 after Ctrl-C or a closed output. */
-  readonly exitCode: () => number;
+  readonly getExitCode: () => number;
 }
 
 export function listenForInterrupts(): Interrupt {
@@ -28,7 +28,7 @@ export function listenForInterrupts(): Interrupt {
   }
   process.stdout.on('error', () => controller.abort());
 
-  return { signal: controller.signal, exitCode: () => SIGNAL_EXIT_CODE_BASE + signalNumber };
+  return { signal: controller.signal, getExitCode: () => SIGNAL_EXIT_CODE_BASE + signalNumber };
 }
 
 /**

@@ -10,7 +10,7 @@ const documentFields: Record<string, unknown> = {};
 let writeToRealStdout: WriteFunction | null = null;
 
 /** Redirects stdout to stderr if the arguments contain `--json`. Call this function before printing anything. */
-export function chooseOutput(args: readonly string[]): void {
+export function setUpJsonOutput(args: readonly string[]): void {
   if (!args.includes('--json')) return;
 
   const { stdout, stderr } = process;
@@ -19,7 +19,7 @@ export function chooseOutput(args: readonly string[]): void {
 
   // The document must also be written if the process exits without having called `flushOutput`.
   process.on('exit', (exitCode) => {
-    void endOutput(exitCode);
+    void flushOutput(exitCode);
   });
 }
 
@@ -32,7 +32,7 @@ export function addToJson(fields: object): void {
  * Writes the JSON document if it is still pending, and waits until all output has been written. Await this function
  * before exiting, because an exit discards any output that a full pipe has not accepted yet.
  */
-export function endOutput(exitCode: number): Promise<unknown> {
+export function flushOutput(exitCode: number): Promise<unknown> {
   const write = writeToRealStdout;
   writeToRealStdout = null;
 

@@ -39,7 +39,7 @@ export async function poll<T>(check: () => Promise<T | null>, options: PollOptio
  *
  * @returns the problem that remained when the time ran out, or null if the problem has gone away
  */
-export async function pollProblem(
+export async function pollUntilNoProblem(
   findProblem: () => Promise<string | null>,
   options: PollOptions,
 ): Promise<string | null> {
@@ -53,7 +53,7 @@ export async function pollProblem(
 }
 
 /** Waits for the task, but rejects as soon as the signal is aborted, even if the task ignores the signal. */
-export async function untilAborted<T>(task: Promise<T>, signal: AbortSignal): Promise<T> {
+export async function raceWithAbort<T>(task: Promise<T>, signal: AbortSignal): Promise<T> {
   const { promise, resolve, reject } = Promise.withResolvers<T>();
   const handleAbort = (): void => reject(signal.reason);
   signal.addEventListener('abort', handleAbort);

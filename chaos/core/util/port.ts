@@ -7,6 +7,6 @@ export function isTcp(port: Port): port is number {
   return typeof port === 'number';
 }
 
-export function numberOf(port: Port): number {
+export function getPortNumber(port: Port): number {
   return isTcp(port) ? port : Number(port.replace('/udp', ''));
 }

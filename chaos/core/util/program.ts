@@ -6,10 +6,10 @@ const MIN_NODE_MAJOR_VERSION = 24;
  * The command that the lab's messages suggest to users. A project that wraps the lab in its own script sets the
  * environment variable to the command for that script.
  */
-export const PROGRAM = process.env['AETHEL_CHAOS_PROGRAM'] ?? 'npx aethel-chaos';
+export const LAB_COMMAND = process.env['AETHEL_CHAOS_PROGRAM'] ?? 'npx aethel-chaos';
 
 /** Returns an error message if this version of Node.js is too old for the lab, and null otherwise. */
-export function whyNodeIsTooOld(): string | null {
+export function findNodeVersionProblem(): string | null {
   const version = process.versions.node;
   const majorVersion = Number.parseInt(version, 10);
   if (majorVersion >= MIN_NODE_MAJOR_VERSION) return null;

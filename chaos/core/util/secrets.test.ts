@@ -15,13 +15,13 @@ it.each([
   ],
 ])('with %j, shows %s as %s', (settings, text, shown) => {
   const secrets = new Secrets();
-  secrets.learn(settings);
+  secrets.registerFromSettings(settings);
   expect(secrets.redact(text)).toBe(shown);
 });
 
 it('keeps the values of the lab, and the differences between other values', () => {
   const secrets = new Secrets();
-  secrets.learn({ password: '1234', token: '5678' });
+  secrets.registerFromSettings({ password: '1234', token: '5678' });
   const shown = ['v1234', '1234', '5678', '1234'].map((value) => secrets.getAlias(value));
   expect(shown).toEqual(['v1234', '[redacted] 1', '[redacted] 2', '[redacted] 1']);
 });
@@ -33,13 +33,15 @@ it.each([
   ['postgres123', 'postgres-1 refused postgres123', 'postgres-1 refused [redacted]'],
 ])('never hides the name of a node, though the password is %s: %s', (password, text, shown) => {
   const secrets = new Secrets(['postgres-1']);
-  secrets.learn({ password });
+  secrets.registerFromSettings({ password });
   expect(secrets.redact(text)).toBe(shown);
 });
 
 it('hides a secret in a key, and one that JSON has escaped', () => {
   const secrets = new Secrets();
-  secrets.learn({ password: 'hunter"2sekret' });
-  expect(secrets.redactForeign({ 'hunter"2sekret': 1 })).toBe('{"[redacted]":1}');
-  expect(secrets.redactForeign({ body: JSON.stringify('hunter"2sekret') })).toEqual({ body: '"[redacted]"' });
+  secrets.registerFromSettings({ password: 'hunter"2sekret' });
+  expect(secrets.redactJsonAndKeys({ 'hunter"2sekret': 1 })).toBe('{"[redacted]":1}');
+  expect(secrets.redactJsonAndKeys({ body: JSON.stringify('hunter"2sekret') })).toEqual({
+    body: '"[redacted]"',
+  });
 });

@@ -72,7 +72,11 @@ export class Secrets {
    * @param expandPlaceholders replaces the placeholders in a string of the settings with their values
    * @param settingName the name under which `settings` is stored in its parent
    */
-  learn(settings: unknown, expandPlaceholders = (text: string): string => text, settingName = ''): void {
+  registerFromSettings(
+    settings: unknown,
+    expandPlaceholders = (text: string): string => text,
+    settingName = '',
+  ): void {
     if (typeof settings === 'string') {
       const text = expandPlaceholders(settings);
       if (SECRET_SETTING_NAME.test(settingName)) this.#addSecret(text.replace(AUTH_SCHEME_PREFIX, ''));
@@ -81,15 +85,16 @@ export class Secrets {
       // An array may be a command such as ['--password', 'SECRET'], so each item is named by the item before it.
       for (const [index, item] of settings.entries()) {
         const previousItem = String(settings[index - 1]);
-        this.learn(item, expandPlaceholders, previousItem);
+        this.registerFromSettings(item, expandPlaceholders, previousItem);
       }
     } else if (typeof settings === 'object' && settings !== null) {
-      for (const [key, value] of Object.entries(settings)) this.learn(value, expandPlaceholders, key);
+      for (const [key, value] of Object.entries(settings))
+        this.registerFromSettings(value, expandPlaceholders, key);
     }
   }
 
   /** Registers all secrets that the other instance has registered. */
-  adopt(other: Secrets): void {
+  copyFrom(other: Secrets): void {
     for (const [length, otherFragments] of other.#fragmentsByLength) {
       const existingFragments = this.#fragmentsByLength.get(length) ?? [];
       this.#fragmentsByLength.set(length, new Set([...otherFragments, ...existingFragments]));
@@ -115,7 +120,7 @@ export class Secrets {
    *
    * @param replacesWholeStrings whether a string that contains a secret is replaced completely
    */
-  redactAll<Json>(json: Json, replacesWholeStrings = false): Json {
+  redactJson<Json>(json: Json, replacesWholeStrings = false): Json {
     const redactValue = (_key: string, value: unknown): unknown => {
       if (typeof value !== 'string') return value;
 
@@ -131,8 +136,8 @@ export class Secrets {
    *
    * @returns a redacted copy of the value. If a key contains a secret, returns the redacted JSON text instead.
    */
-  redactForeign(json: unknown): unknown {
-    const redactedJson = this.redactAll(json);
+  redactJsonAndKeys(json: unknown): unknown {
+    const redactedJson = this.redactJson(json);
     const text = JSON.stringify(redactedJson);
     const redactedText = this.redact(text);
     return redactedText === text ? redactedJson : redactedText;

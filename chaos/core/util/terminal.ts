@@ -4,22 +4,28 @@
  */
 
 /** The part of a stream such as `process.stdout` that the progress display uses. */
-export interface Output {
+export interface OutputStream {
   readonly isTTY?: boolean;
   readonly columns?: number;
   write(text: string): unknown;
 }
 
-export interface Terminal {
+export interface TerminalFeatures {
   /** Whether the program may move the cursor to redraw lines, for example for a progress bar. */
-  readonly live: boolean;
-  readonly colours: boolean;
+  readonly canRedraw: boolean;
+  readonly supportsColours: boolean;
 }
 
-export function terminalOf(output: Output, env: Readonly<Record<string, string | undefined>>): Terminal {
+export function detectTerminalFeatures(
+  output: OutputStream,
+  env: Readonly<Record<string, string | undefined>>,
+): TerminalFeatures {
   const supportsEscapeCodes = output.isTTY === true && env['TERM'] !== 'dumb';
   const areColoursDisabled = (env['NO_COLOR'] ?? '') !== '';
   // Some CI services give a job a terminal, but their logs would keep every redrawn version of a line.
   const isCi = (env['CI'] ?? '') !== '';
-  return { live: supportsEscapeCodes && !isCi, colours: supportsEscapeCodes && !areColoursDisabled };
+  return {
+    canRedraw: supportsEscapeCodes && !isCi,
+    supportsColours: supportsEscapeCodes && !areColoursDisabled,
+  };
 }

@@ -9,7 +9,7 @@ export interface Time {
   /** Returns a monotonic time in ms. Only the difference between two such times has a meaning. */
   now(): number;
   /** Returns the wall-clock time in ms since the Unix epoch. */
-  epochMs(): number;
+  getEpochMs(): number;
   /**
    * Resolves after the given time.
    * @param signal ends the wait early, without an error. A virtual clock may ignore the signal, because its waits take
@@ -21,7 +21,7 @@ export interface Time {
 /** The real clock of this machine. */
 export const MACHINE_TIME: Time = {
   now: () => performance.now(),
-  epochMs: () => Date.now(),
+  getEpochMs: () => Date.now(),
   // `delay` rejects when the signal is aborted, but `wait` must resolve in that case.
   wait: (ms, signal) => delay(Math.max(0, ms), undefined, { signal }).catch(() => undefined),
 };

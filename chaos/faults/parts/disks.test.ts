@@ -1,5 +1,5 @@
 import type { NodeDisk } from '../../core/cluster.ts';
-import { whyNotOnDisks } from './disks.ts';
+import { findDiskFaultUnsupportedReason } from './disks.ts';
 
 const shared = {} as NodeDisk;
 const NODES = [
@@ -15,5 +15,5 @@ it.each([
   [['a', 'c'], expect.stringContaining('share one disk')],
   [['c', 'd'], 'd has no disk; name one in the target'],
 ])('a fault of the disks of %j is refused with %s', (names, reason) => {
-  expect(whyNotOnDisks(names, NODES)).toEqual(reason);
+  expect(findDiskFaultUnsupportedReason(names, NODES)).toEqual(reason);
 });

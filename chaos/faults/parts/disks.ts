@@ -8,7 +8,7 @@ import type { ClusterNode, NodeDisk } from '../../core/cluster.ts';
 export type DiskUser = Pick<ClusterNode, 'name' | 'disk' | 'tryWrite'>;
 
 /** A disk, together with all nodes that store their state on it. */
-export interface UsedDisk {
+export interface AffectedDisk {
   /** The name of the disk in messages, which is the comma-separated list of its nodes' names. */
   readonly name: string;
   readonly disk: NodeDisk;
@@ -16,12 +16,12 @@ export interface UsedDisk {
 }
 
 /** Returns each disk that is used by at least one of the selected nodes. */
-export function disksOf(
+export function listAffectedDisks(
   selectedNames: readonly string[],
   allNodes: readonly DiskUser[],
-): readonly UsedDisk[] {
+): readonly AffectedDisk[] {
   const nodesByDisk = Map.groupBy(allNodes, (node) => node.disk ?? null);
-  const affectedDisks: UsedDisk[] = [];
+  const affectedDisks: AffectedDisk[] = [];
   for (const [disk, users] of nodesByDisk) {
     if (disk === null) continue;
 
@@ -37,7 +37,7 @@ export function disksOf(
  *
  * @returns The reason why a disk fault cannot be injected into the selected nodes, or null if it can.
  */
-export function whyNotOnDisks(
+export function findDiskFaultUnsupportedReason(
   selectedNames: readonly string[],
   allNodes: readonly DiskUser[],
 ): string | null {
@@ -46,7 +46,7 @@ export function whyNotOnDisks(
   const nodeWithoutDisk = allNodes.find((node) => node.disk === null && isSelected(node));
   if (nodeWithoutDisk !== undefined) return `${nodeWithoutDisk.name} has no disk; name one in the target`;
 
-  const affectedDisks = disksOf(selectedNames, allNodes);
+  const affectedDisks = listAffectedDisks(selectedNames, allNodes);
   const sharedDisk = affectedDisks.find(({ users }) => !users.every(isSelected));
   return sharedDisk === undefined
     ? null

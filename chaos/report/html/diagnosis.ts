@@ -3,13 +3,13 @@
  * the nodes and their connections, the errors of the clients' calls, and the lines that each node has logged since the
  * first fault.
  */
-import { TEST } from '../../core/link.ts';
+import { TEST_PROCESS } from '../../core/link.ts';
 import type { Diagnosis } from '../../core/run/results.ts';
-import { both } from './bilingual.ts';
-import { WIDTH } from './lanes.ts';
+import { renderBilingual } from './bilingual-text.ts';
+import { CHART_WIDTH } from './timeline-chart.ts';
 import { html } from './markup.ts';
 import type { Markup } from './markup.ts';
-import { clockOf } from './scale.ts';
+import { formatElapsedTime } from './time-scale.ts';
 
 /** A point in the diagram. All coordinates and sizes in this file are in SVG pixels. */
 interface Point {
@@ -36,14 +36,14 @@ export function renderDiagnosis(diagnosis: Diagnosis): Markup {
   const { nodes, links, failedCalls } = diagnosis;
   const nodeRows = nodes.map(renderNodeRow);
   const failedCallsRow = html`<tr>
-    <td>${both('calls that failed', 'chamadas que falharam')}</td>
+    <td>${renderBilingual('calls that failed', 'chamadas que falharam')}</td>
     <td>${renderMessageList(failedCalls)}</td>
   </tr>`;
 
   return html`<section>
-    <h2 id="services-title">${both('What the services said', 'O que os serviços disseram')}</h2>
+    <h2 id="services-title">${renderBilingual('What the services said', 'O que os serviços disseram')}</h2>
     <p class="note">
-      ${both(
+      ${renderBilingual(
         'Kinds of log line that are new since the first fault, from the first error on. Red marks a fault.',
         'Tipos de linha de log novos desde a primeira falha, a partir do primeiro erro. Vermelho indica falha.',
       )}
@@ -58,7 +58,7 @@ export function renderDiagnosis(diagnosis: Diagnosis): Markup {
 /** Renders a link to a node's log file, the number of the node's unexpected exits, and its notable log lines. */
 function renderNodeRow(nodeDiagnosis: Diagnosis['nodes'][number]): Markup {
   const { node, deaths: exitCount, firstError, lines } = nodeDiagnosis;
-  const exitNotice = both(`ended by itself: ${exitCount} ×`, `parou sozinho: ${exitCount} ×`);
+  const exitNotice = renderBilingual(`ended by itself: ${exitCount} ×`, `parou sozinho: ${exitCount} ×`);
   const logMessages = firstError === null ? lines : [firstError, ...lines];
   const hasFindings = logMessages.length > 0 || exitCount > 0;
 
@@ -76,7 +76,9 @@ function renderMessageList(messages: Diagnosis['failedCalls']): Markup {
   const items = messages.map(
     ({ text, at: firstSeenAt, times: count }) =>
       html`<li>
-        <button type="button" class="jump plain" data-at="${firstSeenAt}">${clockOf(firstSeenAt)}</button>
+        <button type="button" class="jump plain" data-at="${firstSeenAt}">
+          ${formatElapsedTime(firstSeenAt)}
+        </button>
         ${count} ×
         <code>${text}</code>
       </li>`,
@@ -100,7 +102,7 @@ function renderDiagram(diagnosis: Diagnosis): Markup {
   const rowCount = Math.max(...columns.map((column) => column.length));
   return html`<svg
     class="services"
-    viewBox="0 0 ${WIDTH} ${ROW_HEIGHT * rowCount}"
+    viewBox="0 0 ${CHART_WIDTH} ${ROW_HEIGHT * rowCount}"
     role="img"
     aria-labelledby="services-title"
   >
@@ -115,8 +117,8 @@ function renderDiagram(diagnosis: Diagnosis): Markup {
 function assignColumns({ nodes, links }: Diagnosis): readonly (readonly string[])[] {
   const nodeNames = nodes.map(({ node }) => node);
   // The test's own process also gets a box if it connects to a node.
-  const isTestConnected = links.some(({ from }) => from === TEST);
-  const names = isTestConnected ? [TEST, ...nodeNames] : nodeNames;
+  const isTestConnected = links.some(({ from }) => from === TEST_PROCESS);
+  const names = isTestConnected ? [TEST_PROCESS, ...nodeNames] : nodeNames;
 
   // Each pass makes the destination of every connection deeper than its source. If the connections form a cycle, the
   // depths never stop growing, so the number of passes is limited.
@@ -135,7 +137,7 @@ function assignColumns({ nodes, links }: Diagnosis): readonly (readonly string[]
 /** Returns the top left corner of each node's box, by the node's name. */
 function computeBoxPositions(columns: readonly (readonly string[])[]): ReadonlyMap<string, Point> {
   const gapCount = Math.max(1, columns.length - 1);
-  const columnWidth = Math.min(MAX_COLUMN_WIDTH, (WIDTH - BOX_SIZE.width) / gapCount);
+  const columnWidth = Math.min(MAX_COLUMN_WIDTH, (CHART_WIDTH - BOX_SIZE.width) / gapCount);
 
   const positions = new Map<string, Point>();
   for (const [columnIndex, names] of columns.entries()) {

@@ -3,50 +3,50 @@
  * summary tables, with links to the reports of the individual runs.
  */
 import path from 'node:path';
-import { remarksOf, tablesOf, totalOf } from '../gate.ts';
-import type { Cell, Table } from '../gate.ts';
-import type { Gate } from '../../core/run/results.ts';
+import { listGateRemarks, createGateTables, describeGateTotals } from '../gate-tables.ts';
+import type { TableCell, ReportTable } from '../gate-tables.ts';
+import type { CompletedGate } from '../../core/run/results.ts';
 import type { Translations } from '../translation.ts';
-import { both, said, VERDICT_WORDS } from './bilingual.ts';
-import { environmentFacts } from './environment.ts';
+import { renderBilingual, renderTranslated, BILINGUAL_VERDICT_LABELS } from './bilingual-text.ts';
+import { renderEnvironmentFacts } from './environment.ts';
 import { html } from './markup.ts';
 import type { Markup } from './markup.ts';
-import { formatStartTime, LANGUAGES, renderPage } from './page.ts';
+import { formatStartTime, LANGUAGE_SWITCH, renderPage } from './page.ts';
 
-export function renderGateReport(gate: Gate): string {
+export function renderGateReport(gate: CompletedGate): string {
   const { title, translations = {} } = gate.target;
   const { verdict, target: targetName, startedAt, gateId, environment } = gate.results;
-  const remarks = remarksOf(gate).map(
-    (remark) => html`<div class="t-unsure">${said(remark, translations)}</div>`,
+  const remarks = listGateRemarks(gate).map(
+    (remark) => html`<div class="t-unsure">${renderTranslated(remark, translations)}</div>`,
   );
-  const tableSections = tablesOf(gate).map((table) => renderTableSection(table, translations));
+  const tableSections = createGateTables(gate).map((table) => renderTableSection(table, translations));
 
   return renderPage(
     `gate: ${verdict}`,
     html`<header class="top">
         <div>
           <div class="brand">${title ?? targetName}</div>
-          <h1>${both('Resilience gate', 'Teste de resiliência')}</h1>
+          <h1>${renderBilingual('Resilience gate', 'Teste de resiliência')}</h1>
           <p class="soft">${formatStartTime(startedAt)} UTC · <code>${gateId}</code></p>
         </div>
-        ${LANGUAGES}
+        ${LANGUAGE_SWITCH}
       </header>
       <div class="verdict v-${verdict}">
-        <strong>${VERDICT_WORDS[verdict]}</strong>
-        <div>${said(totalOf(gate), translations)}. ${remarks}</div>
+        <strong>${BILINGUAL_VERDICT_LABELS[verdict]}</strong>
+        <div>${renderTranslated(describeGateTotals(gate), translations)}. ${remarks}</div>
       </div>
       ${tableSections}
       <section>
-        <h2>${both('Environment', 'Ambiente')}</h2>
-        <dl class="facts">${environmentFacts(environment)}</dl>
+        <h2>${renderBilingual('Environment', 'Ambiente')}</h2>
+        <dl class="facts">${renderEnvironmentFacts(environment)}</dl>
       </section>`,
   );
 }
 
-function renderTableSection({ title, note, head, rows }: Table, translations: Translations): Markup {
+function renderTableSection({ title, note, header, rows }: ReportTable, translations: Translations): Markup {
   // A column whose header has an explanation shows the status of a tested property, and has a style of its own.
-  const columnClasses = head.map((cell) => (cell.means === undefined ? '' : 'property'));
-  const headerCells = head.map((cell, column) =>
+  const columnClasses = header.map((cell) => (cell.explanation === undefined ? '' : 'property'));
+  const headerCells = header.map((cell, column) =>
     renderHeaderCell(cell, columnClasses[column] ?? '', translations),
   );
   const bodyRows = rows.map((row) => {
@@ -57,8 +57,8 @@ function renderTableSection({ title, note, head, rows }: Table, translations: Tr
   });
 
   return html`<section class="long gate">
-    <h2>${said(title, translations)}</h2>
-    ${note === undefined ? null : html`<p class="note">${said(note, translations)}</p>`}
+    <h2>${renderTranslated(title, translations)}</h2>
+    ${note === undefined ? null : html`<p class="note">${renderTranslated(note, translations)}</p>`}
     <div class="wide">
       <table>
         <thead>
@@ -74,15 +74,17 @@ function renderTableSection({ title, note, head, rows }: Table, translations: Tr
   </section>`;
 }
 
-function renderHeaderCell(cell: Cell, columnClass: string, translations: Translations): Markup {
+function renderHeaderCell(cell: TableCell, columnClass: string, translations: Translations): Markup {
   const explanation =
-    cell.means === undefined ? null : html`<small>${said(cell.means, translations)}</small>`;
-  return html`<th class="${columnClass}">${said(cell.text, translations)}${explanation}</th>`;
+    cell.explanation === undefined
+      ? null
+      : html`<small>${renderTranslated(cell.explanation, translations)}</small>`;
+  return html`<th class="${columnClass}">${renderTranslated(cell.text, translations)}${explanation}</th>`;
 }
 
 /** Renders a cell of the table's body. A cell that refers to a run links to the report in that run's directory. */
-function renderBodyCell(cell: Cell, columnClass: string, translations: Translations): Markup {
-  let content = said(cell.text, translations);
+function renderBodyCell(cell: TableCell, columnClass: string, translations: Translations): Markup {
+  let content = renderTranslated(cell.text, translations);
   if (cell.run !== undefined) {
     const runDirectory = encodeURIComponent(path.basename(cell.run.directory));
     const anchor = cell.chapter === undefined ? '' : `#${cell.chapter}`;

@@ -6,14 +6,14 @@
  * report of a set of runs, and `markup.ts` for the template tag `html` that all these files use.
  */
 import { createHash } from 'node:crypto';
-import { BEHAVIOUR } from './behaviour.ts';
+import { REPORT_SCRIPT } from './report-script.ts';
 import { html, Markup } from './markup.ts';
-import { STYLE } from './style.ts';
+import { REPORT_STYLE_SHEET } from './style.ts';
 
 /** The content security policy allows only the script with this hash, so an injected script cannot run. */
-const SCRIPT_HASH = createHash('sha256').update(BEHAVIOUR).digest('base64');
-const SCRIPT_ELEMENT = new Markup(`<script>${BEHAVIOUR}</script>`);
-const STYLE_ELEMENT = new Markup(`<style>${STYLE}</style>`);
+const SCRIPT_HASH = createHash('sha256').update(REPORT_SCRIPT).digest('base64');
+const SCRIPT_ELEMENT = new Markup(`<script>${REPORT_SCRIPT}</script>`);
+const STYLE_ELEMENT = new Markup(`<style>${REPORT_STYLE_SHEET}</style>`);
 const CONTENT_SECURITY_POLICY = [
   "default-src 'none'",
   "style-src 'unsafe-inline'",
@@ -50,7 +50,7 @@ export function formatStartTime(isoTime: string): string {
 }
 
 /** The buttons with which the reader switches between English and Portuguese. */
-export const LANGUAGES = html`<div class="languages" role="group" aria-label="Language / Idioma">
+export const LANGUAGE_SWITCH = html`<div class="languages" role="group" aria-label="Language / Idioma">
   <button type="button" data-speak="en" aria-pressed="true">EN</button>
   <button type="button" data-speak="pt-BR" aria-pressed="false">PT</button>
 </div>`;

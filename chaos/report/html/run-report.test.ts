@@ -1,7 +1,7 @@
 import { createHash } from 'node:crypto';
 import fc from 'fast-check';
 import { sampleProofs, sampleResults, sampleTimeline } from '../../test/support/sample-results.ts';
-import { renderReport } from './run-report.ts';
+import { renderRunReport } from './run-report.ts';
 import { createOutcomeLane } from '../../core/lane.ts';
 import { TimelineBuilder } from '../timeline.ts';
 import { volume } from '../../test/support/volume.ts';
@@ -17,7 +17,7 @@ describe('report.html', () => {
   });
 
   it('lets its own script run', () => {
-    const text = renderReport({
+    const text = renderRunReport({
       results: sampleResults(),
       evidence: { version: 1, proofs: [] },
       timeline: sampleTimeline(),
@@ -37,7 +37,7 @@ describe('report.html', () => {
       drawn.add({ ...about, type, value: type === 'ok' ? {} : null });
     }
     const exceptions = [{ checker: 'availability', reason: 'no node runs' }];
-    const text = renderReport({
+    const text = renderRunReport({
       results: { ...sampleResults(), target: 'shop', exceptions },
       evidence: { version: 1, proofs: [] },
       timeline: drawn.build(),
@@ -50,7 +50,11 @@ describe('report.html', () => {
   it('draws a fault on a node that no client uses', () => {
     const bands = [{ from: 1, to: 2, label: 'killed', nodes: ['worker'] }];
     const timeline = { ...sampleTimeline(), bands };
-    const text = renderReport({ results: sampleResults(), evidence: { version: 1, proofs: [] }, timeline });
+    const text = renderRunReport({
+      results: sampleResults(),
+      evidence: { version: 1, proofs: [] },
+      timeline,
+    });
     expect(text).toMatch(/class="band"[^]*?<\/title>\s*<rect[^]*>worker<\/text>/);
   });
 
@@ -100,14 +104,14 @@ describe('report.html', () => {
   it('is empty, not broken, where nothing happened', () => {
     const results = { ...sampleResults(), nodes: [], measurements: [], checks: [] };
     const timeline = { from: 0, to: 1, strips: [], budgetMs: 100, bands: [], marks: [], writes: [] };
-    expect(renderReport({ results, evidence: { version: 1, proofs: [] }, timeline })).not.toMatch(
+    expect(renderRunReport({ results, evidence: { version: 1, proofs: [] }, timeline })).not.toMatch(
       /NaN|undefined|Infinity/,
     );
   });
 });
 
 function report(): string {
-  const text = renderReport({
+  const text = renderRunReport({
     results: sampleResults(),
     evidence: { version: 1, proofs: sampleProofs() },
     timeline: sampleTimeline(),
@@ -120,7 +124,7 @@ function report(): string {
 function hostileReport(text: string): string {
   const results = sampleResults();
   const timeline = sampleTimeline();
-  return renderReport({
+  return renderRunReport({
     results: {
       ...results,
       scenario: text,
@@ -159,7 +163,11 @@ function hostileReport(text: string): string {
       ...timeline,
       strips: timeline.strips.map(() => ({
         node: text,
-        lane: { name: text, says: text, legend: { up: { colour: 'green', means: text.slice(0, 20) } } },
+        lane: {
+          name: text,
+          description: text,
+          legend: { up: { colour: 'green', meaning: text.slice(0, 20) } },
+        },
         changes: [
           { at: 0, state: 'up' },
           { at: 9_000, state: text },

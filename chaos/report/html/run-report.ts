@@ -4,21 +4,28 @@
  * effect.
  */
 
-import type { EvidenceFile, Results, TargetTexts } from '../../core/run/results.ts';
-import { quantile } from '../../core/util/quantile.ts';
+import type { EvidenceFile, RunResults, TargetTexts } from '../../core/run/results.ts';
+import { computeQuantile } from '../../core/util/quantile.ts';
 import type { Timeline } from '../timeline.ts';
 import { renderDiagnosis } from './diagnosis.ts';
 import { renderEnvironment } from './environment.ts';
-import { renderLatencies } from './latencies.ts';
-import { renderLanes } from './lanes.ts';
+import { renderLatencyChart } from './latency-chart.ts';
+import { renderTimelineSection } from './timeline-chart.ts';
 import { html } from './markup.ts';
 import type { Markup } from './markup.ts';
-import { formatStartTime, LANGUAGES, renderPage } from './page.ts';
-import { renderChecks, renderEvidence, renderMeasurements } from './tables.ts';
-import { both, milliseconds, said, VERDICT_SENTENCES, VERDICT_WORDS, BACKEND_WORDS } from './bilingual.ts';
+import { formatStartTime, LANGUAGE_SWITCH, renderPage } from './page.ts';
+import { renderClaimsTable, renderEvidenceTable, renderMeasurementsTable } from './tables.ts';
+import {
+  renderBilingual,
+  formatMilliseconds,
+  renderTranslated,
+  VERDICT_EXPLANATIONS,
+  BILINGUAL_VERDICT_LABELS,
+  BACKEND_LABELS,
+} from './bilingual-text.ts';
 
-export interface ReportOf {
-  readonly results: Results;
+export interface RunReportData {
+  readonly results: RunResults;
   readonly evidence: EvidenceFile;
   readonly timeline: Timeline;
   /** The title, descriptions and translations that the system under test supplies for its reports. */
@@ -28,7 +35,7 @@ export interface ReportOf {
 /** The maximum number of reasons that are listed next to the verdict. */
 const MAX_SHOWN_REASONS = 12;
 
-export function renderReport(report: ReportOf): string {
+export function renderRunReport(report: RunReportData): string {
   const { results, evidence, timeline, target = {} } = report;
   const { translations = {} } = target;
   const { diagnosis, chapters = [] } = results;
@@ -38,19 +45,19 @@ export function renderReport(report: ReportOf): string {
   const keyFigures = renderKeyFigures(report);
 
   const diagnosisSection = diagnosis === undefined ? null : renderDiagnosis(diagnosis);
-  const timelineSection = renderLanes(addErrorMarks(timeline, results), chapters, translations);
+  const timelineSection = renderTimelineSection(addErrorMarks(timeline, results), chapters, translations);
   const charts = html`${diagnosisSection} ${timelineSection} ${renderLatencySection(timeline)}`;
 
   return renderPage(
     `${results.scenario}: ${results.verdict}`,
     html`${header}${verdict}${keyFigures}${charts}
-    ${renderMeasurements(results, target)}${renderChecks(results, timeline, translations)}
-    ${renderEvidence(evidence.proofs)}${renderEnvironment(results)}${renderFooter()}`,
+    ${renderMeasurementsTable(results, target)}${renderClaimsTable(results, timeline, translations)}
+    ${renderEvidenceTable(evidence.proofs)}${renderEnvironment(results)}${renderFooter()}`,
   );
 }
 
 /** Returns a copy of the timeline that also marks the first error that each node has logged since the first fault. */
-function addErrorMarks(timeline: Timeline, { diagnosis }: Results): Timeline {
+function addErrorMarks(timeline: Timeline, { diagnosis }: RunResults): Timeline {
   const marks = [...timeline.marks];
   for (const { node, firstError } of diagnosis?.nodes ?? []) {
     if (firstError !== null) marks.push({ node, at: firstError.at, label: `${node}: ${firstError.text}` });
@@ -58,30 +65,31 @@ function addErrorMarks(timeline: Timeline, { diagnosis }: Results): Timeline {
   return { ...timeline, marks: marks.toSorted((first, second) => first.at - second.at) };
 }
 
-function renderHeader(results: Results, target: TargetTexts): Markup {
+function renderHeader(results: RunResults, target: TargetTexts): Markup {
   const { title, translations = {} } = target;
   const { scenario, says: description, backend, nodes, seed, rounds, startedAt, runId } = results;
-  const roundCount = rounds > 1 ? html` · ${rounds} ${both('rounds', 'rodadas')}` : null;
+  const roundCount = rounds > 1 ? html` · ${rounds} ${renderBilingual('rounds', 'rodadas')}` : null;
 
   return html`<header class="top">
     <div>
       <div class="brand">
-        ${title ?? results.target} · ${both('resilience report', 'relatório de resiliência')}
+        ${title ?? results.target} · ${renderBilingual('resilience report', 'relatório de resiliência')}
       </div>
       <h1>${scenario}</h1>
-      <p class="soft">${said(description, translations)}</p>
+      <p class="soft">${renderTranslated(description, translations)}</p>
       <p class="soft">
-        ${nodes.length} ${BACKEND_WORDS[backend]} · ${both('seed', 'semente')}
-        <code>${seed}</code>${roundCount} · ${formatStartTime(startedAt)} UTC · ${both('run', 'execução')}
+        ${nodes.length} ${BACKEND_LABELS[backend]} · ${renderBilingual('seed', 'semente')}
+        <code>${seed}</code>${roundCount} · ${formatStartTime(startedAt)} UTC ·
+        ${renderBilingual('run', 'execução')}
         <code>${runId}</code>
       </p>
     </div>
-    ${LANGUAGES}
+    ${LANGUAGE_SWITCH}
   </header>`;
 }
 
 /** Renders the verdict with its reasons. Violations of claims are left out, because the table of claims lists them. */
-function renderVerdict({ verdict, reasons, checks }: Results): Markup {
+function renderVerdict({ verdict, reasons, checks }: RunResults): Markup {
   const violations = checks.flatMap((check) => check.violations);
   const violationTexts = new Set(violations.map((violation) => violation.what));
   const otherReasons = reasons.filter((reason) => !violationTexts.has(reason));
@@ -92,18 +100,21 @@ function renderVerdict({ verdict, reasons, checks }: Results): Markup {
   </ul>`;
 
   return html`<div class="verdict v-${verdict}">
-    <strong>${VERDICT_WORDS[verdict]}</strong>
-    <div>${VERDICT_SENTENCES[verdict]}${otherReasons.length === 0 ? null : reasonList}</div>
+    <strong>${BILINGUAL_VERDICT_LABELS[verdict]}</strong>
+    <div>${VERDICT_EXPLANATIONS[verdict]}${otherReasons.length === 0 ? null : reasonList}</div>
   </div>`;
 }
 
 /** Renders the row of large numbers below the verdict. */
-function renderKeyFigures({ results, evidence, timeline }: ReportOf): Markup {
+function renderKeyFigures({ results, evidence, timeline }: RunReportData): Markup {
   const lostWritesCheck = results.checks.find(({ checker }) => checker === 'no-lost-writes');
   const lostWritesFigure =
     lostWritesCheck === undefined
       ? null
-      : renderFigure(both('writes lost', 'escritas perdidas'), formatLostWriteCount(lostWritesCheck));
+      : renderFigure(
+          renderBilingual('writes lost', 'escritas perdidas'),
+          formatLostWriteCount(lostWritesCheck),
+        );
 
   const passedClaims = results.checks.filter((check) => check.verdict === 'pass');
   const claimRatio = formatRatio(passedClaims.length, results.checks.length);
@@ -113,11 +124,11 @@ function renderKeyFigures({ results, evidence, timeline }: ReportOf): Markup {
   const faultCheckRatio = formatRatio(passedFaultChecks.length, faultChecks.length);
 
   return html`<dl class="figures">
-    ${renderFigure(both('calls that succeeded', 'chamadas bem-sucedidas'), String(results.calls.ok))}
+    ${renderFigure(renderBilingual('calls that succeeded', 'chamadas bem-sucedidas'), String(results.calls.ok))}
     ${lostWritesFigure} ${renderLatencyFigures(timeline)}
-    ${renderFigure(both('claims that held', 'afirmações confirmadas'), claimRatio)}
-    ${renderFigure(both('fault checks that held', 'verificações das falhas'), faultCheckRatio)}
-    ${renderFigure(both('run time', 'duração'), `${(results.tookMs / 1000).toFixed(1)} s`)}
+    ${renderFigure(renderBilingual('claims that held', 'afirmações confirmadas'), claimRatio)}
+    ${renderFigure(renderBilingual('fault checks that held', 'verificações das falhas'), faultCheckRatio)}
+    ${renderFigure(renderBilingual('run time', 'duração'), `${(results.tookMs / 1000).toFixed(1)} s`)}
   </dl>`;
 }
 
@@ -128,10 +139,13 @@ function renderLatencyFigures(timeline: Timeline): readonly Markup[] | null {
 
   const latenciesMs = timeline.writes.map((write) => write.tookMs).filter((tookMs) => tookMs !== null);
   const formatQuantile = (fraction: number): string =>
-    milliseconds(latenciesMs.length === 0 ? null : quantile(latenciesMs, fraction));
+    formatMilliseconds(latenciesMs.length === 0 ? null : computeQuantile(latenciesMs, fraction));
   return [
-    renderFigure(both('readable everywhere, median', 'legível em todos, mediana'), formatQuantile(0.5)),
-    renderFigure(both('readable everywhere, p99', 'legível em todos, p99'), formatQuantile(0.99)),
+    renderFigure(
+      renderBilingual('readable everywhere, median', 'legível em todos, mediana'),
+      formatQuantile(0.5),
+    ),
+    renderFigure(renderBilingual('readable everywhere, p99', 'legível em todos, p99'), formatQuantile(0.99)),
   ];
 }
 
@@ -147,7 +161,7 @@ function formatRatio(passedCount: number, totalCount: number): string {
 }
 
 /** Returns the number of lost writes, or a question mark if the checker could not determine that number. */
-function formatLostWriteCount(check: Results['checks'][number]): string {
+function formatLostWriteCount(check: RunResults['checks'][number]): string {
   const lostCount = check.numbers?.['lost'];
   const isUnknown = check.verdict === 'unknown' || lostCount === undefined;
   return isUnknown ? '?' : String(lostCount);
@@ -171,24 +185,24 @@ function renderLatencySection(timeline: Timeline): Markup | null {
     'Each dot is one write or more. The budget applies to an undisturbed cluster; a fault may cost more.';
   const portugueseNote =
     'Cada ponto é uma ou mais escritas. A meta vale para um cluster sem falhas; uma falha pode custar mais.';
-  const explanation = both(englishNote + englishWarning, portugueseNote + portugueseWarning);
+  const explanation = renderBilingual(englishNote + englishWarning, portugueseNote + portugueseWarning);
 
   return html`<section>
     <h2 id="latencies-title">
-      ${both(
+      ${renderBilingual(
         'Time from acknowledgement to readable on every node',
         'Tempo da confirmação até ser legível em todos os nós',
       )}
     </h2>
     <p class="note">${explanation}</p>
-    <div class="wide">${renderLatencies(timeline, timeline.budgetMs)}</div>
+    <div class="wide">${renderLatencyChart(timeline, timeline.budgetMs)}</div>
   </section>`;
 }
 
 function renderFooter(): Markup {
   return html`<footer>
     <p>
-      ${both(
+      ${renderBilingual(
         `This report covers one run, on one machine, under the faults shown. It is a resilience test by fault
         injection, not a threat-led penetration test. The data behind the verdict is in the same directory:
         history.jsonl, evidence.json, schedule.json, results.json and the logs of the nodes.`,

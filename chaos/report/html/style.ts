@@ -11,7 +11,7 @@
  * The rule for `html[data-lang]` hides the language that the reader has not selected. The class `jump` marks a button
  * that shows a moment on the timeline, and `hit` marks a node or a connection that a fault has affected.
  */
-export const STYLE = `
+export const REPORT_STYLE_SHEET = `
 :root{color-scheme:light dark;--ink:#16202b;--soft:#5a6875;--faint:#8794a1;--line:#dde3e9;--ground:#f6f8fa;
 --card:#fff;
 --green:#1f8a70;--amber:#d9922b;--red:#c0392b;--grey:#9aa5b1;--band:#7d4ac733;--bandline:#7d4ac7;--good:#1b7f5f;

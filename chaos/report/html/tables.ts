@@ -3,18 +3,23 @@
  * evidence that each fault took effect and was healed.
  */
 import type { Violation } from '../../core/checker.ts';
-import type { Proof, Results, TargetTexts } from '../../core/run/results.ts';
+import type { Proof, RunResults, TargetTexts } from '../../core/run/results.ts';
 import type { Timeline } from '../timeline.ts';
 import type { Translations } from '../translation.ts';
 import { html } from './markup.ts';
 import type { Markup } from './markup.ts';
-import { both, CHECK_WORDS, milliseconds, said } from './bilingual.ts';
+import {
+  renderBilingual,
+  CHECK_RESULT_LABELS,
+  formatMilliseconds,
+  renderTranslated,
+} from './bilingual-text.ts';
 
 /** The maximum number of measurements, and of proofs, that a table shows. The run's JSON files contain all of them. */
 const MAX_SHOWN_ENTRIES = 400;
 
 /** Renders each measured time next to its budget (its time limit). Returns null if the run has measured nothing. */
-export function renderMeasurements(results: Results, target: TargetTexts): Markup | null {
+export function renderMeasurementsTable(results: RunResults, target: TargetTexts): Markup | null {
   const { measurements, rounds } = results;
   if (measurements.length === 0) return null;
 
@@ -22,7 +27,7 @@ export function renderMeasurements(results: Results, target: TargetTexts): Marku
   const budgetsNote =
     budgetsDescription === undefined
       ? null
-      : html`<p class="note">${said(budgetsDescription, translations)}</p>`;
+      : html`<p class="note">${renderTranslated(budgetsDescription, translations)}</p>`;
 
   const hasRoundColumn = rounds > 1;
   const shownMeasurements = measurements.slice(0, MAX_SHOWN_ENTRIES);
@@ -32,16 +37,16 @@ export function renderMeasurements(results: Results, target: TargetTexts): Marku
   const omittedCount = measurements.length - shownMeasurements.length;
 
   return html`<section class="long">
-    <h2>${both('Measured times and budgets', 'Tempos medidos e metas')}</h2>
+    <h2>${renderBilingual('Measured times and budgets', 'Tempos medidos e metas')}</h2>
     ${budgetsNote}
     <div class="wide">
       <table>
         <thead>
           <tr>
-            ${hasRoundColumn ? html`<th>${both('round', 'rodada')}</th>` : null}
-            <th>${both('measured', 'medido')}</th>
-            <th class="number">${both('took', 'levou')}</th>
-            <th class="number">${both('budget', 'meta')}</th>
+            ${hasRoundColumn ? html`<th>${renderBilingual('round', 'rodada')}</th>` : null}
+            <th>${renderBilingual('measured', 'medido')}</th>
+            <th class="number">${renderBilingual('took', 'levou')}</th>
+            <th class="number">${renderBilingual('budget', 'meta')}</th>
             <th></th>
             <th></th>
           </tr>
@@ -56,16 +61,16 @@ export function renderMeasurements(results: Results, target: TargetTexts): Marku
 }
 
 function renderMeasurementRow(
-  measurement: Results['measurements'][number],
+  measurement: RunResults['measurements'][number],
   hasRoundColumn: boolean,
   translations: Translations,
 ): Markup {
   const { what: description, ms: durationMs, budgetMs, round } = measurement;
   return html`<tr>
     ${hasRoundColumn ? html`<td>${round}</td>` : null}
-    <td>${said(description, translations)}</td>
-    <td class="number">${milliseconds(durationMs)}</td>
-    <td class="number">${budgetMs === null ? null : `≤ ${milliseconds(budgetMs)}`}</td>
+    <td>${renderTranslated(description, translations)}</td>
+    <td class="number">${formatMilliseconds(durationMs)}</td>
+    <td class="number">${budgetMs === null ? null : `≤ ${formatMilliseconds(budgetMs)}`}</td>
     <td class="bar">${renderBudgetBar(durationMs, budgetMs)}</td>
     <td>${renderBudgetStatus(durationMs, budgetMs)}</td>
   </tr>`;
@@ -73,7 +78,7 @@ function renderMeasurementRow(
 
 function renderOmittedNote(count: number): Markup {
   return html`<p class="note">
-    ${both(`${count} more are in results.json.`, `Mais ${count} estão em results.json.`)}
+    ${renderBilingual(`${count} more are in results.json.`, `Mais ${count} estão em results.json.`)}
   </p>`;
 }
 
@@ -90,8 +95,8 @@ function renderBudgetBar(durationMs: number | null, budgetMs: number | null): Ma
 function renderBudgetStatus(durationMs: number | null, budgetMs: number | null): Markup | null {
   if (budgetMs === null) return null;
   return isWithinBudget(durationMs, budgetMs)
-    ? html`<span class="tag t-good">${both('met', 'cumprida')}</span>`
-    : html`<span class="tag t-bad">${both('over', 'excedida')}</span>`;
+    ? html`<span class="tag t-good">${renderBilingual('met', 'cumprida')}</span>`
+    : html`<span class="tag t-bad">${renderBilingual('over', 'excedida')}</span>`;
 }
 
 /** A null duration means that the awaited event never happened, which exceeds any budget. */
@@ -102,7 +107,11 @@ function isWithinBudget(durationMs: number | null, budgetMs: number): boolean {
 const CSS_CLASS_BY_VERDICT = { pass: 't-good', fail: 't-bad', unknown: 't-unsure' } as const;
 
 /** Renders the result of each checked claim, followed by the checkers that the scenario has switched off. */
-export function renderChecks(results: Results, timeline: Timeline, translations: Translations): Markup {
+export function renderClaimsTable(
+  results: RunResults,
+  timeline: Timeline,
+  translations: Translations,
+): Markup {
   const checkRows = results.checks.map((check) => renderCheckRow(check, timeline, translations));
   const disabledCheckers = results.exceptions ?? [];
   const disabledCheckerRows = disabledCheckers.map(({ checker, reason }) =>
@@ -110,9 +119,9 @@ export function renderChecks(results: Results, timeline: Timeline, translations:
   );
 
   return html`<section class="long">
-    <h2>${both('Claims', 'Afirmações')}</h2>
+    <h2>${renderBilingual('Claims', 'Afirmações')}</h2>
     <p class="note">
-      ${both(
+      ${renderBilingual(
         'Each claim is judged from the history of the run alone. Click a violation to see its moment on the timeline.',
         'Cada afirmação é julgada apenas pelo histórico da execução. Clique em uma violação para ver seu momento.',
       )}
@@ -121,9 +130,9 @@ export function renderChecks(results: Results, timeline: Timeline, translations:
       <table>
         <thead>
           <tr>
-            <th>${both('claim', 'afirmação')}</th>
-            <th>${both('result', 'resultado')}</th>
-            <th>${both('details', 'detalhes')}</th>
+            <th>${renderBilingual('claim', 'afirmação')}</th>
+            <th>${renderBilingual('result', 'resultado')}</th>
+            <th>${renderBilingual('details', 'detalhes')}</th>
           </tr>
         </thead>
         <tbody>
@@ -135,7 +144,7 @@ export function renderChecks(results: Results, timeline: Timeline, translations:
 }
 
 function renderCheckRow(
-  check: Results['checks'][number],
+  check: RunResults['checks'][number],
   timeline: Timeline,
   translations: Translations,
 ): Markup {
@@ -145,8 +154,8 @@ function renderCheckRow(
   </ul>`;
 
   return html`<tr>
-    <td>${said(claim, translations)}</td>
-    <td><span class="tag ${CSS_CLASS_BY_VERDICT[verdict]}">${CHECK_WORDS[verdict]}</span></td>
+    <td>${renderTranslated(claim, translations)}</td>
+    <td><span class="tag ${CSS_CLASS_BY_VERDICT[verdict]}">${CHECK_RESULT_LABELS[verdict]}</span></td>
     <td>${detail}${renderStatistics(numbers)}${violations.length === 0 ? null : violationList}</td>
   </tr>`;
 }
@@ -154,7 +163,11 @@ function renderCheckRow(
 function renderDisabledCheckerRow(checker: string, reason: string): Markup {
   return html`<tr>
     <td>${checker}</td>
-    <td><span class="tag ${CSS_CLASS_BY_VERDICT.unknown}">${both('not checked', 'não verificada')}</span></td>
+    <td>
+      <span class="tag ${CSS_CLASS_BY_VERDICT.unknown}"
+        >${renderBilingual('not checked', 'não verificada')}</span
+      >
+    </td>
     <td>${reason}</td>
   </tr>`;
 }
@@ -184,14 +197,14 @@ function renderViolation(violation: Violation, timeline: Timeline): Markup {
 }
 
 /** Renders the proofs that each fault took effect and was healed. Returns null if the run has no proofs. */
-export function renderEvidence(proofs: readonly Proof[]): Markup | null {
+export function renderEvidenceTable(proofs: readonly Proof[]): Markup | null {
   if (proofs.length === 0) return null;
 
   const rows = proofs.slice(0, MAX_SHOWN_ENTRIES).flatMap(renderProofRows);
   return html`<section class="long">
-    <h2>${both('Evidence of the faults', 'Evidências das falhas')}</h2>
+    <h2>${renderBilingual('Evidence of the faults', 'Evidências das falhas')}</h2>
     <p class="note">
-      ${both(
+      ${renderBilingual(
         `Each fault is proven to have been in effect, and to be gone. Without this proof the verdict is inconclusive.`,
         `O laboratório comprova que cada falha ocorreu e foi desfeita. Sem essa prova, o veredito é inconclusivo.`,
       )}
@@ -200,8 +213,8 @@ export function renderEvidence(proofs: readonly Proof[]): Markup | null {
       <table>
         <thead>
           <tr>
-            <th>${both('fault', 'falha')}</th>
-            <th>${both('check', 'verificação')}</th>
+            <th>${renderBilingual('fault', 'falha')}</th>
+            <th>${renderBilingual('check', 'verificação')}</th>
             <th></th>
           </tr>
         </thead>
@@ -231,7 +244,7 @@ function renderProofRows(proof: Proof): readonly Markup[] {
 
 function renderProofCheckRow({ claim, holds: hasPassed }: Proof['evidence']['checks'][number]): Markup {
   const cssClass = hasPassed ? 't-good' : 't-unsure';
-  const result = hasPassed ? both('yes', 'sim') : both('no', 'não');
+  const result = hasPassed ? renderBilingual('yes', 'sim') : renderBilingual('no', 'não');
   return html`<tr>
     <td>${claim}</td>
     <td>

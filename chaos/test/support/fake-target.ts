@@ -1,23 +1,23 @@
 /** A target of one node that needs no container engine. */
-import { pollProblem } from '../../core/util/poll.ts';
-import { defineScenario } from '../../core/scenario/scheduled.ts';
+import { pollUntilNoProblem } from '../../core/util/poll.ts';
+import { defineScenario } from '../../core/scenario/definition.ts';
 import type { Scenario } from '../../core/scenario/scenario.ts';
 import type { Adapter } from '../../workloads/adapter/adapter-types.ts';
 import type { TargetCluster } from '../../compose/cluster.ts';
-import { TargetFile, type Description } from '../../compose/target.ts';
+import { TargetFile, type TargetDescription } from '../../compose/target.ts';
 
 export function briefKill(variables: object = {}): Scenario {
   return defineScenario({
     name: 'kill',
-    says: 'it holds',
+    description: 'it holds',
     settings: { variables },
     claims: { 'no-stale-reads': true },
-    steps: () => [{ at: 300, holdMs: 1_000, spec: { kind: 'kill', nodes: ['db'] } }],
+    planSteps: () => [{ at: 300, holdMs: 1_000, spec: { kind: 'kill', nodes: ['db'] } }],
   });
 }
 
 /** @param beforeRead may throw, to fail a read. @param fields as in a target's file */
-export function fakeTarget(beforeRead: () => void, fields: object = {}): Description {
+export function fakeTarget(beforeRead: () => void, fields: object = {}): TargetDescription {
   const values = new Map<string, string>();
   const adapter: Adapter = {
     read: async ({ key }) => {
@@ -37,7 +37,7 @@ export function fakeTarget(beforeRead: () => void, fields: object = {}): Descrip
   return { ...parsed, file: 'target.yml', adapter, gate: [], extensions: [] };
 }
 
-export function fakeCluster(target: Description, log = ''): TargetCluster {
+export function fakeCluster(target: TargetDescription, log = ''): TargetCluster {
   const setUp = async (isUp: boolean): Promise<number> => {
     node.isUp = isUp;
     return Date.now();
@@ -48,9 +48,9 @@ export function fakeCluster(target: Description, log = ''): TargetCluster {
     isUp: true,
     kill: () => setUp(false),
     start: async () => ({ launchedAt: await setUp(true) }),
-    status: async () => ({ state: node.isUp ? 'running' : 'stopped', life: null }),
+    readStatus: async () => ({ state: node.isUp ? 'running' : 'stopped', incarnation: null }),
     probe: async () => null,
-    logs: async () => log,
+    readLogs: async () => log,
   };
   return {
     backend: 'containers',
@@ -60,11 +60,11 @@ export function fakeCluster(target: Description, log = ''): TargetCluster {
     servers: [node],
     variables: target.variables,
     images: [],
-    whyNotReady: async () => null,
-    startPeriodMs: async () => 0,
-    requireRunning: async () => undefined,
-    require: async (_what: string, findProblem: () => Promise<string | null>) =>
-      pollProblem(findProblem, { everyMs: 10, budgetMs: 20_000 }),
+    findNotReadyReason: async () => null,
+    readStartPeriodMs: async () => 0,
+    requireNodesRunning: async () => undefined,
+    waitForPrecondition: async (_what: string, findProblem: () => Promise<string | null>) =>
+      pollUntilNoProblem(findProblem, { everyMs: 10, budgetMs: 20_000 }),
     flushDisks: async () => undefined,
     close: async () => ({ leftovers: [], removed: 0 }),
   } as unknown as TargetCluster;

@@ -1,8 +1,8 @@
 /** A small finished run, one of everything, for the tests of the reports. */
-import type { Proof, Results } from '../../core/run/results.ts';
+import type { Proof, RunResults } from '../../core/run/results.ts';
 import type { Timeline } from '../../report/timeline.ts';
 
-export function sampleResults(): Results {
+export function sampleResults(): RunResults {
   return {
     version: 1,
     runId: '20260101-120000-abcd',
@@ -90,7 +90,7 @@ export function sampleProofs(): readonly Proof[] {
 }
 
 export function sampleTimeline(): Timeline {
-  const lane = { name: 'mode', legend: { up: { colour: 'green', means: 'serves' } } } as const;
+  const lane = { name: 'mode', legend: { up: { colour: 'green', meaning: 'serves' } } } as const;
   const changes = [
     { at: 0, state: 'up' },
     { at: 5_500, state: 'unlisted' },

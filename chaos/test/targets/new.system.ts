@@ -2,7 +2,7 @@
 import { readFileSync, writeFileSync } from 'node:fs';
 import path from 'node:path';
 import { parse } from 'yaml';
-import { connectEngine, listLabelled } from '../../backends/docker/engine.ts';
+import { connectEngine, listRunResources } from '../../backends/docker/engine.ts';
 import { FAULTS_IMAGE } from '../../backends/docker/image.ts';
 import { scaffold } from '../../compose/scaffold.ts';
 import { newDirectory } from '../support/directory.ts';
@@ -31,15 +31,15 @@ it('drafts what it sees, and the draft passes', async () => {
 it('leaves nothing when it is interrupted', async () => {
   const interruption = new AbortController();
   const engine = await connectEngine();
-  const progress = (line: string): void => {
+  const reportProgress = (line: string): void => {
     if (line.startsWith('asking')) {
       interruption.abort(new Error('stop'));
     }
   };
-  await expect(scaffold([OFFICE], newDirectory(), { signal: interruption.signal, progress })).rejects.toThrow(
-    'stop',
-  );
-  expect((await listLabelled(engine, null)).filter(({ harness }) => harness === process.pid)).toEqual([]);
+  await expect(
+    scaffold([OFFICE], newDirectory(), { signal: interruption.signal, reportProgress }),
+  ).rejects.toThrow('stop');
+  expect((await listRunResources(engine, null)).filter(({ harness }) => harness === process.pid)).toEqual([]);
 });
 
 it('says at once that a listed service is a job', async () => {

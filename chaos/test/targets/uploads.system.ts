@@ -2,10 +2,10 @@
 import { execFileSync } from 'node:child_process';
 import { linkSync, mkdirSync, symlinkSync, writeFileSync } from 'node:fs';
 import path from 'node:path';
-import { connectEngine, removeRun, runOnce } from '../../backends/docker/engine.ts';
+import { connectEngine, removeRun, runInTemporaryContainer } from '../../backends/docker/engine.ts';
 import { ensureFaultsImage, FAULTS_IMAGE } from '../../backends/docker/image.ts';
 import { MountCopier } from '../../compose/mount-copier.ts';
-import { newRunId } from '../../core/run/run-directory.ts';
+import { createRunId } from '../../core/run/run-directory.ts';
 import { newDirectory } from '../support/directory.ts';
 
 const engine = await connectEngine();
@@ -21,7 +21,7 @@ let runId: string;
 let source: string;
 
 beforeEach(() => {
-  runId = newRunId();
+  runId = createRunId();
   source = path.join(newDirectory(), '@my data');
   mkdirSync(source);
   writeFileSync(path.join(source, 'large'), Buffer.alloc(2 ** 20));
@@ -33,7 +33,7 @@ afterEach(async () => {
 });
 
 function upload(limitMib: number): Promise<string> {
-  const options = { runId, limitMib, signal: new AbortController().signal, progress: () => undefined };
+  const options = { runId, limitMib, signal: new AbortController().signal, reportProgress: () => undefined };
   return new UploadingCopier(engine, options).copy(source, `upload-${runId}`, []);
 }
 
@@ -45,7 +45,7 @@ it('uploads every name of a file and its links, but no pipe', async () => {
 
   const script = 'cd /volume; find . -type f -size 1024k | wc -l; readlink link; find . -type p';
   const errand = { runId, image: FAULTS_IMAGE, script, volume: `upload-${runId}` };
-  expect(await runOnce(engine, errand)).toEqual({ code: 0, output: '9\nlarge' });
+  expect(await runInTemporaryContainer(engine, errand)).toEqual({ exitCode: 0, output: '9\nlarge' });
 });
 
 it('refuses a directory above the limit', async () => {

@@ -1,20 +1,25 @@
 import fc from 'fast-check';
-import { seeded } from '../../core/util/seeded.ts';
-import type { Operation } from './adapter-lines.ts';
-import { conservation, decideBank, linearizableBank } from './bank.ts';
-import type { Observed } from './observed.ts';
+import { createSeededRandom } from '../../core/util/random.ts';
+import type { AdapterOperation } from './operations.ts';
+import { checkConservation, searchBankLinearization, checkLinearizableBank } from './bank.ts';
+import type { Observations } from './observations.ts';
 
-type Outcome = Operation['outcome'];
+type Outcome = AdapterOperation['outcome'];
 
-function observed(operations: readonly Operation[]): Observed {
-  return { operations, finals: [], measured: [], healedAt: null };
+function observed(operations: readonly AdapterOperation[]): Observations {
+  return { operations, readbacks: [], measurements: [], lastHealedAt: null };
 }
 
-function transfer(key: string, invokedAt: number, endedAt: number, outcome: Outcome = 'ok'): Operation {
+function transfer(
+  key: string,
+  invokedAt: number,
+  endedAt: number,
+  outcome: Outcome = 'ok',
+): AdapterOperation {
   return { f: 'transfer', node: 'n', key, value: null, invokedAt, endedAt, outcome };
 }
 
-function read(a: number, b: number, invokedAt: number, endedAt: number, bank = -(a + b)): Operation {
+function read(a: number, b: number, invokedAt: number, endedAt: number, bank = -(a + b)): AdapterOperation {
   return { ...transfer('', invokedAt, endedAt), f: 'balances', balances: { a, b, bank } };
 }
 
@@ -26,16 +31,16 @@ it.each([
   ['a lost update', [transfer('a', 0, 2), transfer('b', 1, 3), read(1, 1, 4, 5, -1)], 'fail'],
   ['a read between the halves of a transfer', [transfer('a', 0, 3), read(0, 0, 1, 2, -1)], 'fail'],
 ])('finds no order for %s', (_name, history, conserved) => {
-  expect(linearizableBank(observed(history)).verdict).toBe('fail');
-  expect(conservation(observed(history)).verdict === 'fail').toBe(conserved === 'fail');
+  expect(checkLinearizableBank(observed(history)).verdict).toBe('fail');
+  expect(checkConservation(observed(history)).verdict === 'fail').toBe(conserved === 'fail');
 });
 
 it('passes nothing if no money has moved', () => {
   const history = Array.from({ length: 50 }, (_, i) => read(0, 0, i, i));
-  expect([conservation(observed(history)).verdict, linearizableBank(observed(history)).verdict]).toEqual([
-    'unknown',
-    'unknown',
-  ]);
+  expect([
+    checkConservation(observed(history)).verdict,
+    checkLinearizableBank(observed(history)).verdict,
+  ]).toEqual(['unknown', 'unknown']);
 });
 
 it('agrees with trying every order', () => {
@@ -52,7 +57,9 @@ it('agrees with trying every order', () => {
     fc.property(fc.array(transfers, { maxLength: 5 }), fc.array(reads, { maxLength: 2 }), (moved, shown) => {
       const isPossible = hasOrder([...moved, ...shown], { a: 0, b: 0 });
       if (shown.length === 2) seen.add(isPossible);
-      expect(decideBank([...moved, ...shown]).is).toBe(isPossible ? 'linearizable' : 'impossible');
+      expect(searchBankLinearization([...moved, ...shown]).status).toBe(
+        isPossible ? 'linearizable' : 'impossible',
+      );
     }),
     { numRuns: 3_000 },
   );
@@ -60,7 +67,7 @@ it('agrees with trying every order', () => {
 });
 
 it('decides 10,000 operations, of which 500 transfers have no answer, with few states for each', () => {
-  const random = seeded(3);
+  const random = createSeededRandom(3);
   const held = { a: 0, b: 0 };
   const history = Array.from({ length: 10_000 }, (_, at) => {
     const from = at - 5 * random();
@@ -70,14 +77,16 @@ it('decides 10,000 operations, of which 500 transfers have no answer, with few s
     if (outcome === 'ok' || random() < 0.5) held[key] += 1;
     return transfer(key, from, to, outcome);
   });
-  const { is, states } = decideBank(history);
-  expect(is).toBe('linearizable');
-  expect(states).toBeLessThan(5 * history.length);
-  expect(decideBank([...history, read(held.a - 20, held.b, 9_990, 9_991)]).is).toBe('impossible');
+  const { status, visitedStateCount } = searchBankLinearization(history);
+  expect(status).toBe('linearizable');
+  expect(visitedStateCount).toBeLessThan(5 * history.length);
+  expect(searchBankLinearization([...history, read(held.a - 20, held.b, 9_990, 9_991)]).status).toBe(
+    'impossible',
+  );
 });
 
 /** The definition itself. */
-function hasOrder(left: readonly Operation[], held: Readonly<Record<string, number>>): boolean {
+function hasOrder(left: readonly AdapterOperation[], held: Readonly<Record<string, number>>): boolean {
   const acknowledged = left.filter(({ outcome }) => outcome === 'ok');
   if (acknowledged.length === 0) return true;
   return left.some((next) => {

@@ -7,20 +7,20 @@
  */
 import { createFinding, requireCoverage, createUnknownFinding } from '../../core/checker.ts';
 import type { Finding, Violation } from '../../core/checker.ts';
-import { COMMON_ACCOUNT } from './adapter-lines.ts';
-import type { Operation } from './adapter-lines.ts';
-import type { Observed } from './observed.ts';
-import { overlap } from './conditions.ts';
-import { search } from './linearizability.ts';
-import type { Decision, Timed } from './linearizability.ts';
+import { COMMON_ACCOUNT } from './operations.ts';
+import type { AdapterOperation } from './operations.ts';
+import type { Observations } from './observations.ts';
+import { hasOverlappingWrite } from './coverage-conditions.ts';
+import { searchLinearization } from './linearizability.ts';
+import type { LinearizationResult, TimedOperation } from './linearizability.ts';
 
 /** A pass needs at least this many reads that show a non-zero balance, because fewer would prove little. */
 const MIN_NON_ZERO_READS = 10;
 
-export type BankOperation = Timed & Pick<Operation, 'f' | 'key' | 'balances'>;
+export type BankOperation = TimedOperation & Pick<AdapterOperation, 'f' | 'key' | 'balances'>;
 
 /** Checks that no money is created or destroyed, which means that the balances of every read add up to 0. */
-export function conservation(observations: Observed): Finding {
+export function checkConservation(observations: Observations): Finding {
   const operations = listBankOperations(observations);
 
   const violations: Violation[] = [];
@@ -37,14 +37,16 @@ export function conservation(observations: Observed): Finding {
 }
 
 /** Checks that the transfers and reads are linearizable. ./linearizability.ts explains what that means. */
-export function linearizableBank(observations: Observed): Finding {
+export function checkLinearizableBank(observations: Observations): Finding {
   const operations = listBankOperations(observations);
-  const searchResult = decideBank(operations);
-  if (searchResult.is === 'undecided')
-    return createUnknownFinding(`${COMMON_ACCOUNT}: no decision after ${searchResult.states} states`);
-  if (searchResult.is !== 'impossible') return createBankFinding(operations, []);
+  const searchResult = searchBankLinearization(operations);
+  if (searchResult.status === 'undecided')
+    return createUnknownFinding(
+      `${COMMON_ACCOUNT}: no decision after ${searchResult.visitedStateCount} states`,
+    );
+  if (searchResult.status !== 'impossible') return createBankFinding(operations, []);
 
-  const { f: kind, node, invokedAt } = searchResult.stuck;
+  const { f: kind, node, invokedAt } = searchResult.blockingOperation;
   const balances = searchResult.value ?? '';
   const message = `no order fits the ${kind} on ${node}; the longest order ends with the balances ${balances}`;
   return createBankFinding(operations, [{ what: message, at: invokedAt, node }]);
@@ -58,7 +60,9 @@ export function linearizableBank(observations: Observed): Finding {
  * search tries only the earliest-ending transfer of each account. And the nodes' balances never fall, so it skips a
  * transfer that would raise a balance above the value in a read that has yet to be ordered.
  */
-export function decideBank<T extends BankOperation>(history: readonly T[]): Decision<T> {
+export function searchBankLinearization<T extends BankOperation>(
+  history: readonly T[],
+): LinearizationResult<T> {
   // A transfer with an unknown outcome (`info`) may have taken effect.
   const operations = history.filter(
     ({ f: kind, outcome }) => outcome === 'ok' || (outcome === 'info' && kind === 'transfer'),
@@ -68,7 +72,7 @@ export function decideBank<T extends BankOperation>(history: readonly T[]): Deci
     accounts.map((account) => read.balances?.[account] ?? 0);
   const initialState = accounts.map(() => 0).join();
 
-  return search(operations, initialState, (state, candidates) => {
+  return searchLinearization(operations, initialState, (state, candidates) => {
     // A read that matches the state changes nothing, so it can be ordered right away.
     const reads = candidates.filter((operation) => operation.f === 'balances');
     const matchingRead = reads.find(
@@ -96,7 +100,7 @@ export function decideBank<T extends BankOperation>(history: readonly T[]): Deci
   });
 }
 
-function listBankOperations(observations: Observed): readonly Operation[] {
+function listBankOperations(observations: Observations): readonly AdapterOperation[] {
   return observations.operations.filter(({ f: kind }) => kind === 'transfer' || kind === 'balances');
 }
 
@@ -110,12 +114,15 @@ function listNodeAccounts(operations: readonly BankOperation[]): readonly string
   return [...accounts].toSorted();
 }
 
-function sumBalances(balances: Operation['balances'] = {}): number {
+function sumBalances(balances: AdapterOperation['balances'] = {}): number {
   return Object.values(balances).reduce((sum, balance) => sum + balance, 0);
 }
 
 /** Creates a finding that is `unknown` instead of `pass` if the operations have tested too little. */
-function createBankFinding(operations: readonly Operation[], violations: readonly Violation[]): Finding {
+function createBankFinding(
+  operations: readonly AdapterOperation[],
+  violations: readonly Violation[],
+): Finding {
   const nonZeroReads = operations.filter(({ balances = {} }) =>
     Object.values(balances).some((balance) => balance !== 0),
   );
@@ -123,6 +130,6 @@ function createBankFinding(operations: readonly Operation[], violations: readonl
   return requireCoverage(
     createFinding(violations, `${readCount} reads with a value`),
     [readCount >= MIN_NON_ZERO_READS, `only ${readCount} reads with a value`],
-    [overlap(operations), 'no write overlapped another operation'],
+    [hasOverlappingWrite(operations), 'no write overlapped another operation'],
   );
 }

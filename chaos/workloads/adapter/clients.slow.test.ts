@@ -5,23 +5,23 @@ import net from 'node:net';
 import { text } from 'node:stream/consumers';
 import { setImmediate as tick } from 'node:timers/promises';
 import { poll } from '../../core/util/poll.ts';
-import { seeded } from '../../core/util/seeded.ts';
+import { createSeededRandom } from '../../core/util/random.ts';
 import type { Adapter } from './adapter-types.ts';
-import { adapterOf, Operations } from '../../compose/adapter.ts';
+import { createProbeAdapter, AdapterProbes } from '../../compose/adapter.ts';
 import { AdapterClients } from './clients.ts';
-import type { Server } from './clients.ts';
-import type { Readback } from './adapter-lines.ts';
+import type { ServerNode } from './clients.ts';
+import type { Readback } from './operations.ts';
 import { History } from '../../core/history/history.ts';
-import { factsOf } from '../../core/fault-kind.ts';
+import { computeFaultFacts } from '../../core/fault-kind.ts';
 import { FAULT_EVENT } from '../../core/history/events.ts';
 import { BUILT_IN_FAULTS } from '../../faults/index.ts';
 import { Secrets } from '../../core/util/secrets.ts';
 import { checked } from '../../test/support/adapter-history.ts';
-import { ask, Probe } from '../../compose/probe.ts';
+import { sendProbe, Probe } from '../../compose/probe.ts';
 import type { Op } from '../../core/history/op.ts';
 
-const ADAPTER = adapterOf(
-  Operations.parse({
+const ADAPTER = createProbeAdapter(
+  AdapterProbes.parse({
     read: { http: 'GET /{{key}}', value: '^200 (.*)', decode: 'base64', missing: '^404' },
     write: { http: 'PUT /{{key}}', body: '{{value|base64}}', refused: '^409' },
   }),
@@ -37,7 +37,7 @@ const NEVER = new AbortController().signal;
 
 type Manner = 'honest' | 'answers from a cache' | 'acknowledges and forgets' | 'stores and hangs up';
 
-async function serving(server: net.Server, name = 'a'): Promise<Server> {
+async function serving(server: net.Server, name = 'a'): Promise<ServerNode> {
   await once(server.listen(0, '127.0.0.1').unref(), 'listening');
   const { port } = server.address() as net.AddressInfo;
   const exec = (): never => {
@@ -73,15 +73,15 @@ function storeOf(values: Map<string, string>, manner: Manner): http.Server {
 }
 
 /** Running clients, and the history that they write. */
-function started(adapter: Adapter, servers: readonly Server[], everyMs: number, seed = 1) {
+function started(adapter: Adapter, servers: readonly ServerNode[], everyMs: number, seed = 1) {
   const lines: (Op | Readback)[] = [];
   const history = new History(null);
-  history.listen((op) => lines.push(op));
+  history.addListener((op) => lines.push(op));
   const clients = new AdapterClients({
     target: { adapter, clients: { every: everyMs, timeout: 20_000 } },
     servers,
     variables: {},
-    random: seeded(seed),
+    random: createSeededRandom(seed),
     history,
     secrets: new Secrets(),
   });
@@ -98,7 +98,7 @@ async function brokenBy(manner: Manner): Promise<readonly string[]> {
     lines.filter((line) => 'f' in line && line.f === 'adapter.read').length > 240;
   await poll(async () => (isEnough() ? true : null), { everyMs: 20, budgetMs: 20_000 });
   await clients.stop();
-  for (const server of servers) lines.push(await clients.readFinal(server, ADAPTER, NEVER));
+  for (const server of servers) lines.push(await clients.readFinalState(server, ADAPTER, NEVER));
   for (const listener of listeners) listener.close();
   return checked(CLAIMS, lines).flatMap(({ checker, verdict }) =>
     verdict === 'pass' || checker === 'recovery' ? [] : `${checker} ${verdict}`,
@@ -161,11 +161,11 @@ describe('a single node', () => {
     ['lists destroyed values', 'no-lost-writes', 'fail'],
   ])('that %s gets for %s: %s', async (defect, checker, verdict) => {
     const store = storeWith(defect);
-    const node = { name: 'a', isUp: true } as Server;
+    const node = { name: 'a', isUp: true } as ServerNode;
     const { clients, lines } = started(store, [node], 0.5);
     await poll(async () => (lines.length > 1_600 ? true : null), { everyMs: 20, budgetMs: 25_000 });
     await clients.stop();
-    const checks = checked(CLAIMS, [...lines, await clients.readFinal(node, store, NEVER)]);
+    const checks = checked(CLAIMS, [...lines, await clients.readFinalState(node, store, NEVER)]);
     expect(checks.find((check) => check.checker === checker)?.verdict).toBe(verdict);
   });
 });
@@ -174,7 +174,7 @@ describe('a node that forgets everything when it is killed', () => {
   it('is caught by each claim about reads, whichever request comes first', async () => {
     const verdicts = Array.from({ length: 30 }, async (_, seed) => {
       const values = new Map<string, string>();
-      const node = { name: 'a', isUp: true } as Server;
+      const node = { name: 'a', isUp: true } as ServerNode;
       const store: Adapter = {
         read: ({ key }) => tick(values.get(key) ?? null),
         write: ({ key }, value) => tick(values.set(key, value).has(key)),
@@ -185,8 +185,8 @@ describe('a node that forgets everything when it is killed', () => {
       await untilLines(400);
       clients.expectFault(['a']);
       values.clear();
-      const facts = factsOf(BUILT_IN_FAULTS, { kind: 'kill', nodes: ['a'] }, ['a']);
-      history.add(FAULT_EVENT.op({ id: 0, phase: 'lifted', ...facts }));
+      const facts = computeFaultFacts(BUILT_IN_FAULTS, { kind: 'kill', nodes: ['a'] }, ['a']);
+      history.add(FAULT_EVENT.createOp({ id: 0, phase: 'lifted', ...facts }));
       await untilLines(800);
       await clients.stop();
       // Without the final reads of the new keys, which would catch it by themselves.
@@ -207,10 +207,10 @@ it.each([
     read: async ({ key }) => values.get(key) ?? null,
     write: async ({ key }, value) => (values.has(key) && !overwrites) || values.set(key, value).has(key),
   };
-  const { clients } = started(store, [{ name: 'a', isUp: true } as Server], 1);
-  await poll(async () => clients.whyNotServed() === null || null, { everyMs: 5, budgetMs: 20_000 });
+  const { clients } = started(store, [{ name: 'a', isUp: true } as ServerNode], 1);
+  await poll(async () => clients.findStartupProblem() === null || null, { everyMs: 5, budgetMs: 20_000 });
   await clients.stop();
-  expect(await clients.whyNoOverwrite(store)).toBe(problem);
+  expect(await clients.findOverwriteProblem(store)).toBe(problem);
 });
 
 it.each([
@@ -220,9 +220,9 @@ it.each([
   const seen = Array.from({ length: 30 }, async (_, seed) => {
     const keys = new Set<string>();
     const write: Adapter['write'] = async ({ key }) => (keys.has(key) ? takes : keys.add(key).has(key));
-    const node = { name: 'a', isUp: true } as Server;
+    const node = { name: 'a', isUp: true } as ServerNode;
     const { clients, lines } = started({ read: async () => null, write }, [node], 1, seed);
-    await poll(async () => clients.whyNotServed() === null || null, { everyMs: 1, budgetMs: 20_000 });
+    await poll(async () => clients.findStartupProblem() === null || null, { everyMs: 1, budgetMs: 20_000 });
     const ended = lines.flatMap((op) =>
       'f' in op && op.f === 'adapter.update' && op.type !== 'invoke' ? op.type : [],
     );
@@ -250,13 +250,13 @@ describe('the final reads', () => {
       ...honest,
       read: async (call) => ending(call.key, await honest.read(call), call.node.name),
     };
-    const servers = ['a', 'b'].map((name) => ({ name, isUp: true }) as Server);
+    const servers = ['a', 'b'].map((name) => ({ name, isUp: true }) as ServerNode);
     const { clients, lines } = started(honest, servers, 1);
     await poll(async () => (lines.length > 200 ? true : null), { everyMs: 5, budgetMs: 20_000 });
     await clients.stop();
-    const finals = await Promise.all(servers.map((server) => clients.readFinal(server, ended, NEVER)));
+    const finals = await Promise.all(servers.map((server) => clients.readFinalState(server, ended, NEVER)));
     const failed = checked(CLAIMS, [...lines, ...finals]).filter(({ verdict }) => verdict === 'fail');
-    return { isSettled: clients.areSettled(finals), broken: failed.map(({ checker }) => checker) };
+    return { isSettled: clients.haveNodesConverged(finals), broken: failed.map(({ checker }) => checker) };
   }
 
   it('are settled if nothing is wrong', async () => {
@@ -291,8 +291,8 @@ describe('a probe', () => {
     );
     const node = await serving(server);
     const probe = { tcp: '{{node}} {{body|length}}\n', body: 'é{{key}}' };
-    expect(await ask(node, Probe.parse({ ...probe, until: '\n' }), { key: 'k' }, NEVER)).toBe('+a 3\n');
-    await expect(ask(node, Probe.parse(probe), {}, AbortSignal.timeout(50))).rejects.toThrow('aborted');
+    expect(await sendProbe(node, Probe.parse({ ...probe, until: '\n' }), { key: 'k' }, NEVER)).toBe('+a 3\n');
+    await expect(sendProbe(node, Probe.parse(probe), {}, AbortSignal.timeout(50))).rejects.toThrow('aborted');
     server.close();
   });
 
@@ -301,11 +301,11 @@ describe('a probe', () => {
     ['an ok that it overlaps', { ok: 'OK', refused: '^0 ' }],
   ])('recognises a refusal beside %s', async (_name, patterns) => {
     const command = ['{{value}}'];
-    const adapter = adapterOf(
-      Operations.parse({ read: { command, value: '', missing: '' }, write: { command, ...patterns } }),
+    const adapter = createProbeAdapter(
+      AdapterProbes.parse({ read: { command, value: '', missing: '' }, write: { command, ...patterns } }),
     );
-    const exec: Server['exec'] = async ([output = '']) => ({ exitCode: 0, output });
-    const call = { node: { name: 'a', exec } as Server, key: 'k', variables: {}, signal: NEVER };
+    const exec: ServerNode['exec'] = async ([output = '']) => ({ exitCode: 0, output });
+    const call = { node: { name: 'a', exec } as ServerNode, key: 'k', variables: {}, signal: NEVER };
     expect(await adapter.write(call, 'OK')).toBe(true);
     expect(await adapter.write(call, 'READONLY')).toBe(false);
   });
@@ -313,7 +313,7 @@ describe('a probe', () => {
   it.each(['GET', 'DELETE', 'POST'])('sends its body with %s', async (method) => {
     const server = http.createServer((request, response) => request.pipe(response));
     const probe = Probe.parse({ http: `${method} /`, body: 'é' });
-    expect(await ask(await serving(server), probe, {}, NEVER)).toBe('200 é');
+    expect(await sendProbe(await serving(server), probe, {}, NEVER)).toBe('200 é');
     server.close();
   });
 

@@ -19,23 +19,23 @@ import { hash } from 'node:crypto';
 import { setTimeout as delay } from 'node:timers/promises';
 import { isDeepStrictEqual } from 'node:util';
 import { z } from 'zod';
-import { errorMessage } from '../../core/util/error-message.ts';
+import { getErrorMessage } from '../../core/util/error-message.ts';
 import { mapValues } from '../../core/util/map-values.ts';
 import type { Adapter, AdapterNode, AdapterCall } from './adapter-types.ts';
-import { COMMON_ACCOUNT, isRead, isService, MISMATCH } from './adapter-lines.ts';
-import type { Operation, Readback } from './adapter-lines.ts';
+import { COMMON_ACCOUNT, isRead, isSuccessfulWriteOrProbe, MISMATCH_ERROR } from './operations.ts';
+import type { AdapterOperation, Readback } from './operations.ts';
 import type { History } from '../../core/history/history.ts';
 import type { Secrets } from '../../core/util/secrets.ts';
-import { unkeptRegisters } from './finals.ts';
-import { untilAborted } from '../../core/util/poll.ts';
+import { listUnconfirmedRegisterWrites } from './final-state.ts';
+import { raceWithAbort } from '../../core/util/poll.ts';
 import { FAULT_EVENT } from '../../core/history/events.ts';
 
 /** A node that serves clients. */
-export interface Server extends AdapterNode {
+export interface ServerNode extends AdapterNode {
   readonly isUp: boolean;
 }
 
-export interface ClientsModules {
+export interface AdapterClientsDependencies {
   /** The parts of the target file that concern the clients. */
   readonly target: {
     readonly adapter: Adapter | null;
@@ -47,8 +47,8 @@ export interface ClientsModules {
    *
    * @returns The class of the HTTP status, such as `2xx`, or null if the probe does not use HTTP.
    */
-  readonly probe?: (call: AdapterCall) => Promise<string | null>;
-  readonly servers: readonly Server[];
+  readonly sendProbe?: (call: AdapterCall) => Promise<string | null>;
+  readonly servers: readonly ServerNode[];
   readonly variables: AdapterCall['variables'];
   /** Returns a random number that is at least 0 and less than 1. */
   readonly random: () => number;
@@ -97,21 +97,21 @@ const Balances = z
   .record(z.string().max(100), z.int())
   .refine((balances) => Object.keys(balances).length <= MAX_ACCOUNTS);
 
-type OperationRequest = Pick<Operation, 'f' | 'key' | 'value' | 'from'>;
-type OperationResult = Pick<Operation, 'outcome'> &
-  Partial<Pick<Operation, 'value' | 'balances' | 'isMismatch' | 'reason'>>;
+type OperationRequest = Pick<AdapterOperation, 'f' | 'key' | 'value' | 'from'>;
+type OperationResult = Pick<AdapterOperation, 'outcome'> &
+  Partial<Pick<AdapterOperation, 'value' | 'balances' | 'isMismatch' | 'reason'>>;
 
 export class AdapterClients {
-  readonly #dependencies: ClientsModules;
+  readonly #dependencies: AdapterClientsDependencies;
   /** Every `add` and `update`. Each is the last write of its key, and writes the key's own name as the value. */
-  readonly #finalWrites: Operation[] = [];
-  readonly #registerOperations: Operation[] = [];
+  readonly #finalWrites: AdapterOperation[] = [];
+  readonly #registerOperations: AdapterOperation[] = [];
   /** For each register, the last few values that any client has read or written, the newest first. */
   readonly #recentValuesByRegister = new Map<string, readonly string[]>();
   /** For each node, its last few `add` or `probe` operations before the first fault. */
-  readonly #baselineByNode = new Map<string, readonly Operation[]>();
+  readonly #baselineByNode = new Map<string, readonly AdapterOperation[]>();
   /** For each kind of operation that was tried, when its latest success was invoked, or -1 if it never succeeded. */
-  readonly #lastSuccessAtByKind = new Map<Operation['f'], number>();
+  readonly #lastSuccessAtByKind = new Map<AdapterOperation['f'], number>();
   /** For each node, the latest time at which a fault may have made it lose the values of its registers. */
   readonly #lastFaultAtByNode = new Map<string, number>();
   /** For each pair of a node and a register, when the latest successful read was invoked. */
@@ -119,7 +119,7 @@ export class AdapterClients {
   /** When the last fault was healed. It is null before the first fault, and -Infinity until that fault is healed. */
   #lastHealedAt: number | null = null;
   /** The last node that has acknowledged a write or passed a probe. */
-  #lastWorkingNode: Server | undefined;
+  #lastWorkingNode: ServerNode | undefined;
   /** The latest error of any request. The initial text applies if all requests are refused without an error. */
   #lastError = 'all are refused';
   #clientLoops: readonly Promise<void>[] = [];
@@ -128,11 +128,11 @@ export class AdapterClients {
   #hasWrittenFirstValue = false;
   #lastId = 0;
 
-  constructor(dependencies: ClientsModules) {
+  constructor(dependencies: AdapterClientsDependencies) {
     this.#dependencies = dependencies;
 
     const { history, servers } = dependencies;
-    history.listen((op) => {
+    history.addListener((op) => {
       if (!FAULT_EVENT.is(op)) return;
 
       const isHealed = op.value.phase === 'lifted';
@@ -154,7 +154,7 @@ export class AdapterClients {
       if (adapter === null)
         return [this.#runClient(node, MAX_IN_FLIGHT_PER_CLIENT, () => this.#sendProbe(node))];
 
-      const pendingInserts: Operation[] = [];
+      const pendingInserts: AdapterOperation[] = [];
       const loops = [
         this.#runClient(node, MAX_IN_FLIGHT_PER_CLIENT, () => this.#addKey(node, adapter)),
         this.#runClient(node, 1, () => this.#insertOrUpdateKey(node, adapter, pendingInserts)),
@@ -173,7 +173,7 @@ export class AdapterClients {
    * has succeeded, each node has had enough requests to show how it normally responds, and there is an acknowledged
    * update that a fault could lose. The last condition is dropped if updates keep failing.
    */
-  whyNotServed(): string | null {
+  findStartupProblem(): string | null {
     const { servers, target } = this.#dependencies;
 
     const hasAllBaselines = servers.every(
@@ -195,7 +195,7 @@ export class AdapterClients {
    * @returns A description of the problem if the key keeps its first value. Returns null in every other case, including
    *   errors, which are left to the checkers.
    */
-  async whyNoOverwrite(adapter: Adapter): Promise<string | null> {
+  async findOverwriteProblem(adapter: Adapter): Promise<string | null> {
     const writeTwiceAndRead = async (call: AdapterCall): Promise<string | null> => {
       // This method may be called repeatedly, but the first value must be written only once.
       if (!this.#hasWrittenFirstValue) {
@@ -206,13 +206,13 @@ export class AdapterClients {
       return adapter.read(call);
     };
 
-    const node = this.#lastWorkingNode as Server;
+    const node = this.#lastWorkingNode as ServerNode;
     const value = await this.#callAdapter(node, 'key-0', writeTwiceAndRead).catch(() => null);
     return value === 'v0' ? 'a key keeps its first value, even before any fault' : null;
   }
 
   /** Returns a kind of operation that was tried, but has not succeeded since the last fault. Otherwise returns null. */
-  whyNoLateSuccess(): string | null {
+  findKindWithoutRecentSuccess(): string | null {
     const lastHealedAt = this.#lastHealedAt ?? -Infinity;
     for (const [kind, lastSuccessAt] of this.#lastSuccessAtByKind) {
       if (lastSuccessAt < lastHealedAt) return kind;
@@ -240,7 +240,7 @@ export class AdapterClients {
    *
    * @param deadline After this signal aborts, the remaining keys are skipped, as if the node had not responded.
    */
-  async readFinal(node: Server, adapter: Adapter, deadline: AbortSignal): Promise<Readback> {
+  async readFinalState(node: ServerNode, adapter: Adapter, deadline: AbortSignal): Promise<Readback> {
     const listKeys = async (call: AdapterCall) => adapter.list?.(call);
     const listing = await this.#callAdapter(node, '', listKeys, FINAL_READ_TIMEOUT_MS).catch(() => []);
     const { presentKeys, keysToRead } = this.#planFinalReads(new Set(listing));
@@ -288,13 +288,13 @@ export class AdapterClients {
   }
 
   /** Returns a copy of the readback without secrets, which is safe to record in the history. */
-  redacted(readback: Readback): Readback {
+  redactReadback(readback: Readback): Readback {
     if (readback.registers === null) return { ...readback };
     return { ...readback, registers: mapValues(readback.registers, (value) => this.#redactValue(value)) };
   }
 
   /** Returns whether all nodes have returned the same complete data, and no acknowledged write is missing from it. */
-  areSettled(readbacks: readonly Readback[]): boolean {
+  haveNodesConverged(readbacks: readonly Readback[]): boolean {
     const [firstNode, ...otherNodes] = readbacks.map(({ shown, missing, wrong, registers }) => ({
       presentKeys: new Set(shown),
       readKeyCount: shown.length + missing.length,
@@ -310,7 +310,7 @@ export class AdapterClients {
       (write) => write.outcome === 'ok' && !firstNode.presentKeys.has(write.key),
     );
     if (hasLostKey) return false;
-    if (unkeptRegisters(this.#registerOperations, readbacks).length > 0) return false;
+    if (listUnconfirmedRegisterWrites(this.#registerOperations, readbacks).length > 0) return false;
 
     return otherNodes.every((otherNode) => isDeepStrictEqual(otherNode, firstNode));
   }
@@ -340,7 +340,7 @@ export class AdapterClients {
    * @param intervalFactor Multiplies the target's mean time between two requests.
    */
   async #runClient(
-    node: Server,
+    node: ServerNode,
     maxInFlight: number,
     sendRequest: () => Promise<unknown>,
     intervalFactor = 1,
@@ -363,7 +363,10 @@ export class AdapterClients {
    * Sends rounds of concurrent requests, which all get the same randomly chosen register. About half of a round's
    * requests start immediately, and the others start while those are in flight.
    */
-  #runConcurrentClients(node: Server, sendRequest: (key: string) => Promise<Operation>): Promise<void> {
+  #runConcurrentClients(
+    node: ServerNode,
+    sendRequest: (key: string) => Promise<AdapterOperation>,
+  ): Promise<void> {
     const { random, target } = this.#dependencies;
     let previousRoundMs = 0;
 
@@ -387,7 +390,7 @@ export class AdapterClients {
     return this.#runClient(node, 1, runRound, ROUND_INTERVAL_FACTOR);
   }
 
-  async #addKey(node: Server, adapter: Adapter): Promise<void> {
+  async #addKey(node: ServerNode, adapter: Adapter): Promise<void> {
     const key = `key-${this.#generateId()}`;
     const addition = await this.#performOperation(node, { f: 'add', key, value: key }, (call) =>
       adapter.write(call, key),
@@ -400,10 +403,14 @@ export class AdapterClients {
    *
    * @param pendingInserts The inserts that this node has acknowledged, and whose keys have not been updated yet.
    */
-  async #insertOrUpdateKey(node: Server, adapter: Adapter, pendingInserts: Operation[]): Promise<void> {
+  async #insertOrUpdateKey(
+    node: ServerNode,
+    adapter: Adapter,
+    pendingInserts: AdapterOperation[],
+  ): Promise<void> {
     const { random } = this.#dependencies;
 
-    let insertToUpdate: Operation | undefined;
+    let insertToUpdate: AdapterOperation | undefined;
     if (random() < UPDATE_PROBABILITY) {
       const index = Math.floor(random() * pendingInserts.length);
       insertToUpdate = pendingInserts.splice(index, 1)[0];
@@ -429,7 +436,7 @@ export class AdapterClients {
   }
 
   /** Reads, writes or swaps a register. Every written value is unique, so a read shows which write it has seen. */
-  async #sendRegisterOperation(node: Server, adapter: Adapter, key: string): Promise<Operation> {
+  async #sendRegisterOperation(node: ServerNode, adapter: Adapter, key: string): Promise<AdapterOperation> {
     const { random } = this.#dependencies;
     const recentValues = this.#recentValuesByRegister.get(key) ?? [];
     const randomChoice = random();
@@ -443,7 +450,7 @@ export class AdapterClients {
     const mustRead = lastReadAt < lastFaultAt;
     const canSwap = compareAndSwap !== undefined && expectedValue !== undefined;
 
-    let operation: Operation;
+    let operation: AdapterOperation;
     if (mustRead || randomChoice < READ_PROBABILITY) {
       operation = await this.#readRegister(node, adapter, key);
     } else if (canSwap && randomChoice < READ_PROBABILITY + CAS_PROBABILITY) {
@@ -467,7 +474,12 @@ export class AdapterClients {
     this.#recentValuesByRegister.set(key, distinctValues.slice(0, MAX_RECENT_VALUES));
   }
 
-  async #readRegister(node: Server, adapter: Adapter, key: string, minTimeoutMs = 0): Promise<Operation> {
+  async #readRegister(
+    node: ServerNode,
+    adapter: Adapter,
+    key: string,
+    minTimeoutMs = 0,
+  ): Promise<AdapterOperation> {
     const read = await this.#performOperation(
       node,
       { f: 'read', key, value: null },
@@ -479,7 +491,7 @@ export class AdapterClients {
   }
 
   /** Either reads all balances, or transfers one unit from the common account to `account`. */
-  #sendBankOperation(node: Server, adapter: Adapter, account: string): Promise<Operation> {
+  #sendBankOperation(node: ServerNode, adapter: Adapter, account: string): Promise<AdapterOperation> {
     if (this.#dependencies.random() < READ_PROBABILITY) {
       return this.#performOperation(node, { f: 'balances', key: '', value: null }, async (call) =>
         adapter.balances?.(call),
@@ -491,9 +503,9 @@ export class AdapterClients {
   }
 
   /** Sends the health probe. After the first fault, it succeeds only with a status class that was seen before. */
-  #sendProbe(node: Server): Promise<Operation> {
+  #sendProbe(node: ServerNode): Promise<AdapterOperation> {
     return this.#performOperation(node, { f: 'probe', key: '', value: null }, async (call) => {
-      const statusClass = (await this.#dependencies.probe?.(call)) ?? null;
+      const statusClass = (await this.#dependencies.sendProbe?.(call)) ?? null;
       const isBeforeFirstFault = this.#lastHealedAt === null;
       if (isBeforeFirstFault) return statusClass;
 
@@ -508,11 +520,11 @@ export class AdapterClients {
 
   /** Calls `execute`, and records the operation's invocation and completion in the history. */
   async #performOperation(
-    node: Server,
+    node: ServerNode,
     request: OperationRequest,
     execute: (call: AdapterCall) => Promise<unknown>,
     minTimeoutMs = 0,
-  ): Promise<Operation> {
+  ): Promise<AdapterOperation> {
     const { history, secrets } = this.#dependencies;
 
     // The expected value of a compare-and-swap was read from the system, so it could contain a secret.
@@ -536,7 +548,7 @@ export class AdapterClients {
         balances: result.balances,
       });
     } else {
-      const defaultReason = result.isMismatch ? MISMATCH : 'refused';
+      const defaultReason = result.isMismatch ? MISMATCH_ERROR : 'refused';
       endedAt = complete(result.outcome, null, secrets.redact(result.reason ?? defaultReason));
     }
 
@@ -546,7 +558,7 @@ export class AdapterClients {
   }
 
   /** Updates the state that shows whether the nodes work, before the first fault and after the last fault. */
-  #trackOperation(node: Server, operation: Operation): void {
+  #trackOperation(node: ServerNode, operation: AdapterOperation): void {
     const { f: kind, outcome, invokedAt, reason } = operation;
 
     const previousSuccessAt = this.#lastSuccessAtByKind.get(kind) ?? -1;
@@ -554,7 +566,7 @@ export class AdapterClients {
     this.#lastSuccessAtByKind.set(kind, lastSuccessAt);
 
     if (reason !== undefined) this.#lastError = `${node.name}: ${reason}`;
-    if (isService(operation)) this.#lastWorkingNode = node;
+    if (isSuccessfulWriteOrProbe(operation)) this.#lastWorkingNode = node;
 
     const isBeforeFirstFault = this.#lastHealedAt === null;
     if (isBeforeFirstFault && (kind === 'add' || kind === 'probe')) {
@@ -565,7 +577,7 @@ export class AdapterClients {
 
   /** Calls `execute` with the context of an adapter call. Rejects at the timeout, even if the adapter ignores it. */
   async #callAdapter<T>(
-    node: Server,
+    node: ServerNode,
     key: string,
     execute: (call: AdapterCall) => Promise<T>,
     minTimeoutMs = 0,
@@ -573,7 +585,7 @@ export class AdapterClients {
     const { target, variables } = this.#dependencies;
     const signal = AbortSignal.timeout(Math.max(minTimeoutMs, target.clients.timeout));
     const call = { node, key, variables: { ...variables, id: String(this.#generateId()) }, signal };
-    return untilAborted(execute(call), signal);
+    return raceWithAbort(execute(call), signal);
   }
 
   /** Replaces a value that contains a secret with an alias. Equal values get equal aliases. */
@@ -588,7 +600,7 @@ export class AdapterClients {
 }
 
 /** Returns the value of each register, or null if any of the reads has failed. */
-function toRegisterValues(reads: readonly Operation[]): Readback['registers'] {
+function toRegisterValues(reads: readonly AdapterOperation[]): Readback['registers'] {
   if (reads.some((read) => read.outcome !== 'ok')) return null;
   return Object.fromEntries(reads.map(({ key, value }) => [key, value?.slice(0, MAX_VALUE_LENGTH) ?? null]));
 }
@@ -622,5 +634,5 @@ function interpretReturnValue(request: OperationRequest, returnValue: unknown): 
 /** After an error, a write may still have taken effect. Reads and probes change nothing, so they count as failed. */
 function interpretError(request: OperationRequest, error: unknown): OperationResult {
   const isReadOnly = isRead(request) || request.f === 'probe';
-  return { outcome: isReadOnly ? 'fail' : 'info', reason: errorMessage(error).slice(0, MAX_ERROR_LENGTH) };
+  return { outcome: isReadOnly ? 'fail' : 'info', reason: getErrorMessage(error).slice(0, MAX_ERROR_LENGTH) };
 }

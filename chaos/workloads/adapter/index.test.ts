@@ -1,11 +1,11 @@
 import { checked } from '../../test/support/adapter-history.ts';
 import { faultFacts } from '../../test/support/fault-facts.ts';
-import type { Operation, Readback } from './adapter-lines.ts';
+import type { AdapterOperation, Readback } from './operations.ts';
 import type { RunClaims } from '../../core/history/properties.ts';
 import type { Op } from '../../core/history/op.ts';
 import { LAB_EVENTS, FAULT_EVENT } from '../../core/history/events.ts';
 
-type Line = Op | Operation | Readback;
+type Line = Op | AdapterOperation | Readback;
 
 const ALL: RunClaims = {
   'no-lost-writes': true,
@@ -18,7 +18,13 @@ const ALL: RunClaims = {
 };
 const KEYS = Array.from({ length: 20 }, (_, i) => `key-${i}`);
 
-function operation(f: Operation['f'], key: string, value: string | null, at: number, more = {}): Operation {
+function operation(
+  f: AdapterOperation['f'],
+  key: string,
+  value: string | null,
+  at: number,
+  more = {},
+): AdapterOperation {
   return {
     f,
     node: 'a',
@@ -37,7 +43,7 @@ function final(node: string, more: Partial<Readback> = {}): Line {
 
 function healed(at: number): Line {
   return {
-    ...FAULT_EVENT.op({ id: 0, phase: 'lifted', ...faultFacts({ kind: 'kill', nodes: ['b'] }) }),
+    ...FAULT_EVENT.createOp({ id: 0, phase: 'lifted', ...faultFacts({ kind: 'kill', nodes: ['b'] }) }),
     time: at,
   };
 }
@@ -48,7 +54,7 @@ function measured(what: 'gap' | 'recovery', ms: number | null): Line {
       ? 'longest time without a successful write or probe'
       : 'fault 0 healed → all nodes are ready and serve as before';
   return {
-    ...LAB_EVENTS.measured.op({ from: 1_000, what: said, ms, budgetMs: null, round: 0 }),
+    ...LAB_EVENTS.measured.createOp({ from: 1_000, what: said, ms, budgetMs: null, round: 0 }),
     time: 2_000,
   };
 }
@@ -197,8 +203,8 @@ describe('the final value of a key', () => {
 });
 
 describe('the reads of one node, after overlapping writes of A and B', () => {
-  const write = (value: string, more = {}): Operation => operation('write', 'q', value, 0, more);
-  const reads = (values: string, more = {}): Operation[] =>
+  const write = (value: string, more = {}): AdapterOperation => operation('write', 'q', value, 0, more);
+  const reads = (values: string, more = {}): AdapterOperation[] =>
     values.split('').map((value, i) => operation('read', 'q', value, 100 + 20 * i, more));
 
   it.each([
@@ -239,7 +245,7 @@ it('passes no claim when nothing was seen', () => {
 });
 
 describe('a run is inconclusive', () => {
-  const swap = (from: string, at: number, more = {}): Operation =>
+  const swap = (from: string, at: number, more = {}): AdapterOperation =>
     operation('cas', 'r', `w${at}`, at, { from, ...more });
   const taken = swap('v12', 1_260);
   const refused = swap('v1', 1_360, { outcome: 'fail' });
@@ -256,10 +262,10 @@ describe('a run is inconclusive', () => {
   });
 
   it.each([
-    ['no operations overlap', ({ value }: Operation) => value === null, 'linearizable'],
+    ['no operations overlap', ({ value }: AdapterOperation) => value === null, 'linearizable'],
     [
       'nothing was updated in time',
-      (one: Operation) => one.f === 'update' && one.endedAt < 1_000,
+      (one: AdapterOperation) => one.f === 'update' && one.endedAt < 1_000,
       'no-lost-writes',
     ],
   ])('if %s', (_name, isLeftOut, checker) => {

@@ -6,16 +6,16 @@
  * adapter's interface, ./clients.ts for the clients, and ./operations.ts for what they record. The checks themselves
  * are in ./final-state.ts, ./registers.ts and ./bank.ts.
  */
-import type { Operation } from './adapter-lines.ts';
+import type { AdapterOperation } from './operations.ts';
 import { requireCoverage } from '../../core/checker.ts';
 import type { Checker, Finding } from '../../core/checker.ts';
 import { createOutcomeLane } from '../../core/lane.ts';
-import { conservation, linearizableBank } from './bank.ts';
-import { succeededLate } from './conditions.ts';
-import { convergence, noLostWrites } from './finals.ts';
-import { observing } from './observed.ts';
-import type { Observed } from './observed.ts';
-import { linearizable, monotonicReads, noStaleReads } from './registers.ts';
+import { checkConservation, checkLinearizableBank } from './bank.ts';
+import { createSuccessAfterFaultConditions } from './coverage-conditions.ts';
+import { checkConvergence, checkNoLostWrites } from './final-state.ts';
+import { deferCheck } from './observations.ts';
+import type { Observations } from './observations.ts';
+import { checkLinearizableRegisters, checkMonotonicReads, checkNoStaleReads } from './registers.ts';
 
 /**
  * The strips in the report's timeline that show the outcomes of each node's calls. The other kinds of call have no
@@ -24,59 +24,59 @@ import { linearizable, monotonicReads, noStaleReads } from './registers.ts';
 export const ADAPTER_LANES = ['adapter.add', 'adapter.read', 'adapter.probe'].map(createOutcomeLane);
 
 /** The checkers that need an adapter with the functions `transfer` and `balances`. */
-export const OF_BANK: readonly Checker[] = [
+export const BANK_CHECKERS: readonly Checker[] = [
   createReadChecker({
     name: 'conservation',
     claim: 'the accounts add up to the same sum in every read on every node',
-    check: conservation,
+    check: checkConservation,
     requiredKinds: ['balances', 'transfer'],
   }),
   createReadChecker({
     name: 'linearizable-bank',
     claim: 'transfers and reads of all balances are linearizable',
-    check: linearizableBank,
+    check: checkLinearizableBank,
     requiredKinds: ['balances', 'transfer'],
   }),
 ];
 
 /** All checkers that need an adapter. */
-export const OF_DATA: readonly Checker[] = [
-  { name: 'no-lost-writes', claim: 'no acknowledged write is lost', begin: observing(noLostWrites) },
+export const DATA_CHECKERS: readonly Checker[] = [
+  { name: 'no-lost-writes', claim: 'no acknowledged write is lost', begin: deferCheck(checkNoLostWrites) },
   createReadChecker({
     name: 'no-stale-reads',
     claim: 'no read misses a write that was acknowledged before it',
-    check: noStaleReads,
+    check: checkNoStaleReads,
     requiredKinds: ['read', 'write'],
   }),
   createReadChecker({
     name: 'monotonic-reads',
     claim: 'no node shows an older value after a newer one',
-    check: monotonicReads,
+    check: checkMonotonicReads,
     requiredKinds: ['read', 'write'],
   }),
   createReadChecker({
     name: 'linearizable',
     claim: 'reads and writes of each key are linearizable',
-    check: linearizable,
+    check: checkLinearizableRegisters,
     requiredKinds: ['read', 'write', 'cas'],
   }),
-  { name: 'convergence', claim: 'all nodes end with the same data', begin: observing(convergence) },
-  ...OF_BANK,
+  { name: 'convergence', claim: 'all nodes end with the same data', begin: deferCheck(checkConvergence) },
+  ...BANK_CHECKERS,
 ];
 
 interface ReadCheckerDefinition {
   readonly name: string;
   readonly claim: string;
-  readonly check: (observations: Observed) => Finding;
+  readonly check: (observations: Observations) => Finding;
   /** If the clients have tried one of these kinds of operation, a pass requires its success after the last fault. */
-  readonly requiredKinds: readonly Operation['f'][];
+  readonly requiredKinds: readonly AdapterOperation['f'][];
 }
 
 /** Creates a checker for the values that the clients have read during the run. */
 function createReadChecker({ name, claim, check, requiredKinds }: ReadCheckerDefinition): Checker {
-  const checkWithCoverage = (observations: Observed): Finding => {
+  const checkWithCoverage = (observations: Observations): Finding => {
     const finding = check(observations);
-    return requireCoverage(finding, ...succeededLate(observations, requiredKinds));
+    return requireCoverage(finding, ...createSuccessAfterFaultConditions(observations, requiredKinds));
   };
-  return { name, claim, begin: observing(checkWithCoverage) };
+  return { name, claim, begin: deferCheck(checkWithCoverage) };
 }

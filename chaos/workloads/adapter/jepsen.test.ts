@@ -1,11 +1,11 @@
-import type { Operation } from './adapter-lines.ts';
+import type { AdapterOperation } from './operations.ts';
 import { opsOfAdapter } from '../../test/support/adapter-history.ts';
 import { faultFacts } from '../../test/support/fault-facts.ts';
-import { ednOf } from '../../report/jepsen.ts';
-import { jepsenWorkloadsOf } from './jepsen.ts';
+import { formatHistoryAsEdn } from '../../report/jepsen.ts';
+import { toJepsenWorkloads } from './jepsen.ts';
 import type { Op } from '../../core/history/op.ts';
 import { FAULT_EVENT } from '../../core/history/events.ts';
-import { READBACK } from './adapter-lines.ts';
+import { READBACK_EVENT } from './operations.ts';
 
 const REGISTERS = [
   ...call(1, 2, { f: 'write', key: 'x', value: 'v1' }, { outcome: 'info', reason: 'no "answer"' }),
@@ -13,7 +13,7 @@ const REGISTERS = [
   ...call(4, 6, { f: 'cas', key: 'y', from: 'v0', value: 'v2' }, { outcome: 'fail', isMismatch: true }),
   ...call(7, 7.5, { f: 'read', key: 'y' }, { outcome: 'ok', value: null }),
   {
-    ...FAULT_EVENT.op({ id: 0, phase: 'begun', ...faultFacts({ kind: 'kill', nodes: ['n'] }, []) }),
+    ...FAULT_EVENT.createOp({ id: 0, phase: 'begun', ...faultFacts({ kind: 'kill', nodes: ['n'] }, []) }),
     time: 2.5,
   },
 ];
@@ -52,7 +52,7 @@ describe("a history in Jepsen's format", () => {
     ['a failure if a node gave no answer', { shown: [], missing: [] }, ':type :fail, :process 2, :f :read'],
   ])('ends the set with a read that reveals %s', (_, second, end) => {
     const finals = [{ shown: ['key-1'], missing: ['key-3'] }, second].map((final, i) => ({
-      ...READBACK.op({ registers: null, ...final }, `n${i}`),
+      ...READBACK_EVENT.createOp({ registers: null, ...final }, `n${i}`),
       time: 9,
     }));
     const lines = jepsenHistoryOf([...ADDS, ...finals], 'set');
@@ -73,20 +73,20 @@ describe("a history in Jepsen's format", () => {
   });
 
   it('has only the workloads that the run has', () => {
-    expect([...jepsenWorkloadsOf(REGISTERS).keys()]).toEqual(['registers', 'x', 'y']);
-    expect(jepsenWorkloadsOf([]).size).toBe(0);
+    expect([...toJepsenWorkloads(REGISTERS).keys()]).toEqual(['registers', 'x', 'y']);
+    expect(toJepsenWorkloads([]).size).toBe(0);
   });
 });
 
 function jepsenHistoryOf(history: readonly Op[], workload: string): readonly string[] {
-  return ednOf(jepsenWorkloadsOf(history).get(workload) ?? []);
+  return formatHistoryAsEdn(toJepsenWorkloads(history).get(workload) ?? []);
 }
 
 function call(
   from: number,
   to: number,
-  given: Pick<Operation, 'f' | 'key'> & Partial<Operation>,
-  answer: Pick<Operation, 'outcome'> & Partial<Operation>,
+  given: Pick<AdapterOperation, 'f' | 'key'> & Partial<AdapterOperation>,
+  answer: Pick<AdapterOperation, 'outcome'> & Partial<AdapterOperation>,
 ) {
   const process = { 1: 0, 4: 2 }[from] ?? 1;
   return opsOfAdapter({ node: 'n', value: null, invokedAt: from, endedAt: to, ...given, ...answer }, process);

@@ -10,12 +10,12 @@
  *
  * As in Jepsen, the field `f` names the kind of an operation, and `process` is the number of its client.
  */
-import { CallTracker, opsOf } from '../../core/history/call.ts';
+import { CallTracker, toOps } from '../../core/history/call.ts';
 import type { Call } from '../../core/history/call.ts';
 import { FAULT_EVENT } from '../../core/history/events.ts';
 import type { Op } from '../../core/history/op.ts';
-import { COMMON_ACCOUNT, isOnRegister, operationOf, READBACK } from './adapter-lines.ts';
-import type { Operation } from './adapter-lines.ts';
+import { COMMON_ACCOUNT, isRegisterOperation, toAdapterOperation, READBACK_EVENT } from './operations.ts';
+import type { AdapterOperation } from './operations.ts';
 
 /**
  * Maps the phases of a fault to the operations of Jepsen's nemesis (its fault injector). Jepsen records `start` and
@@ -26,16 +26,16 @@ const NEMESIS_ACTIONS_BY_PHASE = new Map(
 );
 
 /** An operation together with the call from which it was derived. */
-type OperationWithCall = Operation & { readonly call: Call };
+type OperationWithCall = AdapterOperation & { readonly call: Call };
 
 /** Returns the history of each workload by its name. Workloads without operations are omitted. */
-export function jepsenWorkloadsOf(history: readonly Op[]): ReadonlyMap<string, readonly Op[]> {
+export function toJepsenWorkloads(history: readonly Op[]): ReadonlyMap<string, readonly Op[]> {
   const tracker = new CallTracker();
   const completedCalls = history.flatMap((op) => tracker.add(op) ?? []);
   const unfinishedCalls = tracker.close();
   const calls = [...completedCalls, ...unfinishedCalls];
   const operations = calls.flatMap((call) => {
-    const operation = operationOf(call);
+    const operation = toAdapterOperation(call);
     return operation === null ? [] : [{ ...operation, call }];
   });
 
@@ -49,7 +49,7 @@ export function jepsenWorkloadsOf(history: readonly Op[]): ReadonlyMap<string, r
   const nemesisOps = createNemesisOps(history);
   const historiesByName = new Map<string, readonly Op[]>();
   for (const [name, workloadCalls] of workloads) {
-    if (workloadCalls.length > 0) historiesByName.set(name, [...workloadCalls.flatMap(opsOf), ...nemesisOps]);
+    if (workloadCalls.length > 0) historiesByName.set(name, [...workloadCalls.flatMap(toOps), ...nemesisOps]);
   }
   return historiesByName;
 }
@@ -58,7 +58,7 @@ export function jepsenWorkloadsOf(history: readonly Op[]): ReadonlyMap<string, r
 function createRegisterWorkloads(
   operations: readonly OperationWithCall[],
 ): readonly (readonly [name: string, calls: readonly Call[]])[] {
-  const registerOperations = operations.filter(isOnRegister);
+  const registerOperations = operations.filter(isRegisterOperation);
   const combinedCalls = registerOperations.map((operation) =>
     toRegisterCall(operation, (value) => [operation.key, value]),
   );
@@ -98,11 +98,11 @@ function createSetCalls(
  * read fails if an acknowledged key might be on a node that did not respond. Returns null if no node was read.
  */
 function createFinalRead(
-  additions: readonly Operation[],
+  additions: readonly AdapterOperation[],
   history: readonly Op[],
   process: number,
 ): Call | null {
-  const readbacks = history.filter(READBACK.is);
+  const readbacks = history.filter(READBACK_EVENT.is);
   if (readbacks.length === 0) return null;
 
   const presentKeys = new Set(readbacks.flatMap((readback) => readback.value.shown));

@@ -1,6 +1,6 @@
 import fc from 'fast-check';
-import { seeded } from '../../core/util/seeded.ts';
-import { decide } from './linearizability.ts';
+import { createSeededRandom } from '../../core/util/random.ts';
+import { searchRegisterLinearization } from './linearizability.ts';
 import type { RegisterOperation } from './linearizability.ts';
 import { itInFull } from '../../test/support/volume.ts';
 
@@ -36,7 +36,7 @@ describe('histories with known verdicts', () => {
     ['an unanswered write that only an unanswered swap saw', ['w a 0 1 ?', 'cas a>b 2 3 ?', 'r b 4 5']],
     ['a mismatch that only an unanswered write explains', ['w a 0 1', 'w b 2 3 ?', 'cas a>c 4 5 ≠']],
   ])('%s: linearizable', (_name, lines) => {
-    expect(decide(historyOf(...lines)).is).toBe('linearizable');
+    expect(searchRegisterLinearization(historyOf(...lines)).status).toBe('linearizable');
   });
 
   it.each([
@@ -51,7 +51,10 @@ describe('histories with known verdicts', () => {
     ['an unanswered write that takes effect twice', ['w a 0 1 ?', 'r a 2 3', 'w b 4 5', 'r a 6 7'], 3],
   ])('%s: impossible, and the search names the operation', (_name, lines, stuck) => {
     const history = historyOf(...lines);
-    expect(decide(history)).toMatchObject({ is: 'impossible', stuck: history[stuck] });
+    expect(searchRegisterLinearization(history)).toMatchObject({
+      status: 'impossible',
+      blockingOperation: history[stuck],
+    });
   });
 });
 
@@ -77,7 +80,7 @@ it('agrees with trying every order', () => {
     fc.property(fc.array(operation, { maxLength: 7 }), (history) => {
       const isPossible = hasOrder(history, null);
       verdicts.add(isPossible);
-      expect(decide(history).is).toBe(isPossible ? 'linearizable' : 'impossible');
+      expect(searchRegisterLinearization(history).status).toBe(isPossible ? 'linearizable' : 'impossible');
     }),
     { numRuns: 3_000 },
   );
@@ -88,9 +91,9 @@ describe('10,000 operations of ten clients, some unanswered', () => {
   const history = honestHistory(10_000, 10);
 
   it('are decided with few states for each', () => {
-    const { is, states } = decide(history);
-    expect(is).toBe('linearizable');
-    expect(states).toBeLessThan(20 * history.length);
+    const { status, visitedStateCount } = searchRegisterLinearization(history);
+    expect(status).toBe('linearizable');
+    expect(visitedStateCount).toBeLessThan(20 * history.length);
   });
 
   itInFull('are impossible with one stale read near their end', () => {
@@ -98,11 +101,17 @@ describe('10,000 operations of ten clients, some unanswered', () => {
     const early = reads[100];
     const late = reads.at(-100);
     const stale = history.map((one) => (one === late ? { ...one, value: early?.value ?? null } : one));
-    expect(decide(stale)).toMatchObject({ is: 'impossible', stuck: { invokedAt: late?.invokedAt } });
+    expect(searchRegisterLinearization(stale)).toMatchObject({
+      status: 'impossible',
+      blockingOperation: { invokedAt: late?.invokedAt },
+    });
   });
 
   it('stay undecided beyond the limit of the search', () => {
-    expect(decide(history, 1_000)).toEqual({ is: 'undecided', states: 1_000 });
+    expect(searchRegisterLinearization(history, 1_000)).toEqual({
+      status: 'undecided',
+      visitedStateCount: 1_000,
+    });
   });
 });
 
@@ -122,7 +131,7 @@ function hasOrder(left: readonly RegisterOperation[], value: string | null): boo
 
 /** Each operation takes effect on a real register, at a random moment while it runs. */
 function honestHistory(count: number, clients: number): readonly RegisterOperation[] {
-  const random = seeded(7);
+  const random = createSeededRandom(7);
   const freeAt = Array.from({ length: clients }, () => 0);
   const timed = Array.from({ length: count }, (_, i) => {
     const invokedAt = (freeAt[i % clients] ?? 0) + random();

@@ -9,7 +9,7 @@
  * @see Lowe: Testing for linearizability, CCPE 2017
  */
 
-export interface Timed {
+export interface TimedOperation {
   readonly invokedAt: number;
   readonly endedAt: number;
   /** `info` means that the outcome is unknown: the operation may take effect any time after its start, or never. */
@@ -17,7 +17,7 @@ export interface Timed {
 }
 
 /** An operation on a register, which is a single key. */
-export interface RegisterOperation extends Timed {
+export interface RegisterOperation extends TimedOperation {
   /** The kind of operation: `read`, `write` or `cas` (compare-and-swap). */
   readonly f: string;
   /** The value that was written or read. Null means that the register has no value, as is the case initially. */
@@ -44,13 +44,13 @@ type SequentialModel<Operation> = (
 ) => readonly Transition<Operation>[];
 
 /** The result of a search. `undecided` means that the search has reached its limit of states. */
-export type Decision<Operation> =
-  | { readonly is: 'linearizable' | 'undecided'; readonly states: number }
+export type LinearizationResult<Operation> =
+  | { readonly status: 'linearizable' | 'undecided'; readonly visitedStateCount: number }
   | {
-      readonly is: 'impossible';
-      readonly states: number;
+      readonly status: 'impossible';
+      readonly visitedStateCount: number;
       /** The operation that could not be appended to the longest valid order. */
-      readonly stuck: Operation;
+      readonly blockingOperation: Operation;
       /** The object's value at the end of the longest valid order. */
       readonly value: string | null;
     };
@@ -76,10 +76,10 @@ interface SearchState {
  * is ordered immediately, because it changes nothing. Second, a write with an unknown outcome whose value nobody has
  * observed may as well not have happened, so it is tried only where it could explain a failed compare-and-swap.
  */
-export function decide<Operation extends RegisterOperation>(
+export function searchRegisterLinearization<Operation extends RegisterOperation>(
   history: readonly Operation[],
   maxStates = DEFAULT_MAX_STATES,
-): Decision<Operation> {
+): LinearizationResult<Operation> {
   const operations = history.filter(mayHaveChangedOrObservedValue);
   // The only failed operations that remain are compare-and-swaps that found an unexpected value.
   const isFailedCas = (operation: Operation): boolean => operation.outcome === 'fail';
@@ -114,7 +114,7 @@ export function decide<Operation extends RegisterOperation>(
   const relevantOperations = operations.some(isFailedCas)
     ? operations
     : operations.filter((operation) => !isUnobservedWrite(operation));
-  return search(relevantOperations, null, listTransitions, maxStates);
+  return searchLinearization(relevantOperations, null, listTransitions, maxStates);
 }
 
 /**
@@ -123,12 +123,12 @@ export function decide<Operation extends RegisterOperation>(
  * @param history The operations. The caller must leave out those that have neither changed nor observed anything.
  * @param maxStates The result is `undecided` if the search would have to visit more states.
  */
-export function search<Operation extends Timed>(
+export function searchLinearization<Operation extends TimedOperation>(
   history: readonly Operation[],
   initialValue: string | null,
   listTransitions: SequentialModel<Operation>,
   maxStates = DEFAULT_MAX_STATES,
-): Decision<Operation> {
+): LinearizationResult<Operation> {
   const operations = history.toSorted((a, b) => a.invokedAt - b.invokedAt);
   const getOperation = (index: number): Operation => operations[index] as Operation;
 
@@ -158,7 +158,7 @@ export function search<Operation extends Timed>(
     }
 
     // The order is complete if all operations that remain have an unknown outcome.
-    if (earliestEndTime === Infinity) return { is: 'linearizable', states: visitedKeys.size };
+    if (earliestEndTime === Infinity) return { status: 'linearizable', visitedStateCount: visitedKeys.size };
 
     if (earliestEndTime > furthest.endTime) {
       const blockingIndex = candidateIndexes.find((index) => getEndTime(index) === earliestEndTime) ?? 0;
@@ -172,7 +172,7 @@ export function search<Operation extends Timed>(
       const nextState = { value: newValue, nextIndex, pendingIndexes };
       const stateKey = formatStateKey(nextState);
       if (visitedKeys.has(stateKey)) continue;
-      if (visitedKeys.size >= maxStates) return { is: 'undecided', states: visitedKeys.size };
+      if (visitedKeys.size >= maxStates) return { status: 'undecided', visitedStateCount: visitedKeys.size };
 
       visitedKeys.add(stateKey);
       stack.push(nextState);
@@ -180,9 +180,9 @@ export function search<Operation extends Timed>(
   }
 
   return {
-    is: 'impossible',
-    states: visitedKeys.size,
-    stuck: getOperation(furthest.blockingIndex),
+    status: 'impossible',
+    visitedStateCount: visitedKeys.size,
+    blockingOperation: getOperation(furthest.blockingIndex),
     value: furthest.value,
   };
 }

@@ -7,11 +7,11 @@
  */
 import { createFinding, requireCoverage, createUnknownFinding } from '../../core/checker.ts';
 import type { CoverageCondition, Finding, Violation } from '../../core/checker.ts';
-import { isOnRegister } from './adapter-lines.ts';
-import type { Operation } from './adapter-lines.ts';
-import type { Observed } from './observed.ts';
-import { overlap } from './conditions.ts';
-import { decide } from './linearizability.ts';
+import { isRegisterOperation } from './operations.ts';
+import type { AdapterOperation } from './operations.ts';
+import type { Observations } from './observations.ts';
+import { hasOverlappingWrite } from './coverage-conditions.ts';
+import { searchRegisterLinearization } from './linearizability.ts';
 
 /** A pass needs at least this many reads that returned a value, because fewer would prove little. */
 const MIN_READS_WITH_VALUE = 10;
@@ -19,42 +19,46 @@ const MIN_READS_WITH_VALUE = 10;
 /** The operations on one register. All lists are ordered by start time. */
 interface RegisterHistory {
   readonly key: string;
-  readonly operations: readonly Operation[];
+  readonly operations: readonly AdapterOperation[];
   /** Only the successful reads. */
-  readonly reads: readonly Operation[];
+  readonly reads: readonly AdapterOperation[];
   /** All writes and compare-and-swaps, whatever their outcome. */
-  readonly writes: readonly Operation[];
+  readonly writes: readonly AdapterOperation[];
   /** The write of each value. Writes with an unknown outcome are adjusted by `resolveUnknownOutcome`. */
-  readonly sourceByValue: ReadonlyMap<string | null, Operation>;
+  readonly sourceByValue: ReadonlyMap<string | null, AdapterOperation>;
 }
 
 /** A read that has returned, or may have returned, an older value than an earlier read on the same node. */
 interface ReadRegression {
-  readonly read: Operation;
+  readonly read: AdapterOperation;
   readonly message: string;
   /** False if the history also allows an innocent explanation. */
   readonly isCertain: boolean;
 }
 
 /** Checks that the operations on each register are linearizable. ./linearizability.ts explains what that means. */
-export function linearizable(observations: Observed): Finding {
+export function checkLinearizableRegisters(observations: Observations): Finding {
   const registers = groupByRegister(observations);
-  const searches = registers.map(({ key, operations }) => ({ key, result: decide(operations) }));
+  const searches = registers.map(({ key, operations }) => ({
+    key,
+    result: searchRegisterLinearization(operations),
+  }));
 
   const violations: Violation[] = [];
   for (const { key, result } of searches) {
-    if (result.is === 'impossible') violations.push(createOrderViolation(key, result.stuck, result.value));
+    if (result.status === 'impossible')
+      violations.push(createOrderViolation(key, result.blockingOperation, result.value));
   }
   violations.push(...listStaleFinalReads(observations));
 
-  const undecidedSearch = searches.find(({ result }) => result.is === 'undecided');
+  const undecidedSearch = searches.find(({ result }) => result.status === 'undecided');
   if (violations.length === 0 && undecidedSearch !== undefined) {
     const { key, result } = undecidedSearch;
-    return createUnknownFinding(`${key}: no decision after ${result.states} states`);
+    return createUnknownFinding(`${key}: no decision after ${result.visitedStateCount} states`);
   }
 
   const operationCount = registers.reduce((sum, register) => sum + register.operations.length, 0);
-  const hasOverlap = registers.some((register) => overlap(register.operations));
+  const hasOverlap = registers.some((register) => hasOverlappingWrite(register.operations));
   const usesCas = registers.some((register) => register.writes.some((write) => write.f === 'cas'));
   return requireCoverage(
     createFinding(violations, `${operationCount} operations on ${registers.length} keys`),
@@ -70,7 +74,11 @@ export function linearizable(observations: Observed): Finding {
  * @param operation The operation that could not be appended to the longest valid order.
  * @param registerValue The register's value at the end of that order.
  */
-function createOrderViolation(key: string, operation: Operation, registerValue: string | null): Violation {
+function createOrderViolation(
+  key: string,
+  operation: AdapterOperation,
+  registerValue: string | null,
+): Violation {
   const { f: kind, value, node, isMismatch } = operation;
   const lastValue = formatValue(registerValue);
   const operationValue = formatValue(value);
@@ -85,7 +93,7 @@ function createOrderViolation(key: string, operation: Operation, registerValue: 
  * Checks the reads at the end of the run, which cover the keys that were added or updated. These reads begin after all
  * writes have ended, so every node must return every acknowledged write.
  */
-function listStaleFinalReads({ operations, finals: readbacks }: Observed): readonly Violation[] {
+function listStaleFinalReads({ operations, readbacks }: Observations): readonly Violation[] {
   const acknowledgedWrites = operations.filter(
     ({ f: kind, outcome }) => (kind === 'add' || kind === 'update') && outcome === 'ok',
   );
@@ -121,7 +129,7 @@ function hasRefusedOutdatedCas({ writes, sourceByValue }: RegisterHistory): bool
 }
 
 /** Checks that no read is stale. A read is stale if a newer write than its source was acknowledged before it began. */
-export function noStaleReads(observations: Observed): Finding {
+export function checkNoStaleReads(observations: Observations): Finding {
   const registers = groupByRegister(observations);
   const violations = [...registers.flatMap(listStaleReads), ...listStaleFinalReads(observations)];
   return requireCoverage(
@@ -160,7 +168,7 @@ function listStaleReads({ key, reads, writes, sourceByValue }: RegisterHistory):
 }
 
 /** A read cannot have seen a write that was refused, or that began only after the read had ended. */
-function canBeSourceOfRead(write: Operation, read: Operation): boolean {
+function canBeSourceOfRead(write: AdapterOperation, read: AdapterOperation): boolean {
   return write.outcome !== 'fail' && write.invokedAt <= read.endedAt;
 }
 
@@ -168,7 +176,7 @@ function canBeSourceOfRead(write: Operation, read: Operation): boolean {
  * Checks that a node never returns an older value after a newer value. If some read can be neither confirmed nor
  * refuted, the verdict is `unknown` instead of `pass`.
  */
-export function monotonicReads(observations: Observed): Finding {
+export function checkMonotonicReads(observations: Observations): Finding {
   const registers = groupByRegister(observations);
   const regressions = registers.flatMap((register) => {
     const readsByNode = Map.groupBy(register.reads, (read) => read.node);
@@ -200,19 +208,19 @@ export function monotonicReads(observations: Observed): Finding {
  * @param reads The reads of one node, ordered by start time.
  */
 function listRegressions(
-  reads: readonly Operation[],
+  reads: readonly AdapterOperation[],
   { key, writes, sourceByValue }: RegisterHistory,
 ): readonly ReadRegression[] {
   const writesByValue = Map.groupBy(writes, (write) => write.value);
-  const findUniqueSource = ({ value }: Operation): Operation | undefined =>
+  const findUniqueSource = ({ value }: AdapterOperation): AdapterOperation | undefined =>
     writesByValue.get(value)?.length === 1 ? sourceByValue.get(value) : undefined;
 
   // These variables summarise the reads that ended before the current read began.
   const firstReadEndByValue = new Map<string | null, number>();
-  let newestSource: Operation | undefined;
-  let lastRead: Operation | undefined;
-  let lastReadOfPreviousValue: Operation | undefined;
-  const addEndedRead = (endedRead: Operation): void => {
+  let newestSource: AdapterOperation | undefined;
+  let lastRead: AdapterOperation | undefined;
+  let lastReadOfPreviousValue: AdapterOperation | undefined;
+  const addEndedRead = (endedRead: AdapterOperation): void => {
     const source = findUniqueSource(endedRead);
     if (source !== undefined && source.invokedAt > (newestSource?.invokedAt ?? -Infinity))
       newestSource = source;
@@ -222,7 +230,7 @@ function listRegressions(
     lastRead = endedRead;
   };
 
-  const findRegression = (read: Operation): ReadRegression | null => {
+  const findRegression = (read: AdapterOperation): ReadRegression | null => {
     const readDescription = `${key}: ${read.node} showed ${formatValue(read.value)}`;
     const createCertainRegression = (newerValue: string | null): ReadRegression => {
       const message = `${readDescription} after the newer ${formatValue(newerValue)}`;
@@ -260,7 +268,7 @@ function listRegressions(
   const unendedReads = reads.toSorted((a, b) => b.endedAt - a.endedAt);
   const getNextEndTime = (): number => unendedReads.at(-1)?.endedAt ?? Infinity;
   for (const read of reads) {
-    while (getNextEndTime() < read.invokedAt) addEndedRead(unendedReads.pop() as Operation);
+    while (getNextEndTime() < read.invokedAt) addEndedRead(unendedReads.pop() as AdapterOperation);
 
     const regression = findRegression(read);
     if (regression !== null) regressions.push(regression);
@@ -268,8 +276,8 @@ function listRegressions(
   return regressions;
 }
 
-function groupByRegister(observations: Observed): readonly RegisterHistory[] {
-  const registerOperations = observations.operations.filter(isOnRegister);
+function groupByRegister(observations: Observations): readonly RegisterHistory[] {
+  const registerOperations = observations.operations.filter(isRegisterOperation);
   const operationsByStart = registerOperations.toSorted((a, b) => a.invokedAt - b.invokedAt);
   const operationsByKey = Map.groupBy(operationsByStart, (operation) => operation.key);
 
@@ -278,7 +286,7 @@ function groupByRegister(observations: Observed): readonly RegisterHistory[] {
     const reads = operations.filter((operation) => operation.f === 'read' && operation.outcome === 'ok');
 
     const readsByValue = Map.groupBy(reads, (read) => read.value);
-    const sourceByValue = new Map<string | null, Operation>();
+    const sourceByValue = new Map<string | null, AdapterOperation>();
     for (const write of writes)
       sourceByValue.set(write.value, resolveUnknownOutcome(write, readsByValue.get(write.value) ?? []));
 
@@ -290,7 +298,10 @@ function groupByRegister(observations: Observed): readonly RegisterHistory[] {
  * Treats a write with an unknown outcome as if it had succeeded at the end of the first read that saw its value. If no
  * read saw the value, the write ends at Infinity. Other writes are returned unchanged.
  */
-function resolveUnknownOutcome(write: Operation, readsOfValue: readonly Operation[]): Operation {
+function resolveUnknownOutcome(
+  write: AdapterOperation,
+  readsOfValue: readonly AdapterOperation[],
+): AdapterOperation {
   if (write.outcome !== 'info') return write;
 
   const firstReadEnd = readsOfValue.reduce((earliest, read) => Math.min(earliest, read.endedAt), Infinity);
@@ -302,7 +313,7 @@ function resolveUnknownOutcome(write: Operation, readsOfValue: readonly Operatio
  *
  * @param first Null stands for the register's initial state, which precedes every write.
  */
-function isCertainlyBefore(first: Operation | null, second: Operation): boolean {
+function isCertainlyBefore(first: AdapterOperation | null, second: AdapterOperation): boolean {
   return first === null || (first.outcome === 'ok' && first.endedAt < second.invokedAt);
 }
 
@@ -316,7 +327,7 @@ function createEnoughReadsCondition(registers: readonly RegisterHistory[]): Cove
   return [readCount >= MIN_READS_WITH_VALUE, `only ${readCount} reads with a value`];
 }
 
-function createViolation(message: string, { invokedAt, node }: Operation): Violation {
+function createViolation(message: string, { invokedAt, node }: AdapterOperation): Violation {
   return { what: message, at: invokedAt, node };
 }
 

@@ -14,7 +14,7 @@ import { CallTracker } from '../../core/history/call.ts';
 import type { Op } from '../../core/history/op.ts';
 import type { RunClaims } from '../../core/history/properties.ts';
 import { Budget } from '../../core/util/files.ts';
-import { CHECKED, isCustom, LISTED } from './history.ts';
+import { CHECK_RESULT_EVENT, isCustomCall, ITEMS_LISTED_EVENT } from './history.ts';
 import type { CustomCall } from './history.ts';
 
 /** A claim that must be true of every submitted item. */
@@ -57,7 +57,7 @@ export const ITEM_RULES: Readonly<Record<string, ItemRule>> = {
 };
 
 /** The schemas of the values that a scenario may give for these claims. */
-export const ITEM_CLAIMS = {
+export const ITEM_CLAIM_SCHEMAS = {
   'no-lost-items': z.boolean().optional(),
   'no-duplicates': z.boolean().optional(),
   'all-processed': Budget.describe('how long items may take after the clients have stopped'),
@@ -78,7 +78,7 @@ const PASS_CAVEATS: Readonly<Record<string, string>> = {
 const MIN_ACCEPTED_ITEMS = 10;
 
 /** Creates a checker for each claim about items that the run makes. */
-export function itemCheckers(claims: RunClaims): readonly Checker[] {
+export function createItemCheckers(claims: RunClaims): readonly Checker[] {
   const claimedRules = Object.entries(ITEM_RULES).filter(([name]) => name in claims);
   return claimedRules.map(([name, rule]) => ({
     name,
@@ -94,7 +94,7 @@ export function itemCheckers(claims: RunClaims): readonly Checker[] {
 }
 
 /** Creates the checker that reports the result of the last attempt of a user's check. */
-export function checkerOf(name: string): Checker {
+export function createUserCheckChecker(name: string): Checker {
   return {
     name,
     claim: name,
@@ -102,7 +102,7 @@ export function checkerOf(name: string): Checker {
       let finding = createUnknownFinding('the check has not run');
 
       const add = (op: Op): void => {
-        if (!CHECKED.is(op) || op.value.name !== name) return;
+        if (!CHECK_RESULT_EVENT.is(op) || op.value.name !== name) return;
 
         const { error, tries: attemptCount } = op.value;
         const hasPassed = error === undefined;
@@ -132,8 +132,8 @@ class ItemLog {
   add(op: Op): void {
     const call = this.#tracker.add(op);
     // No checker here reads the output, so it is not kept.
-    if (isCustom(call) && call.f.endsWith('.submit')) this.#submitCalls.push({ ...call, output: null });
-    if (!LISTED.is(op)) return;
+    if (isCustomCall(call) && call.f.endsWith('.submit')) this.#submitCalls.push({ ...call, output: null });
+    if (!ITEMS_LISTED_EVENT.is(op)) return;
 
     const { workload, items, shows: listFormat, error } = op.value;
     this.#listFormat ??= listFormat;

@@ -7,26 +7,26 @@ import { z } from 'zod';
 import type { Cluster, ClusterNode } from '../../core/cluster.ts';
 import { findBudgetMs } from '../../core/history/properties.ts';
 import type { RunClaims } from '../../core/history/properties.ts';
-import { LimitExceededError, NotSteadyError } from '../../core/lab.ts';
-import type { RunContext } from '../../core/lab.ts';
-import { errorMessage } from '../../core/util/error-message.ts';
-import { pollProblem } from '../../core/util/poll.ts';
+import { LimitExceededError, NotSteadyError } from '../../core/run-context.ts';
+import type { RunContext } from '../../core/run-context.ts';
+import { getErrorMessage } from '../../core/util/error-message.ts';
+import { pollUntilNoProblem } from '../../core/util/poll.ts';
 import type { WorkloadClients } from '../../core/workload.ts';
 import { ITEM_RULES } from './checkers.ts';
-import { CHECKED, LISTED } from './history.ts';
-import type { Listed } from './history.ts';
-import type { Invoke, InvocationResult } from './host.ts';
+import { CHECK_RESULT_EVENT, ITEMS_LISTED_EVENT } from './history.ts';
+import type { ListedItems } from './history.ts';
+import type { FunctionInvoker, InvocationResult } from './host.ts';
 import type { CallRecord } from './types.ts';
 
-export interface CustomOptions {
+export interface CustomClientsOptions {
   readonly workloads: readonly CustomWorkload[];
   /** The names of the user's checks. */
-  readonly checks: readonly string[];
+  readonly checkNames: readonly string[];
   /** Calls one of the user's functions. */
-  readonly invoke: Invoke;
+  readonly invoke: FunctionInvoker;
   readonly claims: RunClaims;
   /** How long the lab waits for every kind of call to succeed, before the first fault and after each recovery. */
-  readonly limitMs: number;
+  readonly successLimitMs: number;
 }
 
 /** The settings of a user's workload, without its functions. */
@@ -53,7 +53,7 @@ interface CallStatus {
  * How long a final check is retried, unless its claim sets another limit. The value is a guess, based on queues
  * retrying their work within seconds.
  */
-export const SETTLE_MS = 20_000;
+export const DEFAULT_SETTLE_LIMIT_MS = 20_000;
 const DEFAULT_CLIENT_COUNT = 4;
 const POLL_INTERVAL_MS = 250;
 const STOP_POLL_INTERVAL_MS = 10;
@@ -79,7 +79,7 @@ const lastCallNumberByCluster = new WeakMap<Cluster, number>();
 export class CustomClients implements WorkloadClients {
   readonly #context: RunContext;
   readonly #servers: readonly ClusterNode[];
-  readonly #options: CustomOptions;
+  readonly #options: CustomClientsOptions;
   readonly #completedCalls: CallRecord[] = [];
   /** The keys have the form `<workload>.<call>`. */
   readonly #statusByCallName = new Map<string, CallStatus>();
@@ -92,7 +92,7 @@ export class CustomClients implements WorkloadClients {
   #lastHealedAt = 0;
 
   /** @param servers The nodes that serve clients. */
-  constructor(context: RunContext, servers: readonly ClusterNode[], options: CustomOptions) {
+  constructor(context: RunContext, servers: readonly ClusterNode[], options: CustomClientsOptions) {
     this.#context = context;
     this.#servers = servers;
     this.#options = options;
@@ -104,17 +104,21 @@ export class CustomClients implements WorkloadClients {
    * @throws NotSteadyError if some function does not work in time.
    */
   async start(): Promise<void> {
-    const { workloads, limitMs } = this.#options;
+    const { workloads, successLimitMs } = this.#options;
     for (const workload of workloads) this.#startClients(workload);
 
-    const callProblem = await this.#waitForNoProblem(limitMs, async () => this.#describeFailingCalls(0));
+    const callProblem = await this.#waitForNoProblem(successLimitMs, async () =>
+      this.#describeFailingCalls(0),
+    );
     if (callProblem !== null)
-      throw new NotSteadyError(`a call never succeeded in ${limitMs / 1000} s: ${callProblem}`);
+      throw new NotSteadyError(`a call never succeeded in ${successLimitMs / 1000} s: ${callProblem}`);
 
     for (const { name, hasItems } of workloads) {
       if (!hasItems) continue;
 
-      const listProblem = await this.#waitForNoProblem(limitMs, () => this.#findListProblem(name, limitMs));
+      const listProblem = await this.#waitForNoProblem(successLimitMs, () =>
+        this.#findListProblem(name, successLimitMs),
+      );
       if (listProblem !== null)
         throw new NotSteadyError(`${name}.list does not work before any fault: ${listProblem}`);
     }
@@ -131,15 +135,17 @@ export class CustomClients implements WorkloadClients {
 
   /** Waits until every kind of call has succeeded again after the faults were healed. */
   async recover(healedAt: number): Promise<void> {
-    const { limitMs } = this.#options;
-    const problem = await this.#waitForNoProblem(limitMs, async () => this.#describeFailingCalls(healedAt));
-    if (problem !== null) throw new LimitExceededError('each call to succeed again', limitMs, problem);
+    const { successLimitMs } = this.#options;
+    const problem = await this.#waitForNoProblem(successLimitMs, async () =>
+      this.#describeFailingCalls(healedAt),
+    );
+    if (problem !== null) throw new LimitExceededError('each call to succeed again', successLimitMs, problem);
   }
 
   /** Stops the clients and waits for their open calls. A call is aborted once it exceeds the limit of `calls-end`. */
   async stop(): Promise<void> {
     const { history, signal, time } = this.#context;
-    const callLimitMs = findBudgetMs(this.#options.claims, 'calls-end') ?? SETTLE_MS;
+    const callLimitMs = findBudgetMs(this.#options.claims, 'calls-end') ?? DEFAULT_SETTLE_LIMIT_MS;
     this.#stopController.abort();
 
     while (this.#openCalls.size > 0) {
@@ -158,15 +164,15 @@ export class CustomClients implements WorkloadClients {
    * run has then failed already, and the system's state may still be changing.
    */
   async readFinal(hasRecovered: boolean): Promise<void> {
-    const { workloads, checks, claims } = this.#options;
+    const { workloads, checkNames, claims } = this.#options;
     if (!hasRecovered) return;
 
-    this.#context.progress('final checks');
+    this.#context.reportProgress('final checks');
     for (const { name, hasItems } of workloads) {
       if (hasItems) await this.#recordFinalList(name);
     }
 
-    const claimedChecks = checks.filter((name) => name in claims);
+    const claimedChecks = checkNames.filter((name) => name in claims);
     await Promise.all(claimedChecks.map((name) => this.#runCheck(name)));
   }
 
@@ -217,7 +223,7 @@ export class CustomClients implements WorkloadClients {
     );
 
     const value = truncateValue(result.value);
-    const redactedValue = secrets.redactForeign(value ?? null);
+    const redactedValue = secrets.redactJsonAndKeys(value ?? null);
     const redactedError = result.error ? secrets.redact(result.error) : result.error;
     const endedAt = complete(result.outcome, redactedValue, redactedError);
     this.#openCalls.delete(callController);
@@ -256,10 +262,10 @@ export class CustomClients implements WorkloadClients {
   /** Lists the items repeatedly until none is lost or unprocessed, or the time is up. Records only the last list. */
   async #recordFinalList(workloadName: string): Promise<void> {
     const { history, secrets } = this.#context;
-    const limitMs = findBudgetMs(this.#options.claims, 'all-processed') ?? SETTLE_MS;
+    const limitMs = findBudgetMs(this.#options.claims, 'all-processed') ?? DEFAULT_SETTLE_LIMIT_MS;
     const acceptedCalls = this.#listSubmitCalls(workloadName).filter((call) => call.outcome === 'ok');
 
-    let itemsOrError = [] as Listed | string;
+    let itemsOrError = [] as ListedItems | string;
     await this.#waitForNoProblem(limitMs, async () => {
       itemsOrError = await this.#fetchList(workloadName, limitMs);
       if (typeof itemsOrError === 'string') return itemsOrError;
@@ -267,7 +273,13 @@ export class CustomClients implements WorkloadClients {
     });
 
     if (typeof itemsOrError === 'string') {
-      history.add(LISTED.op({ workload: workloadName, items: [], error: secrets.redact(itemsOrError) }));
+      history.add(
+        ITEMS_LISTED_EVENT.createOp({
+          workload: workloadName,
+          items: [],
+          error: secrets.redact(itemsOrError),
+        }),
+      );
       return;
     }
 
@@ -277,12 +289,12 @@ export class CustomClients implements WorkloadClients {
     for (let entryIndex = 0; entryIndex < entryCount; entryIndex += 1) {
       const start = entryIndex * MAX_ITEMS_PER_HISTORY_ENTRY;
       const items = itemsOrError.slice(start, start + MAX_ITEMS_PER_HISTORY_ENTRY);
-      history.add(LISTED.op({ workload: workloadName, shows: listFormat, items }));
+      history.add(ITEMS_LISTED_EVENT.createOp({ workload: workloadName, shows: listFormat, items }));
     }
   }
 
   /** Returns the id of an accepted item that is missing or unprocessed in violation of a claim, or else null. */
-  #findPendingItemId(acceptedCalls: readonly CallRecord[], items: Listed): string | null {
+  #findPendingItemId(acceptedCalls: readonly CallRecord[], items: ListedItems): string | null {
     // These are the claims that waiting can still satisfy.
     const claimNames = ['no-lost-items', 'all-processed'].filter((name) => name in this.#options.claims);
     const rules = claimNames.flatMap((name) => ITEM_RULES[name] ?? []);
@@ -301,7 +313,7 @@ export class CustomClients implements WorkloadClients {
    *
    * @returns The listed items that this run has submitted, or an error message if the function did not return a list.
    */
-  async #fetchList(workloadName: string, limitMs: number): Promise<Listed | string> {
+  async #fetchList(workloadName: string, limitMs: number): Promise<ListedItems | string> {
     const path = ['workloads', workloadName, 'list'];
     const { value, error } = await this.#invokeFunction(path, {}, this.#createAttemptSignal(limitMs));
 
@@ -324,7 +336,7 @@ export class CustomClients implements WorkloadClients {
   /** Repeats a user's check until it passes or the time is up, and records the last result. */
   async #runCheck(name: string): Promise<void> {
     const { history, secrets } = this.#context;
-    const limitMs = findBudgetMs(this.#options.claims, name) ?? SETTLE_MS;
+    const limitMs = findBudgetMs(this.#options.claims, name) ?? DEFAULT_SETTLE_LIMIT_MS;
 
     let attemptCount = 0;
     const problem = await this.#waitForNoProblem(limitMs, async () => {
@@ -343,7 +355,7 @@ export class CustomClients implements WorkloadClients {
     });
 
     const errorField = problem === null ? {} : { error: secrets.redact(problem) };
-    history.add(CHECKED.op({ name, tries: attemptCount, ...errorField }));
+    history.add(CHECK_RESULT_EVENT.createOp({ name, tries: attemptCount, ...errorField }));
   }
 
   /**
@@ -360,10 +372,10 @@ export class CustomClients implements WorkloadClients {
     try {
       // The direct endpoint is looked up even if it is not used, because the lookup throws if the node is not running.
       const directEndpoint = node?.endpoint();
-      const endpoint = node?.stableEndpoint?.() ?? directEndpoint;
+      const endpoint = node?.getStableEndpoint?.() ?? directEndpoint;
       url = `http://${endpoint?.host}:${endpoint?.port}`;
     } catch (error) {
-      return { outcome: 'fail', error: errorMessage(error) };
+      return { outcome: 'fail', error: getErrorMessage(error) };
     }
     return this.#options.invoke({ path, context: { ...context, url } }, signal);
   }
@@ -395,7 +407,7 @@ export class CustomClients implements WorkloadClients {
     findProblem: () => Promise<string | null>,
   ): Promise<string | null> {
     const { signal, time } = this.#context;
-    const problem = await pollProblem(findProblem, {
+    const problem = await pollUntilNoProblem(findProblem, {
       everyMs: POLL_INTERVAL_MS,
       budgetMs: limitMs,
       signal,

@@ -4,15 +4,15 @@
  * be in another process.
  */
 import { z } from 'zod';
-import { listCheckers } from '../../core/run/judgement.ts';
-import { claimsOf } from '../../core/scenario/file.ts';
-import { TIMING } from '../../core/scenario/file-step.ts';
+import { listCheckers } from '../../core/run/history-evaluator.ts';
+import { collectClaimSchemas } from '../../core/scenario/file.ts';
+import { STEP_TIMING_FIELDS } from '../../core/scenario/file-step.ts';
 import type { TargetSchema } from '../../core/scenario/target-schema.ts';
-import { verbsOf } from '../../core/scenario/verbs.ts';
+import { collectVerbs } from '../../core/scenario/verbs.ts';
 import { BadFileError, Duration, Name } from '../../core/util/files.ts';
 import type { CustomWorkload } from './clients.ts';
-import { KINDS } from './host.ts';
-import type { Hosted } from './module.ts';
+import { EXTENSION_KINDS } from './host.ts';
+import type { UserFunctions } from './module.ts';
 
 /** The settings of a user's workloads, and the names of the user's checks and faults. */
 export interface Definitions {
@@ -22,7 +22,7 @@ export interface Definitions {
 }
 
 /** A fault's name becomes a key of a scenario's step, so it must differ from the other keys that a step can have. */
-const RESERVED_STEP_KEYS = [...Object.keys(TIMING), 'kind', 'nodes', 'ports'];
+const RESERVED_STEP_KEYS = [...Object.keys(STEP_TIMING_FIELDS), 'kind', 'nodes', 'ports'];
 const MAX_CLIENTS = 1_000;
 const DEFAULT_CALL_INTERVAL_MS = 100;
 
@@ -62,12 +62,12 @@ const OutlineSchema = z.strictObject({
  * @param target The system under test. The user's checks and faults must not reuse the names of its claims and faults.
  * @throws BadFileError if a definition is invalid, or if a name is used twice.
  */
-export function definitionsOf(sources: readonly Hosted[], target: TargetSchema): Definitions {
+export function parseDefinitions(sources: readonly UserFunctions[], target: TargetSchema): Definitions {
   const outlines = sources.map(parseOutline);
-  const listNames = (kind: (typeof KINDS)[number]): readonly string[] =>
+  const listNames = (kind: (typeof EXTENSION_KINDS)[number]): readonly string[] =>
     outlines.flatMap((outline) => Object.keys(outline[kind]));
 
-  const duplicateNames = KINDS.flatMap((kind) => listDuplicates(listNames(kind)));
+  const duplicateNames = EXTENSION_KINDS.flatMap((kind) => listDuplicates(listNames(kind)));
   if (duplicateNames.length > 0) throw new BadFileError(`${duplicateNames.join(', ')} is defined twice`);
 
   const checks = listNames('checks');
@@ -79,7 +79,7 @@ export function definitionsOf(sources: readonly Hosted[], target: TargetSchema):
   return { workloads, checks, faults };
 }
 
-function parseOutline({ source, outline }: Hosted): z.output<typeof OutlineSchema> {
+function parseOutline({ source, outline }: UserFunctions): z.output<typeof OutlineSchema> {
   const { data, error } = OutlineSchema.safeParse(outline);
   if (error === undefined) return data;
 
@@ -105,11 +105,11 @@ function requireUnusedNames(
   // A run without any claims has only the checkers that are always active.
   const permanentCheckers = listCheckers(target, { claims: {}, exceptions: {} });
   const usedCheckNames = [
-    ...Object.keys(claimsOf(target)),
+    ...Object.keys(collectClaimSchemas(target)),
     ...permanentCheckers.map((checker) => checker.name),
   ];
   const usedFaultNames = [
-    ...verbsOf(target).keys(),
+    ...collectVerbs(target).keys(),
     ...target.faults.map((faultKind) => faultKind.name),
     ...RESERVED_STEP_KEYS,
   ];

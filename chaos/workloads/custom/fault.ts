@@ -7,13 +7,13 @@ import type { Cluster } from '../../core/cluster.ts';
 import { FaultError } from '../../core/fault.ts';
 import type { EvidenceCheck, Fault } from '../../core/fault.ts';
 import type { FaultKind } from '../../core/fault-kind.ts';
-import { allOrFirstError } from '../../core/util/settle.ts';
-import { StepFault } from '../../faults/parts/steps.ts';
-import type { Invoke } from './host.ts';
+import { waitForAll } from '../../core/util/promises.ts';
+import { StepFault } from '../../faults/parts/step-fault.ts';
+import type { FunctionInvoker } from './host.ts';
 
 /** How the lab calls the user's functions during one run. */
 export interface FaultDependencies {
-  readonly invoke: Invoke;
+  readonly invoke: FunctionInvoker;
   /** Aborted when the run is interrupted. */
   readonly runSignal: AbortSignal | undefined;
 }
@@ -25,7 +25,7 @@ const TIMEOUT_AFTER_INTERRUPT_MS = 10_000;
 /** The report quotes at most this many characters of the result of `isActive`. */
 const MAX_QUOTED_LENGTH = 300;
 
-export function customFault(
+export function createCustomFaultKind(
   name: string,
   getDependencies: (cluster: Cluster) => FaultDependencies,
 ): FaultKind {
@@ -48,7 +48,7 @@ function createFault(
   };
 
   const callForAllNodes = (functionName: string): Promise<readonly unknown[]> =>
-    allOrFirstError(nodes.map((victim) => callForNode(functionName, victim)));
+    waitForAll(nodes.map((victim) => callForNode(functionName, victim)));
 
   const verifyIsActive = async (expectedResult: boolean): Promise<readonly EvidenceCheck[]> => {
     // If any call throws, its error stands in for the results of all nodes, so the verification fails.

@@ -13,15 +13,15 @@ const CustomCallInput = z.strictObject({ id: ShortText, client: z.int() });
 export type CustomCall = Call<z.infer<typeof CustomCallInput>>;
 
 /** Recognises the calls of a user's workloads by the shape of their input. */
-export function isCustom(call: Call | null): call is CustomCall {
+export function isCustomCall(call: Call | null): call is CustomCall {
   return CustomCallInput.safeParse(call?.input).success;
 }
 
 /** The items that a workload has listed, each with the number of times that the system has processed it. */
-export type Listed = readonly (readonly [id: string, processedCount: number])[];
+export type ListedItems = readonly (readonly [id: string, processedCount: number])[];
 
 /** Records which of its submitted items a workload has listed at the end of the run. */
-export const LISTED = defineEvent(
+export const ITEMS_LISTED_EVENT = defineEvent(
   'checks',
   'listed',
   z.strictObject({
@@ -39,7 +39,7 @@ export const LISTED = defineEvent(
 );
 
 /** Records the result of a user's check, which is retried until it passes or its time is up. */
-export const CHECKED = defineEvent(
+export const CHECK_RESULT_EVENT = defineEvent(
   'checks',
   'checked',
   z.strictObject({

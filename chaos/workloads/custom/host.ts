@@ -4,11 +4,11 @@
  * outline, and calls them by name with plain JSON, so that the same code works in both cases.
  */
 import { inspect, stripVTControlCharacters } from 'node:util';
-import { jsonOrText } from '../../core/util/json.ts';
+import { parseJsonOrKeepText } from '../../core/util/json.ts';
 import type { Extensions, NodeHandle } from './types.ts';
 
 /** A JSON copy of a user's extensions, in which each function is replaced by the text `function`. */
-export type Outline = Readonly<Record<keyof Extensions, Readonly<Record<string, unknown>>>>;
+export type ExtensionsOutline = Readonly<Record<keyof Extensions, Readonly<Record<string, unknown>>>>;
 
 /** A request to call one of the user's functions. */
 export interface Invocation {
@@ -30,11 +30,11 @@ export interface InvocationResult {
 }
 
 /** Calls one of the user's functions. It never rejects, but reports an error in its result. */
-export type Invoke = (invocation: Invocation, signal: AbortSignal) => Promise<InvocationResult>;
+export type FunctionInvoker = (invocation: Invocation, signal: AbortSignal) => Promise<InvocationResult>;
 
-export const KINDS = ['workloads', 'checks', 'faults'] as const;
+export const EXTENSION_KINDS = ['workloads', 'checks', 'faults'] as const;
 /** The result of a call for which the lab has stopped waiting. */
-export const UNENDED: InvocationResult = { outcome: 'info', error: 'it did not end' };
+export const ABANDONED_CALL_RESULT: InvocationResult = { outcome: 'info', error: 'it did not end' };
 
 const MAX_ERROR_LENGTH = 2_000;
 /** An error quotes at most this many characters of a command's output or of a response's body. */
@@ -42,11 +42,11 @@ const MAX_QUOTED_LENGTH = 200;
 /** An error's description includes at most this many nested causes. */
 const MAX_CAUSE_DEPTH = 3;
 
-export function outlineOf({ workloads = {}, checks = {}, faults = {} }: Extensions): Outline {
+export function createOutline({ workloads = {}, checks = {}, faults = {} }: Extensions): ExtensionsOutline {
   const replaceFunction = (_key: string, value: unknown): unknown =>
     typeof value === 'function' ? 'function' : value;
   const json = JSON.stringify({ workloads, checks, faults }, replaceFunction);
-  return JSON.parse(json) as Outline;
+  return JSON.parse(json) as ExtensionsOutline;
 }
 
 /**
@@ -54,7 +54,10 @@ export function outlineOf({ workloads = {}, checks = {}, faults = {} }: Extensio
  *
  * @param getNode Returns a handle to the node with this name. The user's functions receive it as `context.node`.
  */
-export function hostOf(extensions: Extensions, getNode: (name: string) => NodeHandle): Invoke {
+export function createLocalInvoker(
+  extensions: Extensions,
+  getNode: (name: string) => NodeHandle,
+): FunctionInvoker {
   return async ({ path, context }, signal) => {
     try {
       // The function is called as a method of the object that contains it, so that it can use `this`.
@@ -93,7 +96,7 @@ async function toInvocationResult(returnValue: unknown): Promise<InvocationResul
 
   const { status } = returnValue;
   const body = returnValue.bodyUsed ? '' : await returnValue.text();
-  if (status < 400) return { outcome: 'ok', value: { status, body: jsonOrText(body) } };
+  if (status < 400) return { outcome: 'ok', value: { status, body: parseJsonOrKeepText(body) } };
 
   // A client error means that the request was refused. After a server error, it may still have taken effect.
   const outcome = status < 500 ? 'fail' : 'info';
@@ -114,7 +117,7 @@ function toJsonValue(value: unknown): unknown {
   const replaceBigInt = (_key: string, field: unknown): unknown =>
     typeof field === 'bigint' ? String(field) : field;
   try {
-    return jsonOrText(JSON.stringify(value, replaceBigInt));
+    return parseJsonOrKeepText(JSON.stringify(value, replaceBigInt));
   } catch {
     return undefined;
   }

@@ -5,16 +5,21 @@ import { setTimeout as delay } from 'node:timers/promises';
 import { newDirectory } from '../../test/support/directory.ts';
 import { fakeCluster, fakeTarget } from '../../test/support/fake-target.ts';
 import { sampleResults } from '../../test/support/sample-results.ts';
-import { ANY_TARGET } from '../../compose/schema.ts';
-import { defaultsOf, propertiesOf, readScenarioFile, toScenario } from '../../core/scenario/file.ts';
+import { COMMON_TARGET_SCHEMA } from '../../compose/schema.ts';
+import {
+  collectDefaultClaims,
+  mergeStatedClaims,
+  readScenarioFile,
+  toScenario,
+} from '../../core/scenario/file.ts';
 import type { Target } from '../../core/target.ts';
-import { judgeAgain } from '../../pack/judge-again.ts';
-import { runAndReport } from '../../report/write.ts';
-import { recoveryWorkload } from '../../compose/recovery.ts';
-import { hostOf, outlineOf } from './host.ts';
-import { extend } from './index.ts';
-import { handleOf, importUserModule } from './module.ts';
-import type { Hosted } from './module.ts';
+import { reevaluateRun } from '../../pack/reevaluation.ts';
+import { runAndReport } from '../../report/reporting.ts';
+import { createRecoveryWorkload } from '../../compose/recovery-workload.ts';
+import { createLocalInvoker, createOutline } from './host.ts';
+import { addUserExtensions } from './index.ts';
+import { createNodeHandle, importUserModule } from './module.ts';
+import type { UserFunctions } from './module.ts';
 import type { CallContext, Extensions, Item, Workload } from './types.ts';
 
 const OUTAGE = [{ outage: 'db', after: '100ms', for: '200ms' }];
@@ -191,7 +196,7 @@ describe('a workload', () => {
       { ...shopWith('forgets').all, checks: { mine: () => false } },
       { mine: 0 },
     );
-    expect((await judgeAgain(directory, null)).differences).toEqual([]);
+    expect((await reevaluateRun(directory, null)).differences).toEqual([]);
     expect(readFileSync(path.join(directory, 'report.html'), 'utf8')).toMatch(/>submit</);
   });
 
@@ -214,7 +219,9 @@ describe('a workload', () => {
     [{ faults: { kill: shopWith('').outage } }, 'the lab uses the name kill'],
     [{ faults: { mine: { inject: () => 1 } } }, 'faults.mine.isActive: must be a function'],
   ])('is refused before anything starts: %j', (extensions, message) => {
-    expect(() => extend(ANY_TARGET, [hosted(extensions as Extensions)])).toThrow(message);
+    expect(() => addUserExtensions(COMMON_TARGET_SCHEMA, [hosted(extensions as Extensions)])).toThrow(
+      message,
+    );
   });
 });
 
@@ -266,9 +273,10 @@ function isWaiting(item: Item): boolean {
   return typeof item !== 'string' && item.processed === 0;
 }
 
-function hosted(extensions: Extensions): Hosted {
-  const invokerOn: Hosted['invokerOn'] = (cluster) => hostOf(extensions, (name) => handleOf(cluster, name));
-  return { source: 'test', outline: outlineOf(extensions), invokerOn };
+function hosted(extensions: Extensions): UserFunctions {
+  const createInvoker: UserFunctions['createInvoker'] = (cluster) =>
+    createLocalInvoker(extensions, (name) => createNodeHandle(cluster, name));
+  return { source: 'test', outline: createOutline(extensions), createInvoker };
 }
 
 function clusterOf() {
@@ -286,18 +294,18 @@ async function played(
 ) {
   const layout = () => ({ nodes: ['db'], servers: ['db'], services: new Map(), ports: [] });
   // The recovery needs no cool-down here.
-  const recovery = recoveryWorkload(20);
+  const recovery = createRecoveryWorkload(20);
   const open: typeof recovery.open = (...all) =>
     Object.assign(recovery.open(...all) ?? {}, { coolDown: undefined });
-  const plain = { ...ANY_TARGET, createLayout: layout, workloads: [{ ...recovery, open }] };
-  const schema = { ...plain, ...extend(plain, [hosted(extensions)], 3_000) };
+  const plain = { ...COMMON_TARGET_SCHEMA, createLayout: layout, workloads: [{ ...recovery, open }] };
+  const schema = { ...plain, ...addUserExtensions(plain, [hosted(extensions)], 3_000) };
   const file = readScenarioFile(
     'test',
     schema,
     null,
     JSON.stringify({ name: 'test', steps, claims: { ...usual, ...claims } }),
   );
-  const scenario = toScenario(file, propertiesOf([defaultsOf(schema), file]));
+  const scenario = toScenario(file, mergeStatedClaims([collectDefaultClaims(schema), file]));
   const target: Target = {
     ...schema,
     name: 'shop',
@@ -315,9 +323,9 @@ async function played(
     rounds: 1,
     durationMs: null,
     seed: 1,
-    resultsIn: newDirectory(),
+    resultsDirectory: newDirectory(),
     signal: new AbortController().signal,
-    progress: () => undefined,
+    reportProgress: () => undefined,
   });
   const failed = results.checks.flatMap(({ checker, verdict }) => (verdict === 'fail' ? checker : []));
   return { ...results, directory, failed };

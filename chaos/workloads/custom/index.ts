@@ -8,20 +8,20 @@
 import type { Cluster } from '../../core/cluster.ts';
 import type { RunClaims } from '../../core/history/properties.ts';
 import { createOutcomeLane } from '../../core/lane.ts';
-import { claimsOf } from '../../core/scenario/file.ts';
+import { collectClaimSchemas } from '../../core/scenario/file.ts';
 import type { TargetSchema } from '../../core/scenario/target-schema.ts';
 import { Budget } from '../../core/util/files.ts';
-import { untilAborted } from '../../core/util/poll.ts';
+import { raceWithAbort } from '../../core/util/poll.ts';
 import type { TargetWorkload } from '../../core/workload.ts';
-import { callClaims } from '../calls.ts';
-import { checkerOf, ITEM_CLAIMS, itemCheckers } from './checkers.ts';
-import { CustomClients, SETTLE_MS } from './clients.ts';
-import { definitionsOf } from './definitions.ts';
+import { callClaimsWorkload } from '../calls.ts';
+import { createUserCheckChecker, ITEM_CLAIM_SCHEMAS, createItemCheckers } from './checkers.ts';
+import { CustomClients, DEFAULT_SETTLE_LIMIT_MS } from './clients.ts';
+import { parseDefinitions } from './definitions.ts';
 import type { Definitions } from './definitions.ts';
-import { customFault } from './fault.ts';
-import { UNENDED } from './host.ts';
-import type { Invoke, Outline } from './host.ts';
-import type { Hosted } from './module.ts';
+import { createCustomFaultKind } from './fault.ts';
+import { ABANDONED_CALL_RESULT } from './host.ts';
+import type { FunctionInvoker, ExtensionsOutline } from './host.ts';
+import type { UserFunctions } from './module.ts';
 
 /** The default limit of the claim `calls-end`. It is a guess, based on proxies such as nginx giving up after 60 s. */
 const DEFAULT_CALL_LIMIT_MS = 60_000;
@@ -37,14 +37,14 @@ const DEFAULT_SUCCESS_LIMIT_MS = 30_000;
  *   recovery.
  * @throws BadFileError if a definition is invalid.
  */
-export function extend(
+export function addUserExtensions(
   target: TargetSchema,
-  sources: readonly Hosted[],
+  sources: readonly UserFunctions[],
   successLimitMs = DEFAULT_SUCCESS_LIMIT_MS,
 ): Pick<TargetSchema, 'workloads' | 'faults'> {
   // The user's names must also differ from the claims that the custom workload itself provides.
   const targetWithAllClaims = { ...target, ...addCustomWorkload(target, []) };
-  const definitions = definitionsOf(sources, targetWithAllClaims);
+  const definitions = parseDefinitions(sources, targetWithAllClaims);
   const { workloads, checks: checkNames, faults: faultNames } = definitions;
 
   // A fault is created from a cluster alone, so it looks up the signal of that cluster's current run here.
@@ -61,16 +61,16 @@ export function extend(
 
       return new CustomClients(context, listServers(target, cluster), {
         workloads,
-        checks: checkNames,
+        checkNames,
         claims,
-        limitMs: successLimitMs,
+        successLimitMs,
         invoke: createCombinedInvoker(sources, cluster),
       });
     },
   };
 
   const customFaultKinds = faultNames.map((name) =>
-    customFault(name, (cluster) => ({
+    createCustomFaultKind(name, (cluster) => ({
       invoke: createCombinedInvoker(sources, cluster),
       runSignal: runSignalByCluster.get(cluster),
     })),
@@ -85,11 +85,11 @@ export function extend(
  * Returns the workloads whose checkers can evaluate a recorded run with these claims, without the user's functions. Any
  * claim that the lab does not know must be the name of a user's check.
  */
-export function judging(
+export function createWorkloadsForClaims(
   target: Pick<TargetSchema, 'workloads'>,
   claims: RunClaims,
 ): Pick<TargetSchema, 'workloads'> {
-  const knownClaims = claimsOf(addCustomWorkload(target, []));
+  const knownClaims = collectClaimSchemas(addCustomWorkload(target, []));
   const checkNames = Object.keys(claims).filter((name) => !Object.hasOwn(knownClaims, name));
   return addCustomWorkload(target, checkNames);
 }
@@ -109,19 +109,19 @@ function addCustomWorkload(
   const checkClaimSchemas = Object.fromEntries(checkNames.map((name) => [name, Budget]));
   const customWorkload: TargetWorkload = {
     name: 'custom',
-    claims: { ...ITEM_CLAIMS, ...checkClaimSchemas },
+    claims: { ...ITEM_CLAIM_SCHEMAS, ...checkClaimSchemas },
     createCheckers: (claims) => {
       const claimedCheckNames = checkNames.filter((name) => name in claims);
-      return [...itemCheckers(claims), ...claimedCheckNames.map(checkerOf)];
+      return [...createItemCheckers(claims), ...claimedCheckNames.map(createUserCheckChecker)];
     },
     open: () => null,
     ...runtimeFields,
   };
 
   const otherWorkloads = workloads.filter(
-    ({ name }) => name !== customWorkload.name && name !== callClaims.name,
+    ({ name }) => name !== customWorkload.name && name !== callClaimsWorkload.name,
   );
-  return { workloads: [...otherWorkloads, customWorkload, callClaims] };
+  return { workloads: [...otherWorkloads, customWorkload, callClaimsWorkload] };
 }
 
 /** Returns the claims that a run makes about the user's workloads and checks, unless its scenario withdraws them. */
@@ -132,10 +132,10 @@ function createDefaultClaims({ workloads, checks }: Definitions): RunClaims {
   if (workloads.some((workload) => workload.hasItems)) {
     claims['no-lost-items'] = true;
     claims['no-duplicates'] = true;
-    claims['all-processed'] = SETTLE_MS;
+    claims['all-processed'] = DEFAULT_SETTLE_LIMIT_MS;
   }
 
-  for (const checkName of checks) claims[checkName] = SETTLE_MS;
+  for (const checkName of checks) claims[checkName] = DEFAULT_SETTLE_LIMIT_MS;
   return claims;
 }
 
@@ -152,11 +152,11 @@ function listServers(target: TargetSchema, cluster: Cluster): Cluster['nodes'] {
  * Creates an invoker that passes each call to the source that has defined the function. A call ends when its signal
  * aborts, even if the user's function ignores the signal.
  */
-function createCombinedInvoker(sources: readonly Hosted[], cluster: Cluster): Invoke {
+function createCombinedInvoker(sources: readonly UserFunctions[], cluster: Cluster): FunctionInvoker {
   return (invocation, signal) => {
-    const [kind, name = ''] = invocation.path as [keyof Outline, string?];
-    const source = sources.find(({ outline }) => Object.hasOwn(outline[kind], name)) as Hosted;
-    const invoke = source.invokerOn(cluster);
-    return untilAborted(invoke(invocation, signal), signal).catch(() => UNENDED);
+    const [kind, name = ''] = invocation.path as [keyof ExtensionsOutline, string?];
+    const source = sources.find(({ outline }) => Object.hasOwn(outline[kind], name)) as UserFunctions;
+    const invoke = source.createInvoker(cluster);
+    return raceWithAbort(invoke(invocation, signal), signal).catch(() => ABANDONED_CALL_RESULT);
   };
 }

@@ -5,24 +5,24 @@
 import type { Cluster } from '../../core/cluster.ts';
 import { BadFileError, importModule } from '../../core/util/files.ts';
 import type { Adapter } from '../adapter/adapter-types.ts';
-import { hostOf, KINDS, outlineOf } from './host.ts';
-import type { Invoke, Outline } from './host.ts';
+import { createLocalInvoker, EXTENSION_KINDS, createOutline } from './host.ts';
+import type { FunctionInvoker, ExtensionsOutline } from './host.ts';
 import type { Extensions, NodeHandle } from './types.ts';
 
 /** The workloads, checks and faults that a user has defined in one place, which is either a module or a test. */
-export interface Hosted {
+export interface UserFunctions {
   /** The name of the place where the functions were defined, for error messages. */
   readonly source: string;
   /** The names and settings of the functions. */
-  readonly outline: Outline;
+  readonly outline: ExtensionsOutline;
   /** Creates the invoker that calls these functions, and gives them access to the cluster's nodes. */
-  invokerOn(cluster: Cluster): Invoke;
+  createInvoker(cluster: Cluster): FunctionInvoker;
 }
 
 /** The validated exports of a user's module. */
 export interface UserModule {
   /** Null if the module exports no workload, check or fault. */
-  readonly extensions: Hosted | null;
+  readonly extensions: UserFunctions | null;
   /** Null if the module exports no adapter. */
   readonly adapter: Adapter | null;
 }
@@ -41,14 +41,14 @@ export async function importUserModule(file: string): Promise<UserModule> {
   const module = (await importModule(file)) as ModuleExports & { readonly default?: ModuleExports };
   const allExports = { ...module.default, ...module };
   const { adapter, ...extensions } = allExports;
-  const outline = outlineOf(extensions);
+  const outline = createOutline(extensions);
 
   // Unknown exports are refused, because a misspelt `checks` would otherwise let a run pass without those checks.
-  const allowedExports = [...KINDS, ...IMPLICIT_EXPORTS];
+  const allowedExports = [...EXTENSION_KINDS, ...IMPLICIT_EXPORTS];
   const unknownExports = Object.keys(extensions).filter((name) => !allowedExports.includes(name));
   if (unknownExports.length > 0)
     throw new BadFileError(
-      `${file}: may export only ${KINDS.join(', ')}, adapter, not ${unknownExports.join(', ')}`,
+      `${file}: may export only ${EXTENSION_KINDS.join(', ')}, adapter, not ${unknownExports.join(', ')}`,
     );
 
   if (adapter !== undefined && !isAdapter(adapter))
@@ -58,10 +58,11 @@ export async function importUserModule(file: string): Promise<UserModule> {
   if (!hasExtensions && adapter === undefined)
     throw new BadFileError(`${file}: exports none of workloads, checks, faults and adapter`);
 
-  const userFunctions: Hosted = {
+  const userFunctions: UserFunctions = {
     source: file,
     outline,
-    invokerOn: (cluster) => hostOf(extensions, (nodeName) => handleOf(cluster, nodeName)),
+    createInvoker: (cluster) =>
+      createLocalInvoker(extensions, (nodeName) => createNodeHandle(cluster, nodeName)),
   };
   return { extensions: hasExtensions ? userFunctions : null, adapter: adapter ?? null };
 }
@@ -74,7 +75,7 @@ function isAdapter(adapter: Partial<Adapter> | null): adapter is Adapter {
  * Creates the handle through which a user's functions access a node. The handle's methods reject with a RangeError if
  * the node does not exist, or if it does not support the method.
  */
-export function handleOf({ nodes }: Cluster, name: string): NodeHandle {
+export function createNodeHandle({ nodes }: Cluster, name: string): NodeHandle {
   const getNode = (): Cluster['nodes'][number] => {
     const node = nodes.find((candidate) => candidate.name === name);
     if (node !== undefined) return node;
@@ -86,12 +87,12 @@ export function handleOf({ nodes }: Cluster, name: string): NodeHandle {
   return {
     name,
     // A stable endpoint is preferred, because its address survives a restart of the node.
-    endpoint: async (role) => getNode().stableEndpoint?.(role) ?? getNode().endpoint(role),
+    endpoint: async (role) => getNode().getStableEndpoint?.(role) ?? getNode().endpoint(role),
     exec: async (command) => {
       const node = getNode();
       if (node.exec === undefined) throw new RangeError(`${name} is no container`);
       return node.exec(command);
     },
-    logs: async () => getNode().logs(),
+    logs: async () => getNode().readLogs(),
   };
 }

@@ -29,22 +29,22 @@ import type { Capability, CloseReport } from 'aethel-chaos/plugin';
 import type { ContainerChanges, ContainerInspection, NetworkHooks, Replica } from 'aethel-chaos/docker';
 import { waitForAll } from '../../util/errors.ts';
 import { NUMBER_LABEL } from './compose-labels.ts';
-import { Bank } from '../bank.ts';
+import { BankSetup } from '../bank.ts';
 import { LATTICE_PORTS, LATTICE_SERVICE } from '../ports.ts';
-import type { Guest, LatticeCluster, LatticeOptions } from '../cluster.ts';
+import type { GuestOptions, LatticeCluster, LatticeOptions } from '../cluster.ts';
 import {
   CHECKOUT,
   ensureGuestImage,
   ensureNodeImage,
-  guestImageOf,
-  nodeImageOf,
-  requireOtherImage,
+  getGuestImageName,
+  getNodeImageName,
+  requireDifferentImage,
 } from './image.ts';
 import { LatticeContainer, STATE_ROOT } from './node.ts';
 import { openCpuReader } from './cpu-reader.ts';
 import type { CpuReader } from './cpu-reader.ts';
 import type { ClusterCpuTimes } from '../cpu-times.ts';
-import { firstBytes } from './first-byte.ts';
+import { measureFirstByteDelays } from './first-byte.ts';
 
 /**
  * At most this many nodes start together, and further nodes are added in batches. When fifty nodes started together on
@@ -72,12 +72,13 @@ const GUEST_SOURCE_DIRECTORY = '/source';
  * @throws BackendUnavailableError, NodeStartError, BadFileError, or the abort reason of `options.signal`.
  */
 export async function startContainerCluster(options: LatticeOptions): Promise<ContainerCluster> {
-  const { prepare, checkout, signal, progress = () => undefined } = options;
+  const { preparation, checkout, signal, reportProgress = () => undefined } = options;
   const engine = await connectEngine();
-  await ensureFaultsImage(engine, progress, signal);
-  const nodeImageId = await ensureNodeImage(engine, progress, signal, checkout);
-  if (prepare?.firstImage !== undefined) await requireOtherImage(engine, prepare.firstImage, nodeImageId);
-  if (prepare?.guests === true) await ensureGuestImage(engine, progress, signal, checkout);
+  await ensureFaultsImage(engine, reportProgress, signal);
+  const nodeImageId = await ensureNodeImage(engine, reportProgress, signal, checkout);
+  if (preparation?.firstImage !== undefined)
+    await requireDifferentImage(engine, preparation.firstImage, nodeImageId);
+  if (preparation?.needsGuests === true) await ensureGuestImage(engine, reportProgress, signal, checkout);
   signal?.throwIfAborted();
 
   const apiToken = randomBytes(24).toString('base64url');
@@ -88,7 +89,7 @@ export async function startContainerCluster(options: LatticeOptions): Promise<Co
   signal?.addEventListener('abort', abandonNodes);
 
   try {
-    progress(`starting ${options.nodes} nodes`);
+    reportProgress(`starting ${options.nodes} nodes`);
     await cluster.open();
     signal?.throwIfAborted();
     return cluster;
@@ -104,7 +105,7 @@ export async function startContainerCluster(options: LatticeOptions): Promise<Co
 }
 
 export class ContainerCluster extends ComposeCluster<LatticeContainer> implements LatticeCluster {
-  readonly bank: Bank | null;
+  readonly bank: BankSetup | null;
   readonly apiToken: string | null;
   readonly portRoles = Object.keys(LATTICE_PORTS);
   /** Whether the user, and not the lab, has started the containers (see ./adopted-cluster.ts). */
@@ -133,14 +134,14 @@ export class ContainerCluster extends ComposeCluster<LatticeContainer> implement
     project?: string,
   ) {
     super(engine, options.runId, project);
-    this.bank = options.setup === 'bank' ? new Bank() : null;
+    this.bank = options.setup === 'bank' ? new BankSetup() : null;
     this.apiToken = this.bank?.apiToken ?? apiToken;
-    this.image = nodeImageOf(options.checkout);
+    this.image = getNodeImageName(options.checkout);
     this.#options = options;
   }
 
   override explainMissingCapability(capability: Capability): string | null {
-    if (capability === 'clock' && this.#options.prepare?.clocks !== true)
+    if (capability === 'clock' && this.#options.preparation?.needsClocks !== true)
       return 'the cluster was opened without separate clocks for the nodes';
 
     const needsOwnNodes = capability === 'startCpuHogs' || capability === 'startElsewhere';
@@ -149,14 +150,14 @@ export class ContainerCluster extends ComposeCluster<LatticeContainer> implement
     return super.explainMissingCapability(capability);
   }
 
-  async cpuTimes(): Promise<ClusterCpuTimes> {
+  async readCpuTimes(): Promise<ClusterCpuTimes> {
     this.#cpuReader ??= openCpuReader(this);
     const readTimes = await this.#cpuReader;
     return readTimes(this.nodes);
   }
 
   /** The path of the node's command-line program on the lab's machine, outside the containers. */
-  get program(): string {
+  get programPath(): string {
     return path.join(this.#options.checkout ?? CHECKOUT, 'node/main.ts');
   }
 
@@ -167,21 +168,21 @@ export class ContainerCluster extends ComposeCluster<LatticeContainer> implement
 
   /** Starts all nodes, and resolves when they serve their API. */
   async open(): Promise<void> {
-    const { nodes: nodeCount, prepare } = this.#options;
+    const { nodes: nodeCount, preparation } = this.#options;
     const images = await this.engine.container.dockerode.listImages();
     this.#localImageNames = new Set(images.flatMap((image) => image.RepoTags ?? []));
 
     // The nodes can share one virtual disk only if every disk fault affects all of them.
-    const minAffectedNodeCount = prepare?.disks?.nodesMin ?? 0;
+    const minAffectedNodeCount = preparation?.disks?.minAffectedNodes ?? 0;
     if (minAffectedNodeCount >= nodeCount) this.#sharedDiskVolume = await this.disks.create();
 
     await this.#startComposeProject();
     if (this.bank !== null) {
       const certificate = await this.nodes[0]?.runInside('cat /run/aethel/ca.pem');
-      this.bank.trust(certificate ?? '');
+      this.bank.trustCaCertificate(certificate ?? '');
     }
-    await waitForAll(this.nodes.map((node) => node.untilServing()));
-    await this.bank?.admitFirst(this.nodes);
+    await waitForAll(this.nodes.map((node) => node.waitUntilServing()));
+    await this.bank?.admitInitialMembers(this.nodes);
 
     await this.#growInBatches(nodeCount);
   }
@@ -191,14 +192,14 @@ export class ContainerCluster extends ComposeCluster<LatticeContainer> implement
    *
    * @param guest A different program or different settings for the node. By default, it is a normal node.
    */
-  async grow(guest?: Guest): Promise<LatticeContainer> {
+  async grow(guest?: GuestOptions): Promise<LatticeContainer> {
     const node = await this.#creationQueue.add(() => this.#createNextNode(guest));
     await node.start();
     return node;
   }
 
   /** Starts a normal node that is not listed in `nodes`. No fault affects it, and it stays until the cluster closes. */
-  async startDetached(name: string): Promise<LatticeContainer> {
+  async startDetachedNode(name: string): Promise<LatticeContainer> {
     assert(this.#replicaTemplate !== null, 'an adopted project gets no further nodes');
     const { id } = await cloneContainer(this.engine, this.#replicaTemplate, {
       name: `${this.project}-${name}`,
@@ -214,7 +215,7 @@ export class ContainerCluster extends ComposeCluster<LatticeContainer> implement
     // The node must neither take over the state directory of a replica, nor use the shared disk, which faults unmount.
     const ownDiskVolume = this.#sharedDiskVolume === null ? null : await this.disks.create();
     const volumes = ownDiskVolume === null ? {} : { [STATE_ROOT]: ownDiskVolume };
-    await node.pin(`${STATE_ROOT}/${name}`, volumes);
+    await node.pinStateDirectory(`${STATE_ROOT}/${name}`, volumes);
 
     await node.start();
     return node;
@@ -238,14 +239,14 @@ export class ContainerCluster extends ComposeCluster<LatticeContainer> implement
    *
    * @returns The command's output.
    */
-  administer(...args: readonly string[]): Promise<string> {
+  runAdminCommand(...args: readonly string[]): Promise<string> {
     // The command and its subcommand name the container, for example `key-add`.
     const jobName = args.slice(0, 2).join('-');
     return this.#runInitJob(jobName, { command: [...args] });
   }
 
   protected override createNetworkHooks(): NetworkHooks {
-    return this.isAdopted ? {} : { measureDelay: (spec) => firstBytes(spec, this.nodes) };
+    return this.isAdopted ? {} : { measureDelay: (spec) => measureFirstByteDelays(spec, this.nodes) };
   }
 
   protected createNodes(replicas: readonly Replica[]): LatticeContainer[] {
@@ -269,14 +270,14 @@ export class ContainerCluster extends ComposeCluster<LatticeContainer> implement
     // That is safe because `open` polls the nodes afterwards in any case.
     const isPodmanEngine = await isPodman(this.engine);
     const healthCheck = isPodmanEngine ? undefined : EARLY_HEALTH_CHECKS;
-    const waitOptions = isPodmanEngine ? {} : { waitFor: () => Wait.forHealthCheck() };
+    const waitOptions = isPodmanEngine ? {} : { createWaitStrategy: () => Wait.forHealthCheck() };
 
-    await this.up({
+    await this.runComposeUp({
       files,
       override: this.#createComposeOverride(files, healthCheck),
       env: this.#createComposeVariables(),
       scale: { [LATTICE_SERVICE]: Math.min(nodeCount, MAX_INITIAL_NODES) },
-      beforeStart: () => this.#prepareCreatedContainers(),
+      onBeforeStart: () => this.#prepareCreatedContainers(),
       ...waitOptions,
       signal,
     }).catch((error: unknown) => this.#throwStartError(error));
@@ -300,7 +301,7 @@ export class ContainerCluster extends ComposeCluster<LatticeContainer> implement
 
   /** Returns what the lab adds to the Compose files: its labels, the health check, and the caller's options. */
   #createComposeOverride(files: readonly string[], healthcheck: object | undefined) {
-    const { env: environment = {}, prepare } = this.#options;
+    const { env: environment = {}, preparation } = this.#options;
     const labels = getRunLabels(this.runId);
     const documents = files.map(
       (file) => parse(readFileSync(file, 'utf8')) as Partial<Record<string, object>>,
@@ -312,7 +313,7 @@ export class ContainerCluster extends ComposeCluster<LatticeContainer> implement
       return Object.fromEntries(names.map((name) => [name, { labels }]));
     };
 
-    const nodeService = { labels, environment, image: prepare?.firstImage, healthcheck };
+    const nodeService = { labels, environment, image: preparation?.firstImage, healthcheck };
     const sharedDisk = this.#sharedDiskVolume;
     const stateVolumeOverride =
       sharedDisk === null ? {} : { [STATE_VOLUME]: { external: true, name: sharedDisk } };
@@ -331,9 +332,12 @@ export class ContainerCluster extends ComposeCluster<LatticeContainer> implement
     if (this.bank !== null) {
       // The shell receives the content of the tokens file as `$0`.
       const script = 'umask 077; printf %s "$0" >"$AETHEL_API_TOKENS_FILE"';
-      await this.#runInitJob('tokens', { entrypoint: ['sh', '-c', script], command: [this.bank.tokensFile] });
+      await this.#runInitJob('tokens', {
+        entrypoint: ['sh', '-c', script],
+        command: [this.bank.tokensFileContent],
+      });
     }
-    if (this.#options.prepare?.clocks === true)
+    if (this.#options.preparation?.needsClocks === true)
       await createClockVolume(this.engine, this.runId, this.#clockVolume);
 
     await waitForAll(this.nodes.map((node) => this.#applyPerNodeSettings(node)));
@@ -344,7 +348,7 @@ export class ContainerCluster extends ComposeCluster<LatticeContainer> implement
    * logged something, however, that node is the more likely cause, so its log is reported instead.
    */
   async #throwStartError(error: unknown): Promise<never> {
-    const logs = await Promise.all(this.nodes.map((node) => node.logs()));
+    const logs = await Promise.all(this.nodes.map((node) => node.readLogs()));
     const nodeLog = logs.find((log) => log !== '');
     if (!(error instanceof BadFileError) || nodeLog === undefined) throw error;
 
@@ -353,10 +357,10 @@ export class ContainerCluster extends ComposeCluster<LatticeContainer> implement
   }
 
   async #growInBatches(nodeCount: number): Promise<void> {
-    const { signal, progress } = this.#options;
+    const { signal, reportProgress } = this.#options;
     while (this.nodes.length < nodeCount) {
       signal?.throwIfAborted();
-      progress?.(`${this.nodes.length} nodes answer`);
+      reportProgress?.(`${this.nodes.length} nodes answer`);
 
       const batchSize = Math.min(GROWTH_BATCH_SIZE, nodeCount - this.nodes.length);
       await waitForAll(Array.from({ length: batchSize }, () => this.grow()));
@@ -370,8 +374,8 @@ export class ContainerCluster extends ComposeCluster<LatticeContainer> implement
       ...changes,
       name: `${this.project}-${name}`,
     });
-    const { code, output } = await runToEnd(job);
-    if (code !== 0) throw new FaultError(`${name}: ${output}`);
+    const { exitCode, output } = await runToEnd(job);
+    if (exitCode !== 0) throw new FaultError(`${name}: ${output}`);
     return output;
   }
 
@@ -386,20 +390,20 @@ export class ContainerCluster extends ComposeCluster<LatticeContainer> implement
    * the container is recreated. Most runs need none of these settings.
    */
   async #applyPerNodeSettings(node: LatticeContainer): Promise<void> {
-    const { zones, prepare } = this.#options;
+    const { zones, preparation } = this.#options;
     const env: Record<string, string> = {};
     const volumes: Record<string, string> = {};
 
     const zone = zones?.[this.nodes.indexOf(node)];
     if (zone !== undefined) env.AETHEL_ZONE = zone;
 
-    if (prepare?.clocks === true) {
+    if (preparation?.needsClocks === true) {
       Object.assign(env, getClockEnvironment(node.name));
       volumes[CLOCKS_DIRECTORY] = this.#clockVolume;
     }
 
     // A fault of a shared disk would affect all replicas. If a fault must spare some, each replica gets its own disk.
-    const needsOwnDisk = prepare?.disks !== undefined && this.#sharedDiskVolume === null;
+    const needsOwnDisk = preparation?.disks !== undefined && this.#sharedDiskVolume === null;
     const ownDiskVolume = needsOwnDisk ? await this.disks.create() : null;
     node.disk = this.disks.findByVolume(ownDiskVolume ?? this.#sharedDiskVolume);
     if (ownDiskVolume !== null) volumes[STATE_ROOT] = ownDiskVolume;
@@ -409,11 +413,14 @@ export class ContainerCluster extends ComposeCluster<LatticeContainer> implement
   }
 
   /** Creates the container of one more node and adds the node to the cluster, without starting it. */
-  async #createNextNode(guest: Partial<Guest> = {}): Promise<LatticeContainer> {
+  async #createNextNode(guest: Partial<GuestOptions> = {}): Promise<LatticeContainer> {
     const { program, env = {} } = guest;
     const isNormalProgram = program === undefined;
     assert(this.#replicaTemplate !== null, 'compose scales the nodes of an adopted project');
-    assert(isNormalProgram || this.#options.prepare?.guests, 'the cluster was not prepared for guests');
+    assert(
+      isNormalProgram || this.#options.preparation?.needsGuests,
+      'the cluster was not prepared for guests',
+    );
 
     const number = this.nodes.length + 1;
     const programChanges = isNormalProgram ? {} : this.#createGuestProgramChanges(program);
@@ -432,14 +439,14 @@ export class ContainerCluster extends ComposeCluster<LatticeContainer> implement
 
     if (this.#mayTakeOverExistingState(node)) {
       this.#pinnedNewcomerCount += 1;
-      await node.pin(`${STATE_ROOT}/newcomer-${this.#pinnedNewcomerCount}`);
+      await node.pinStateDirectory(`${STATE_ROOT}/newcomer-${this.#pinnedNewcomerCount}`);
     }
     return node;
   }
 
   #createGuestProgramChanges(program: string): ContainerChanges {
     return {
-      image: guestImageOf(this.#options.checkout),
+      image: getGuestImageName(this.#options.checkout),
       entrypoint: ['node', path.posix.join(GUEST_SOURCE_DIRECTORY, program)],
     };
   }

@@ -4,7 +4,7 @@
  */
 import type { EvidenceCheck, DelaySpec } from 'aethel-chaos/plugin';
 import type { ContainerNode } from 'aethel-chaos/docker';
-import { lungsOf } from '../lungs.ts';
+import { getAffectedLungs } from '../lungs.ts';
 import { HTTP_PORT, P2P_PORT } from '../ports.ts';
 
 /** A measurement may be this much too short, because timers and clocks differ by a millisecond or two. */
@@ -14,7 +14,7 @@ const TOLERANCE_MS = 3;
  * Measures the delay from each running node that the fault affects to one other running node. The measurement runs
  * inside the node's container, because connections from this process bypass the proxy that adds the delay.
  */
-export async function firstBytes(
+export async function measureFirstByteDelays(
   spec: DelaySpec,
   nodes: readonly ContainerNode[],
 ): Promise<readonly EvidenceCheck[]> {
@@ -34,7 +34,7 @@ async function measureDelay(
   source: ContainerNode,
   target: ContainerNode,
 ): Promise<EvidenceCheck> {
-  const port = lungsOf(spec) === 'p2p' ? P2P_PORT : HTTP_PORT;
+  const port = getAffectedLungs(spec) === 'p2p' ? P2P_PORT : HTTP_PORT;
 
   // A libp2p listener sends first, so its first byte needs one trip. An HTTP server waits for the request, so its first
   // byte needs two. On each trip, every delayed end of the connection adds the delay.

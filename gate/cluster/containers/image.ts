@@ -13,10 +13,10 @@ import { ensureImage, inspectImage } from 'aethel-chaos/docker';
 /** The root directory of this repository. */
 export const CHECKOUT = fileURLToPath(new URL('../../../', import.meta.url));
 /** The name of the node image that is built from this repository. */
-export const NODE_IMAGE = nodeImageOf();
+export const NODE_IMAGE = getNodeImageName();
 
 /** The files and directories from which the node image is built. They are the ones that .dockerignore includes. */
-export const INGREDIENTS = [
+export const NODE_IMAGE_INPUTS = [
   'Dockerfile',
   '.dockerignore',
   '.npmrc',
@@ -33,13 +33,13 @@ export const INGREDIENTS = [
  * Returns the name of the node image for a checkout. Each checkout has its own tag, so a build replaces neither the
  * user's own image nor the image of another checkout.
  */
-export function nodeImageOf(checkout = CHECKOUT): string {
+export function getNodeImageName(checkout = CHECKOUT): string {
   const pathHash = createHash('sha256').update(path.resolve(checkout)).digest('hex');
   return `aethel/node:lab-${pathHash.slice(0, 8)}`;
 }
 
-export function guestImageOf(checkout = CHECKOUT): string {
-  return `${nodeImageOf(checkout)}-guest`;
+export function getGuestImageName(checkout = CHECKOUT): string {
+  return `${getNodeImageName(checkout)}-guest`;
 }
 
 /**
@@ -54,7 +54,12 @@ export async function ensureNodeImage(
   signal: AbortSignal | undefined,
   checkout = CHECKOUT,
 ): Promise<string> {
-  const buildOptions = { name: nodeImageOf(checkout), context: checkout, ingredients: INGREDIENTS, args: [] };
+  const buildOptions = {
+    name: getNodeImageName(checkout),
+    context: checkout,
+    inputPaths: NODE_IMAGE_INPUTS,
+    args: [],
+  };
   return ensureImage(engine, buildOptions, progress, signal);
 }
 
@@ -70,10 +75,10 @@ export async function ensureGuestImage(
 ): Promise<void> {
   const dockerfile = fileURLToPath(new URL('guest.Dockerfile', import.meta.url));
   const buildOptions = {
-    name: guestImageOf(checkout),
+    name: getGuestImageName(checkout),
     context: CHECKOUT,
-    ingredients: [...INGREDIENTS, 'sim', 'chaos', 'gate'],
-    args: ['--file', dockerfile, '--build-arg', `NODE_IMAGE=${nodeImageOf(checkout)}`],
+    inputPaths: [...NODE_IMAGE_INPUTS, 'sim', 'chaos', 'gate'],
+    args: ['--file', dockerfile, '--build-arg', `NODE_IMAGE=${getNodeImageName(checkout)}`],
   };
   await ensureImage(engine, buildOptions, progress, signal);
 }
@@ -83,7 +88,7 @@ export async function ensureGuestImage(
  *
  * @throws BackendUnavailableError if the engine lacks the image, or if it is the same as the image under test.
  */
-export async function requireOtherImage(
+export async function requireDifferentImage(
   engine: ContainerRuntimeClient,
   name: string,
   imageUnderTestId: string,

@@ -18,11 +18,11 @@ import type {
 } from 'aethel-chaos/plugin';
 import type { ContainerNodeContext, ContainerNodeOptions } from 'aethel-chaos/docker';
 import { getLogTail } from '../../util/errors.ts';
-import { ask, timeOf, tryWriteTo } from '../ask-node.ts';
-import type { Bank } from '../bank.ts';
+import { probeHealthEndpoint, fetchNodeTime, tryTestWrite } from '../node-requests.ts';
+import type { BankSetup } from '../bank.ts';
 import { isCrash } from '../crash.ts';
-import { HTTP_PORT, IDLE_PORTS, LATTICE_PORTS } from '../ports.ts';
-import { patienceAmong, watchStart } from '../watch-start.ts';
+import { HTTP_PORT, IDLE_PORT_ROLES, LATTICE_PORTS } from '../ports.ts';
+import { getStartupPollTiming, waitForNodeStartup } from '../startup-wait.ts';
 import type { LatticeNode, StartReport } from '../cluster.ts';
 
 /** The exit code of a container that was ended by SIGKILL. */
@@ -32,10 +32,10 @@ const SIGKILL_EXIT_CODE = 137;
 export const STATE_ROOT = '/var/lib/aethel';
 
 /** The parts of the cluster that a node needs. */
-export interface LatticeModules extends ContainerNodeContext {
+export interface LatticeContainerDependencies extends ContainerNodeContext {
   readonly apiToken: string | null;
   /** The hardened set-up with TLS and an operator, or null in the default set-up. */
-  readonly bank: Bank | null;
+  readonly bank: BankSetup | null;
   readonly nodes: readonly LatticeContainer[];
   /** Whether the user, and not the lab, has started the containers. The lab then runs inside their network. */
   readonly isAdopted: boolean;
@@ -51,12 +51,14 @@ const UNREACHABLE_URL = 'http://127.0.0.1:1';
 const ABANDONED_REASON = 'it was given up';
 
 export class LatticeContainer extends ContainerNode implements LatticeNode {
-  readonly idlePorts = IDLE_PORTS;
+  readonly idlePorts = IDLE_PORT_ROLES;
   /** Lets faults shift the node's wall clock, and read the clock back to verify the shift. */
-  readonly clock = createFakedClock(this, () => timeOf({ url: this.url, apiToken: this.#cluster.apiToken }));
+  readonly clock = createFakedClock(this, () =>
+    fetchNodeTime({ url: this.url, apiToken: this.#cluster.apiToken }),
+  );
   /** A fault sets this when it makes the node kill itself at a failpoint. An exit by SIGKILL is then not reported. */
   expectsSigkill = false;
-  readonly #cluster: LatticeModules;
+  readonly #cluster: LatticeContainerDependencies;
   #stateDirectory: string | null = null;
   /** Whether the node has a fixed state directory instead of a slot. */
   #isPinned = false;
@@ -68,7 +70,7 @@ export class LatticeContainer extends ContainerNode implements LatticeNode {
   /** The URL that the node had when it was last seen running. */
   #lastUrl = '';
 
-  constructor(cluster: LatticeModules, options: Omit<ContainerNodeOptions, 'ports'>) {
+  constructor(cluster: LatticeContainerDependencies, options: Omit<ContainerNodeOptions, 'ports'>) {
     super(cluster, { ...options, ports: LATTICE_PORTS });
     this.#cluster = cluster;
   }
@@ -100,12 +102,12 @@ export class LatticeContainer extends ContainerNode implements LatticeNode {
   }
 
   /** Whether the node's ports may refuse connections, which is the case until the node has finished starting. */
-  override get mayRefuse(): boolean {
+  override get mayHaveClosedPorts(): boolean {
     return this.#startPhase !== 'served';
   }
 
   override probe(limitMs: number): Promise<PortReaction> {
-    return ask(this.#currentOrLastUrl, limitMs);
+    return probeHealthEndpoint(this.#currentOrLastUrl, limitMs);
   }
 
   /**
@@ -114,7 +116,7 @@ export class LatticeContainer extends ContainerNode implements LatticeNode {
    * @throws NodeStartError
    */
   override async start(beforeStart?: () => Promise<void>): Promise<StartReport> {
-    await this.awaitRestart();
+    await this.waitForRestart();
     if (this.state !== 'stopped') return this.#lastStartReport;
 
     // A wiped node would prefer any unlocked slot with data to its own empty slot. The slots of stopped nodes and of
@@ -123,12 +125,12 @@ export class LatticeContainer extends ContainerNode implements LatticeNode {
       (node) => node !== this && (!node.isUp || node.#isPinned),
     );
     const mayTakeWrongSlot = this.#isWiped && !this.#isPinned && isOtherSlotUnlocked;
-    if (mayTakeWrongSlot) await this.pin(this.stateDirectory);
+    if (mayTakeWrongSlot) await this.pinStateDirectory(this.stateDirectory);
 
     this.#isWiped = false;
     this.#startPhase = 'starting';
     await super.start(beforeStart);
-    return this.untilServing();
+    return this.waitUntilServing();
   }
 
   /**
@@ -137,7 +139,7 @@ export class LatticeContainer extends ContainerNode implements LatticeNode {
    *
    * @param volumes Further volumes to mount, by their path in the container.
    */
-  async pin(directory: string, volumes: Readonly<Record<string, string>> = {}): Promise<void> {
+  async pinStateDirectory(directory: string, volumes: Readonly<Record<string, string>> = {}): Promise<void> {
     this.#isPinned = true;
     this.#stateDirectory = directory;
     await this.recreate({ env: { AETHEL_STATE_SLOTS: '', AETHEL_STATE_DIR: directory }, volumes });
@@ -149,9 +151,9 @@ export class LatticeContainer extends ContainerNode implements LatticeNode {
    * @throws NodeStartError if the node exits or does not serve in time.
    * @throws FaultError if the node has come back with a different slot.
    */
-  async untilServing(): Promise<StartReport> {
+  async waitUntilServing(): Promise<StartReport> {
     const { apiToken, bank, nodes, isAdopted } = this.#cluster;
-    const timing = patienceAmong(nodes.length);
+    const timing = getStartupPollTiming(nodes.length);
     const url = this.#currentOrLastUrl;
     const findReasonToStop = async (): Promise<string | null> => {
       if (this.isAbandoned) return ABANDONED_REASON;
@@ -162,13 +164,19 @@ export class LatticeContainer extends ContainerNode implements LatticeNode {
     // The outcome is an object if the node serves, a string if there was a reason to stop, and null on a timeout.
     const earlyReason = await findReasonToStop();
     const outcome =
-      earlyReason ?? (await watchStart({ url: () => url, apiToken, over: findReasonToStop, ...timing }));
+      earlyReason ??
+      (await waitForNodeStartup({
+        getUrl: () => url,
+        apiToken,
+        findAbortReason: findReasonToStop,
+        ...timing,
+      }));
     if (outcome === ABANDONED_REASON) return this.#lastStartReport;
     if (outcome === null || typeof outcome === 'string') {
       // Unless the container is killed, its restart policy would keep starting it.
       if (!isAdopted) await this.kill();
       const reason = outcome ?? `it does not serve within ${timing.budgetMs} ms`;
-      throw new NodeStartError(this.name, reason, await this.logs());
+      throw new NodeStartError(this.name, reason, await this.readLogs());
     }
 
     this.#startPhase = 'served';
@@ -184,7 +192,7 @@ export class LatticeContainer extends ContainerNode implements LatticeNode {
     const report = await super.stop();
 
     if (wasServing && isCrash(report.exitCode, null)) {
-      const logTail = getLogTail(await this.logs());
+      const logTail = getLogTail(await this.readLogs());
       this.reportDeath({ node: this.name, exitCode: report.exitCode, said: logTail });
     }
     return report;
@@ -199,12 +207,12 @@ export class LatticeContainer extends ContainerNode implements LatticeNode {
   override async crash(): Promise<number> {
     const crashedAt = await super.crash();
     this.#startPhase = 'starting';
-    await this.awaitRestart();
-    if (this.isUp) await this.untilServing();
+    await this.waitForRestart();
+    if (this.isUp) await this.waitUntilServing();
     return crashedAt;
   }
 
-  async image(): Promise<string> {
+  async readImageName(): Promise<string> {
     const inspection = await this.inspect();
     return inspection.Config.Image;
   }
@@ -217,8 +225,8 @@ export class LatticeContainer extends ContainerNode implements LatticeNode {
   }
 
   /** Tests whether the node's disk accepts a value with this many characters. */
-  tryWrite(valueLength: number): ReturnType<typeof tryWriteTo> {
-    return tryWriteTo({ url: this.url, apiToken: this.#cluster.apiToken }, valueLength);
+  tryWrite(valueLength: number): ReturnType<typeof tryTestWrite> {
+    return tryTestWrite({ url: this.url, apiToken: this.#cluster.apiToken }, valueLength);
   }
 
   /**
@@ -228,8 +236,8 @@ export class LatticeContainer extends ContainerNode implements LatticeNode {
    * @throws FaultError if the command fails.
    */
   async runCommand(args: readonly string[]): Promise<string> {
-    const { code, output } = this.isUp ? await this.#runInContainer(args) : await this.#runInClone(args);
-    if (code !== 0) throw new FaultError(`aethel ${args.join(' ')} failed at ${this.name}: ${output}`);
+    const { exitCode, output } = this.isUp ? await this.#runInContainer(args) : await this.#runInClone(args);
+    if (exitCode !== 0) throw new FaultError(`aethel ${args.join(' ')} failed at ${this.name}: ${output}`);
     return output;
   }
 
@@ -265,7 +273,7 @@ export class LatticeContainer extends ContainerNode implements LatticeNode {
 
     const container = engine.container.getById(this.id);
     const { exitCode, output } = await engine.container.exec(container, command, { env });
-    return { code: exitCode, output };
+    return { exitCode, output };
   }
 
   /** Runs the command for a stopped node, in a temporary copy of its container. */

@@ -5,8 +5,8 @@ import path from 'node:path';
 import { fileURLToPath } from 'node:url';
 import { FaultUnsupportedError } from '../../../chaos/core/fault.ts';
 import type { EvidenceCheck } from '../../../chaos/core/fault.ts';
-import { withFaults } from '../open.ts';
-import { isolate } from '../../../chaos/core/grudges.ts';
+import { attachFaultInjector } from '../open.ts';
+import { isolateNode } from '../../../chaos/core/partitions.ts';
 import { startProcessCluster } from './cluster.ts';
 import { PID_SPACE } from '../../../chaos/backends/pid-space.ts';
 import { LAB_DIRECTORY_PREFIX, readRunFile } from '../../../chaos/backends/processes/run-file.ts';
@@ -16,14 +16,14 @@ import type { Death } from '../../../chaos/core/cluster.ts';
 import type { Injector } from '../../../chaos/core/fault-kind.ts';
 import type { FaultSpec } from '../../../chaos/core/fault-spec.ts';
 import { poll } from '../../../chaos/core/util/poll.ts';
-import type { Lungs } from '../lungs.ts';
-import { onLungs } from '../lungs.ts';
+import type { LungSelection } from '../lungs.ts';
+import { toPortSelection } from '../lungs.ts';
 import { LINUX, needs, SIGNALS } from '../../../chaos/test/support/requirements.ts';
 
 const FAKE = fileURLToPath(new URL('../../test/support/fake-node.ts', import.meta.url));
 
 /** A probe of a cut link is kept back as well; here it is the nodes' own traffic that counts. */
-const UNPROBED = { probes: false };
+const UNPROBED = { shouldProbe: false };
 const ofTheLab = ({ claim }: EvidenceCheck): boolean => claim.endsWith("(only the lab's probes)");
 
 async function text(url: string): Promise<string> {
@@ -40,7 +40,7 @@ describe('the process cluster', () => {
       main: FAKE,
       onDeath: (death) => deaths.push(death),
     });
-    cluster = withFaults(site);
+    cluster = attachFaultInjector(site);
   });
   afterAll(() => cluster.close());
 
@@ -50,13 +50,13 @@ describe('the process cluster', () => {
     return found;
   };
 
-  const isolated = (lungs: Lungs): FaultSpec => ({
+  const isolated = (lungs: LungSelection): FaultSpec => ({
     kind: 'partition',
-    grudges: isolate(
+    grudges: isolateNode(
       cluster.nodes.map(({ name }) => name),
       'node1',
     ),
-    ...onLungs(lungs),
+    ...toPortSelection(lungs),
     how: 'drop',
   });
 
@@ -73,7 +73,7 @@ describe('the process cluster', () => {
 
   it('has nodes that answer, each in its own directory', async () => {
     expect(await text(`${node(0).url}/health`)).toContain('healthy');
-    expect(await node(1).logs()).toContain(`fake node node2 in ${path.join(cluster.directory, 'node2')}`);
+    expect(await node(1).readLogs()).toContain(`fake node node2 in ${path.join(cluster.directory, 'node2')}`);
   });
 
   needs(SIGNALS).it('tells of a node that ends by itself, and of none that it ends itself', async () => {
@@ -106,7 +106,7 @@ describe('the process cluster', () => {
     const cut = cluster.createFault(isolated('p2p'));
     await cut.inject();
     expect(await Promise.all([dial(0, 1), dial(2, 0), dial(1, 2)])).toEqual(['', '', 'node3']);
-    expect((await cut.evidence()).ok).toBe(true);
+    expect((await cut.collectEvidence()).ok).toBe(true);
     expect((await cut.heal()).ok).toBe(true);
     expect(await Promise.all([dial(0, 1), dial(2, 0)])).toEqual(['node2', 'node1']);
   });
@@ -116,7 +116,7 @@ describe('the process cluster', () => {
     const cut = cluster.createFault(isolated('both'));
     await cut.inject();
     await text(`${node(0).url}/dial/${target}`);
-    const evidence = await cut.evidence();
+    const evidence = await cut.collectEvidence();
     expect(evidence.ok).toBe(true);
     expect(evidence.checks.filter(ofTheLab)).toEqual([]);
     expect(evidence.dropped).toBeGreaterThan(0);
@@ -126,7 +126,7 @@ describe('the process cluster', () => {
   it('leaves a cut of P2P unproven if it stops none of the nodes’ own traffic', async () => {
     const cut = cluster.createFault(isolated('p2p'));
     await cut.inject(UNPROBED);
-    const { checks } = await cut.evidence(UNPROBED);
+    const { checks } = await cut.collectEvidence(UNPROBED);
     await cut.heal(UNPROBED);
     expect(checks.filter(({ holds }) => !holds)).toEqual([
       { claim: "the fault hit the target's own traffic 0 times", holds: false },
@@ -136,7 +136,7 @@ describe('the process cluster', () => {
   it('proves a cut of the idle HTTP port by what the lab itself dials, and tells so', async () => {
     const cut = cluster.createFault(isolated('http'));
     await cut.inject(UNPROBED);
-    for (const evidence of [await cut.evidence(UNPROBED), await cut.evidence(UNPROBED)]) {
+    for (const evidence of [await cut.collectEvidence(UNPROBED), await cut.collectEvidence(UNPROBED)]) {
       expect(evidence.ok).toBe(true);
       expect(evidence.checks.filter(ofTheLab)).toHaveLength(1);
     }
@@ -151,19 +151,19 @@ describe('the process cluster', () => {
     const before = Date.now();
     const { beganAt } = await fault.inject();
     expect(beganAt).toBeGreaterThanOrEqual(before);
-    expect(await fault.evidence()).toMatchObject({ ok: true });
+    expect(await fault.collectEvidence()).toMatchObject({ ok: true });
     expect(await fault.lift()).toBeGreaterThanOrEqual(beganAt);
     expect(await fault.heal()).toMatchObject({ ok: true });
     // An answering node is neither killed nor frozen.
-    expect(await fault.evidence()).toMatchObject({ ok: false });
+    expect(await fault.collectEvidence()).toMatchObject({ ok: false });
   });
 
   it.each(['sigterm', 'sigkill'] as const)('restarts by %s, on several nodes at once', async (how) => {
     const fault = cluster.createFault({ kind: 'restart', nodes: ['node2', 'node3'], how });
     const pids = [node(1).pid, node(2).pid];
-    expect(await fault.evidence()).toMatchObject({ ok: false });
+    expect(await fault.collectEvidence()).toMatchObject({ ok: false });
     await fault.inject();
-    expect(await fault.evidence()).toMatchObject({ ok: true });
+    expect(await fault.collectEvidence()).toMatchObject({ ok: true });
     expect([node(1).pid, node(2).pid]).not.toEqual(pids);
     expect(await fault.heal()).toMatchObject({ ok: true });
   });
@@ -183,7 +183,7 @@ describe('the process cluster', () => {
     await node(1).stop();
     const report = await node(1).start();
     expect(report.launchedAt).toBeGreaterThanOrEqual(launchedBefore);
-    expect(await node(1).cpuMs()).toBeGreaterThan(0);
+    expect(await node(1).readCpuTimeMs()).toBeGreaterThan(0);
   });
 
   it('kills and starts again', async () => {
@@ -199,7 +199,7 @@ describe('the process cluster', () => {
   needs(SIGNALS).it('stops by SIGTERM, also what is frozen', async () => {
     await node(1).freeze();
     expect(node(1).state).toBe('frozen');
-    expect((await node(1).stop()).graceful).toBe(true);
+    expect((await node(1).stop()).isGraceful).toBe(true);
     await node(1).start();
   });
 

@@ -23,16 +23,16 @@ import {
   writeRunFile,
 } from 'aethel-chaos/plugin';
 import type { Capability, CloseReport, Network } from 'aethel-chaos/plugin';
-import { Bank } from '../bank.ts';
-import { Links } from './links.ts';
+import { BankSetup } from '../bank.ts';
+import { LinkManager } from './links.ts';
 import type { Link } from './links.ts';
-import type { Guest, LatticeCluster, LatticeOptions } from '../cluster.ts';
-import { localCpuTimes } from '../cpu-times.ts';
+import type { GuestOptions, LatticeCluster, LatticeOptions } from '../cluster.ts';
+import { readLocalCpuTimes } from '../cpu-times.ts';
 import type { ClusterCpuTimes, CpuTimes } from '../cpu-times.ts';
-import { freePorts } from './free-ports.ts';
-import { inherited, ProcessNode } from './node.ts';
+import { reserveFreePorts } from './free-ports.ts';
+import { getInheritedEnv, ProcessNode } from './node.ts';
 import { LATTICE_PORTS } from '../ports.ts';
-import { networkOf } from './network.ts';
+import { createProxyNetwork } from './network.ts';
 
 export interface ProcessClusterOptions extends LatticeOptions {
   /** The HTTP port of each node. By default, free ports are chosen. */
@@ -82,7 +82,7 @@ export async function startProcessCluster(options: ProcessClusterOptions): Promi
 
 export class ProcessCluster implements LatticeCluster {
   readonly backend = 'processes';
-  readonly bank: Bank | null;
+  readonly bank: BankSetup | null;
   readonly apiToken: string | null;
   readonly portRoles = Object.keys(LATTICE_PORTS);
   readonly network: Network;
@@ -96,7 +96,7 @@ export class ProcessCluster implements LatticeCluster {
   readonly #portsByNode = new Map<string, NodePorts>();
   #allLinks: Link[] = [];
   /** Applies network faults to the links between the nodes. */
-  readonly links: Links;
+  readonly links: LinkManager;
   /** A separate process that cleans up if this process dies without calling `close`. */
   readonly #reaper: Reaper;
   /** The nodes' environment variables for the hardened set-up (../bank.ts). It is empty in the default set-up. */
@@ -105,7 +105,7 @@ export class ProcessCluster implements LatticeCluster {
 
   constructor(options: ProcessClusterOptions) {
     this.#options = options;
-    this.bank = options.setup === 'bank' ? new Bank() : null;
+    this.bank = options.setup === 'bank' ? new BankSetup() : null;
     this.apiToken = this.bank?.apiToken ?? null;
     this.runId = options.runId;
 
@@ -117,11 +117,11 @@ export class ProcessCluster implements LatticeCluster {
     this.#keyFile = path.join(this.directory, 'cluster.key');
     writeFileSync(this.#keyFile, randomBytes(CLUSTER_KEY_BYTES).toString('hex'), { mode: 0o600 });
 
-    this.links = new Links(
+    this.links = new LinkManager(
       () => this.#allLinks,
       (name) => this.#nodes.some((node) => node.name === name && node.state === 'running'),
     );
-    this.network = networkOf(this.links);
+    this.network = createProxyNetwork(this.links);
     this.#reaper = Reaper.start('processes', this.directory);
   }
 
@@ -130,7 +130,7 @@ export class ProcessCluster implements LatticeCluster {
   }
 
   /** The path of the node's command-line program. */
-  get program(): string {
+  get programPath(): string {
     return this.#options.main ?? DEFAULT_NODE_PROGRAM;
   }
 
@@ -144,7 +144,7 @@ export class ProcessCluster implements LatticeCluster {
     if (this.bank !== null) await this.#createBankFiles(this.bank);
 
     // The first half of these ports is for HTTP, and the second half is for P2P.
-    const reservedPorts = await freePorts(nodeCount * 2);
+    const reservedPorts = await reserveFreePorts(nodeCount * 2);
     for (let i = 0; i < nodeCount; i += 1) {
       const httpPort = httpPorts[i] ?? getPortAtIndex(reservedPorts, i);
       const p2pPort = getPortAtIndex(reservedPorts, nodeCount + i);
@@ -152,7 +152,7 @@ export class ProcessCluster implements LatticeCluster {
     }
 
     await Promise.all(this.#nodes.map((node) => node.start()));
-    await this.bank?.admitFirst(this.#nodes);
+    await this.bank?.admitInitialMembers(this.#nodes);
   }
 
   explainMissingCapability(capability: Capability): string | null {
@@ -164,13 +164,13 @@ export class ProcessCluster implements LatticeCluster {
     return null;
   }
 
-  async cpuTimes(): Promise<ClusterCpuTimes> {
-    const isSupported = localCpuTimes(process.pid) !== null;
+  async readCpuTimes(): Promise<ClusterCpuTimes> {
+    const isSupported = readLocalCpuTimes(process.pid) !== null;
     if (!isSupported) throw new Error('only Linux shows how long processes wait');
 
     const timesByName = new Map<string, CpuTimes>();
     for (const { name, pid } of this.#nodes) {
-      const times = pid === null ? null : localCpuTimes(pid);
+      const times = pid === null ? null : readLocalCpuTimes(pid);
       if (times !== null) timesByName.set(name, times);
     }
     return { cores: os.availableParallelism(), nodes: timesByName };
@@ -187,7 +187,7 @@ export class ProcessCluster implements LatticeCluster {
    *
    * @param guest A different program or different settings for the node. By default, it is a normal node.
    */
-  async grow(guest?: Guest): Promise<ProcessNode> {
+  async grow(guest?: GuestOptions): Promise<ProcessNode> {
     const ports = await reserveNodePorts();
     const node = await this.#addNode(ports, guest);
     await node.start();
@@ -195,7 +195,7 @@ export class ProcessCluster implements LatticeCluster {
   }
 
   /** Starts a normal node that is not listed in `nodes`. No fault affects it, and it stays until the cluster closes. */
-  async startDetached(name: string): Promise<ProcessNode> {
+  async startDetachedNode(name: string): Promise<ProcessNode> {
     const ports = await reserveNodePorts();
     // The node counts as a guest without settings, so it does not get `mainEnv` and its exit is not reported.
     const node = await this.#addNode(ports, { env: {} }, name);
@@ -223,8 +223,8 @@ export class ProcessCluster implements LatticeCluster {
    *
    * @returns The command's standard output.
    */
-  async administer(...args: readonly string[]): Promise<string> {
-    const env = { ...inherited(), ...this.#bankEnv, AETHEL_CLUSTER_KEY_FILE: this.#keyFile };
+  async runAdminCommand(...args: readonly string[]): Promise<string> {
+    const env = { ...getInheritedEnv(), ...this.#bankEnv, AETHEL_CLUSTER_KEY_FILE: this.#keyFile };
     // The command runs in the cluster's directory, so that a .env file in the user's working directory does not apply.
     const execOptions = { cwd: this.directory, env };
     const { stdout } = await execFileAsync(process.execPath, [DEFAULT_NODE_PROGRAM, ...args], execOptions);
@@ -252,12 +252,12 @@ export class ProcessCluster implements LatticeCluster {
   }
 
   /** Creates the tokens file and the TLS files, as the section "Without compose" of docs/how-to/secure.md describes. */
-  async #createBankFiles(bank: Bank): Promise<void> {
+  async #createBankFiles(bank: BankSetup): Promise<void> {
     const toPath = (fileName: string): string => path.join(this.directory, fileName);
-    writeFileSync(toPath('api.tokens'), bank.tokensFile, { mode: 0o600 });
+    writeFileSync(toPath('api.tokens'), bank.tokensFileContent, { mode: 0o600 });
 
-    await this.administer('tls', 'init', '--authority', toPath('authority'), '--out', this.directory);
-    bank.trust(readFileSync(toPath('ca.pem'), 'utf8'));
+    await this.runAdminCommand('tls', 'init', '--authority', toPath('authority'), '--out', this.directory);
+    bank.trustCaCertificate(readFileSync(toPath('ca.pem'), 'utf8'));
 
     this.#bankEnv = {
       ...bank.env,
@@ -272,7 +272,7 @@ export class ProcessCluster implements LatticeCluster {
    *
    * @param detachedName If this is given, the node gets this name and is not listed in `nodes`.
    */
-  async #addNode(ports: NodePorts, guest?: Guest, detachedName?: string): Promise<ProcessNode> {
+  async #addNode(ports: NodePorts, guest?: GuestOptions, detachedName?: string): Promise<ProcessNode> {
     const name = detachedName ?? `node${this.#nodes.length + 1}`;
     this.#portsByNode.set(name, ports);
     const node = this.#createNode(name, guest);
@@ -292,19 +292,19 @@ export class ProcessCluster implements LatticeCluster {
     return node;
   }
 
-  #createNode(name: string, guest: Guest | undefined): ProcessNode {
+  #createNode(name: string, guest: GuestOptions | undefined): ProcessNode {
     const programEnv = guest?.env ?? this.#options.mainEnv;
     return new ProcessNode({
       name,
       directory: path.join(this.directory, name),
       command: this.#options.command ?? [process.execPath],
-      main: guest?.program === undefined ? this.program : path.join(REPOSITORY_ROOT, guest.program),
-      env: () => ({ ...this.#createNodeEnv(name), ...programEnv }),
-      portOf: (role) => (role === 'http' || role === 'p2p' ? this.#getLungPort(name, role) : undefined),
-      move: () => this.#assignNewPorts(name),
+      main: guest?.program === undefined ? this.programPath : path.join(REPOSITORY_ROOT, guest.program),
+      createEnv: () => ({ ...this.#createNodeEnv(name), ...programEnv }),
+      findPort: (role) => (role === 'http' || role === 'p2p' ? this.#getLungPort(name, role) : undefined),
+      assignNewPorts: () => this.#assignNewPorts(name),
       bank: this.bank,
       onServing: async () => this.bank?.admitNewcomers(this.#nodes),
-      onChange: () => this.#updateRunFile(),
+      onProcessChange: () => this.#updateRunFile(),
       onDeath: (death) => {
         // The exit of a guest is not a failure of the system under test.
         if (guest === undefined) this.#options.onDeath?.(death);
@@ -320,7 +320,7 @@ export class ProcessCluster implements LatticeCluster {
 
     const link = { from, to, lung, proxy };
     this.#allLinks.push(link);
-    this.links.welcome(link);
+    this.links.applyActiveRules(link);
   }
 
   async #assignNewPorts(name: string): Promise<void> {
@@ -395,7 +395,7 @@ export class ProcessCluster implements LatticeCluster {
 }
 
 async function reserveNodePorts(): Promise<NodePorts> {
-  const ports = await freePorts(2);
+  const ports = await reserveFreePorts(2);
   return { httpPort: getPortAtIndex(ports, 0), p2pPort: getPortAtIndex(ports, 1) };
 }
 

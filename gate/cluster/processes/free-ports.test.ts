@@ -1,7 +1,7 @@
 import { execFileSync } from 'node:child_process';
 import { once } from 'node:events';
 import { createServer } from 'node:net';
-import { freePorts } from './free-ports.ts';
+import { reserveFreePorts } from './free-ports.ts';
 
 const { jest } = import.meta;
 
@@ -12,22 +12,25 @@ beforeEach(() => {
 afterEach(() => jest.restoreAllMocks());
 
 it('returns no port twice, although nobody listens on it yet', async () => {
-  const ports = [await freePorts(2), ...(await Promise.all([freePorts(2), freePorts(2)]))].flat();
+  const ports = [
+    await reserveFreePorts(2),
+    ...(await Promise.all([reserveFreePorts(2), reserveFreePorts(2)])),
+  ].flat();
   expect(new Set(ports).size).toBe(6);
 });
 
 it('gives another process other ports, and lets that process end', async () => {
-  const ours = await freePorts(2);
+  const ours = await reserveFreePorts(2);
   const script = `
-    const { freePorts } = await import(${JSON.stringify(new URL('free-ports.ts', import.meta.url))});
+    const { reserveFreePorts } = await import(${JSON.stringify(new URL('free-ports.ts', import.meta.url))});
     Math.random = () => 0;
-    console.log(JSON.stringify(await freePorts(2)));`;
+    console.log(JSON.stringify(await reserveFreePorts(2)));`;
   const output = execFileSync(process.execPath, ['--input-type=module', '-e', script], { timeout: 30_000 });
   expect(new Set([...ours, ...(JSON.parse(String(output)) as number[])]).size).toBe(4);
 });
 
 it('lets a server listen on a reserved port', async () => {
-  const [port] = await freePorts(1);
+  const [port] = await reserveFreePorts(1);
   const server = createServer().listen(port, '127.0.0.1');
   await once(server, 'listening');
   expect(server.address()).toMatchObject({ port });
@@ -35,6 +38,6 @@ it('lets a server listen on a reserved port', async () => {
 });
 
 it('reuses its oldest ports, so that a long run does not use up the range', async () => {
-  const ports = [...(await freePorts(600)), ...(await freePorts(100))];
+  const ports = [...(await reserveFreePorts(600)), ...(await reserveFreePorts(100))];
   expect(new Set(ports).size).toBeLessThan(ports.length);
 });

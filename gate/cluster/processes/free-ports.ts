@@ -25,7 +25,7 @@ const locks: Socket[] = [];
  *
  * @throws Error if the range does not have that many free ports.
  */
-export async function freePorts(count: number): Promise<readonly number[]> {
+export async function reserveFreePorts(count: number): Promise<readonly number[]> {
   const reservedPorts: number[] = [];
   const startOffset = Math.floor(Math.random() * (LAST_PORT - FIRST_PORT));
 

@@ -20,16 +20,16 @@ export interface Link {
  * Describes one fault. It returns the condition that the fault imposes on a link, or null if the link is not affected.
  * The function object also identifies the fault, so the same object must be passed to `impose` and to `lift`.
  */
-export type Demand = (link: Link) => LinkCondition | null;
+export type LinkRule = (link: Link) => LinkCondition | null;
 
 /** A link counts as silent after this time. A node on the loopback interface responds within milliseconds. */
 const PROBE_TIMEOUT_MS = 700;
 
-export class Links {
+export class LinkManager {
   readonly #listLinks: () => readonly Link[];
   readonly #isNodeRunning: (name: string) => boolean;
   /** For each active rule, the conditions that it has imposed. A rule is evaluated only once for each link. */
-  readonly #conditionsByRule = new Map<Demand, Map<Link, LinkCondition>>();
+  readonly #conditionsByRule = new Map<LinkRule, Map<Link, LinkCondition>>();
 
   constructor(listLinks: () => readonly Link[], isNodeRunning: (name: string) => boolean) {
     this.#listLinks = listLinks;
@@ -41,7 +41,7 @@ export class Links {
   }
 
   /** Lists the links that a rule would affect, with their conditions, without changing anything. */
-  plan(rule: Demand): readonly { readonly link: Link; readonly condition: LinkCondition }[] {
+  listAffectedLinks(rule: LinkRule): readonly { readonly link: Link; readonly condition: LinkCondition }[] {
     return this.#listLinks().flatMap((link) => {
       const condition = rule(link);
       return condition === null ? [] : [{ link, condition }];
@@ -49,15 +49,17 @@ export class Links {
   }
 
   /** Activates a rule, and returns the links that it affects. */
-  impose(rule: Demand): readonly Link[] {
-    const conditionByLink = new Map(this.plan(rule).map(({ link, condition }) => [link, condition] as const));
+  impose(rule: LinkRule): readonly Link[] {
+    const conditionByLink = new Map(
+      this.listAffectedLinks(rule).map(({ link, condition }) => [link, condition] as const),
+    );
     this.#conditionsByRule.set(rule, conditionByLink);
     for (const [link, condition] of conditionByLink) link.proxy.impose(condition);
     return [...conditionByLink.keys()];
   }
 
   /** Applies the active rules to a link that has just been created. */
-  welcome(link: Link): void {
+  applyActiveRules(link: Link): void {
     for (const [rule, conditionByLink] of this.#conditionsByRule) {
       const condition = rule(link);
       if (condition === null) continue;
@@ -68,44 +70,44 @@ export class Links {
   }
 
   /** Deactivates a rule. It does nothing if the rule is not active. */
-  lift(rule: Demand): void {
+  lift(rule: LinkRule): void {
     const conditionByLink = this.#conditionsByRule.get(rule) ?? [];
     for (const [link, condition] of conditionByLink) link.proxy.lift(condition);
     this.#conditionsByRule.delete(rule);
   }
 
   /** Returns whether the rule is active, and all proxies have the right conditions. */
-  isInForce(rule: Demand): boolean {
+  isRuleActive(rule: LinkRule): boolean {
     return this.#conditionsByRule.has(rule) && this.#doProxiesMatchRules();
   }
 
   /** Returns whether the rule is not active, and all proxies have the right conditions. */
-  isGone(rule: Demand): boolean {
+  isRuleLifted(rule: LinkRule): boolean {
     return !this.#conditionsByRule.has(rule) && this.#doProxiesMatchRules();
   }
 
-  isAwake({ from, to }: Link): boolean {
+  areBothEndsRunning({ from, to }: Link): boolean {
     return this.#isNodeRunning(from) && this.#isNodeRunning(to);
   }
 
   /** Connects through every link between running nodes, and checks that each behaves as the active rules require. */
-  matrix(): Promise<EvidenceCheck> {
+  probeAllLinks(): Promise<EvidenceCheck> {
     const checkLink = async (link: Link) => {
       const expected = predictProbeResult(this.#listActiveConditions(link));
       const actual = await probeLink(link);
       const mismatchText = `${link.from}→${link.to} ${link.lung} ${actual}, not ${expected}`;
-      return { isAsWanted: actual === expected, found: mismatchText };
+      return { isExpected: actual === expected, description: mismatchText };
     };
 
     return checkProbeMatrix(async () => {
-      const links = this.#listLinks().filter((link) => this.isAwake(link));
+      const links = this.#listLinks().filter((link) => this.areBothEndsRunning(link));
       return Promise.all(links.map(checkLink));
     }, 'every ordered pair, every lung');
   }
 
   /** Connects through these links only to create traffic, so that a fault on an idle link has something to drop. */
-  async dial(links: readonly Link[]): Promise<void> {
-    const usableLinks = links.filter((link) => this.isAwake(link));
+  async generateTraffic(links: readonly Link[]): Promise<void> {
+    const usableLinks = links.filter((link) => this.areBothEndsRunning(link));
     await Promise.all(usableLinks.map((link) => probeLink(link)));
   }
 

@@ -1,17 +1,17 @@
 import net from 'node:net';
 import { once } from 'node:events';
-import type { Grudges } from '../../../chaos/core/fault-spec.ts';
+import type { DropRules } from '../../../chaos/core/fault-spec.ts';
 import type { Fault } from '../../../chaos/core/fault.ts';
 import { poll } from '../../../chaos/core/util/poll.ts';
 import { TcpProxy } from '../../../chaos/backends/proxy/proxy.ts';
-import { networkOf } from './network.ts';
-import { Links } from './links.ts';
-import { oneWay, isolate } from '../../../chaos/core/grudges.ts';
-import { offered } from '../../../chaos/faults/parts/offered.ts';
+import { createProxyNetwork } from './network.ts';
+import { LinkManager } from './links.ts';
+import { cutIncomingTraffic, isolateNode } from '../../../chaos/core/partitions.ts';
+import { requireCapability } from '../../../chaos/faults/parts/required-capability.ts';
 
 const CUT = { silence: 'both' } as const;
 /** Without the matrix: behind these proxies stand no nodes. */
-const UNPROBED = { probes: false };
+const UNPROBED = { shouldProbe: false };
 
 /** An echo server behind a proxy, and a client before it. */
 class Line {
@@ -175,13 +175,15 @@ describe('a proxy', () => {
   });
 });
 
-function faultOn(proxy: TcpProxy, grudges: Grudges): Fault {
+function faultOn(proxy: TcpProxy, grudges: DropRules): Fault {
   const link = { from: 'node1', to: 'node2', lung: 'p2p', proxy } as const;
-  const links = new Links(
+  const links = new LinkManager(
     () => [link],
     () => true,
   );
-  return offered(networkOf(links).cut?.({ kind: 'partition', grudges, ports: ['p2p'], how: 'drop' }));
+  return requireCapability(
+    createProxyNetwork(links).cut?.({ kind: 'partition', grudges, ports: ['p2p'], how: 'drop' }),
+  );
 }
 
 describe('a partition of links', () => {
@@ -195,12 +197,12 @@ describe('a partition of links', () => {
     ['node1', 'dialler'],
     ['node2', 'target'],
   ])('drops what %s receives, as the %s of the link', async (name, silence) => {
-    await faultOn(line.proxy, oneWay(['node1', 'node2'], name)).inject(UNPROBED);
+    await faultOn(line.proxy, cutIncomingTraffic(['node1', 'node2'], name)).inject(UNPROBED);
     expect(line.proxy.conditions).toEqual([{ silence }]);
   });
 
   it('is not gone where a link still holds it, nor does the matrix take that for intended', async () => {
-    const cut = faultOn(line.proxy, isolate(['node1', 'node2'], 'node1'));
+    const cut = faultOn(line.proxy, isolateNode(['node1', 'node2'], 'node1'));
     await cut.inject(UNPROBED);
     line.proxy.lift = () => undefined;
     const { checks } = await cut.heal();
@@ -208,20 +210,20 @@ describe('a partition of links', () => {
   });
 
   it('is not in force where a link holds what nobody asked for', async () => {
-    const cut = faultOn(line.proxy, isolate(['node1', 'node2'], 'node1'));
+    const cut = faultOn(line.proxy, isolateNode(['node1', 'node2'], 'node1'));
     await cut.inject(UNPROBED);
     line.proxy.impose({ reset: true });
-    const { checks } = await cut.evidence(UNPROBED);
+    const { checks } = await cut.collectEvidence(UNPROBED);
     expect(checks[0]).toEqual({ claim: '1 links are affected, and no others', holds: false });
   });
 
   it('is proven by what it kept back of others', async () => {
-    const cut = faultOn(line.proxy, isolate(['node1', 'node2'], 'node1'));
+    const cut = faultOn(line.proxy, isolateNode(['node1', 'node2'], 'node1'));
     await cut.inject(UNPROBED);
     const { socket } = await line.dial();
     socket.write('swallowed');
     await eventually(() => line.proxy.counts.bytes === 9);
-    const evidence = await cut.evidence(UNPROBED);
+    const evidence = await cut.collectEvidence(UNPROBED);
     expect(evidence.ok).toBe(true);
     expect(evidence.droppedBytes).toBe(9);
     expect((await cut.heal(UNPROBED)).ok).toBe(true);
@@ -229,10 +231,10 @@ describe('a partition of links', () => {
   });
 
   it('is not proven where what the lab dials gets through', async () => {
-    const cut = faultOn(line.proxy, isolate(['node1', 'node2'], 'node1'));
+    const cut = faultOn(line.proxy, isolateNode(['node1', 'node2'], 'node1'));
     line.proxy.impose = () => undefined;
     await cut.inject(UNPROBED);
-    const { checks } = await cut.evidence(UNPROBED);
+    const { checks } = await cut.collectEvidence(UNPROBED);
     expect(checks[1]).toEqual({
       claim: expect.stringContaining("(only the lab's probes)"),
       holds: false,

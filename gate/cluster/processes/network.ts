@@ -18,14 +18,14 @@ import type {
   ProxyCounts,
 } from 'aethel-chaos/plugin';
 import { poll } from '../../util/poll.ts';
-import type { Demand, Link, Links } from './links.ts';
-import { IDLE_PORTS } from '../ports.ts';
-import { lungsOf } from '../lungs.ts';
+import type { LinkRule, Link, LinkManager } from './links.ts';
+import { IDLE_PORT_ROLES } from '../ports.ts';
+import { getAffectedLungs } from '../lungs.ts';
 
 /** How to wait for the nodes' own traffic. A node that has given up on a peer reconnects only every few seconds. */
 const NODE_TRAFFIC_POLLING = { everyMs: 250, budgetMs: 5_000 };
 
-export function networkOf(links: Links): Network {
+export function createProxyNetwork(links: LinkManager): Network {
   return {
     cut: (spec) => new PartitionFault(spec, links),
     findUnsupportedReason: (spec) => {
@@ -39,11 +39,11 @@ export function networkOf(links: Links): Network {
 class PartitionFault implements Fault {
   readonly name: string;
   /** Describes the mechanism of the fault, for the report. */
-  readonly means: string;
+  readonly mechanism: string;
   /** Whether the proxies silently drop data or reset connections. */
   readonly #method: CutSpec['how'];
-  readonly #rule: Demand;
-  readonly #links: Links;
+  readonly #rule: LinkRule;
+  readonly #links: LinkManager;
   #affectedLinks: readonly Link[] = [];
   #checksBeforeInjection: readonly EvidenceCheck[] = [];
   /** Whether the proxies had blocked the nodes' own traffic before any probe. It is null until that is checked. */
@@ -52,19 +52,19 @@ class PartitionFault implements Fault {
   #isNodeTrafficMissing = false;
   #countsAtInjection: ReadonlyMap<Link, ProxyCounts> = new Map();
 
-  constructor(spec: CutSpec, links: Links) {
+  constructor(spec: CutSpec, links: LinkManager) {
     const effect = spec.how === 'drop' ? 'go silent' : 'are reset';
     this.name = spec.kind;
-    this.means = `userspace proxies: links (${lungsOf(spec)}) ${effect}`;
+    this.mechanism = `userspace proxies: links (${getAffectedLungs(spec)}) ${effect}`;
     this.#method = spec.how;
     this.#rule = (link) => (coversPort(spec, link.lung) ? selectCondition(spec, link) : null);
     this.#links = links;
   }
 
   async inject(options: EvidenceOptions = {}): Promise<InjectionTimes> {
-    this.#checksBeforeInjection = options.probes === false ? [] : [await this.#probeLinks('before')];
+    this.#checksBeforeInjection = options.shouldProbe === false ? [] : [await this.#probeLinks('before')];
 
-    const plannedLinks = this.#links.plan(this.#rule);
+    const plannedLinks = this.#links.listAffectedLinks(this.#rule);
     this.#countsAtInjection = new Map(plannedLinks.map(({ link }) => [link, link.proxy.counts]));
 
     const beganAt = Date.now();
@@ -73,7 +73,7 @@ class PartitionFault implements Fault {
   }
 
   /** Collects the evidence that the partition is in effect. It may be called several times. */
-  async evidence(options: EvidenceOptions = {}): Promise<Evidence> {
+  async collectEvidence(options: EvidenceOptions = {}): Promise<Evidence> {
     const isFirstCall = this.#hasBlockedNodeTraffic === null;
     if (isFirstCall) {
       const isTrafficAsExpected = await this.#waitForNodeTraffic();
@@ -82,12 +82,12 @@ class PartitionFault implements Fault {
 
     // The counters are read before the probes add to them, because the nodes' own traffic is the real evidence.
     const countsBeforeProbes = this.#sumCountsSinceInjection();
-    const probeChecks = options.probes === false ? [] : [await this.#probeLinks('during')];
+    const probeChecks = options.shouldProbe === false ? [] : [await this.#probeLinks('during')];
     const hadBlockedTraffic = checkCounts(this.#method, countsBeforeProbes).holds;
     this.#hasBlockedNodeTraffic ??= hadBlockedTraffic;
 
     // Nodes may send nothing over an idle transport for ten seconds, so the lab creates some traffic itself.
-    if (!hadBlockedTraffic) await this.#links.dial(this.#affectedLinks);
+    if (!hadBlockedTraffic) await this.#links.generateTraffic(this.#affectedLinks);
 
     const counts = this.#hasBlockedNodeTraffic ? countsBeforeProbes : this.#sumCountsSinceInjection();
     const checks = [...this.#checksBeforeInjection, ...this.#checkProxies(counts), ...probeChecks];
@@ -105,9 +105,9 @@ class PartitionFault implements Fault {
     await this.lift();
 
     const checks: EvidenceCheck[] = [
-      { claim: 'no link is affected any more', holds: this.#links.isGone(this.#rule) },
+      { claim: 'no link is affected any more', holds: this.#links.isRuleLifted(this.#rule) },
     ];
-    if (options.probes !== false) checks.push(await this.#probeLinks('after'));
+    if (options.shouldProbe !== false) checks.push(await this.#probeLinks('after'));
 
     return createEvidence(checks, toBlockedTotals(this.#sumCountsSinceInjection()));
   }
@@ -120,7 +120,7 @@ class PartitionFault implements Fault {
     const checks: EvidenceCheck[] = [
       {
         claim: `${linkCount} links are affected, and no others`,
-        holds: linkCount > 0 && this.#links.isInForce(this.#rule),
+        holds: linkCount > 0 && this.#links.isRuleActive(this.#rule),
       },
       { claim: this.#hasBlockedNodeTraffic ? claim : `${claim} (only the lab's probes)`, holds },
     ];
@@ -137,7 +137,7 @@ class PartitionFault implements Fault {
    */
   async #waitForNodeTraffic(): Promise<boolean> {
     const expectsTraffic = (link: Link): boolean =>
-      !IDLE_PORTS.includes(link.lung) && this.#links.isAwake(link);
+      !IDLE_PORT_ROLES.includes(link.lung) && this.#links.areBothEndsRunning(link);
 
     const result = await poll(async () => {
       const hasBlockedTraffic = checkCounts(this.#method, this.#sumCountsSinceInjection()).holds;
@@ -148,7 +148,7 @@ class PartitionFault implements Fault {
   }
 
   async #probeLinks(phase: 'before' | 'during' | 'after'): Promise<EvidenceCheck> {
-    const { claim, holds } = await this.#links.matrix();
+    const { claim, holds } = await this.#links.probeAllLinks();
     return { claim: `${phase}: ${claim}`, holds };
   }
 

@@ -10,7 +10,7 @@ import { closeSync, mkdirSync, openSync } from 'node:fs';
 import { readFile } from 'node:fs/promises';
 import path from 'node:path';
 import { promisify } from 'node:util';
-import { changeFiles, HOG_SECONDS_MAX, NodeStartError } from 'aethel-chaos/plugin';
+import { changeFiles, MAX_HOG_SECONDS, NodeStartError } from 'aethel-chaos/plugin';
 import type {
   PortReaction,
   Death,
@@ -22,15 +22,15 @@ import type {
   StateChecksums,
   StopReport,
 } from 'aethel-chaos/plugin';
-import { ask } from '../ask-node.ts';
+import { probeHealthEndpoint } from '../node-requests.ts';
 import { parseUsedMs } from '../cpu-times.ts';
-import { spawnBusy } from './busy.ts';
+import { spawnBusyProcess } from './busy-process.ts';
 import { isCrash } from '../crash.ts';
 import { getLogTail } from '../../util/errors.ts';
 import { poll } from '../../util/poll.ts';
-import type { Bank } from '../bank.ts';
+import type { BankSetup } from '../bank.ts';
 import type { LatticeNode, StartReport } from '../cluster.ts';
-import { watchStart } from '../watch-start.ts';
+import { waitForNodeStartup } from '../startup-wait.ts';
 
 const REDIRECT_MODULE_URL = new URL('./redirect.ts', import.meta.url).href;
 
@@ -53,17 +53,17 @@ interface ProcessNodeOptions {
   /** The path of the program to run. */
   readonly main: string;
   /** Returns the node's environment variables. It is called at every start, because addresses may have changed. */
-  readonly env: () => Readonly<Record<string, string>>;
+  readonly createEnv: () => Readonly<Record<string, string>>;
   /** Returns the node's port with this role (`http` or `p2p`), or undefined if there is no such port. */
-  readonly portOf: (role: string) => number | undefined;
+  readonly findPort: (role: string) => number | undefined;
   /** Assigns other ports to the node, which apply from its next start. */
-  readonly move: () => Promise<void>;
+  readonly assignNewPorts: () => Promise<void>;
   /** The hardened set-up with TLS and an operator, or null in the default set-up. */
-  readonly bank: Bank | null;
+  readonly bank: BankSetup | null;
   /** Called when the node serves its API. `start` waits for the returned promise. */
   readonly onServing: () => Promise<void>;
   /** Called when the process has been created or has exited. */
-  readonly onChange: () => void;
+  readonly onProcessChange: () => void;
   /** Called when the node exits unexpectedly, or crashes while it is being stopped. */
   readonly onDeath: (death: Death) => void;
 }
@@ -111,19 +111,19 @@ export class ProcessNode implements LatticeNode {
   }
 
   endpoint(role = 'http'): Endpoint {
-    const port = this.#options.portOf(role);
+    const port = this.#options.findPort(role);
     if (port === undefined) throw new RangeError(`${this.name} has no port ${role}`);
     return { host: '127.0.0.1', port };
   }
 
-  async status(): Promise<ProcessStatus> {
+  async readStatus(): Promise<ProcessStatus> {
     // The process id differs for each start, so it identifies the node's current incarnation.
     const incarnationId = this.pid?.toString() ?? null;
-    return { state: this.#state, life: incarnationId };
+    return { state: this.#state, incarnation: incarnationId };
   }
 
   probe(limitMs: number): Promise<PortReaction> {
-    return ask(this.url, limitMs);
+    return probeHealthEndpoint(this.url, limitMs);
   }
 
   /**
@@ -138,13 +138,13 @@ export class ProcessNode implements LatticeNode {
     const child = this.#spawnProcess();
     this.#child = child;
     this.#state = 'running';
-    this.#options.onChange();
+    this.#options.onProcessChange();
 
     // The outcome is an object if the node serves, a string if the process has exited, and null on a timeout.
-    const outcome = await watchStart({
-      url: () => this.url,
+    const outcome = await waitForNodeStartup({
+      getUrl: () => this.url,
       apiToken: this.#options.bank?.apiToken ?? null,
-      over: async () => {
+      findAbortReason: async () => {
         const hasExited = this.#child !== child;
         return hasExited ? `it ended with ${child.exitCode ?? child.signalCode}` : null;
       },
@@ -154,7 +154,7 @@ export class ProcessNode implements LatticeNode {
     if (outcome === null || typeof outcome === 'string') {
       const reason = outcome ?? `it does not serve within ${START_LIMIT_MS} ms`;
       await this.kill();
-      throw new NodeStartError(this.name, reason, await this.logs());
+      throw new NodeStartError(this.name, reason, await this.readLogs());
     }
 
     this.#lastStartReport = { launchedAt };
@@ -184,7 +184,7 @@ export class ProcessNode implements LatticeNode {
     return {
       tookMs: performance.now() - startedAt,
       exitCode: child?.exitCode ?? null,
-      graceful: hasExitedInTime,
+      isGraceful: hasExitedInTime,
     };
   }
 
@@ -211,19 +211,19 @@ export class ProcessNode implements LatticeNode {
   }> {
     const previousUrl = this.url;
     await this.kill();
-    await this.#options.move();
+    await this.#options.assignNewPorts();
     const { launchedAt } = await this.start();
     return { launchedAt, from: previousUrl, to: this.url };
   }
 
   /** Starts this many processes that do nothing but compete with the node for CPU time. */
   async startCpuHogs(count: number): Promise<CpuHogs> {
-    const hogs = Array.from({ length: count }, () => spawnBusy(HOG_SECONDS_MAX * 1_000));
+    const hogs = Array.from({ length: count }, () => spawnBusyProcess(MAX_HOG_SECONDS * 1_000));
     const listRunningHogs = () => hogs.filter(isRunningProcess);
 
     return {
       countAlive: async () => listRunningHogs().length,
-      cpuMs: async () => {
+      readCpuTimeMs: async () => {
         const cpuTimesMs = await Promise.all(listRunningHogs().map((hog) => readProcessCpuMs(hog.pid)));
         return cpuTimesMs.reduce((sum, ms) => sum + ms, 0);
       },
@@ -249,7 +249,7 @@ export class ProcessNode implements LatticeNode {
   async runCommand(args: readonly string[]): Promise<string> {
     const { main, directory, bank } = this.#options;
     const tokenEnv = bank === null ? {} : { AETHEL_API_TOKEN: bank.apiToken };
-    const env = { ...inherited(), ...this.#options.env(), ...tokenEnv };
+    const env = { ...getInheritedEnv(), ...this.#options.createEnv(), ...tokenEnv };
 
     const { stdout } = await execFileAsync(process.execPath, [main, ...args], { cwd: directory, env });
     return stdout;
@@ -259,12 +259,12 @@ export class ProcessNode implements LatticeNode {
     return changeFiles(this, change);
   }
 
-  async cpuMs(): Promise<number> {
+  async readCpuTimeMs(): Promise<number> {
     return this.pid === null ? 0 : readProcessCpuMs(this.pid);
   }
 
   /** Returns the output of all of the node's starts so far, or an empty string if there is no log file. */
-  async logs(): Promise<string> {
+  async readLogs(): Promise<string> {
     try {
       return await readFile(this.#logFile, 'utf8');
     } catch {
@@ -278,7 +278,7 @@ export class ProcessNode implements LatticeNode {
     const child = spawn(executable, [...flags, '--import', REDIRECT_MODULE_URL, this.#options.main], {
       // The node runs in its own directory, so that no .env file overrides the lab's settings.
       cwd: this.#options.directory,
-      env: { ...inherited(), ...this.#options.env() },
+      env: { ...getInheritedEnv(), ...this.#options.createEnv() },
       // The node gets its own process group, so that Ctrl-C in the terminal reaches only the lab.
       detached: true,
       // If the lab dies, the IPC channel closes, and ./redirect.ts then ends the node.
@@ -319,7 +319,7 @@ export class ProcessNode implements LatticeNode {
     if (this.#child !== child) return;
     this.#child = null;
     this.#state = 'stopped';
-    this.#options.onChange();
+    this.#options.onProcessChange();
 
     const isExpected = this.expectsSigkill && child.signalCode === 'SIGKILL';
     if (this.#isServing && !isExpected) void this.#reportDeath(child.exitCode);
@@ -327,13 +327,13 @@ export class ProcessNode implements LatticeNode {
   }
 
   async #reportDeath(exitCode: number | null): Promise<void> {
-    const logTail = getLogTail(await this.logs());
+    const logTail = getLogTail(await this.readLogs());
     this.#options.onDeath({ node: this.name, exitCode, said: logTail });
   }
 }
 
 /** Returns the environment that a node inherits, which is this process's without NODE_OPTIONS and AETHEL_ settings. */
-export function inherited(): NodeJS.ProcessEnv {
+export function getInheritedEnv(): NodeJS.ProcessEnv {
   const entries = Object.entries(process.env);
   return Object.fromEntries(
     entries.filter(([name]) => !name.startsWith('AETHEL_') && name !== 'NODE_OPTIONS'),

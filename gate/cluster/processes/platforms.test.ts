@@ -1,7 +1,7 @@
 /** What the process cluster does on other systems. Only `process.platform` is simulated. */
 import { randomUUID } from 'node:crypto';
 import { useSimulatedPlatform } from '../../../test/support/simulated-platform.ts';
-import { withFaults } from '../open.ts';
+import { attachFaultInjector } from '../open.ts';
 import { startProcessCluster, type ProcessCluster } from './cluster.ts';
 
 const nodes = ['node1'];
@@ -12,7 +12,7 @@ async function startClusterOn(platform: NodeJS.Platform) {
   simulatePlatform(platform);
   const main = process.env['BUILT_NODE'];
   cluster = await startProcessCluster({ nodes: 1, runId: `test-${randomUUID()}`, ...(main && { main }) });
-  return withFaults(cluster);
+  return attachFaultInjector(cluster);
 }
 
 afterEach(() => cluster.close());
@@ -28,8 +28,8 @@ it('refuses the faults that need SIGSTOP, bash or /proc on Windows', async () =>
 
 it('lets a node shut down on Windows', async () => {
   const [node] = (await startClusterOn('win32')).nodes;
-  expect(await node?.stop()).toMatchObject({ graceful: true, exitCode: 0 });
-  expect(await node?.logs()).toContain('Shutdown: SIGTERM');
+  expect(await node?.stop()).toMatchObject({ isGraceful: true, exitCode: 0 });
+  expect(await node?.readLogs()).toContain('Shutdown: SIGTERM');
 });
 
 it('refuses the fault that needs /proc on macOS', async () => {

@@ -9,7 +9,7 @@ import {
   type Json,
   type PutOptions,
   type Range,
-  type WrittenBatch,
+  type BatchWriteResult,
 } from '../../../client/index.ts';
 import { stringify } from '../../../client/json.ts';
 import type { LinkStatusResponse, StatusResponse } from '../../../node/http/schemas.ts';
@@ -22,7 +22,7 @@ import { proofDocument, signRoot } from '../../../node/protocol/state/proof/proo
 import type { SignedRecord } from '../../../node/protocol/state/record.ts';
 import type { Checks } from '../../../sim/checks.ts';
 import type { Host } from '../../../sim/host.ts';
-import { NodeUnreachableError, type FoundEntry, type NodeClient, type Store } from '../client.ts';
+import { NodeUnreachableError, type FoundEntry, type NodeClient, type KeyValueClient } from '../client.ts';
 import type { VirtualTime } from './time.ts';
 
 /** Round trip on loopback, in ms. A guess; it is constant so that runs are deterministic. */
@@ -53,7 +53,7 @@ export class SimulatedClient implements NodeClient {
     this.#checks = checks;
   }
 
-  async status(): Promise<StatusResponse> {
+  async fetchStatus(): Promise<StatusResponse> {
     const core = await this.#ask<ReadView>((done) => done(this.#host.core));
     const { mode, forced, since, lastSwitch } = core.mode();
     const now = this.#time.now();
@@ -92,7 +92,7 @@ export class SimulatedClient implements NodeClient {
     };
   }
 
-  store(): Store {
+  createKeyValueClient(): KeyValueClient {
     const list = (range: Range): Promise<Listed[]> => this.#read((state) => entriesIn(state, range));
     const write = async (entry: WriteEntry, options?: PutOptions) => {
       const { entries, ...written } = await this.#write([entry], options);
@@ -136,11 +136,11 @@ export class SimulatedClient implements NodeClient {
     return this.#read((state) => entryOf(state, key));
   }
 
-  keys(prefix: string, after: string): Promise<readonly string[]> {
+  listKeys(prefix: string, after: string): Promise<readonly string[]> {
     return this.#read((state) => [...state.keysIn(inBoth(keysWithPrefix(prefix), keysBehind(after)))]);
   }
 
-  prove(key: string): ReturnType<NodeClient['prove']> {
+  fetchProof(key: string): ReturnType<NodeClient['fetchProof']> {
     const host = this.#host;
     return this.#read((state) => {
       const signed = signRoot(state.root(), host.wallMs(), {
@@ -153,18 +153,18 @@ export class SimulatedClient implements NodeClient {
     });
   }
 
-  roots(): Promise<readonly string[]> {
+  fetchRoots(): Promise<readonly string[]> {
     return this.#read((state) => [state.root()]);
   }
 
-  backup(): ReturnType<NodeClient['backup']> {
+  fetchBackup(): ReturnType<NodeClient['fetchBackup']> {
     return this.#read((state) => {
       const keys = [...state.keysIn(), ...state.keysIn(ALL_KEYS, { areReserved: true })];
       return { root: state.root(), size: state.size(), records: keys.flatMap((key) => state.live(key)) };
     });
   }
 
-  force(mode: 'P2P' | 'HTTP' | null): Promise<void> {
+  forceMode(mode: 'P2P' | 'HTTP' | null): Promise<void> {
     return this.#ask((done) => done(this.#host.force(mode)));
   }
 
@@ -177,7 +177,7 @@ export class SimulatedClient implements NodeClient {
     });
   }
 
-  async #write(entries: readonly WriteEntry[], options: PutOptions = {}): Promise<WrittenBatch> {
+  async #write(entries: readonly WriteEntry[], options: PutOptions = {}): Promise<BatchWriteResult> {
     const { w, timeoutMs = TIMEOUT_MS, ifMatch, ifNoneMatch } = options;
     const acks = w === 'majority' || w === 'all' || typeof w === 'number' ? { need: w, timeoutMs } : null;
     const condition = ifMatch !== undefined ? { ifMatch: [ifMatch] } : ifNoneMatch === '*' ? ANY_VALUE : null;

@@ -3,7 +3,7 @@ import path from 'node:path';
 import { jest } from '@jest/globals';
 import { PendingChanges } from '../../../node/protocol/state/pending-changes.ts';
 import { TrieNodes } from '../../../node/protocol/state/memory/trie-nodes.ts';
-import { failedIn } from '../../../chaos/core/run/results.ts';
+import { listFailedCheckers } from '../../../chaos/core/run/results.ts';
 import { run } from '../../../chaos/core/run/run.ts';
 import { LATTICE } from '../../target.ts';
 import { SCENARIOS } from '../../scenarios/index.ts';
@@ -25,9 +25,9 @@ async function played(name: string, seed: number) {
     rounds: 1,
     durationMs: null,
     seed,
-    resultsIn: directory,
+    resultsDirectory: directory,
     signal: new AbortController().signal,
-    progress: () => {},
+    reportProgress: () => {},
   });
   const lines = readFileSync(path.join(ended.directory, 'history.jsonl'), 'utf8').split('\n');
   return { ...ended.results, lines: lines.slice(1) };
@@ -57,7 +57,7 @@ describe('a bug inside a node', () => {
     jest.spyOn(PendingChanges.prototype, 'remove').mockImplementation(() => {});
     const { verdict, checks, reasons } = await played('node-kill', 3);
     expect(verdict).toBe('fail');
-    expect(failedIn({ checks })).toEqual(['stays-up']);
+    expect(listFailedCheckers({ checks })).toEqual(['stays-up']);
     expect(reasons.join()).toMatch(/the oracle saw P8 broken/);
   });
 
@@ -76,11 +76,11 @@ describe('a simulated node', () => {
     const cluster = startSimulatedCluster({ nodes: 2, runId: 'test', seed: 1 });
     const [node] = cluster.nodes;
     if (node === undefined) throw new Error('no node');
-    const client = cluster.clientOf(node);
-    const store = client.store();
+    const client = cluster.createClient(node);
+    const store = client.createKeyValueClient();
     expect(await store.put('k', 1)).toMatchObject({ acks: 1 });
     await node.freeze();
-    await expect(client.status()).rejects.toThrow('does not answer');
+    await expect(client.fetchStatus()).rejects.toThrow('does not answer');
     await expect(store.put('k', 2)).rejects.toMatchObject({ name: 'UnknownOutcomeError' });
     await node.thaw();
     await node.kill();

@@ -83,7 +83,7 @@ export class SimulatedCluster implements LatticeCluster {
     this.#passing = this.time.pass();
   }
 
-  readonly clientOf = (node: LatticeNode): NodeClient => {
+  readonly createClient = (node: LatticeNode): NodeClient => {
     const found = this.nodes.find(({ name }) => name === node.name);
     if (found === undefined) throw new RangeError(`${node.name} is not in this cluster`);
     return new SimulatedClient(found.name, found.host, this.time, this.#oracle);
@@ -124,14 +124,14 @@ class SimulatedNode implements LatticeNode {
     this.host = host;
     this.#time = time;
     this.clock = {
-      errorMs: 0,
+      uncertaintyMs: 0,
       lagMs: 0,
       canDrift: false,
       shift: async (jumpMs) => {
         host.clockOffsetMs = jumpMs;
         oracle.clockMoved(host);
       },
-      offsetMs: async () => host.clockOffsetMs,
+      measureOffsetMs: async () => host.clockOffsetMs,
     };
   }
 
@@ -144,8 +144,8 @@ class SimulatedNode implements LatticeNode {
     throw new RangeError(`${this.name} is simulated, and has no ports`);
   }
 
-  async status(): Promise<ProcessStatus> {
-    return { state: this.state, life: this.host.isUp ? String(this.host.life) : null };
+  async readStatus(): Promise<ProcessStatus> {
+    return { state: this.state, incarnation: this.host.isUp ? String(this.host.life) : null };
   }
 
   async changeState(change: StateChange): Promise<StateChecksums> {
@@ -162,35 +162,35 @@ class SimulatedNode implements LatticeNode {
 
   async start(): Promise<StartReport> {
     if (!this.host.isUp) this.host.start();
-    return { launchedAt: this.#time.epochMs() };
+    return { launchedAt: this.#time.getEpochMs() };
   }
 
   async kill(): Promise<number> {
     if (this.host.isUp) this.host.kill();
-    return this.#time.epochMs();
+    return this.#time.getEpochMs();
   }
 
   async stop(): Promise<StopReport> {
     await this.kill();
-    return { tookMs: 0, exitCode: 0, graceful: true };
+    return { tookMs: 0, exitCode: 0, isGraceful: true };
   }
 
   async freeze(): Promise<number> {
     this.#thaw ??= this.host.freeze();
-    return this.#time.epochMs();
+    return this.#time.getEpochMs();
   }
 
   async thaw(): Promise<number> {
     this.#thaw?.();
     this.#thaw = null;
-    return this.#time.epochMs();
+    return this.#time.getEpochMs();
   }
 
-  async cpuMs(): Promise<number> {
+  async readCpuTimeMs(): Promise<number> {
     return 0;
   }
 
-  async logs(): Promise<string> {
+  async readLogs(): Promise<string> {
     return '';
   }
 }

@@ -50,18 +50,18 @@ function ruleFault({ kind }: FaultSpec, rule: Rule, simulator: Simulator): Fault
   const lift = async (): Promise<number> => {
     for (const end of ends) end();
     ends = [];
-    return (liftedAt ??= simulator.time.epochMs());
+    return (liftedAt ??= simulator.time.getEpochMs());
   };
   return {
     name: kind,
-    means: `${kind} in virtual time`,
+    mechanism: `${kind} in virtual time`,
     inject: async () => {
       droppedBefore = simulator.dropped;
       ends = rule.begin();
-      const at = simulator.time.epochMs();
+      const at = simulator.time.getEpochMs();
       return { beganAt: at, completeAt: at };
     },
-    evidence: async () => evidence(true),
+    collectEvidence: async () => evidence(true),
     lift,
     heal: () => lift().then(() => evidence(false)),
   };

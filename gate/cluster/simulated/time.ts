@@ -26,7 +26,7 @@ export class VirtualTime implements Time {
     return this.#world.now;
   }
 
-  epochMs(): number {
+  getEpochMs(): number {
     return EPOCH_MS + Math.floor(this.#world.now);
   }
 

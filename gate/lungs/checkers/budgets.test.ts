@@ -1,6 +1,6 @@
 import { judge } from '../../../chaos/test/support/judge.ts';
 import { header, starved } from '../../test/support/story.ts';
-import { OBSERVED } from '../../observations.ts';
+import { LATTICE_EVENTS } from '../../observations.ts';
 import { budgets } from './budgets.ts';
 import type { Op } from '../../../chaos/core/history/op.ts';
 import { LAB_EVENTS } from '../../../chaos/core/history/events.ts';
@@ -9,7 +9,9 @@ const FAILOVER = { what: 'a cut off → sync_mode HTTP', budgetMs: 1_500 };
 const RECOVERY = { what: 'healed → all on P2P, new writes everywhere', budgetMs: 2_000 };
 
 function verdictOf(backend: string, times: readonly (number | null)[], more: object = {}, ...others: Op[]) {
-  const measured = times.map((ms) => LAB_EVENTS.measured.op({ from: 0, round: 0, ms, ...FAILOVER, ...more }));
+  const measured = times.map((ms) =>
+    LAB_EVENTS.measured.createOp({ from: 0, round: 0, ms, ...FAILOVER, ...more }),
+  );
   return judge(budgets, [header(backend), ...measured.map((op) => ({ ...op, time: 0 })), ...others]).verdict;
 }
 
@@ -25,7 +27,10 @@ it.each([
 
 it('gives a node that has flapped more time to recover', () => {
   const flaps = Array.from({ length: 8 }, (_, i) => ({
-    ...OBSERVED.status.op({ mode: i % 2 === 0 ? 'P2P' : 'HTTP', forced: null, p2pUp: 1, httpUp: 1 }, 'a'),
+    ...LATTICE_EVENTS.status.createOp(
+      { mode: i % 2 === 0 ? 'P2P' : 'HTTP', forced: null, p2pUp: 1, httpUp: 1 },
+      'a',
+    ),
     time: i * 100,
   }));
   const recovery = { ...RECOVERY, from: 1_000 };
@@ -57,7 +62,7 @@ it.each([
 
 it('passes nothing that was not measured', () => {
   const open = {
-    ...LAB_EVENTS.unmeasured.op({ from: 0, why: 'it was so before', round: 0, ...FAILOVER }),
+    ...LAB_EVENTS.unmeasured.createOp({ from: 0, why: 'it was so before', round: 0, ...FAILOVER }),
     time: 0,
   };
   expect(verdictOf('containers', [])).toBe('unknown');

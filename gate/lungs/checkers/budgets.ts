@@ -13,7 +13,7 @@ import type {
   InferOp,
   Violation,
 } from 'aethel-chaos/plugin';
-import { RECOVERY } from '../../budgets.ts';
+import { RECOVERY_MEASUREMENT } from '../../budgets.ts';
 import { Reachability } from '../../reachability.ts';
 import { UnstarvedClock } from '../../unstarved-clock.ts';
 
@@ -75,15 +75,23 @@ class Budgets implements CheckerState {
         `${first?.what ?? ''}: ${count} samples, and strict timing needs ${STRICT_SAMPLES}`,
       ]),
     );
-    return this.#clock.qualify(finding);
+    return this.#clock.annotateFinding(finding);
   }
 
   #isLate({ what, from, ms, budgetMs, at }: Measured): boolean {
     const reachability = this.#reachability;
     if (reachability.isSimulated) return (ms ?? Infinity) > budgetMs;
-    if (ms === null) return this.#clock.isLate(from, at, budgetMs) || !this.#clock.isTooStarved(from, at);
-    const dampings = what === RECOVERY ? this.#nodes.map((node) => reachability.dampingMs(node, from)) : [];
-    return this.#clock.isLate(from, from + ms, reachability.limitMs(budgetMs) + Math.max(0, ...dampings));
+    if (ms === null)
+      return this.#clock.exceedsLimit(from, at, budgetMs) || !this.#clock.isTooStarved(from, at);
+    const dampings =
+      what === RECOVERY_MEASUREMENT
+        ? this.#nodes.map((node) => reachability.computeExtraFailbackDelayMs(node, from))
+        : [];
+    return this.#clock.exceedsLimit(
+      from,
+      from + ms,
+      reachability.computeLimitMs(budgetMs) + Math.max(0, ...dampings),
+    );
   }
 }
 

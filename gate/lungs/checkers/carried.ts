@@ -11,11 +11,11 @@ import type { Checker, CheckerState, Finding, Op, Violation } from 'aethel-chaos
 import { BUDGETS_MS } from '../../budgets.ts';
 import { FACT_PREFIX } from '../../keys.ts';
 import { Reachability } from '../../reachability.ts';
-import type { Period } from '../../reachability.ts';
+import type { ConnectivityPeriod } from '../../reachability.ts';
 import { UnstarvedClock } from '../../unstarved-clock.ts';
 import { writesOf } from '../../store/writes.ts';
-import { isFetching, mayBeStrangers } from '../../windows.ts';
-import { OBSERVED } from '../../observations.ts';
+import { isRefillingStore, mayLackAdmission } from '../../fault-windows.ts';
+import { LATTICE_EVENTS } from '../../observations.ts';
 
 export const carried: Checker = {
   name: 'carried',
@@ -54,14 +54,14 @@ class Carried implements CheckerState {
     for (const { key, node, invokedAt, endedAt, outcome } of writesOf(this.#calls.add(op)))
       if (outcome === 'ok' && key.startsWith(FACT_PREFIX))
         this.#facts.push({ key, node, invokedAt, endedAt });
-    if (OBSERVED.seen.is(op) || FAULT_EVENT.is(op) || LAB_EVENTS.limit.is(op))
+    if (LATTICE_EVENTS.seen.is(op) || FAULT_EVENT.is(op) || LAB_EVENTS.limit.is(op))
       this.#watchedUntil = Math.max(this.#watchedUntil, op.time);
-    if (OBSERVED.seen.is(op))
+    if (LATTICE_EVENTS.seen.is(op))
       this.#seen.set(op.value, (this.#seen.get(op.value) ?? new Map<string, number>()).set(op.node, op.time));
   }
 
   evaluate(): Finding {
-    const periods = this.#reachability.periods(0, this.#watchedUntil);
+    const periods = this.#reachability.listPeriods(0, this.#watchedUntil);
     const { arrivalLimitMs, recoveryLimitMs } = this.#reachability;
     const windows = this.#reachability.faults.all;
     const violations: Violation[] = [];
@@ -69,17 +69,24 @@ class Carried implements CheckerState {
     let isCutToBlame = false;
     for (const { key, node, invokedAt, endedAt } of this.#facts) {
       const later = periods.filter(({ to }) => to > invokedAt);
-      for (const reader of later[0]?.readersOf(node) ?? []) {
-        if (isFetching(windows, reader, endedAt) || mayBeStrangers(windows, node, reader, endedAt)) continue;
+      for (const reader of later[0]?.listExpectedReaders(node) ?? []) {
+        if (isRefillingStore(windows, reader, endedAt) || mayLackAdmission(windows, node, reader, endedAt))
+          continue;
         const seenAt = this.#seen.get(key)?.get(reader) ?? Infinity;
-        const parted = later.find((one) => one.from >= seenAt || !one.readersOf(node).includes(reader));
+        const parted = later.find(
+          (one) => one.from >= seenAt || !one.listExpectedReaders(node).includes(reader),
+        );
         const until = Math.min(seenAt, parted?.from ?? this.#watchedUntil);
         const waited = later.filter(({ from }) => from < until);
         const isRecovering =
-          this.#clock.elapsedMs(this.#reachability.healedAt(until), endedAt) < recoveryLimitMs;
+          this.#clock.computeElapsedMs(this.#reachability.findLastHealTime(until), endedAt) < recoveryLimitMs;
         const isRelayed = waited.some((period) => !period.isLinked(node, reader));
         if (
-          this.#clock.isLate(endedAt, until, isRecovering || isRelayed ? recoveryLimitMs : arrivalLimitMs)
+          this.#clock.exceedsLimit(
+            endedAt,
+            until,
+            isRecovering || isRelayed ? recoveryLimitMs : arrivalLimitMs,
+          )
         ) {
           isCutToBlame ||= waited.some((period) => period.isCut(node, reader));
           violations.push({
@@ -102,13 +109,15 @@ class Carried implements CheckerState {
       [counts.arrived > 0, 'no write reached another node'],
       [counts.crossed > 0 || !periods.some((period) => this.#mustCross(period)), 'no write crossed a cut'],
     );
-    return this.#clock.qualify(covered);
+    return this.#clock.annotateFinding(covered);
   }
 
-  #mustCross(period: Period): boolean {
+  #mustCross(period: ConnectivityPeriod): boolean {
     return (
       period.to - period.from >= BUDGETS_MS.failover &&
-      this.#nodes.some((node) => period.readersOf(node).some((reader) => period.isCut(node, reader)))
+      this.#nodes.some((node) =>
+        period.listExpectedReaders(node).some((reader) => period.isCut(node, reader)),
+      )
     );
   }
 }

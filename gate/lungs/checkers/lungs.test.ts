@@ -3,14 +3,14 @@ import { faultFacts } from '../../test/support/fault-facts.ts';
 import { judge } from '../../../chaos/test/support/judge.ts';
 import { header, starved, Story } from '../../test/support/story.ts';
 import type { FaultSpec } from '../../../chaos/core/fault-spec.ts';
-import { bridge, isolate } from '../../../chaos/core/grudges.ts';
+import { createBridgePartition, isolateNode } from '../../../chaos/core/partitions.ts';
 import { repeatsKeystream } from '../capture.ts';
 import { carried } from './carried.ts';
 import { modeHonesty } from './mode-honesty.ts';
 import { modeTraffic, privateTraffic } from './traffic.ts';
 import type { Op, InferOp } from '../../../chaos/core/history/op.ts';
 import { LAB_EVENTS, FAULT_EVENT } from '../../../chaos/core/history/events.ts';
-import { OBSERVED } from '../../observations.ts';
+import { LATTICE_EVENTS } from '../../observations.ts';
 
 const NODES = ['a', 'b', 'c'];
 const CUT_AT = 1_000;
@@ -88,7 +88,7 @@ describe('mode-honesty', () => {
     { factor: 3, starvedShare: 0.4, verdict: 'pass' },
   ])('excuses giving up a starved peer only under longer limits: %j', ({ factor, starvedShare, verdict }) => {
     const lines = [
-      { ...OBSERVED.timeLimitFactor.op(factor), time: 0 },
+      { ...LATTICE_EVENTS.timeLimitFactor.createOp(factor), time: 0 },
       starved(0, END, starvedShare),
       status('a', 2_000, 'P2P', 2, 0),
       status('a', 22_000, 'P2P', 2, 2),
@@ -98,26 +98,26 @@ describe('mode-honesty', () => {
   });
 
   it('expects the forced lung', () => {
-    const forced = { ...OBSERVED.force.op('HTTP', 'a'), time: 30_000 };
+    const forced = { ...LATTICE_EVENTS.force.createOp('HTTP', 'a'), time: 30_000 };
     expect(judge(modeHonesty, run(cut('http'), [forced])).verdict).toBe('fail');
     expect(judge(modeHonesty, run(cut('http'), [forced, ...says({ 30_100: 'HTTP' })])).verdict).toBe('pass');
   });
 
   it('expects NONE from a node whose forced lung is cut', () => {
-    const forced = { ...OBSERVED.force.op('P2P', 'a'), time: 0 };
+    const forced = { ...LATTICE_EVENTS.force.createOp('P2P', 'a'), time: 0 };
     const saying = (mode: SyncMode) => run(P2P_CUT, [forced, ...says({ 2_000: mode, 22_000: 'P2P' })]);
     expect(judge(modeHonesty, saying('HTTP')).verdict).toBe('fail');
     expect(judge(modeHonesty, saying('NONE')).verdict).toBe('pass');
   });
 
   it('is open if the node that had to change did not answer', () => {
-    const silent = { ...OBSERVED.unreachable.op('no answer', 'a'), time: 900 };
+    const silent = { ...LATTICE_EVENTS.unreachable.createOp('no answer', 'a'), time: 900 };
     expect(judge(modeHonesty, run(P2P_CUT, [silent, ...says({ 22_000: 'P2P' })])).verdict).toBe('unknown');
   });
 });
 
 describe('carried', () => {
-  const BRIDGE: FaultSpec = { kind: 'partition', grudges: bridge(NODES, 'b'), how: 'drop' };
+  const BRIDGE: FaultSpec = { kind: 'partition', grudges: createBridgePartition(NODES, 'b'), how: 'drop' };
 
   it.each([P2P_CUT, cut('http'), BRIDGE])('demands that a write crosses during the cut: %j', (spec) => {
     expect(judge(carried, run(spec, fact(2_000, { b: 2_100, c: 4_900 })))).toMatchObject({
@@ -180,9 +180,9 @@ describe('carried', () => {
 describe('captured traffic', () => {
   const sent = (
     mode: 'P2P' | 'HTTP',
-    captured: InferOp<typeof OBSERVED.traffic>['value']['captured'],
+    captured: InferOp<typeof LATTICE_EVENTS.traffic>['value']['captured'],
   ): Op => ({
-    ...OBSERVED.traffic.op({ mode, valueBytes: 1_000, captured }, 'a'),
+    ...LATTICE_EVENTS.traffic.createOp({ mode, valueBytes: 1_000, captured }, 'a'),
     time: 1,
   });
   const overP2p = { p2p: 4_000, http: 200, readable: [] };
@@ -214,7 +214,12 @@ describe('captured traffic', () => {
 });
 
 function cut(...ports: string[]): FaultSpec {
-  return { kind: 'partition', grudges: isolate(NODES, 'a'), how: 'drop', ...(ports.length > 0 && { ports }) };
+  return {
+    kind: 'partition',
+    grudges: isolateNode(NODES, 'a'),
+    how: 'drop',
+    ...(ports.length > 0 && { ports }),
+  };
 }
 
 /** A history with one fault, in which all nodes begin on P2P. */
@@ -226,11 +231,14 @@ function run(spec: FaultSpec, lines: readonly Op[]): readonly Op[] {
     ['gone', HEALED_AT + 50],
   ] as const;
   const all: readonly Op[] = [
-    { ...LAB_EVENTS.mark.op('steady'), time: 0 },
+    { ...LAB_EVENTS.mark.createOp('steady'), time: 0 },
     ...NODES.map((node) => status(node, 0, 'P2P')),
-    ...phases.map(([phase, at]) => ({ ...FAULT_EVENT.op({ id: 0, phase, ...faultFacts(spec) }), time: at })),
+    ...phases.map(([phase, at]) => ({
+      ...FAULT_EVENT.createOp({ id: 0, phase, ...faultFacts(spec) }),
+      time: at,
+    })),
     ...lines,
-    { ...LAB_EVENTS.mark.op('recovered'), time: END },
+    { ...LAB_EVENTS.mark.createOp('recovered'), time: END },
   ];
   return all.toSorted((a, b) => a.time - b.time);
 }
@@ -241,8 +249,8 @@ function status(
   mode: SyncMode,
   p2pUp = 2,
   httpUp = 2,
-): InferOp<typeof OBSERVED.status> {
-  return { ...OBSERVED.status.op({ mode, forced: null, p2pUp, httpUp }, node), time: at };
+): InferOp<typeof LATTICE_EVENTS.status> {
+  return { ...LATTICE_EVENTS.status.createOp({ mode, forced: null, p2pUp, httpUp }, node), time: at };
 }
 
 /** @param modes of node a, by time */
@@ -257,6 +265,9 @@ function fact(at: number, seen: Record<string, number>): readonly Op[] {
   return [
     { ...about, type: 'invoke', value: { key, value: 'v' }, time: at },
     { ...about, type: 'ok', value: { acks: 1 }, time: at + 5 },
-    ...Object.entries(seen).map(([node, seenAt]) => ({ ...OBSERVED.seen.op(key, node), time: seenAt })),
+    ...Object.entries(seen).map(([node, seenAt]) => ({
+      ...LATTICE_EVENTS.seen.createOp(key, node),
+      time: seenAt,
+    })),
   ];
 }

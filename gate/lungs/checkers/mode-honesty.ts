@@ -14,9 +14,9 @@ import type { Checker, CheckerState, Finding, Op, InferOp, Violation } from 'aet
 import type { SyncMode } from '../../../node/protocol/events.ts';
 import { BUDGETS_MS } from '../../budgets.ts';
 import { Reachability } from '../../reachability.ts';
-import type { Period } from '../../reachability.ts';
+import type { ConnectivityPeriod } from '../../reachability.ts';
 import { UnstarvedClock } from '../../unstarved-clock.ts';
-import { OBSERVED } from '../../observations.ts';
+import { LATTICE_EVENTS } from '../../observations.ts';
 
 export const modeHonesty: Checker = {
   name: 'mode-honesty',
@@ -61,18 +61,18 @@ class ModeHonesty implements CheckerState {
     this.#reachability.add(op);
     this.#clock.add(op);
     this.#endedAt = Math.max(this.#endedAt, op.time);
-    if (OBSERVED.status.is(op) || OBSERVED.unreachable.is(op)) this.#answers.push(op);
+    if (LATTICE_EVENTS.status.is(op) || LATTICE_EVENTS.unreachable.is(op)) this.#answers.push(op);
     if (LAB_EVENTS.mark.is(op) && op.value === 'steady') this.#steadyAt ??= op.time;
   }
 
   evaluate(): Finding {
     if (this.#steadyAt === null) return createUnknownFinding('the cluster never reached a steady state');
-    const periods = this.#reachability.periods(this.#steadyAt, this.#endedAt);
+    const periods = this.#reachability.listPeriods(this.#steadyAt, this.#endedAt);
     const reports = new Map(this.#nodes.map((node) => [node, this.#reportsOf(node)]));
     const spans = this.#nodes
       .flatMap((node) => spansOf(node, periods))
       .map((span) => ({ span, during: within(span, reports.get(span.node) ?? []) }));
-    const statuses = this.#answers.filter(OBSERVED.status.is);
+    const statuses = this.#answers.filter(LATTICE_EVENTS.status.is);
     const violations = [
       ...statuses.flatMap(contradictions),
       ...spans.flatMap(({ span, during }) => this.#judge(span, during)),
@@ -92,12 +92,12 @@ class ModeHonesty implements CheckerState {
       [silent.length === 0, `${silent.join(', ')} never reported a mode`],
       [!hadToChange || other > 0, 'no node was seen to leave P2P when it had to'],
     );
-    return this.#clock.qualify(finding);
+    return this.#clock.annotateFinding(finding);
   }
 
   #falseAlarms(
-    statuses: readonly InferOp<typeof OBSERVED.status>[],
-    periods: readonly Period[],
+    statuses: readonly InferOp<typeof LATTICE_EVENTS.status>[],
+    periods: readonly ConnectivityPeriod[],
   ): readonly Violation[] {
     // The nodes' own timeouts do not grow with a scenario's limits, so a starved peer really responds too late.
     const delayed = this.#clock.hasLongerLimits ? 'work' : 'timer';
@@ -107,14 +107,15 @@ class ModeHonesty implements CheckerState {
       const hadAllAt = last.httpUp >= this.#nodes.length - 1 ? at : last.hadAllAt;
       before.set(node, { httpUp, hadAllAt });
       const isStalled = (): boolean =>
-        this.#clock.starvedMs(at - STALL.withinMs, at, delayed) >= STALL.starvedMs;
+        this.#clock.computeStarvedMs(at - STALL.withinMs, at, delayed) >= STALL.starvedMs;
       if (httpUp >= last.httpUp || isStalled()) return [];
       // A node cannot give up a peer that it has not regained since an earlier fault.
       const since = Math.max(at - REGAIN_MS, hadAllAt - AFTERMATH_MS);
       const recent = periods.filter(({ from, to }) => to > since && from <= at);
       const untouched = this.#nodes.filter(
         (peer) =>
-          peer !== node && recent.every((one) => one.modeOf(node) && one.isReachable(node, peer, 'http')),
+          peer !== node &&
+          recent.every((one) => one.findExpectedMode(node) && one.isReachable(node, peer, 'http')),
       ).length;
       if (recent.length === 0 || httpUp >= untouched) return [];
       return {
@@ -128,7 +129,7 @@ class ModeHonesty implements CheckerState {
   #reportsOf(node: string): readonly Report[] {
     const own = this.#answers.filter((op) => op.node === node).toSorted((a, b) => a.time - b.time);
     return own.flatMap((op, i) =>
-      OBSERVED.status.is(op)
+      LATTICE_EVENTS.status.is(op)
         ? { node, from: op.time, to: own[i + 1]?.time ?? this.#endedAt, mode: op.value.mode }
         : [],
     );
@@ -137,7 +138,12 @@ class ModeHonesty implements CheckerState {
   #judge({ node, from, mode }: Span, reports: readonly Report[]): readonly Violation[] {
     const wrong = wrongTimes(reports, mode);
     const isLate = (one: Report, what: 'work' | 'timer'): boolean =>
-      this.#clock.isLate(one.from, one.to, this.#reachability.modeLimitMs(node, mode, one.from), what);
+      this.#clock.exceedsLimit(
+        one.from,
+        one.to,
+        this.#reachability.computeModeLimitMs(node, mode, one.from),
+        what,
+      );
     // A node needs no work to leave P2P, only the timeout of its failure detector.
     const stale = reports.filter((one) => one.mode === 'P2P' && mode !== 'P2P');
     const late = stale.find((one) => isLate(one, 'timer')) ?? wrong.find((one) => isLate(one, 'work'));
@@ -147,12 +153,12 @@ class ModeHonesty implements CheckerState {
     }
     // The fault before this span may still change the mode.
     const settledAt = Math.max(
-      from + this.#reachability.limitMs(BUDGETS_MS.failover),
+      from + this.#reachability.computeLimitMs(BUDGETS_MS.failover),
       reports.find((one) => one.mode === mode)?.from ?? Infinity,
     );
     const relapse = wrong
       .filter((one) => one.from > settledAt)
-      .filter((one) => this.#clock.starvedMs(one.from - STALL.withinMs, one.from) < STALL.starvedMs)
+      .filter((one) => this.#clock.computeStarvedMs(one.from - STALL.withinMs, one.from) < STALL.starvedMs)
       .at(this.#reachability.isSimulated ? 0 : 1);
     if (relapse === undefined) return [];
     const at = Math.round(relapse.from);
@@ -173,10 +179,10 @@ function wrongTimes(reports: readonly Report[], mode: SyncMode): readonly Report
   return times;
 }
 
-function spansOf(node: string, periods: readonly Period[]): readonly Span[] {
+function spansOf(node: string, periods: readonly ConnectivityPeriod[]): readonly Span[] {
   const spans: Span[] = [];
   for (const period of periods) {
-    const [mode, last] = [period.modeOf(node), spans.at(-1)];
+    const [mode, last] = [period.findExpectedMode(node), spans.at(-1)];
     if (last?.mode === mode && last.to === period.from) spans[spans.length - 1] = { ...last, to: period.to };
     else if (mode !== null) spans.push({ node, from: period.from, to: period.to, mode });
   }
@@ -189,7 +195,11 @@ function within({ from, to }: Span, reports: readonly Report[]): readonly Report
     .map((report) => ({ ...report, from: Math.max(from, report.from), to: Math.min(to, report.to) }));
 }
 
-function contradictions({ time: at, node, value }: InferOp<typeof OBSERVED.status>): readonly Violation[] {
+function contradictions({
+  time: at,
+  node,
+  value,
+}: InferOp<typeof LATTICE_EVENTS.status>): readonly Violation[] {
   const { mode, p2pUp, httpUp } = value;
   const isContradiction = (mode === 'P2P' && p2pUp === 0) || (mode === 'HTTP' && httpUp === 0);
   if (!isContradiction) return [];

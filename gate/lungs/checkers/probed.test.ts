@@ -1,10 +1,13 @@
 import { judge } from '../../../chaos/test/support/judge.ts';
 import { PROBED } from './probed.ts';
-import { OBSERVED } from '../../observations.ts';
+import { LATTICE_EVENTS } from '../../observations.ts';
 
 describe.each(PROBED)('$name', (checker) => {
   const probe = (found: string | null, isControl = false) => ({
-    ...OBSERVED.probe.op({ check: checker.name, what: 'a request', wanted: ['401'], found, isControl }, 'b'),
+    ...LATTICE_EVENTS.probe.createOp(
+      { check: checker.name, what: 'a request', wanted: ['401'], found, isControl },
+      'b',
+    ),
     time: 5,
   });
 

@@ -5,9 +5,9 @@
 import { createFinding, requireCoverage } from 'aethel-chaos/plugin';
 import type { Checker, InferOp } from 'aethel-chaos/plugin';
 import type { PromiseId } from '../../promises.ts';
-import { OBSERVED } from '../../observations.ts';
+import { LATTICE_EVENTS } from '../../observations.ts';
 
-type Asked = InferOp<typeof OBSERVED.probe>;
+type Asked = InferOp<typeof LATTICE_EVENTS.probe>;
 
 export const PROBED: readonly Checker[] = [
   probed('members-only', 'non-members are rejected', 'P6'),
@@ -28,7 +28,7 @@ export function probed(name: string, claim: string, promise: PromiseId): Checker
     begin: () => {
       const probes: Asked[] = [];
       return {
-        add: (op) => void (OBSERVED.probe.is(op) && op.value.check === name && probes.push(op)),
+        add: (op) => void (LATTICE_EVENTS.probe.is(op) && op.value.check === name && probes.push(op)),
         evaluate: () => {
           const unexpected = probes.filter(
             ({ value: { wanted, found } }) => found === null || !wanted.includes(found),

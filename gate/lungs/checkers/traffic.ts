@@ -2,10 +2,10 @@
 import { createFinding, requireCoverage } from 'aethel-chaos/plugin';
 import type { Checker, Finding } from 'aethel-chaos/plugin';
 
-import type { Traffic } from '../../observations.ts';
-import { OBSERVED } from '../../observations.ts';
+import type { TrafficCapture } from '../../observations.ts';
+import { LATTICE_EVENTS } from '../../observations.ts';
 
-type Capture = Traffic & { readonly node: string; readonly at: number };
+type Capture = TrafficCapture & { readonly node: string; readonly at: number };
 
 /** P3: a large value leaves a node over the lung that its `sync_mode` names. */
 export const modeTraffic: Checker = {
@@ -52,7 +52,7 @@ export const privateTraffic: Checker = {
   ),
 };
 
-export function isOnNamedLung({ mode, valueBytes, captured }: Traffic): boolean {
+export function isOnNamedLung({ mode, valueBytes, captured }: TrafficCapture): boolean {
   return captured !== null && captured[mode === 'P2P' ? 'p2p' : 'http'] >= valueBytes;
 }
 
@@ -62,7 +62,7 @@ function ofTraffic(judge: (captures: readonly Capture[]) => Finding): Checker['b
     const captures: Capture[] = [];
     return {
       add: (op) =>
-        void (OBSERVED.traffic.is(op) && captures.push({ ...op.value, node: op.node, at: op.time })),
+        void (LATTICE_EVENTS.traffic.is(op) && captures.push({ ...op.value, node: op.node, at: op.time })),
       evaluate: () => {
         const modes = new Set(['P2P', ...captures.map(({ mode }) => mode)]);
         const isCaptured = (mode: string): boolean =>

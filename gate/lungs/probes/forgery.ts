@@ -3,7 +3,7 @@
  * the same commits, one after the other (sim/lies/commits.ts). The genuine ones are the control.
  */
 import { KeysResponse } from '../../../node/http/schemas.ts';
-import { TRIAL_KEYS } from '../../cluster/trial-keys.ts';
+import { TRIAL_KEY_PREFIX } from '../../cluster/trial-keys.ts';
 import { poll } from '../../util/poll.ts';
 import { ask, recorder } from './probe.ts';
 import type { FaultProbe } from './probe.ts';
@@ -13,7 +13,7 @@ export const forgery: FaultProbe = async (play, member) => {
   const count = async (kind: 'genuine' | 'forged'): Promise<number | null> => {
     const counts = await Promise.all(
       ['path', 'count'].map(async (how) => {
-        const prefix = encodeURIComponent(`${TRIAL_KEYS}liar/${how}/${kind}/`);
+        const prefix = encodeURIComponent(`${TRIAL_KEY_PREFIX}liar/${how}/${kind}/`);
         const { body } = await ask(play, member, `/api/lattice/state?entries=1&keys=1&prefix=${prefix}`);
         return KeysResponse.safeParse(body).data?.keys?.length ?? NaN;
       }),

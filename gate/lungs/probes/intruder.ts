@@ -7,22 +7,28 @@ import { readClusterKeys } from '../../cluster/cluster-keys.ts';
 import { dial } from '../wire.ts';
 import type { OwnCluster } from '../../faults/own-cluster.ts';
 import type { Member } from '../../member.ts';
-import { GREETING, greetingOf, noiseMessage1, lungKeysOf, NONCE_BYTES } from '../../cluster/handshakes.ts';
+import {
+  GREETING,
+  createP2pGreeting,
+  createFirstNoiseMessage,
+  deriveLungKeys,
+  NONCE_BYTES,
+} from '../../cluster/handshakes.ts';
 import { ask, recorder } from './probe.ts';
-import type { Context } from '../../context.ts';
+import type { GateContext } from '../../context.ts';
 
 const REJECTED = ['401', '403'];
 const ZEROS = Buffer.alloc(32);
 
-export async function intrude(context: Context, victim: Member): Promise<void> {
+export async function intrude(context: GateContext, victim: Member): Promise<void> {
   const { cluster, members } = context;
   const from = members.find(({ node }) => node !== victim.node && node.state === 'running')?.node.name;
   if (cluster.backend === 'simulated' || from === undefined) return;
   const record = recorder(context, victim, 'members-only');
-  const right = lungKeysOf((await readClusterKeys(cluster)).used);
+  const right = deriveLungKeys((await readClusterKeys(cluster)).currentKey);
   const wrongKeys = [
-    ['with a random key', lungKeysOf(randomBytes(32))],
-    ['with a key of zeros', lungKeysOf(ZEROS)],
+    ['with a random key', deriveLungKeys(randomBytes(32))],
+    ['with a key of zeros', deriveLungKeys(ZEROS)],
     ['with a key of zeros', { http: ZEROS, p2p: ZEROS }],
   ] as const;
 
@@ -32,7 +38,7 @@ export async function intrude(context: Context, victim: Member): Promise<void> {
     return (await ask(context, victim, '/api/lattice/sync', init)).status;
   };
   for (const [how, kind, rest] of [
-    ...wrongKeys.map(([key, { http }]) => [key, 1, noiseMessage1(http)] as const),
+    ...wrongKeys.map(([key, { http }]) => [key, 1, createFirstNoiseMessage(http)] as const),
     ['with a forged end of a handshake', 2, randomBytes(256)],
     ['in an invented session', 3, randomBytes(96)],
     ['without encryption', '{'.charCodeAt(0), Buffer.from('"method":"GET","target":"/api/lattice/state"}')],
@@ -42,7 +48,7 @@ export async function intrude(context: Context, victim: Member): Promise<void> {
   record({
     what: `encrypted HTTP ${how}`,
     wanted: ['200'],
-    found: await post(1, noiseMessage1(right.http)),
+    found: await post(1, createFirstNoiseMessage(right.http)),
     isControl: true,
   });
 
@@ -76,10 +82,12 @@ export async function greetOverP2p(
   cluster: OwnCluster,
   { from, to }: { readonly from: string; readonly to: string },
   key: Buffer | null,
-  bytes = greetingOf(key),
+  bytes = createP2pGreeting(key),
 ): Promise<'greeted' | 'refused' | null> {
   const response = await dial(cluster, from, to, 'p2p', bytes, NONCE_BYTES + GREETING.length);
   if (response === null) return null;
   const nonce = Buffer.concat([response], NONCE_BYTES);
-  return response.includes(GREETING) || response.equals(greetingOf(key, nonce)) ? 'greeted' : 'refused';
+  return response.includes(GREETING) || response.equals(createP2pGreeting(key, nonce))
+    ? 'greeted'
+    : 'refused';
 }

@@ -34,7 +34,7 @@ export const newcomer: FaultProbe = async (play, member) => {
   let isOver: true | null = null;
   return {
     healed: async () => {
-      if (reachability.at(history.now()).isIsolated(member.node.name)) {
+      if (reachability.computeSnapshot(history.now()).isIsolated(member.node.name)) {
         const { status } = await ask(play, member, '/ready');
         record({
           what: '/ready while it is empty and cut off',

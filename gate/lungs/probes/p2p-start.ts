@@ -7,11 +7,11 @@ const LINES = ['[STARTUP] P2P failed to start: ', '[HTTP_SYNC] Heartbeat activat
 
 export const p2pStart: FaultProbe = async (play, member) => {
   const record = recorder(play, member, 'starts-without-p2p');
-  const { length: logged } = await member.node.logs();
+  const { length: logged } = await member.node.readLogs();
   const look = async () => {
     const ready = (await ask(play, member, '/ready')).status ?? 'no answer';
-    const status = await member.client.status().catch(() => null);
-    const log = (await member.node.logs()).slice(logged);
+    const status = await member.client.fetchStatus().catch(() => null);
+    const log = (await member.node.readLogs()).slice(logged);
     return [
       { what: 'GET /ready', wanted: ['200'], found: ready },
       {
@@ -33,7 +33,7 @@ export const p2pStart: FaultProbe = async (play, member) => {
       await poll(isRight, {
         everyMs: 200,
         budgetMs: play.reachability.recoveryLimitMs,
-        time: play.clock.stopwatch(play),
+        time: play.clock.createStopwatch(play),
         signal: play.signal,
       });
       for (const probe of await look()) record(probe);

@@ -3,11 +3,11 @@ import { parseJsonOrText } from '../../util/json.ts';
 import { fetchFromNode } from '../../cluster/probe-fetch.ts';
 import type { Probe } from '../../observations.ts';
 import type { Member } from '../../member.ts';
-import { OBSERVED } from '../../observations.ts';
-import type { Context } from '../../context.ts';
+import { LATTICE_EVENTS } from '../../observations.ts';
+import type { GateContext } from '../../context.ts';
 
 /** What goes on around a fault, on one node. The function itself runs before the injection. */
-export type FaultProbe = (context: Context, member: Member) => Promise<ProbeSteps>;
+export type FaultProbe = (context: GateContext, member: Member) => Promise<ProbeSteps>;
 
 export interface ProbeSteps {
   inForce?(): Promise<void>;
@@ -26,14 +26,14 @@ export interface Answer {
 const ANSWER_LIMIT_MS = 10_000;
 
 /** @returns a function that records the probes of one checker on this node */
-export function recorder({ history }: Context, { node }: Pick<Member, 'node'>, check: Probe['check']) {
+export function recorder({ history }: GateContext, { node }: Pick<Member, 'node'>, check: Probe['check']) {
   return (probe: Pick<Probe, 'what' | 'wanted' | 'found' | 'isControl'>): void =>
-    void history.add(OBSERVED.probe.op({ check, ...probe }, node.name));
+    void history.add(LATTICE_EVENTS.probe.createOp({ check, ...probe }, node.name));
 }
 
 /** Sends one request, with the API token unless `init` has headers of its own. */
 export async function ask(
-  { cluster }: Context,
+  { cluster }: GateContext,
   { node }: Pick<Member, 'node'>,
   path: string,
   init: RequestInit = {},

@@ -5,12 +5,12 @@
  * @see https://github.com/basho/riak_kv/issues/679
  */
 import { EntryResponse } from '../../../node/http/schemas.ts';
-import { TRIAL_KEYS } from '../../cluster/trial-keys.ts';
-import { eventually } from '../../eventually.ts';
+import { TRIAL_KEY_PREFIX } from '../../cluster/trial-keys.ts';
+import { tryWaitUntil } from '../../best-effort-wait.ts';
 import type { Member } from '../../member.ts';
 import { ask, keyPath, putOf, recorder } from './probe.ts';
 import type { FaultProbe } from './probe.ts';
-import type { Context } from '../../context.ts';
+import type { GateContext } from '../../context.ts';
 
 const SIBLINGS = '0, 80';
 
@@ -34,7 +34,7 @@ export const afterRestore: FaultProbe = async (context, member) => {
   return {
     healed: async () => {
       // A node that has caught up rightly replaces the 0.
-      if (!context.reachability.at(context.history.now()).isIsolated(member.node.name)) return;
+      if (!context.reachability.computeSnapshot(context.history.now()).isIsolated(member.node.name)) return;
       const found = await valuesOn(member);
       recorder(context, member, 'restored-copy')({ what, wanted: ['100'], found, isControl: true });
       isConcurrent =
@@ -42,7 +42,7 @@ export const afterRestore: FaultProbe = async (context, member) => {
     },
     recovered: async () => {
       for (const reader of isConcurrent ? context.members : []) {
-        await eventually(context, async () => (await valuesOn(reader)) === SIBLINGS);
+        await tryWaitUntil(context, async () => (await valuesOn(reader)) === SIBLINGS);
         recorder(
           context,
           reader,
@@ -54,7 +54,7 @@ export const afterRestore: FaultProbe = async (context, member) => {
 };
 
 /** @returns whether it was acknowledged. If not, the verdict stays open. */
-async function write(context: Context, member: Member, value: number, query = ''): Promise<boolean> {
+async function write(context: GateContext, member: Member, value: number, query = ''): Promise<boolean> {
   const { status: found } = await ask(context, member, pathOf(member) + query, putOf(value));
   const wanted = ['200', '201'];
   recorder(context, member, 'restored-copy')({ what: `PUT ${value}`, wanted, found, isControl: true });
@@ -62,5 +62,5 @@ async function write(context: Context, member: Member, value: number, query = ''
 }
 
 function pathOf({ node }: Member): string {
-  return keyPath(`${TRIAL_KEYS}restored/${node.name}`);
+  return keyPath(`${TRIAL_KEY_PREFIX}restored/${node.name}`);
 }

@@ -6,7 +6,7 @@ import { newcomer } from './newcomer.ts';
 import { p2pStart } from './p2p-start.ts';
 import type { FaultProbe, ProbeSteps } from './probe.ts';
 import { afterRestore, aroundBackup } from './restored-copy.ts';
-import type { Context } from '../../context.ts';
+import type { GateContext } from '../../context.ts';
 
 const PROBES: Partial<Record<string, readonly [checker: string, FaultProbe]>> = {
   'p2p-port-taken': ['starts-without-p2p', p2pStart],
@@ -19,7 +19,7 @@ const PROBES: Partial<Record<string, readonly [checker: string, FaultProbe]>> = 
 
 /** Begins the probes on the nodes that the fault affects, or on all if it affects none. */
 export async function beginProbes(
-  context: Context,
+  context: GateContext,
   claims: RunClaims,
   { spec, nodes }: Injection,
 ): Promise<readonly ProbeSteps[]> {

@@ -7,8 +7,8 @@
  */
 import { CallTracker, createFinding, LAB_EVENTS, requireCoverage } from 'aethel-chaos/plugin';
 import type { Checker, CheckerState, Finding, Op, Violation } from 'aethel-chaos/plugin';
-import { excuses, FaultWindows, findRefillDelays } from '../../windows.ts';
-import { BUDGETS_MS, limitMs } from '../../budgets.ts';
+import { listExcusingFaults, FaultWindows, findRefillDelays } from '../../fault-windows.ts';
+import { BUDGETS_MS, computeBudgetLimitMs } from '../../budgets.ts';
 import { UnstarvedClock } from '../../unstarved-clock.ts';
 import { FACT_PREFIX } from '../../keys.ts';
 import { STORE } from '../calls.ts';
@@ -75,7 +75,7 @@ class Availability implements CheckerState {
   }
 
   evaluate(): Finding {
-    const answerMs = limitMs(BUDGETS_MS.answer, this.#backend, this.#nodeCount);
+    const answerMs = computeBudgetLimitMs(BUDGETS_MS.response, this.#backend, this.#nodeCount);
     const longest = { reads: 0, writes: 0 };
     const violations: Violation[] = [];
     for (const gap of [...this.#gaps, ...this.#open.values()].flatMap((one) =>
@@ -84,7 +84,7 @@ class Availability implements CheckerState {
       const { kind, how, node, from, to } = gap;
       const ms = Math.round(to - from);
       longest[kind] = Math.max(longest[kind], ms);
-      if (how === 'no' ? this.#clock.isLate(from, to, answerMs) : ms > REFUSED_MS_MAX)
+      if (how === 'no' ? this.#clock.exceedsLimit(from, to, answerMs) : ms > REFUSED_MS_MAX)
         violations.push({ what: `${describe(gap)} for ${ms} ms`, at: from, node });
     }
     const numbers = { unavailable_reads_ms_max: longest.reads, unavailable_writes_ms_max: longest.writes };
@@ -96,13 +96,16 @@ class Availability implements CheckerState {
       ),
       [this.#idle.size === 0 && this.#hasRead, 'a write on every node, and a read'],
     );
-    return this.#clock.qualify(finding);
+    return this.#clock.annotateFinding(finding);
   }
 
   /** Removes the times in which a fault excused the node. After each, it may need the time of an answer to catch up. */
   #unexcused(gap: Gap, aftermathMs: number): readonly Gap[] {
     const windows = this.#windows.all;
-    const excused = [...excuses(windows, gap.node, gap.kind), ...findRefillDelays(windows, gap.node)];
+    const excused = [
+      ...listExcusingFaults(windows, gap.node, gap.kind),
+      ...findRefillDelays(windows, gap.node),
+    ];
     return excused.reduce<readonly Gap[]>(
       (left, { begunAt, goneAt }) =>
         left.flatMap((one) => {

@@ -6,7 +6,7 @@ import { hash } from 'node:crypto';
 import { createFinding, LAB_EVENTS, requireCoverage } from 'aethel-chaos/plugin';
 import type { Checker, CheckerState, Finding, Op } from 'aethel-chaos/plugin';
 import { isReserved } from '../../../node/protocol/state/reserved.ts';
-import { OBSERVED } from '../../observations.ts';
+import { LATTICE_EVENTS } from '../../observations.ts';
 
 export const convergence: Checker = {
   name: 'convergence',
@@ -28,13 +28,13 @@ class Convergence implements CheckerState {
 
   add(op: Op): void {
     if (LAB_EVENTS.mark.is(op)) this.#marks.add(op.value);
-    for (const { key, records } of OBSERVED.entries.is(op) ? op.value : []) {
+    for (const { key, records } of LATTICE_EVENTS.entries.is(op) ? op.value : []) {
       const ids = records
         .filter(({ value, expiry }) => value !== null && expiry !== true)
         .map(({ id }) => id);
       if (ids.length > 0 && !isReserved(key)) this.#values.push(ids.join());
     }
-    if (!OBSERVED.final.is(op)) return;
+    if (!LATTICE_EVENTS.final.is(op)) return;
     this.#finals.set(op.node, {
       root: op.value.root,
       values: hash('sha256', this.#values.toSorted().join(' ')),

@@ -8,7 +8,7 @@ import { hash } from 'node:crypto';
 import { createFinding, requireCoverage } from 'aethel-chaos/plugin';
 import type { Checker, CheckerState, Finding, Op, InferOp, Violation } from 'aethel-chaos/plugin';
 import { isReserved } from '../../../node/protocol/state/reserved.ts';
-import { OBSERVED } from '../../observations.ts';
+import { LATTICE_EVENTS } from '../../observations.ts';
 import type { FinalEntry } from '../../observations.ts';
 
 export const honestRoot: Checker = {
@@ -35,8 +35,8 @@ class HonestRoot implements CheckerState {
   }
 
   add(op: Op): void {
-    if (OBSERVED.entries.is(op)) for (const entry of op.value) this.#addEntry(entry);
-    if (OBSERVED.final.is(op)) this.#judge(op);
+    if (LATTICE_EVENTS.entries.is(op)) for (const entry of op.value) this.#addEntry(entry);
+    if (LATTICE_EVENTS.final.is(op)) this.#judge(op);
   }
 
   evaluate(): Finding {
@@ -64,7 +64,7 @@ class HonestRoot implements CheckerState {
     if (JSON.stringify(found) !== JSON.stringify(wanted)) this.#unlisted.push(key);
   }
 
-  #judge({ node, time: at, value }: InferOp<typeof OBSERVED.final>): void {
+  #judge({ node, time: at, value }: InferOp<typeof LATTICE_EVENTS.final>): void {
     const { root, size, told, counts, isSteady } = value;
     const object = (what: string): void => void this.#violations.push({ what, at, node });
     const computed = digestOf(this.#leaves.toSorted(), 0);

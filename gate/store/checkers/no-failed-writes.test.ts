@@ -1,11 +1,11 @@
 import { noFailedWrites } from './no-failed-writes.ts';
 import { judge } from '../../../chaos/test/support/judge.ts';
 import type { Op } from '../../../chaos/core/history/op.ts';
-import { opsOf } from '../../../chaos/core/history/call.ts';
+import { toOps } from '../../../chaos/core/history/call.ts';
 import type { Call } from '../../../chaos/core/history/call.ts';
 
 function call(at: number, f: string, input: object, end: Partial<Call>): readonly Op[] {
-  return opsOf({
+  return toOps({
     process: at,
     f,
     node: 'b',

@@ -7,7 +7,7 @@ import type { Checker, Violation } from 'aethel-chaos/plugin';
 import { verifyDocument } from '../../../node/protocol/state/proof/proof-document.ts';
 import type { NodeId } from '../../../node/protocol/ids.ts';
 import { parseJsonOrText } from '../../util/json.ts';
-import { labelOf } from '../../keys.ts';
+import { extractLabel } from '../../keys.ts';
 import { STORE } from '../calls.ts';
 
 export const proofs: Checker = {
@@ -25,7 +25,9 @@ export const proofs: Checker = {
         const [{ endedAt: at, node }, { key }, { found, proof, signer }] = [call, call.input, call.output];
         const proven = verifyDocument(proof, signer as NodeId);
         const records = proven.ok && proven.winner !== null ? [proven.winner, ...proven.siblings] : [];
-        const labels = records.map(({ value }) => (value === null ? null : labelOf(parseJsonOrText(value))));
+        const labels = records.map(({ value }) =>
+          value === null ? null : extractLabel(parseJsonOrText(value)),
+        );
         if (proven.ok && proven.key === key && textOf(labels) === textOf(found.values))
           counts[typeof labels[0] === 'string' ? 'present' : 'absent'] += 1;
         else if (proven.ok)

@@ -3,8 +3,8 @@
  * history is judged as strictly as its start. Times are on the history's clock, and may be infinite.
  */
 import { dropsPacketsFrom } from 'aethel-chaos/plugin';
-import { cutsLink, excuses, isAnythingStarted } from '../../windows.ts';
-import type { FaultWindow } from '../../windows.ts';
+import { cutsLink, listExcusingFaults, mayAnyNodeHaveRestarted } from '../../fault-windows.ts';
+import type { FaultWindow } from '../../fault-windows.ts';
 import type { Write } from '../writes.ts';
 
 /** For how long a member counts after SIGTERM, and while it is silent (docs/how-to/members.md). */
@@ -85,12 +85,12 @@ export class Faults {
   /** @param node null: any */
   hasRestarted(node: string | null, from: number, to: number): boolean {
     const own = this.#windows.filter(({ nodes }) => node === null || nodes.includes(node));
-    return isAnythingStarted(own, from, to);
+    return mayAnyNodeHaveRestarted(own, from, to);
   }
 
   /** Whether a fault has hit the node itself, and not only its links. */
   isDisturbed(node: string, from: number, to: number): boolean {
-    return during(excuses(this.#windows, node, 'writes'), from, to).length > 0;
+    return during(listExcusingFaults(this.#windows, node, 'writes'), from, to).length > 0;
   }
 
   /** The last recovery before this time. Earlier faults excuse nothing. */

@@ -1,9 +1,9 @@
 import { NODES, Story } from '../../test/support/story.ts';
 import type { End } from '../../test/support/story.ts';
 import { CheckerSet } from '../../../chaos/core/checker.ts';
-import { isolate, oneWay } from '../../../chaos/core/grudges.ts';
+import { isolateNode, cutIncomingTraffic } from '../../../chaos/core/partitions.ts';
 import { MODEL_CHECKERS } from './checkers.ts';
-import { OBSERVED } from '../../observations.ts';
+import { LATTICE_EVENTS } from '../../observations.ts';
 
 const UNKNOWN: End = { type: 'info', error: 'no answer' };
 const RETRIED: End = { type: 'ok', acks: 1, retried: true };
@@ -297,7 +297,7 @@ const WRONG: readonly (readonly [checker: string, what: string, Tell])[] = [
     (s) => {
       const records = ['3', '2'].map((value) => ({ id: value, value }));
       const listed = [{ values: ['2', '3'], conflict: true, version: '' }];
-      s.lines.push({ ...OBSERVED.entries.op([{ key: 'k', records, listed }], 'a'), time: END });
+      s.lines.push({ ...LATTICE_EVENTS.entries.createOp([{ key: 'k', records, listed }], 'a'), time: END });
     },
   ],
   ['no-invented-values', 'a key that nobody wrote', (s) => s.finish(END, { k: ['1'], x: ['2'] })],
@@ -488,7 +488,7 @@ const RIGHT: readonly (readonly [what: string, Tell])[] = [
   [
     'a write crosses a one-way cut',
     (s) => {
-      race(s, oneWay(NODES, 'a'));
+      race(s, cutIncomingTraffic(NODES, 'a'));
       return s.finish(END, { k: ['3'] });
     },
   ],
@@ -693,7 +693,7 @@ function hit(
 }
 
 function small(story: Story, absenceMs: number): void {
-  story.lines.push({ ...OBSERVED.limits.op({ stoppedMs: 1_000, absenceMs }), time: 0 });
+  story.lines.push({ ...LATTICE_EVENTS.limits.createOp({ stoppedMs: 1_000, absenceMs }), time: 0 });
 }
 
 function recover(story: Story, healedAt: number): void {
@@ -716,11 +716,11 @@ function deletePrefix(story: Story): void {
   story.call('a', 3_000, { f: 'batch', entries: [['k', null]], prefix: 'k' }, { type: 'ok' });
 }
 
-function cutOff(story: Story, grudges = isolate(NODES, 'a')): void {
+function cutOff(story: Story, grudges = isolateNode(NODES, 'a')): void {
   story.fault({ kind: 'partition', grudges, how: 'drop' }, 1_000, 2_000);
 }
 
-function race(story: Story, grudges?: ReturnType<typeof isolate>): void {
+function race(story: Story, grudges?: ReturnType<typeof isolateNode>): void {
   cutOff(story, grudges);
   story.write('a', 1_500, 'k', 2);
   story.write('b', 1_600, 'k', 3);

@@ -6,8 +6,8 @@
 import { CallTracker, LAB_EVENTS } from 'aethel-chaos/plugin';
 import type { Call, InferCall, Op, InferOp, Violation } from 'aethel-chaos/plugin';
 import { isReserved } from '../../../node/protocol/state/reserved.ts';
-import { TRIAL_KEYS } from '../../cluster/trial-keys.ts';
-import { FaultWindows } from '../../windows.ts';
+import { TRIAL_KEY_PREFIX } from '../../cluster/trial-keys.ts';
+import { FaultWindows } from '../../fault-windows.ts';
 import { writesOf } from '../writes.ts';
 import type { Write } from '../writes.ts';
 import { LEDGER_PREFIX, PAGE_SIZE } from '../../keys.ts';
@@ -16,7 +16,7 @@ import type { MemberTimes, Recovery } from './faults.ts';
 import { hasTtl, isOneRecord, KeyModel, mayHaveExpired } from './key.ts';
 import type { Anomaly, Read } from './key.ts';
 import type { Property, Situation } from './properties.ts';
-import { OBSERVED } from '../../observations.ts';
+import { LATTICE_EVENTS } from '../../observations.ts';
 import type { FinalEntry } from '../../observations.ts';
 import { STORE } from '../calls.ts';
 import type { Acks, Found } from '../calls.ts';
@@ -61,18 +61,18 @@ export class StoreModel {
     const call = this.#calls.add(op);
     this.#wrote(writesOf(call));
     if (call !== null) this.#ended(call);
-    if (OBSERVED.limits.is(op)) this.#memberTimes = op.value;
+    if (LATTICE_EVENTS.limits.is(op)) this.#memberTimes = op.value;
     if (LAB_EVENTS.mark.is(op) && op.value === 'healed') this.#healedAt = op.time;
     if (LAB_EVENTS.mark.is(op) && op.value === 'recovered')
       this.#recoveries.push({ healedAt: this.#healedAt, at: op.time });
-    if (OBSERVED.seen.is(op)) {
+    if (LATTICE_EVENTS.seen.is(op)) {
       const model = this.#keys.get(op.value);
       for (const write of model?.writes ?? [])
         model?.saw(write, { node: op.node, invokedAt: op.time, endedAt: op.time });
     }
-    if (OBSERVED.entries.is(op))
+    if (LATTICE_EVENTS.entries.is(op))
       for (const entry of op.value) this.#addFinal(entry, { node: op.node, at: op.time });
-    if (OBSERVED.final.is(op)) this.#judgeFinal(op, this.judge());
+    if (LATTICE_EVENTS.final.is(op)) this.#judgeFinal(op, this.judge());
   }
 
   /** Judges all that clients have done. Only the first call does anything. */
@@ -291,7 +291,7 @@ export class StoreModel {
   }
 
   #addFinal({ key, records, listed }: FinalEntry, place: Place): void {
-    if (isReserved(key) || key.startsWith(TRIAL_KEYS) || key.startsWith(LEDGER_PREFIX)) return;
+    if (isReserved(key) || key.startsWith(TRIAL_KEY_PREFIX) || key.startsWith(LEDGER_PREFIX)) return;
     this.judge();
     const isDeleted = records.some(({ value, expiry }) => value === null && expiry !== true);
     if (
@@ -314,7 +314,7 @@ export class StoreModel {
     );
   }
 
-  #judgeFinal({ node, time: at }: InferOp<typeof OBSERVED.final>, faults: Faults): void {
+  #judgeFinal({ node, time: at }: InferOp<typeof LATTICE_EVENTS.final>, faults: Faults): void {
     const isFirst = this.unread.size === this.#nodes.length;
     for (const [key, model] of this.#keys) {
       const values = this.#final.get(key) ?? [];

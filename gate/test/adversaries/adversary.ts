@@ -1,5 +1,5 @@
 /** An adversary repeats one attack of a member or key holder on three honest nodes, and says whether it did harm. */
-import type { Edit } from '../../byzantine/edits.ts';
+import type { SourceEdit } from '../../byzantine/edits.ts';
 import type { Arena } from './arena.ts';
 
 export interface Adversary {
@@ -12,7 +12,7 @@ export interface Adversary {
    * Removes the defence from the honest nodes. Then the attack must do harm, or it proves nothing. Empty: nodes need no
    * defence against this attack.
    */
-  readonly weakness: readonly Edit[];
+  readonly weakness: readonly SourceEdit[];
   /** @throws ViolationError when the attack worked, UnprovenError when it did not take place */
   attack(arena: Arena): Promise<void>;
 }

@@ -111,7 +111,7 @@ export const AGAINST_COMMITS: readonly Adversary[] = [
         const { status } = await arena.put(writer, 'again', 'all');
         if (status < 300) accepted += 1;
         if (accepted > 1) throw new ViolationError('one acknowledgement counts for two writes');
-        return status === 504 && (await writer.logs()).includes('bad_acknowledgement');
+        return status === 504 && (await writer.readLogs()).includes('bad_acknowledgement');
       });
     },
   },
@@ -124,7 +124,7 @@ export const AGAINST_COMMITS: readonly Adversary[] = [
 async function untilRefused(arena: Arena, how: 'path' | 'count'): Promise<void> {
   for (const node of arena.honest)
     await arena.until(`${node.name} takes a genuine record and refuses a forged one`, async () => {
-      const hasRefused = (await node.logs()).includes('bad_signature');
+      const hasRefused = (await node.readLogs()).includes('bad_signature');
       const { body } = await arena.ask(node, 'GET', `${STATE}?entries=1&keys=1&prefix=${LIARS}${how}/`);
       const keys = body['keys'] as readonly string[];
       if (keys.some((key) => key.includes('/forged/')))

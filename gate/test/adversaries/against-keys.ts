@@ -29,7 +29,7 @@ export const AGAINST_KEYS: readonly Adversary[] = [
     ],
     async attack(arena) {
       const [first] = arena.honest;
-      const cpuMs = await first.cpuMs();
+      const cpuMs = await first.readCpuTimeMs();
       await arena.joinLiar('crowds');
       await untilThere(arena, 'crowded');
       const isCrowded = async (): Promise<boolean> =>
@@ -53,7 +53,7 @@ export const AGAINST_KEYS: readonly Adversary[] = [
       };
       await arena.forbid(`a node keeps more than ${SAME_DOT_MAX} of them`, keepsMany, FLOOD_MS);
       await restart(first);
-      const accusations = (await first.logs()).match(/equivocation: \S+ signed its sequence/g) ?? [];
+      const accusations = (await first.readLogs()).match(/equivocation: \S+ signed its sequence/g) ?? [];
       if (accusations.length !== 1) throw new ViolationError(`the log has ${accusations.length} accusations`);
     },
   },

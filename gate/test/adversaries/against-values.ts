@@ -1,5 +1,5 @@
 /** Adversaries that want values to vanish, or deleted ones to come back. */
-import type { Edit } from '../../byzantine/edits.ts';
+import type { SourceEdit } from '../../byzantine/edits.ts';
 import type { RealNode } from '../../cluster/open.ts';
 import type { Adversary } from './adversary.ts';
 import { copyOf, demandCheap, ViolationError, replaceState, restart, STATE, type Arena } from './arena.ts';
@@ -10,7 +10,7 @@ const COLLECTED_MS = 60_000;
 const FLOOD_MS = 90_000;
 const INVENTED_AUTHORS = 4_200;
 
-const dropsOnWord: Edit = {
+const dropsOnWord: SourceEdit = {
   point: 'drop-replaced',
   code: () => 'this.#live.pruneReplaced(record); return true;',
 };
@@ -58,7 +58,8 @@ export const AGAINST_VALUES: readonly Adversary[] = [
       {
         point: 'check-acknowledgement',
         code: (it) =>
-          `if (!isGiven) for (const other of this.#modules.ids()) this.#finish(this.#acks.answered(other)); ${it}`,
+          `if (!isAcknowledged) for (const other of this.#dependencies.listPeerIds())
+            this.#replyToCompletedWrites(this.#acks.handleRequestSuccess(other)); ${it}`,
       },
     ],
     async attack(arena) {
@@ -98,7 +99,7 @@ export const AGAINST_VALUES: readonly Adversary[] = [
       const { merkle_root: withTombstone } = await arena.status(first);
       const isCollected = async (): Promise<boolean> => ![null, withTombstone].includes(await arena.root());
       await arena.until('the tombstone is collected', isCollected, COLLECTED_MS);
-      const cpuMs = await first.cpuMs();
+      const cpuMs = await first.readCpuTimeMs();
       await arena.joinLiar('invents-authors');
       const isFlooded = async (node: RealNode): Promise<boolean> =>
         Number((await arena.ask(node, 'GET', STATE)).body['state_size']) > INVENTED_AUTHORS;

@@ -5,15 +5,15 @@ import { StatusResponse } from '../../../node/http/schemas.ts';
 import { poll } from '../../../chaos/core/util/poll.ts';
 import type { ContainerCluster } from '../../cluster/containers/cluster.ts';
 import type { ProcessCluster } from '../../cluster/processes/cluster.ts';
-import type { Guest } from '../../cluster/cluster.ts';
+import type { GuestOptions } from '../../cluster/cluster.ts';
 import type { RealNode } from '../../cluster/open.ts';
-import { TRIAL_KEYS } from '../../cluster/trial-keys.ts';
+import { TRIAL_KEY_PREFIX } from '../../cluster/trial-keys.ts';
 import type { Operator } from './operator.ts';
 
 export const HONEST = 3;
 export const STATE = '/api/lattice/state';
 /** The prefix of the keys that a liar writes. */
-export const LIARS = `${TRIAL_KEYS}liar/`;
+export const LIARS = `${TRIAL_KEY_PREFIX}liar/`;
 const ENTRIES = Array.from({ length: 100 }, (_, n) => ({
   key: `k/${n}`,
   value: `the value of ${n}.`,
@@ -63,7 +63,7 @@ export class Arena {
   }
 
   /** One more node starts, and an operator admits it. @param guest default: an honest node */
-  async join(guest?: Guest): Promise<RealNode> {
+  async join(guest?: GuestOptions): Promise<RealNode> {
     const node = await this.#cluster.grow(guest);
     await this.#admit([node]);
     return node;
@@ -151,7 +151,7 @@ export class Arena {
   }
 
   untilLogged(node: RealNode, words: string): Promise<void> {
-    return this.until(`${node.name} logs "${words}"`, async () => (await node.logs()).includes(words));
+    return this.until(`${node.name} logs "${words}"`, async () => (await node.readLogs()).includes(words));
   }
 
   async untilCounted(members: number): Promise<void> {
@@ -205,7 +205,7 @@ export class Arena {
           async () => (await this.get(other, key)).status === 200,
         );
       await this.demandAllValues(node);
-      const logBytes = (await node.logs()).length;
+      const logBytes = (await node.readLogs()).length;
       if (logBytes > LOG_BYTES_MAX) throw new ViolationError(`the log of ${node.name} has ${logBytes} bytes`);
       const bytes = await this.metric(node, 'process_resident_memory_bytes');
       if (bytes > MEMORY_BYTES_MAX) throw new ViolationError(`${node.name} takes ${bytes} bytes of memory`);
@@ -230,9 +230,9 @@ export async function restart(node: RealNode): Promise<void> {
   await node.start();
 }
 
-/** Checks CPU time, which unlike wall time does not depend on the machine's load. @param cpuMs before the flood */
+/** Checks CPU time, which unlike wall time does not depend on the machine's load. @param readCpuTimeMs before the flood */
 export async function demandCheap(node: RealNode, cpuMs: number): Promise<void> {
-  const usedMs = Math.round((await node.cpuMs()) - cpuMs);
+  const usedMs = Math.round((await node.readCpuTimeMs()) - cpuMs);
   if (usedMs > FLOOD_CPU_MS_MAX)
     throw new ViolationError(`the flood cost ${node.name} ${usedMs} ms of processor time`);
 }

@@ -9,14 +9,17 @@ import { connectEngine, removeRun } from '../../../chaos/backends/docker/engine.
 import { ensureFaultsImage } from '../../../chaos/backends/docker/image.ts';
 import { Disks } from '../../../chaos/backends/docker/disks.ts';
 import { detectEngineFeatures } from '../../../chaos/backends/docker/engine-features.ts';
-import { examplesOf } from '../../../chaos/core/fault-kind.ts';
+import { listFaultExamples } from '../../../chaos/core/fault-kind.ts';
 import type { FaultSpec } from '../../../chaos/core/fault-spec.ts';
 import { poll } from '../../../chaos/core/util/poll.ts';
 import { LATTICE_FAULTS } from '../../faults/index.ts';
 import { docker } from '../../../chaos/test/support/docker.ts';
 import { useNextImage } from './next-image.ts';
 
-const EXAMPLES = examplesOf(LATTICE_FAULTS, { nodes: ['node1', 'node2', 'node3'], ports: ['p2p', 'http'] });
+const EXAMPLES = listFaultExamples(LATTICE_FAULTS, {
+  nodes: ['node1', 'node2', 'node3'],
+  ports: ['p2p', 'http'],
+});
 const NEEDS_CONTAINERS =
   /^(loss|latency|link|syscall|dns|crash|clock|disk-full|power-loss|upgrade|freeze: control group)/;
 
@@ -25,7 +28,7 @@ const runId = `doctor-${process.pid}`;
 await ensureFaultsImage(engine, console.log, undefined);
 const disks = new Disks(engine, runId);
 await disks.create();
-const missing = { ...(await detectEngineFeatures(engine, runId)).missing, disk: disks.lack };
+const missing = { ...(await detectEngineFeatures(engine, runId)).missing, disk: disks.unavailableReason };
 await removeRun(engine, runId, null);
 
 describe.each(['processes', 'containers'] as const)('on %s', (backend) => {

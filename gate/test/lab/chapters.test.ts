@@ -3,20 +3,20 @@ import { readFileSync, writeFileSync } from 'node:fs';
 import path from 'node:path';
 import { newDirectory } from '../../../chaos/test/support/directory.ts';
 import { LATTICE } from '../../target.ts';
-import { judgeAgain } from '../../../chaos/pack/judge-again.ts';
+import { reevaluateRun } from '../../../chaos/pack/reevaluation.ts';
 import { renderGateOutcome } from '../../../chaos/report/gate-outcome.ts';
-import { runAndReport } from '../../../chaos/report/write.ts';
+import { runAndReport } from '../../../chaos/report/reporting.ts';
 import { createFinding } from '../../../chaos/core/checker.ts';
 import type { Checker, Violation } from '../../../chaos/core/checker.ts';
 import { FAULT_EVENT } from '../../../chaos/core/history/events.ts';
-import { gateOn } from '../../../chaos/core/target.ts';
-import { runGate, runsOf } from '../../../chaos/core/run/gate.ts';
+import { listGateEntries } from '../../../chaos/core/target.ts';
+import { runGate, planGateRuns } from '../../../chaos/core/run/gate.ts';
 import type { GateOptions } from '../../../chaos/core/run/gate.ts';
-import { scheduleOf } from '../../../chaos/core/run/run.ts';
+import { createRunSchedule } from '../../../chaos/core/run/run.ts';
 import type { Target } from '../../../chaos/core/target.ts';
-import { inChapters } from '../../../chaos/core/scenario/chapters.ts';
+import { combineAsChapters } from '../../../chaos/core/scenario/chapters.ts';
 import type { Scenario } from '../../../chaos/core/scenario/scenario.ts';
-import { defineScenario } from '../../../chaos/core/scenario/scheduled.ts';
+import { defineScenario } from '../../../chaos/core/scenario/definition.ts';
 
 const noKills: Checker = {
   name: 'no-kills',
@@ -53,10 +53,10 @@ it('holds a claim only in the chapters that make it, and skips what the cluster 
   expect(readFileSync(path.join(directory, 'report.html'), 'utf8').match(/<h3 id="\w+"/g)).toHaveLength(3);
 
   const targets = targetOf(chapters);
-  expect((await judgeAgain(directory, targets)).differences).toEqual([]);
+  expect((await reevaluateRun(directory, targets)).differences).toEqual([]);
   const history = path.join(directory, 'history.jsonl');
   writeFileSync(history, readFileSync(history, 'utf8').replace('"claims":{"no-kills":true}', '"claims":{}'));
-  expect((await judgeAgain(directory, targets)).differences).toContain(
+  expect((await reevaluateRun(directory, targets)).differences).toContain(
     "its chapters have other checks than the lab's",
   );
 });
@@ -108,9 +108,9 @@ it('shows a promise as partial if one of its checkers did not run, and needs lea
 it('gives a chapter the same victims when it is alone, and other chapters other ones', () => {
   const chapters = ['a', 'b', 'c', 'd'].map((name) => chapter(name, 'kill'));
   const victims = (those: readonly Scenario[]) =>
-    scheduleOf({
+    createRunSchedule({
       target: LATTICE,
-      scenario: inChapters('x', those),
+      scenario: combineAsChapters('x', those),
       nodes: 5,
       seed: 1,
       rounds: 1,
@@ -122,23 +122,23 @@ it('gives a chapter the same victims when it is alone, and other chapters other 
 
 it.each([1, 2, 3, 7, 50])('puts each scenario of the gate into exactly one of %i shards', (count) => {
   const played = Array.from({ length: count }, (_, i) =>
-    runsOf({ target: LATTICE, backend: 'containers', shard: { index: i + 1, count } }),
+    planGateRuns({ target: LATTICE, backend: 'containers', shard: { index: i + 1, count } }),
   )
     .flat()
     .flatMap(({ scenario }): readonly { readonly name: string }[] => {
       const options = { target: LATTICE, scenario, nodes: 5, seed: 1, rounds: 1, durationMs: null };
-      return scheduleOf(options).chapters ?? [scenario];
+      return createRunSchedule(options).chapters ?? [scenario];
     });
   expect(played.map(({ name }) => name)).toEqual(
-    gateOn(LATTICE, 'containers').map(({ scenario }) => scenario.name),
+    listGateEntries(LATTICE, 'containers').map(({ scenario }) => scenario.name),
   );
 });
 
 function chapter(name: string, kind: string, claims = {}): Scenario {
-  const steps: Parameters<typeof defineScenario>[0]['steps'] = ({ nodes }) => [
+  const planSteps: Parameters<typeof defineScenario>[0]['planSteps'] = ({ nodes }) => [
     { at: 0, holdMs: 200, spec: { kind, nodes: nodes.slice(0, 1) } },
   ];
-  return defineScenario({ name, says: name, claims, steps });
+  return defineScenario({ name, description: name, claims, planSteps });
 }
 
 /** The lattice's clients, judged only by the lab's own checkers and `no-kills`. */
@@ -165,7 +165,7 @@ function targetOf(chapters: readonly Scenario[]): Target {
 
 function gateOf(chapters: readonly Scenario[]) {
   const { signal } = new AbortController();
-  const place = { resultsIn: newDirectory(), signal };
+  const place = { resultsDirectory: newDirectory(), signal };
   const options: GateOptions = {
     target: targetOf(chapters),
     backend: 'simulated',

@@ -16,7 +16,7 @@ import type { ContainerRuntimeClient } from 'testcontainers';
 import { expectCleanAfterDeath } from '../support/lab-death.ts';
 import { getRunLabels } from '../../../chaos/backends/docker/engine.ts';
 import { makeScratchDirectory, writeRunFile } from '../../../chaos/backends/processes/run-file.ts';
-import { clean, cleanEngine } from '../../../chaos/cli/clean.ts';
+import { cleanUpAbandonedRuns, cleanEngine } from '../../../chaos/cli/clean.ts';
 import { needs, SYMBOLIC_LINKS } from '../../../chaos/test/support/requirements.ts';
 
 describe('a lab that is killed in the middle of its faults', () => {
@@ -34,7 +34,7 @@ describe('a scratch directory', () => {
     try {
       const { pid } = spawnSync(process.execPath, ['--version']);
       writeFileSync(path.join(orphaned, 'run.json'), JSON.stringify({ harness: pid, nodes: [] }));
-      expect(await clean({ force: false }, () => {})).toBe(0);
+      expect(await cleanUpAbandonedRuns({ force: false }, () => {})).toBe(0);
       expect([ours, orphaned].map((directory) => existsSync(directory))).toEqual([true, false]);
     } finally {
       for (const directory of [ours, orphaned]) rmSync(directory, { recursive: true, force: true });
@@ -59,7 +59,7 @@ describe('a run of another machine or PID namespace', () => {
     ]);
     const said: string[] = [];
     const tally = await cleanEngine(engineWith(labels), force, (line) => said.push(line));
-    expect([[...labels.keys()], tally.left]).toEqual([kept, 0]);
+    expect([[...labels.keys()], tally.remainingCount]).toEqual([kept, 0]);
     expect(said.some((line) => line.startsWith('run theirs was started on another machine'))).toBe(!force);
   });
 
@@ -69,7 +69,7 @@ describe('a run of another machine or PID namespace', () => {
       const file = path.join(directory, 'run.json');
       const run = JSON.parse(readFileSync(file, 'utf8')) as object;
       writeFileSync(file, JSON.stringify({ ...run, harness: pid, pidSpace: 'other' }));
-      expect(await clean({ force: false }, () => {})).toBe(0);
+      expect(await cleanUpAbandonedRuns({ force: false }, () => {})).toBe(0);
       expect(existsSync(directory)).toBe(true);
     } finally {
       rmSync(directory, { recursive: true, force: true });
@@ -106,7 +106,7 @@ describe('what only has the name of a lab directory', () => {
       mkdirSync(copy);
       writeFileSync(path.join(copy, 'run.json'), JSON.stringify({ ...run, harness: pid }));
       const said: string[] = [];
-      expect(await clean({ force: false }, (line) => said.push(line))).toBe(0);
+      expect(await cleanUpAbandonedRuns({ force: false }, (line) => said.push(line))).toBe(0);
       expect(made.filter((place) => !existsSync(place))).toEqual([]);
       expect(readdirSync(linked)).toEqual(['run.json']);
       expect(said).toContain(`${empty} is not marked as the lab's, left alone`);

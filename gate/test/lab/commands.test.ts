@@ -5,7 +5,7 @@ import { sampleResults } from '../../../chaos/test/support/sample-results.ts';
 import { parseCommand } from '../../../chaos/cli/cli.ts';
 import type { Verdict } from '../../../chaos/core/verdict.ts';
 import * as directories from '../../../chaos/core/run/run-directory.ts';
-import { schemaOf } from '../../../chaos/compose/schema.ts';
+import { createComposeTargetSchema } from '../../../chaos/compose/schema.ts';
 
 const { jest } = import.meta;
 const { unstable_mockModule: replace } = jest as unknown as {
@@ -22,7 +22,7 @@ const run = jest.fn(async () => ({
 replace('../../../chaos/core/run/run.ts', () => ({
   run,
   hasLostEngine: () => false,
-  scheduleOf: () => ({ steps: [{ holdMs: 2_000 }] }),
+  createRunSchedule: () => ({ steps: [{ holdMs: 2_000 }] }),
 }));
 replace('../../../chaos/core/run/run-directory.ts', () => ({
   ...directories,
@@ -35,20 +35,20 @@ replace('../../../chaos/core/run/run-directory.ts', () => ({
     checks: [{ checker: 'broken', verdict: 'fail' }],
   }),
 }));
-replace('../../../chaos/compose/open.ts', () => ({
-  targetOf: null,
+replace('../../../chaos/compose/compose-target.ts', () => ({
+  createComposeTarget: null,
   readTarget: async (file: string) =>
     file === 'lattice'
       ? LATTICE
       : {
-          ...schemaOf(fakeTarget(() => undefined)),
+          ...createComposeTargetSchema(fakeTarget(() => undefined)),
           name: 'shop',
           properties: [],
           describeEnvironment: async () => sampleResults().environment,
           gate: [{ scenario }],
         },
 }));
-const { perform } = await import('../../../chaos/cli/commands.ts');
+const { performCommand } = await import('../../../chaos/cli/commands.ts');
 const { LATTICE } = await import('../../target.ts');
 
 beforeEach(() => {
@@ -107,5 +107,5 @@ function chaos(line: string): Promise<number> {
     ['--default-target', 'lattice', ...line.split(' '), '--results', newDirectory()],
     () => 42,
   );
-  return perform(command, new AbortController().signal);
+  return performCommand(command, new AbortController().signal);
 }

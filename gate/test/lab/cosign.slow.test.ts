@@ -2,7 +2,7 @@
 import { execFileSync, spawnSync } from 'node:child_process';
 import { appendFileSync, writeFileSync } from 'node:fs';
 import path from 'node:path';
-import { loadKey } from '../../../chaos/pack/key.ts';
+import { loadOrCreateSigningKey } from '../../../chaos/pack/key.ts';
 import { newDirectory } from '../../../chaos/test/support/directory.ts';
 import { simulatedPack } from '../support/simulated-pack.ts';
 import { checkProgram, needs } from '../../../chaos/test/support/requirements.ts';
@@ -12,7 +12,7 @@ needs(checkProgram('cosign', ['version'])).it(
   () => {
     const cwd = newDirectory();
     execFileSync('tar', ['xzf', simulatedPack()], { cwd });
-    const stranger = loadKey(path.join(cwd, 'stranger.key')).publicKey;
+    const stranger = loadOrCreateSigningKey(path.join(cwd, 'stranger.key')).publicKey;
     writeFileSync(path.join(cwd, 'stranger.pem'), stranger.export({ type: 'spki', format: 'pem' }));
     // The command of docs/how-to/evidence.md.
     const cosign = (key: string) => {

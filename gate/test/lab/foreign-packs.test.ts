@@ -2,22 +2,22 @@ import { readdirSync, readFileSync, writeFileSync } from 'node:fs';
 import path from 'node:path';
 import { LATTICE } from '../../target.ts';
 import { sampleResults } from '../../../chaos/test/support/sample-results.ts';
-import { ANY_TARGET } from '../../../chaos/compose/schema.ts';
-import { recoveryFrom } from '../../../chaos/core/history/measures.ts';
-import type { RunContext } from '../../../chaos/core/lab.ts';
-import type { Attempt, Gate, GateResults } from '../../../chaos/core/run/results.ts';
-import { FILES, writeJson } from '../../../chaos/core/run/run-directory.ts';
+import { COMMON_TARGET_SCHEMA } from '../../../chaos/compose/schema.ts';
+import { formatRecoveryMeasurementName } from '../../../chaos/core/history/measurement-names.ts';
+import type { RunContext } from '../../../chaos/core/run-context.ts';
+import type { GateAttempt, CompletedGate, GateResults } from '../../../chaos/core/run/results.ts';
+import { RUN_FILES, writeJson } from '../../../chaos/core/run/run-directory.ts';
 import type { Scenario } from '../../../chaos/core/scenario/scenario.ts';
-import { defineScenario } from '../../../chaos/core/scenario/scheduled.ts';
+import { defineScenario } from '../../../chaos/core/scenario/definition.ts';
 import type { Target } from '../../../chaos/core/target.ts';
-import { runGateAndReport } from '../../../chaos/report/write.ts';
+import { runGateAndReport } from '../../../chaos/report/reporting.ts';
 import { EXIT_CODES } from '../../../chaos/core/verdict.ts';
-import { performVerify } from '../../../chaos/pack/commands.ts';
-import { loadKey } from '../../../chaos/pack/key.ts';
-import { PackRefusedError } from '../../../chaos/pack/open.ts';
-import { renderVerified } from '../../../chaos/pack/text.ts';
-import { verifyPack } from '../../../chaos/pack/verify.ts';
-import { writePack } from '../../../chaos/pack/write.ts';
+import { runVerifyCommand } from '../../../chaos/pack/commands.ts';
+import { loadOrCreateSigningKey } from '../../../chaos/pack/key.ts';
+import { PackRefusedError } from '../../../chaos/pack/pack-reader.ts';
+import { renderVerificationReport } from '../../../chaos/pack/verification-report.ts';
+import { verifyPack } from '../../../chaos/pack/verification.ts';
+import { writePack } from '../../../chaos/pack/pack-writer.ts';
 import { newDirectory } from '../../../chaos/test/support/directory.ts';
 import type { Cluster } from '../../../chaos/core/cluster.ts';
 
@@ -32,7 +32,9 @@ describe('the pack of the gate of a target', () => {
   it('passes with a claim that breaks as known, and says so', async () => {
     const verified = await verifiedGate(['stays-up']);
     expect(verified.manifest.verdict).toBe('pass');
-    expect(renderVerified(verified, false, LATTICE)).toMatch(/db\/crash .* FAIL .* known to break stays-up/);
+    expect(renderVerificationReport(verified, false, LATTICE)).toMatch(
+      /db\/crash .* FAIL .* known to break stays-up/,
+    );
   });
 
   it('fails with a claim that is not known to break', async () => {
@@ -66,7 +68,7 @@ describe('the pack of the gate of a target', () => {
 
 describe('the pack of a scenario', () => {
   it.each(['etcd/calm', 'calm on 5 containers  PASS'])('named %j is refused', async (name) => {
-    const [{ directory, results }] = (await gateOf([])).attempts as [Attempt];
+    const [{ directory, results }] = (await gateOf([])).attempts as [GateAttempt];
     for (const file of readdirSync(directory).map((one) => path.join(directory, one)))
       writeFileSync(file, readFileSync(file, 'utf8').replaceAll('"calm"', `"${name}"`));
     await expect(verifiedPack(directory, { ...results, run: results.runId })).rejects.toThrow(
@@ -79,7 +81,7 @@ describe('the pack of a scenario', () => {
     const verified = await verifiedPack(directory, { ...results, run: results.gateId });
 
     expect(verified.isWholeGate).toBe(false);
-    expect(renderVerified(verified, true, LATTICE)).toMatch(
+    expect(renderVerificationReport(verified, true, LATTICE)).toMatch(
       /db\/p2p-cut on .* the packer's own claims\n+NOT COMPARED/,
     );
   });
@@ -104,14 +106,14 @@ describe('the pack of a scenario', () => {
     jest.spyOn(console, 'log').mockReturnValue();
     const { directory, results } = await gateOf([]);
     const pack = path.join(newDirectory(), 'pack');
-    writePack(directory, { ...results, run: results.gateId }, loadKey(`${pack}.pem`), pack);
+    writePack(directory, { ...results, run: results.gateId }, loadOrCreateSigningKey(`${pack}.pem`), pack);
 
     const options = { pack, trust: null, needsWholeGate: false, needsSameTarget };
-    expect(await performVerify(options, LATTICE)).toBe(exitCode);
+    expect(await runVerifyCommand(options, LATTICE)).toBe(exitCode);
   });
 
   it('says that the packer chose the claims, and prints them on one line', async () => {
-    const text = renderVerified(await verifiedGate(['stays-up', 'x\nVERIFIED']), false, LATTICE);
+    const text = renderVerificationReport(await verifiedGate(['stays-up', 'x\nVERIFIED']), false, LATTICE);
     expect(text).toContain("the packer's own claims; known to break stays-up, x VERIFIED\n");
     expect(text).not.toContain('PARTIAL');
   });
@@ -121,13 +123,13 @@ describe('the pack of a scenario', () => {
 async function verifiedGate(breaks: readonly string[], forge = (_honest: GateResults): object => ({})) {
   const { directory, results } = await gateOf(breaks);
   const gate = { ...results, ...forge(results) };
-  writeJson(directory, FILES.results, gate);
+  writeJson(directory, RUN_FILES.results, gate);
   return verifiedPack(directory, { ...gate, run: gate.gateId });
 }
 
 async function verifiedPack(directory: string, packed: Parameters<typeof writePack>[1]) {
   const pack = path.join(newDirectory(), 'pack');
-  writePack(directory, packed, loadKey(`${pack}.pem`), pack);
+  writePack(directory, packed, loadOrCreateSigningKey(`${pack}.pem`), pack);
   return verifyPack(pack, null, LATTICE);
 }
 
@@ -135,13 +137,13 @@ async function verifiedPack(directory: string, packed: Parameters<typeof writePa
 function targetOf(breaks: readonly string[]): Target {
   const cluster = { nodes: [], close: async () => ({ leftovers: [], removed: 0 }) } as unknown as Cluster;
   const recover = async (lab: RunContext, from: number): Promise<void> =>
-    lab.recordMeasurement({ what: recoveryFrom(0), from, ms: 1, budgetMs: null, round: 0 });
+    lab.recordMeasurement({ what: formatRecoveryMeasurementName(0), from, ms: 1, budgetMs: null, round: 0 });
   return {
     name: 'db',
     faults: [],
     properties: [],
     createLayout: () => ({ nodes: ['db-1'], servers: ['db-1'], services: new Map(), ports: [] }),
-    workloads: ANY_TARGET.workloads.map((one, i) => ({
+    workloads: COMMON_TARGET_SCHEMA.workloads.map((one, i) => ({
       ...one,
       open: (lab) => (i === 0 ? { recover: (from) => recover(lab, from) } : null),
     })),
@@ -156,11 +158,17 @@ function targetOf(breaks: readonly string[]): Target {
 }
 
 function createScenario(name: string): Scenario {
-  return { ...defineScenario({ name, says: 'it stays up', steps: () => [] }), seed: name.length };
+  return { ...defineScenario({ name, description: 'it stays up', planSteps: () => [] }), seed: name.length };
 }
 
-function gateOf(breaks: readonly string[], changes: Partial<Target> = {}): Promise<Gate> {
+function gateOf(breaks: readonly string[], changes: Partial<Target> = {}): Promise<CompletedGate> {
   const { signal } = new AbortController();
-  const options = { backend: 'containers', nodes: null, seed: 1, resultsIn: newDirectory(), signal } as const;
+  const options = {
+    backend: 'containers',
+    nodes: null,
+    seed: 1,
+    resultsDirectory: newDirectory(),
+    signal,
+  } as const;
   return runGateAndReport({ ...options, target: { ...targetOf(breaks), ...changes } });
 }

@@ -1,28 +1,28 @@
 import { CheckerSet } from '../../../chaos/core/checker.ts';
-import { limits } from '../../../chaos/core/limits.ts';
+import { limitsChecker } from '../../../chaos/core/limits-checker.ts';
 import { honestRoot } from '../../store/checkers/honest-root.ts';
 import { startSimulatedCluster } from '../../cluster/simulated/cluster.ts';
 import { NodeStartError } from '../../../chaos/core/cluster.ts';
 import type { Cluster } from '../../../chaos/core/cluster.ts';
-import { withFaults } from '../../cluster/open.ts';
+import { attachFaultInjector } from '../../cluster/open.ts';
 import type { OpenedCluster } from '../../cluster/open.ts';
 import type { Evidence, Fault } from '../../../chaos/core/fault.ts';
-import { isolate } from '../../../chaos/core/grudges.ts';
+import { isolateNode } from '../../../chaos/core/partitions.ts';
 import { History } from '../../../chaos/core/history/history.ts';
-import { LimitExceededError, ScenarioUnsupportedError } from '../../../chaos/core/lab.ts';
+import { LimitExceededError, ScenarioUnsupportedError } from '../../../chaos/core/run-context.ts';
 import type { Time } from '../../../chaos/core/util/time.ts';
-import { seeded } from '../../../chaos/core/util/seeded.ts';
+import { createSeededRandom } from '../../../chaos/core/util/random.ts';
 import { LATTICE } from '../../target.ts';
 import { runClients } from '../../../chaos/core/workload.ts';
 import type { WorkloadClients } from '../../../chaos/core/workload.ts';
 import { Secrets } from '../../../chaos/core/util/secrets.ts';
 import { Nemesis } from '../../../chaos/core/nemesis/nemesis.ts';
-import { play } from '../../../chaos/core/nemesis/play.ts';
+import { runScheduledSteps } from '../../../chaos/core/nemesis/schedule-runner.ts';
 import type { ScheduledStep } from '../../../chaos/core/nemesis/schedule.ts';
 import { NODES, scheduleOf } from '../../../chaos/test/support/small-schedule.ts';
 import type { Op } from '../../../chaos/core/history/op.ts';
 import { LAB_EVENTS, FAULT_EVENT } from '../../../chaos/core/history/events.ts';
-import { OBSERVED } from '../../observations.ts';
+import { LATTICE_EVENTS } from '../../observations.ts';
 import type { FaultSpec } from '../../../chaos/core/fault-spec.ts';
 
 function kill(id: number, at: number, holdMs: number): ScheduledStep {
@@ -40,7 +40,7 @@ async function played(
     real.createFault(spec),
   { findLeader: leader, ...more }: WorkloadClients & Pick<Cluster, 'findLeader'> = {},
 ): Promise<Played> {
-  const cluster = withFaults(startSimulatedCluster({ nodes: 3, runId: 'test', seed: 4 }));
+  const cluster = attachFaultInjector(startSimulatedCluster({ nodes: 3, runId: 'test', seed: 4 }));
   const real = { createFault: cluster.createFault.bind(cluster), time: cluster.time };
   cluster.createFault = (spec) => faultOf(real, spec);
   const { time } = cluster;
@@ -48,22 +48,22 @@ async function played(
   history.useClock(time);
   const lines: Op[] = [];
   const proofs: Played['proofs'][number][] = [];
-  history.listen((op) => lines.push(op));
+  history.addListener((op) => lines.push(op));
   const lab = {
     cluster: Object.assign(cluster, leader && { findLeader: leader }),
     faults: cluster,
     secrets: new Secrets(),
     history,
     time,
-    random: seeded(7),
+    random: createSeededRandom(7),
     signal: new AbortController().signal,
-    progress: () => {},
+    reportProgress: () => {},
     recordMeasurement: () => {},
     recordProof: (what: string, evidence: Evidence) => proofs.push({ what, evidence }),
   };
   const clients = [...LATTICE.workloads.flatMap((one) => one.open(lab, scheduleOf(steps)) ?? []), more];
   try {
-    await runClients(lab, clients, () => play(new Nemesis(lab, clients), steps));
+    await runClients(lab, clients, () => runScheduledSteps(new Nemesis(lab, clients), steps));
   } finally {
     for (const one of clients) await one.close?.();
     await cluster.close();
@@ -90,7 +90,7 @@ describe('a schedule is played', () => {
       'fault 1, kill: in effect: true',
       'fault 1, kill: gone: true',
     ]);
-    const checking = new CheckerSet([honestRoot, limits], NODES);
+    const checking = new CheckerSet([honestRoot, limitsChecker], NODES);
     for (const op of lines) checking.add(op);
     expect(checking.evaluate().map(({ verdict }) => verdict)).toEqual(['pass', 'pass']);
   });
@@ -118,7 +118,7 @@ describe('a schedule is played', () => {
       what: expect.stringMatching(/^fault 0, .*: in effect$/),
       evidence: { ok: false, checks: [{ claim: 'no such rule', holds: false }] },
     });
-    expect(lines.filter(OBSERVED.final.is)).toHaveLength(NODES.length);
+    expect(lines.filter(LATTICE_EVENTS.final.is)).toHaveLength(NODES.length);
   });
 
   it('in its order, also if an injection takes longer than planned', async () => {
@@ -147,7 +147,7 @@ describe('a schedule is played', () => {
       { ...forced, id: 0, nodes: ['node1'] },
       { ...forced, id: 1, nodes: ['node2'] },
     ]);
-    expect(lines.filter(OBSERVED.force.is)).toHaveLength(4);
+    expect(lines.filter(LATTICE_EVENTS.force.is)).toHaveLength(4);
   });
 
   it('round by round, each after the recovery from the one before', async () => {
@@ -171,7 +171,7 @@ describe('a schedule is played', () => {
   });
 
   it('with a fault in force until the clients and the steps within it are done', async () => {
-    const spec = { kind: 'partition', grudges: isolate(NODES, 'node1'), how: 'drop' } as const;
+    const spec = { kind: 'partition', grudges: isolateNode(NODES, 'node1'), how: 'drop' } as const;
     const cut: ScheduledStep = { id: 0, at: 0, holdMs: 2_000, do: 'fault', spec };
     const watch: WorkloadClients['watch'] = ({ id }) => ({ onActive: ({ hold }) => hold(id === 1 ? 10 : 1) });
     const { lines } = await played([cut, kill(1, 500, 1_000)], undefined, { watch });
@@ -203,9 +203,9 @@ describe('a schedule is played', () => {
 function asPlain(fault: Fault): Fault {
   return {
     name: fault.name,
-    means: fault.means,
+    mechanism: fault.mechanism,
     inject: () => fault.inject(),
-    evidence: () => fault.evidence(),
+    collectEvidence: () => fault.collectEvidence(),
     lift: () => fault.lift(),
     heal: () => fault.heal(),
   };

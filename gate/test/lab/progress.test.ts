@@ -5,9 +5,9 @@ import { stripVTControlCharacters } from 'node:util';
 import { newDirectory } from '../../../chaos/test/support/directory.ts';
 import { sampleResults } from '../../../chaos/test/support/sample-results.ts';
 import { FAULT_EVENT, LAB_EVENTS } from '../../../chaos/core/history/events.ts';
-import { runsOf } from '../../../chaos/core/run/gate.ts';
+import { planGateRuns } from '../../../chaos/core/run/gate.ts';
 import { LATTICE } from '../../target.ts';
-import { Progress } from '../../../chaos/report/progress.ts';
+import { GateProgressReporter } from '../../../chaos/report/progress.ts';
 import type { ProgressOptions } from '../../../chaos/report/progress.ts';
 
 const { jest } = import.meta;
@@ -27,7 +27,7 @@ describe('the lines of a gate', () => {
   ])('are all that %s gets, one as soon as each scenario has finished', (_name, terminal, env) => {
     const { output, progress, startChapter, endChapter } = startGate({ terminal, env });
     startChapter('p2p-start');
-    progress.step('a step');
+    progress.onProgress('a step');
     jest.advanceTimersByTime(5_000);
     expect(output.text).toBe('');
 
@@ -46,8 +46,8 @@ describe('the lines of a gate', () => {
     const { output, progress, startChapter, endChapter } = startGate();
     startChapter('p2p-cut');
     const fault = { id: 0, spec: { kind: 'kill' }, label: '', destroysState: false, nodes: [] };
-    progress.operationAdded({
-      ...FAULT_EVENT.op({ ...fault, effect: 'stopped', phase: 'unproven' }),
+    progress.onOperationAdded({
+      ...FAULT_EVENT.createOp({ ...fault, effect: 'stopped', phase: 'unproven' }),
       time: 0,
     });
     endChapter();
@@ -58,7 +58,14 @@ describe('the lines of a gate', () => {
     const { output, progress, startChapter } = startGate();
     startChapter('halves');
     const results = { ...sampleResults(), chapters: [{ name: 'halves', says: '', from: 0, to: 1 }] };
-    progress.runEnded({ ...results, results, proofs: [], directory: '', breaks: [], isRepeated: false });
+    progress.onRunEnded({
+      ...results,
+      results,
+      proofs: [],
+      directory: '',
+      knownFailures: [],
+      isRepeated: false,
+    });
     expect(output.text).toMatch(/^✕ halves +did not finish\n✕ all checks /);
   });
 });
@@ -66,7 +73,7 @@ describe('the lines of a gate', () => {
 describe('the step log', () => {
   it.each([true, false])('is always saved, and is printed if verbose is %s', (verbose) => {
     const { output, progress, directory } = startGate({ verbose });
-    progress.step('steady state');
+    progress.onProgress('steady state');
     const line = /^ +\d+\.\d s {2}default: steady state$/m;
     expect(readFileSync(path.join(directory, 'steps.log'), 'utf8')).toMatch(line);
     expect(line.test(output.text)).toBe(verbose);
@@ -74,7 +81,7 @@ describe('the step log', () => {
 
   it('passes on no control sequence that a node has put into its words', () => {
     const { output, progress } = startGate({ verbose: true });
-    progress.step('\u001b[2J\u001b]0;title\u0007gone');
+    progress.onProgress('\u001b[2J\u001b]0;title\u0007gone');
     expect(output.text).toContain('gone');
     expect(output.text).not.toContain('\u001b');
   });
@@ -89,7 +96,7 @@ describe('the bar', () => {
 
   it('is never wider than the terminal', () => {
     const { drawBar, progress } = startGate({ terminal: { isTTY: true, columns: 60 } });
-    progress.step('x'.repeat(200));
+    progress.onProgress('x'.repeat(200));
     expect(drawBar()).toHaveLength(60);
   });
 
@@ -139,14 +146,14 @@ function startGate({ terminal = {}, env = {}, verbose = false, isAsExpected = tr
     scope: 'quick',
     nodes: null,
     seed: 1,
-    resultsIn: directory,
+    resultsDirectory: directory,
     signal: new AbortController().signal,
     verbose,
   };
-  const progress = new Progress(output, { TERM: 'xterm', ...env }, options);
-  const runs = runsOf(options);
-  progress.gateStarted(directory, runs);
-  for (const run of runs) progress.runStarted({ run, laterRuns: [], reason: 'planned' });
+  const progress = new GateProgressReporter(output, { TERM: 'xterm', ...env }, options);
+  const runs = planGateRuns(options);
+  progress.onGateStarted(directory, runs);
+  for (const run of runs) progress.onRunStarted({ run, laterRuns: [], reason: 'planned' });
 
   const drawBar = (): string => {
     const lengthBefore = output.text.length;
@@ -160,7 +167,7 @@ function startGate({ terminal = {}, env = {}, verbose = false, isAsExpected = tr
     drawBar,
     getSecondsLeft: () => Number(/about (\d+) s left/.exec(drawBar())?.[1]),
     startChapter: (name: string) =>
-      progress.operationAdded({ ...LAB_EVENTS.chapter.op({ name, says: '', claims: {} }), time: 0 }),
-    endChapter: () => progress.operationAdded({ ...LAB_EVENTS.chapterEnd.op(null), time: 1 }),
+      progress.onOperationAdded({ ...LAB_EVENTS.chapter.createOp({ name, says: '', claims: {} }), time: 0 }),
+    endChapter: () => progress.onOperationAdded({ ...LAB_EVENTS.chapterEnd.createOp(null), time: 1 }),
   };
 }

@@ -6,8 +6,8 @@ import type { Checker } from '../../../chaos/core/checker.ts';
 import { FaultError } from '../../../chaos/core/fault.ts';
 import { SCENARIOS } from '../../scenarios/index.ts';
 import { LATTICE } from '../../target.ts';
-import { judgeAgain } from '../../../chaos/pack/judge-again.ts';
-import { recordedIn } from '../../../chaos/core/run/replay.ts';
+import { reevaluateRun } from '../../../chaos/pack/reevaluation.ts';
+import { readReplayOptions } from '../../../chaos/core/run/replay.ts';
 import { run } from '../../../chaos/core/run/run.ts';
 import type { RunOptions } from '../../../chaos/core/run/run.ts';
 import type { Target } from '../../../chaos/core/target.ts';
@@ -16,9 +16,9 @@ function played(name: string, more: Partial<RunOptions> = {}) {
   const scenario = SCENARIOS.get(name);
   if (scenario === undefined) throw new Error(`there is no ${name}`);
   const place = {
-    resultsIn: newDirectory(),
+    resultsDirectory: newDirectory(),
     signal: new AbortController().signal,
-    progress: () => undefined,
+    reportProgress: () => undefined,
   };
   const order = { backend: 'simulated', nodes: 3, rounds: 1, durationMs: null, seed: 1 } as const;
   return run({ target: LATTICE, scenario, ...order, ...place, ...more });
@@ -59,17 +59,17 @@ describe('a run that the lab cannot finish', () => {
 
 it('a replay keeps strict timing, and with milder steps cannot pass for the shipped scenario', async () => {
   const { directory } = await played('p2p-cut', { strictTiming: true });
-  expect((await judgeAgain(directory, LATTICE)).differences).toEqual([]);
+  expect((await reevaluateRun(directory, LATTICE)).differences).toEqual([]);
   const file = path.join(directory, 'schedule.json');
   const honest = readFileSync(file, 'utf8');
   writeFileSync(file, honest.replace('"how": "drop"', '"how": "reset"'));
-  expect(recordedIn(directory).strictTiming).toBe(true);
+  expect(readReplayOptions(directory).strictTiming).toBe(true);
 
-  const replay = await played('p2p-cut', recordedIn(directory));
+  const replay = await played('p2p-cut', readReplayOptions(directory));
   expect(replay.results.verdict).toBe('pass');
-  expect((await judgeAgain(replay.directory, LATTICE)).differences[0]).toContain('its schedule is not');
+  expect((await reevaluateRun(replay.directory, LATTICE)).differences[0]).toContain('its schedule is not');
   writeFileSync(path.join(replay.directory, 'schedule.json'), honest);
-  expect((await judgeAgain(replay.directory, LATTICE)).differences).toEqual([
+  expect((await reevaluateRun(replay.directory, LATTICE)).differences).toEqual([
     expect.stringContaining('lacks faults'),
   ]);
 }, 120_000);

@@ -3,11 +3,11 @@ import { tmpdir } from 'node:os';
 import path from 'node:path';
 import fc from 'fast-check';
 import { LATTICE_SCHEMA } from '../../schema.ts';
-import { listCheckers } from '../../../chaos/core/run/judgement.ts';
-import { verbsOf } from '../../../chaos/core/scenario/verbs.ts';
+import { listCheckers } from '../../../chaos/core/run/history-evaluator.ts';
+import { collectVerbs } from '../../../chaos/core/scenario/verbs.ts';
 import { BadFileError } from '../../../chaos/core/util/files.ts';
-import { Schedule, withLeader } from '../../../chaos/core/nemesis/schedule.ts';
-import { ScenarioUnsupportedError } from '../../../chaos/core/lab.ts';
+import { Schedule, swapInActualLeader } from '../../../chaos/core/nemesis/schedule.ts';
+import { ScenarioUnsupportedError } from '../../../chaos/core/run-context.ts';
 import { readOwnScenario, SCENARIOS } from '../../scenarios/index.ts';
 import { getNamedNodes } from '../../../chaos/core/fault-spec.ts';
 import type { Scenario } from '../../../chaos/core/scenario/scenario.ts';
@@ -83,7 +83,7 @@ describe('a scenario file', () => {
   ])('takes %s to be %i nodes, whoever leads', (who, count, hasLeader) => {
     const [planned] = stepsOf(withStep(`kill: ${who}`));
     for (const leader of NODES) {
-      const step = planned && withLeader(planned, leader);
+      const step = planned && swapInActualLeader(planned, leader);
       const nodes = step?.do === 'fault' ? getNamedNodes(step.spec) : [];
       expect([new Set(nodes).size, nodes.includes(leader)]).toEqual([count, hasLeader]);
     }
@@ -128,7 +128,7 @@ describe('a scenario file', () => {
       'kind',
       'nodes',
     );
-    const verb = fc.constantFrom(...verbsOf(LATTICE_SCHEMA).keys());
+    const verb = fc.constantFrom(...collectVerbs(LATTICE_SCHEMA).keys());
     fc.assert(
       fc.property(verb, word, fc.dictionary(field, word, { maxKeys: 2 }), (name, whom, more) => {
         try {
@@ -163,7 +163,7 @@ function withStep(step: string): Scenario {
 }
 
 function scheduleOf(scenario: Scenario): Schedule {
-  return scenario.schedule({
+  return scenario.createSchedule({
     layout: LATTICE_SCHEMA.createLayout(5),
     seed: 1,
     rounds: 1,

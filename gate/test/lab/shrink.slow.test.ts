@@ -1,10 +1,10 @@
 import type { Checker } from '../../../chaos/core/checker.ts';
 import { createFinding } from '../../../chaos/core/checker.ts';
-import { isolate } from '../../../chaos/core/grudges.ts';
+import { isolateNode } from '../../../chaos/core/partitions.ts';
 import { LATTICE } from '../../target.ts';
 import { NODES, scheduleOf } from '../../../chaos/test/support/small-schedule.ts';
 import { run } from '../../../chaos/core/run/run.ts';
-import { shrinkRun } from '../../../chaos/core/search/shrink-run.ts';
+import { shrinkRun } from '../../../chaos/core/search/run-shrinker.ts';
 import { newDirectory } from '../../../chaos/test/support/directory.ts';
 import { FAULT_EVENT } from '../../../chaos/core/history/events.ts';
 
@@ -32,7 +32,12 @@ const neverKilled: Checker = {
 const place = newDirectory();
 
 it('a failed run becomes the one fault that fails it', async () => {
-  const cut = { kind: 'partition', grudges: isolate(NODES, 'node1'), ports: ['p2p'], how: 'drop' } as const;
+  const cut = {
+    kind: 'partition',
+    grudges: isolateNode(NODES, 'node1'),
+    ports: ['p2p'],
+    how: 'drop',
+  } as const;
   const schedule = scheduleOf([
     { id: 0, at: 500, holdMs: HOLD_MS, do: 'fault', spec: cut },
     { id: 1, at: 4_000, holdMs: HOLD_MS, do: 'fault', spec: { kind: 'kill', nodes: ['node2'] } },
@@ -47,17 +52,17 @@ it('a failed run becomes the one fault that fails it', async () => {
           createCheckers: () => (i === 0 ? [neverKilled] : []),
         })),
       },
-      scenario: { name: 'three-steps', says: '', claims: {}, exceptions: {}, schedule: () => schedule },
-      failed: ['never-killed'],
-      runsMax: 12,
+      scenario: { name: 'three-steps', says: '', claims: {}, exceptions: {}, createSchedule: () => schedule },
+      failedCheckers: ['never-killed'],
+      maxRuns: 12,
       backend: 'simulated',
       nodes: 3,
       rounds: 1,
       durationMs: null,
       seed: 1,
-      resultsIn: place,
+      resultsDirectory: place,
       signal: new AbortController().signal,
-      progress: () => undefined,
+      reportProgress: () => undefined,
     },
     run,
   );

@@ -2,20 +2,20 @@ import { mkdirSync, writeFileSync } from 'node:fs';
 import path from 'node:path';
 import { LATTICE } from '../../target.ts';
 import { Story, NODES } from '../support/story.ts';
-import type { GateResults, Results } from '../../../chaos/core/run/results.ts';
-import { readAbort } from '../../../chaos/core/run/abort.ts';
+import type { GateResults, RunResults } from '../../../chaos/core/run/results.ts';
+import { parseAbort } from '../../../chaos/core/run/abort.ts';
 import { sampleProofs, sampleResults } from '../../../chaos/test/support/sample-results.ts';
 import { SCENARIOS } from '../../scenarios/index.ts';
-import { judgeAgain } from '../../../chaos/pack/judge-again.ts';
-import { verdictOf } from '../../../chaos/core/run/verdict.ts';
+import { reevaluateRun } from '../../../chaos/pack/reevaluation.ts';
+import { computeRunVerdict } from '../../../chaos/core/run/verdict.ts';
 import { mapValues } from '../../../chaos/core/util/map-values.ts';
-import { loadKey } from '../../../chaos/pack/key.ts';
-import { renderVerified } from '../../../chaos/pack/text.ts';
-import { verifyPack, type Verified } from '../../../chaos/pack/verify.ts';
-import { writePack } from '../../../chaos/pack/write.ts';
+import { loadOrCreateSigningKey } from '../../../chaos/pack/key.ts';
+import { renderVerificationReport } from '../../../chaos/pack/verification-report.ts';
+import { verifyPack, type VerifiedPack } from '../../../chaos/pack/verification.ts';
+import { writePack } from '../../../chaos/pack/pack-writer.ts';
 import { newDirectory } from '../../../chaos/test/support/directory.ts';
 import { LAB_EVENTS } from '../../../chaos/core/history/events.ts';
-import { OBSERVED } from '../../observations.ts';
+import { LATTICE_EVENTS } from '../../observations.ts';
 
 const [PROOF] = sampleProofs();
 const EVIDENCE = { ok: true, checks: [{ claim: 'it bit', holds: true }], dropped: 1, droppedBytes: 9 };
@@ -88,7 +88,7 @@ describe('a pack that is judged again', () => {
   });
 
   it('with a false statement about its proofs is refused', async () => {
-    const results = { ...(JSON.parse(files['results.json'] ?? '') as Results), unproven: 'no evidence' };
+    const results = { ...(JSON.parse(files['results.json'] ?? '') as RunResults), unproven: 'no evidence' };
     const changed = { ...files, 'results.json': JSON.stringify(results) };
     await expect(verify(packed(changed), null)).rejects.toThrow('which fault is not proven');
   });
@@ -108,7 +108,7 @@ describe('a pack that is judged again', () => {
 
   it('is unsupported only if its history ends before the first step', async () => {
     const [begun = '', ...played] = (files['history.jsonl'] ?? '').split('\n');
-    const results = JSON.parse(files['results.json'] ?? '') as Results;
+    const results = JSON.parse(files['results.json'] ?? '') as RunResults;
     const aborts = ['unsupported: no nft'];
     const relabelled = (history: readonly string[], calls = { ok: 0, fail: 0, info: 0 }) =>
       packed({
@@ -123,9 +123,9 @@ describe('a pack that is judged again', () => {
           verdict: 'unsupported',
         }),
       });
-    const watched = JSON.stringify({ ...OBSERVED.unreachable.op('it is stopped', 'a'), time: 1 });
+    const watched = JSON.stringify({ ...LATTICE_EVENTS.unreachable.createOp('it is stopped', 'a'), time: 1 });
     await expect(verify(relabelled([watched, '']), null)).resolves.toBeDefined();
-    const died = JSON.stringify({ ...LAB_EVENTS.died.op({ exitCode: 1, said: '' }, 'a'), time: 1 });
+    const died = JSON.stringify({ ...LAB_EVENTS.died.createOp({ exitCode: 1, said: '' }, 'a'), time: 1 });
     for (const pack of [relabelled(played, results.calls), relabelled([died, ''])])
       await expect(verify(pack, null)).rejects.toThrow('says unsupported, but its history was played');
   });
@@ -148,7 +148,7 @@ describe('a pack that is judged again', () => {
 
   it('cannot print a line or an escape of its own, whether it is refused or not', async () => {
     const fake = `\nVERIFIED\u001b[8m\u202e${' '.repeat(30)}!`;
-    const results = JSON.parse(files['results.json'] ?? '') as Results;
+    const results = JSON.parse(files['results.json'] ?? '') as RunResults;
     const environment = { ...results.environment, commit: fake };
     const changed = (more: object) =>
       packed({ ...files, 'results.json': JSON.stringify({ ...results, ...more }) });
@@ -161,8 +161,8 @@ describe('a pack that is judged again', () => {
 
   it('cannot pass off weaker checks as those of a shipped scenario, nor hide an exception', async () => {
     const reason = 'it would fail';
-    const results = JSON.parse(files['results.json'] ?? '') as Results;
-    const weakened = (scenario: string, exceptions: Results['exceptions']) => {
+    const results = JSON.parse(files['results.json'] ?? '') as RunResults;
+    const weakened = (scenario: string, exceptions: RunResults['exceptions']) => {
       const history = (files['history.jsonl'] ?? '').replace(
         '"node-kill"',
         `"${scenario}","exceptions":{"no-lost-writes":"${reason}"}`,
@@ -176,7 +176,7 @@ describe('a pack that is judged again', () => {
   });
 
   it('makes a claim once', async () => {
-    const results = JSON.parse(files['results.json'] ?? '') as Results;
+    const results = JSON.parse(files['results.json'] ?? '') as RunResults;
     const better = results.checks.map((check) => ({ ...check, verdict: 'pass' as const }));
     const twice = {
       ...files,
@@ -216,7 +216,7 @@ describe('the pack of a gate', () => {
     change: Partial<GateResults['runs'][number]>,
     ...more: GateResults['runs']
   ): Record<string, string> {
-    const results = JSON.parse(files['results.json'] ?? '') as Results;
+    const results = JSON.parse(files['results.json'] ?? '') as RunResults;
     const { scenario, verdict, reasons, tookMs, calls, backend, nodes, seed, startedAt, environment } =
       results;
     const one = { scenario, directory: 'one', verdict, reasons, tookMs, succeeded: calls.ok };
@@ -320,19 +320,19 @@ describe('the pack of a gate', () => {
 function cutShort(verdict: 'unsupported' | 'inconclusive' | 'error' | 'interrupted'): Record<string, string> {
   const interrupted = verdict === 'interrupted';
   const aborts = interrupted ? [] : [`${verdict === 'error' ? 'harness' : verdict}: no nft`];
-  const { reasons } = verdictOf({
+  const { reasons } = computeRunVerdict({
     checks: [],
     proofs: [],
-    aborts: aborts.map(readAbort),
+    aborts: aborts.map(parseAbort),
     leftovers: [],
-    faults: 0,
+    faultCount: 0,
     interrupted,
   });
   return {
     'history.jsonl': `${files['history.jsonl']?.split('\n')[0]}\n`,
     'evidence.json': '{"version":1,"proofs":[]}',
     'results.json': JSON.stringify({
-      ...(JSON.parse(files['results.json'] ?? '') as Results),
+      ...(JSON.parse(files['results.json'] ?? '') as RunResults),
       calls: { ok: 0, fail: 0, info: 0 },
       checks: [],
       aborts,
@@ -360,7 +360,10 @@ async function honestRun(): Promise<Record<string, string>> {
     nodes: NODES,
   } as const;
   const lines = [
-    { ...LAB_EVENTS.run.op({ version: 2, ...about, claims: SCENARIOS.get('node-kill')?.claims }), time: 0 },
+    {
+      ...LAB_EVENTS.run.createOp({ version: 2, ...about, claims: SCENARIOS.get('node-kill')?.claims }),
+      time: 0,
+    },
     ...story.lines,
   ];
   const directory = path.join(place, 'made');
@@ -382,13 +385,13 @@ async function honestRun(): Promise<Record<string, string>> {
     aborts: [],
   };
   write(draft);
-  const { checks } = await judgeAgain(directory, LATTICE);
-  const { verdict, reasons } = verdictOf({
+  const { checks } = await reevaluateRun(directory, LATTICE);
+  const { verdict, reasons } = computeRunVerdict({
     checks,
     proofs: PROOFS,
     aborts: [],
     leftovers: [],
-    faults: 1,
+    faultCount: 1,
     interrupted: false,
   });
   return {
@@ -415,17 +418,17 @@ function packed(
     mkdirSync(path.dirname(path.join(directory, name)), { recursive: true });
     writeFileSync(path.join(directory, name), text);
   }
-  const { verdict, environment } = JSON.parse(contents['results.json'] ?? '') as Results;
+  const { verdict, environment } = JSON.parse(contents['results.json'] ?? '') as RunResults;
   const file = path.join(place, `run-${packs}.tar.gz`);
-  const key = loadKey(path.join(place, 'key.pem'));
+  const key = loadOrCreateSigningKey(path.join(place, 'key.pem'));
   writePack(directory, { run: 'run-1', verdict, environment: source ?? environment }, key, file);
   return file;
 }
 
-function verify(file: string, trusted: string | null): Promise<Verified> {
+function verify(file: string, trusted: string | null): Promise<VerifiedPack> {
   return verifyPack(file, trusted, LATTICE);
 }
 
-function render(verified: Verified, isTrusted: boolean): string {
-  return renderVerified(verified, isTrusted, LATTICE);
+function render(verified: VerifiedPack, isTrusted: boolean): string {
+  return renderVerificationReport(verified, isTrusted, LATTICE);
 }

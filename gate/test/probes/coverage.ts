@@ -14,7 +14,7 @@ import { parseArgs } from 'node:util';
 import { parseDocument } from 'yaml';
 import { main } from 'aethel-chaos/plugin';
 import { CHECKOUT } from '../../cluster/containers/image.ts';
-import type { Build } from '../../target.ts';
+import type { LatticeTargetOptions } from '../../target.ts';
 import { newDirectory } from '../../../chaos/test/support/directory.ts';
 import { withCheckout } from '../checkout.ts';
 import { pageOf, summaryOf } from './page.ts';
@@ -68,7 +68,7 @@ function withHits(compose: string): string {
 }
 
 /** @returns the lab's exit code */
-async function runLab(build: Build): Promise<number> {
+async function runLab(build: LatticeTargetOptions): Promise<number> {
   const chosen = cluster === undefined ? ['--cluster', backend] : [];
   const [command = 'gate'] = words;
   const isGate = command === 'gate' || command.startsWith('-');

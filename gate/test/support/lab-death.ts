@@ -7,10 +7,14 @@ import os from 'node:os';
 import path from 'node:path';
 import { Lab } from 'aethel-chaos';
 import { lattice } from 'aethel-gate';
-import { connectEngine, executeIn, listLabelled } from '../../../chaos/backends/docker/engine.ts';
+import { connectEngine, executeIn, listRunResources } from '../../../chaos/backends/docker/engine.ts';
 import { TABLE_PREFIX } from '../../../chaos/backends/docker/nft.ts';
-import { LAB_DIRECTORY_PREFIX, isNodeOf, readRunFile } from '../../../chaos/backends/processes/run-file.ts';
-import { clean } from '../../../chaos/cli/clean.ts';
+import {
+  LAB_DIRECTORY_PREFIX,
+  isClusterNodeProcess,
+  readRunFile,
+} from '../../../chaos/backends/processes/run-file.ts';
+import { cleanUpAbandonedRuns } from '../../../chaos/cli/clean.ts';
 import type { Backend } from '../../../chaos/core/cluster.ts';
 import { poll } from '../../../chaos/core/util/poll.ts';
 import { newDirectory } from '../../../chaos/test/support/directory.ts';
@@ -28,7 +32,7 @@ interface Standing {
   readonly left: readonly string[];
 }
 
-/** @param saviour lease: the reaper is killed as well, and the freeze stays for `clean` */
+/** @param saviour lease: the reaper is killed as well, and the freeze stays for `cleanUpAbandonedRuns` */
 export async function expectCleanAfterDeath(backend: Backend, saviour: 'reaper' | 'lease'): Promise<void> {
   const results = newDirectory();
   // Disks are one more thing to leave behind.
@@ -62,14 +66,14 @@ export async function expectCleanAfterDeath(backend: Backend, saviour: 'reaper' 
   await expect(lab.finish()).rejects.toThrow(/process has ended/);
   await expectWithin(LIFT_BUDGET_MS[saviour], { ruled: 0, ...(saviour === 'reaper' && { frozen: 0 }) });
 
-  expect(await clean({ force: false }, () => undefined)).toBe(0);
+  expect(await cleanUpAbandonedRuns({ force: false }, () => undefined)).toBe(0);
   expect((await look()).left).toEqual([]);
   expect(reapersOf(runId)).toEqual([]);
 }
 
 async function lookAtContainers(runId: string): Promise<Standing> {
   const engine = await connectEngine();
-  const found = await listLabelled(engine, runId);
+  const found = await listRunResources(engine, runId);
   let frozen = 0;
   let ruled = 0;
   for (const { id, name } of found.filter(({ kind }) => kind === 'container')) {
@@ -86,7 +90,7 @@ async function lookAtContainers(runId: string): Promise<Standing> {
 
 function lookAtProcesses(runId: string): Standing {
   const directory = path.join(os.tmpdir(), LAB_DIRECTORY_PREFIX + runId);
-  const nodes = pids().filter((pid) => isNodeOf(pid, directory));
+  const nodes = pids().filter((pid) => isClusterNodeProcess(pid, directory));
   return {
     harness: readRunFile(directory)?.harness,
     frozen: nodes.filter((pid) => /^State:\s+T/m.test(fileOf(pid, 'status'))).length,

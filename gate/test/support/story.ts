@@ -4,7 +4,7 @@ import type { SyncMode } from '../../../node/protocol/events.ts';
 import type { Op, InferOp } from '../../../chaos/core/history/op.ts';
 import type { InferCall } from '../../../chaos/core/history/call.ts';
 import { LAB_EVENTS, FAULT_EVENT } from '../../../chaos/core/history/events.ts';
-import { OBSERVED } from '../../observations.ts';
+import { LATTICE_EVENTS } from '../../observations.ts';
 import { STORE } from '../../store/calls.ts';
 import { faultFacts } from './fault-facts.ts';
 
@@ -19,7 +19,7 @@ export type End = { type: Op['type']; error?: string } & NonNullable<Calls[keyof
 /** The first operation of a run. */
 export function header(backend: string): Op {
   return {
-    ...LAB_EVENTS.run.op({ version: 2, runId: '', scenario: '', backend, seed: 1, nodes: NODES }),
+    ...LAB_EVENTS.run.createOp({ version: 2, runId: '', scenario: '', backend, seed: 1, nodes: NODES }),
     time: 0,
   };
 }
@@ -56,21 +56,24 @@ export class Story {
   }
 
   seen(node: string, at: number, key: string): void {
-    this.lines.push({ ...OBSERVED.seen.op(key, node), time: at });
+    this.lines.push({ ...LATTICE_EVENTS.seen.createOp(key, node), time: at });
   }
 
   status(node: string, at: number, mode: SyncMode, p2pUp: number, httpUp: number): void {
-    this.lines.push({ ...OBSERVED.status.op({ mode, forced: null, p2pUp, httpUp }, node), time: at });
+    this.lines.push({
+      ...LATTICE_EVENTS.status.createOp({ mode, forced: null, p2pUp, httpUp }, node),
+      time: at,
+    });
   }
 
   mark(mark: InferOp<typeof LAB_EVENTS.mark>['value'], at: number): void {
-    this.lines.push({ ...LAB_EVENTS.mark.op(mark), time: at });
+    this.lines.push({ ...LAB_EVENTS.mark.createOp(mark), time: at });
   }
 
   fault(spec: FaultSpec, at: number, liftedAt: number, nodes: readonly string[] = []): void {
     const id = this.#faults++;
     const phase = (phaseOf: InferOp<typeof FAULT_EVENT>['value']['phase'], time: number): void => {
-      this.lines.push({ ...FAULT_EVENT.op({ id, phase: phaseOf, ...faultFacts(spec, nodes) }), time });
+      this.lines.push({ ...FAULT_EVENT.createOp({ id, phase: phaseOf, ...faultFacts(spec, nodes) }), time });
     };
     phase('begun', at);
     phase('complete', at + 50);
@@ -86,9 +89,12 @@ export class Story {
       listed: [],
     }));
     for (const node of nodes) {
-      this.lines.push({ ...OBSERVED.entries.op(entries, node), time: at });
+      this.lines.push({ ...LATTICE_EVENTS.entries.createOp(entries, node), time: at });
       this.lines.push({
-        ...OBSERVED.final.op({ root: 'root', size: 0, told: [], counts: [], isSteady: true }, node),
+        ...LATTICE_EVENTS.final.createOp(
+          { root: 'root', size: 0, told: [], counts: [], isSteady: true },
+          node,
+        ),
         time: at,
       });
     }
@@ -103,5 +109,8 @@ export class Story {
 export function starved(from: number, to: number, share = 1): Op {
   const ms = to - from;
   const lab = { ranMs: ms - share * ms, waitedMs: share * ms, usedMs: 0 };
-  return { ...OBSERVED.cpu.op({ ms, lateMs: 0, lab, cluster: { cores: 2, nodes: {} } }), time: to };
+  return {
+    ...LATTICE_EVENTS.cpu.createOp({ ms, lateMs: 0, lab, cluster: { cores: 2, nodes: {} } }),
+    time: to,
+  };
 }

@@ -1,6 +1,6 @@
 /** The ledger's core in virtual time: processes, registers and published entries, with calls that are late or lost. */
 import assert from 'node:assert/strict';
-import { seeded } from '../../../chaos/core/util/seeded.ts';
+import { createSeededRandom } from '../../../chaos/core/util/random.ts';
 import { beginnings, Book, decisionAt, type Snapshot } from '../../core/book.ts';
 import { BLANK_REGISTER, type Call, type Reading, type Register } from '../../core/proposer.ts';
 import { Order } from '../../core/schema.ts';
@@ -47,7 +47,7 @@ export class World {
   #count = 0;
 
   constructor({ seed = 1, checkpointEvery = 20_000, witnesses = WITNESSES } = {}) {
-    this.random = seeded(seed);
+    this.random = createSeededRandom(seed);
     this.genesis = {
       version: 2,
       operator_key: 'o'.repeat(43),

@@ -8,11 +8,11 @@ import { once } from 'node:events';
 import { readFileSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { fileURLToPath } from 'node:url';
-import { withFaults } from '../../../gate/cluster/open.ts';
-import { isolate } from '../../../chaos/core/grudges.ts';
+import { attachFaultInjector } from '../../../gate/cluster/open.ts';
+import { isolateNode } from '../../../chaos/core/partitions.ts';
 import { poll } from '../../../chaos/core/util/poll.ts';
 import { startProcessCluster, type ProcessCluster } from '../../../gate/cluster/processes/cluster.ts';
-import { freePorts } from '../../../gate/cluster/processes/free-ports.ts';
+import { reserveFreePorts } from '../../../gate/cluster/processes/free-ports.ts';
 import type { Injector } from '../../../chaos/core/fault-kind.ts';
 import { newDirectory } from '../../../chaos/test/support/directory.ts';
 import { keyUrl, talk } from '../../../test/support/talk.ts';
@@ -34,8 +34,10 @@ needs(checkProgram('prometheus'), checkProgram('prometheus-alertmanager')).descr
     beforeAll(async () => {
       // The dashboard also asks for zones.
       const env = { AETHEL_ZONE: 'here' };
-      cluster = withFaults(await startProcessCluster({ nodes: 3, runId: `test-${randomUUID()}`, env }));
-      const [port = 0, receiver = 0] = await freePorts(2);
+      cluster = attachFaultInjector(
+        await startProcessCluster({ nodes: 3, runId: `test-${randomUUID()}`, env }),
+      );
+      const [port = 0, receiver = 0] = await reserveFreePorts(2);
       prometheus = `http://127.0.0.1:${port}`;
       alertmanager = `http://127.0.0.1:${receiver}`;
       const dir = newDirectory();
@@ -59,7 +61,7 @@ needs(checkProgram('prometheus'), checkProgram('prometheus-alertmanager')).descr
     it('tell that a node works on its second lung, and when it is back', async () => {
       const cut = cluster.createFault({
         kind: 'partition',
-        grudges: isolate(
+        grudges: isolateNode(
           cluster.nodes.map(({ name }) => name),
           'node1',
         ),

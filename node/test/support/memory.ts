@@ -1,5 +1,5 @@
 /** Tells whether a node process would fit into the container of 512 MB that docker-compose.yml gives it. */
-import { anonymousBytesOf } from '../../../bench/proc.ts';
+import { readAnonymousMemoryBytes } from '../../../bench/process-stats.ts';
 import type { NodeProcess } from '../../../test/support/node-process.ts';
 
 const MIB = 1_048_576;
@@ -20,7 +20,7 @@ export async function peakMibDuring(node: NodeProcess, load: () => Promise<void>
 /** Samples of its anonymous memory; NaN once the process has ended. */
 export async function mibDuring(node: NodeProcess, load: () => Promise<void>): Promise<readonly number[]> {
   const seen: number[] = [];
-  const timer = setInterval(() => seen.push(anonymousBytesOf(node.pid)), LOOK_EVERY_MS);
+  const timer = setInterval(() => seen.push(readAnonymousMemoryBytes(node.pid)), LOOK_EVERY_MS);
   await load().finally(() => clearInterval(timer));
-  return [...seen, anonymousBytesOf(node.pid)].map((bytes) => bytes / MIB);
+  return [...seen, readAnonymousMemoryBytes(node.pid)].map((bytes) => bytes / MIB);
 }

@@ -4,7 +4,7 @@
  * If any more code runs after that, it prints SURVIVED.
  */
 import { writeSync } from 'node:fs';
-import { editOnLoad } from '../../../gate/byzantine/edits.ts';
+import { applyEditsOnLoad } from '../../../gate/byzantine/edits.ts';
 import { always } from '../../protocol/assertions.ts';
 
 function plantedBug(): never {
@@ -22,7 +22,7 @@ process.on('SIGALRM', () => {
     writeSync(2, 'SURVIVED\n');
   }
 });
-editOnLoad([
+applyEditsOnLoad([
   { point: 'write-record', code: (statement) => `${statement} if (record.key === 'poison') plantedBug();` },
   {
     point: 'new-core',

@@ -4,21 +4,21 @@
  */
 import type { NodesSpec } from '../../../core/fault-spec.ts';
 import type { EvidenceCheck } from '../../../core/fault.ts';
-import type { NetworkRules, RuledNode } from '../network-rules.ts';
-import { within } from '../network-rules.ts';
+import type { NetworkRules, NetworkNode } from '../network-rules.ts';
+import { runInNamespace } from '../network-rules.ts';
 import type { RulePlan } from './rule-plan.ts';
 
-export function dnsPlan(spec: NodesSpec): RulePlan {
+export function createDnsPlan(spec: NodesSpec): RulePlan {
   const nodeNames = spec.nodes;
 
   return {
     kind: 'dns',
-    means: `drop every answer of the resolver at ${nodeNames.join(', ')}`,
+    mechanism: `drop every answer of the resolver at ${nodeNames.join(', ')}`,
     findBlock: (node) => (nodeNames.includes(node.name) ? { kind: 'dns' } : null),
     // The lab's probes connect to IP addresses, so this fault does not affect them.
     findExpectedReach: () => null,
-    measured: (rules) => checkLookups(rules, nodeNames, { shouldResolve: false }),
-    healed: (rules) => checkLookups(rules, nodeNames, { shouldResolve: true }),
+    measureEffect: (rules) => checkLookups(rules, nodeNames, { shouldResolve: false }),
+    checkRecovery: (rules) => checkLookups(rules, nodeNames, { shouldResolve: true }),
   };
 }
 
@@ -28,16 +28,16 @@ async function checkLookups(
   nodeNames: readonly string[],
   { shouldResolve }: { readonly shouldResolve: boolean },
 ): Promise<readonly EvidenceCheck[]> {
-  const nodes = rules.running.filter((node) => nodeNames.includes(node.name));
+  const nodes = rules.runningNodes.filter((node) => nodeNames.includes(node.name));
   const checks = await Promise.all(nodes.map((node) => checkLookup(node, shouldResolve)));
   return checks.filter((check) => check !== null);
 }
 
 /** Returns null if the node stops during the lookup. */
-function checkLookup(node: RuledNode, shouldResolve: boolean): Promise<EvidenceCheck | null> {
-  return within(node, async (sidecar) => {
+function checkLookup(node: NetworkNode, shouldResolve: boolean): Promise<EvidenceCheck | null> {
+  return runInNamespace(node, async (sidecar) => {
     // Without a fault, every node can resolve the name of its own service, but not always the name of another service.
-    const isResolved = await sidecar.resolves(node.serviceName);
+    const isResolved = await sidecar.canResolve(node.serviceName);
     return {
       claim: isResolved ? `${node.name} resolves names` : `${node.name} cannot resolve names`,
       holds: isResolved === shouldResolve,

@@ -3,10 +3,10 @@
  * other nodes. The rules count both the received and the dropped packets, so that the lab can verify the loss rate.
  */
 import type { LossSpec } from '../../../core/cluster.ts';
-import { portsInWords } from '../../../core/fault-spec.ts';
-import type { RuledNode, NodeRuleState } from '../network-rules.ts';
-import { isBusy, pairsWith, portsOf } from './rule-fault.ts';
-import type { Counted, RulePlan } from './rule-plan.ts';
+import { describePorts } from '../../../core/fault-spec.ts';
+import type { NetworkNode, NodeRuleState } from '../network-rules.ts';
+import { hasRegularTraffic, listPeerPairs, listAffectedPorts } from './rule-fault.ts';
+import type { CounterCheck, RulePlan } from './rule-plan.ts';
 
 /** With fewer packets than this, the measured loss rate proves nothing. */
 const MIN_PACKETS = 50;
@@ -23,38 +23,38 @@ const PROBE_ROUNDS = 6;
  */
 const MAX_STANDARD_DEVIATIONS = 4;
 
-export function lossPlan(spec: LossSpec): RulePlan {
+export function createLossPlan(spec: LossSpec): RulePlan {
   const { nodes: nodeNames, percent } = spec;
-  const isLinkAffected = (a: RuledNode, b: RuledNode): boolean =>
+  const isLinkAffected = (a: NetworkNode, b: NetworkNode): boolean =>
     nodeNames.includes(a.name) || nodeNames.includes(b.name);
 
   return {
     kind: 'loss',
-    means: `drop ${percent} % of the packets on ${portsInWords(spec)} at random at ${nodeNames.join(', ')}`,
+    mechanism: `drop ${percent} % of the packets on ${describePorts(spec)} at random at ${nodeNames.join(', ')}`,
     findBlock: (node, runningNodes) => {
       if (!nodeNames.includes(node.name)) return null;
-      const pairs = pairsWith(node, runningNodes, (peer) => portsOf(spec, node, peer));
+      const pairs = listPeerPairs(node, runningNodes, (peer) => listAffectedPorts(spec, node, peer));
       return pairs.length === 0 ? null : { kind: 'loss', pairs, percent };
     },
     findExpectedReach: (from, to, port) => {
-      const isProbeAffected = isLinkAffected(from, to) && portsOf(spec, from, to).includes(port);
+      const isProbeAffected = isLinkAffected(from, to) && listAffectedPorts(spec, from, to).includes(port);
       // An affected connection attempt either succeeds, or loses a packet and gets no response in time.
       return isProbeAffected ? ['open', 'silent'] : null;
     },
     traffic: {
-      isBetween: (a, b) => isLinkAffected(a, b) && isBusy(spec, a, b),
-      hitsAt: (nodeState) => nodeState.stopped.packets,
+      isExpectedBetween: (a, b) => isLinkAffected(a, b) && hasRegularTraffic(spec, a, b),
+      countHits: (nodeState) => nodeState.blockedTraffic.packets,
     },
-    counted: (_rules, nodeStates) => nodeStates.map((nodeState) => checkLossRate(percent, nodeState)),
-    dials: PROBE_ROUNDS,
+    checkCounters: (_rules, nodeStates) => nodeStates.map((nodeState) => checkLossRate(percent, nodeState)),
+    probeRounds: PROBE_ROUNDS,
   };
 }
 
 /** Checks that a node has received enough packets, and has dropped about the intended share of them. */
-function checkLossRate(percent: number, nodeState: NodeRuleState): Counted {
+function checkLossRate(percent: number, nodeState: NodeRuleState): CounterCheck {
   const nodeName = nodeState.node.name;
   // The table has two rules with counters. The first counts all packets, and the second counts the dropped packets.
-  const [received = 0, lost = 0] = nodeState.stopped.rules;
+  const [received = 0, lost = 0] = nodeState.blockedTraffic.packetsByRule;
 
   // The number of lost packets follows a binomial distribution.
   const lossProbability = percent / 100;
@@ -63,7 +63,7 @@ function checkLossRate(percent: number, nodeState: NodeRuleState): Counted {
   const isWithinTolerance = Math.abs(lost - expectedLost) <= MAX_STANDARD_DEVIATIONS * standardDeviation;
 
   return {
-    of: [nodeName],
+    nodeNames: [nodeName],
     claim: `${nodeName}: ${lost} of ${received} packets lost (${percent} % wanted, ${MIN_PACKETS} needed to judge)`,
     holds: received >= MIN_PACKETS && lost > 0 && isWithinTolerance,
   };

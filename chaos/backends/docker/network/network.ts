@@ -11,15 +11,15 @@ import type { CutSpec, DelaySpec, Network } from '../../../core/cluster.ts';
 import { coversPort } from '../../../core/fault-spec.ts';
 import type { FaultSpec } from '../../../core/fault-spec.ts';
 import type { EvidenceCheck } from '../../../core/fault.ts';
-import { FOR_EVER_MS, TEST } from '../../../core/link.ts';
+import { FOREVER_MS, TEST_PROCESS } from '../../../core/link.ts';
 import type { LinkConditionSelector } from '../../../core/link.ts';
 import type { NetworkRules } from '../network-rules.ts';
-import { addressesOf } from '../network-rules.ts';
-import { cutPlan } from './cut.ts';
-import { dnsPlan } from './dns.ts';
-import { lossPlan } from './loss.ts';
-import { delayPlan, linkPlan } from './proxied.ts';
-import type { StableEndpoint } from './proxied.ts';
+import { listReachableAddresses } from '../network-rules.ts';
+import { createPartitionPlan } from './cut.ts';
+import { createDnsPlan } from './dns.ts';
+import { createLossPlan } from './loss.ts';
+import { createDelayPlan, createLinkPlan } from './proxy-plans.ts';
+import type { StableEndpoint } from './proxy-plans.ts';
 import { RuleFault } from './rule-fault.ts';
 import type { RulePlan } from './rule-plan.ts';
 
@@ -35,26 +35,26 @@ export interface NetworkHooks {
   readonly endpoints?: readonly StableEndpoint[];
 }
 
-export function networkOf(rules: NetworkRules, hooks: NetworkHooks): Network {
+export function createContainerNetwork(rules: NetworkRules, hooks: NetworkHooks): Network {
   const { findUnsupportedReason, measureDelay, endpoints = [] } = hooks;
 
   // If several replicas serve clients, partitions and delays do not affect the test's connections to these replicas.
   // The test must still reach each replica to observe how it behaves during the fault.
-  const affectedEndpoints = endpoints.filter((endpoint) => !endpoint.isPerReplica);
+  const affectedEndpoints = endpoints.filter((endpoint) => !endpoint.isOneOfSeveralServers);
 
   return {
     cut: (spec) => {
-      const plan = extendPartitionToEndpoints(cutPlan(spec), spec, affectedEndpoints);
+      const plan = extendPartitionToEndpoints(createPartitionPlan(spec), spec, affectedEndpoints);
       return new RuleFault(plan, rules);
     },
-    loss: (spec) => new RuleFault(lossPlan(spec), rules),
+    loss: (spec) => new RuleFault(createLossPlan(spec), rules),
     delay: (spec) => {
       const measureThisDelay = measureDelay === undefined ? null : () => measureDelay(spec);
-      return new RuleFault(delayPlan(spec, affectedEndpoints, measureThisDelay), rules);
+      return new RuleFault(createDelayPlan(spec, affectedEndpoints, measureThisDelay), rules);
     },
     link: (linkFault, selectCondition) =>
-      new RuleFault(linkPlan(linkFault, selectCondition, endpoints), rules),
-    dns: (spec) => new RuleFault(dnsPlan(spec), rules),
+      new RuleFault(createLinkPlan(linkFault, selectCondition, endpoints), rules),
+    dns: (spec) => new RuleFault(createDnsPlan(spec), rules),
     findUnsupportedReason: (spec) => findUnsupportedReason?.(spec) ?? findProxyLimitation(spec, rules),
   };
 }
@@ -62,11 +62,11 @@ export function networkOf(rules: NetworkRules, hooks: NetworkHooks): Network {
 /** Returns the reason why the proxy in front of a node cannot perform the fault, or null if there is no such reason. */
 function findProxyLimitation(spec: FaultSpec, rules: NetworkRules): string | null {
   // A link that starts at the user's test has its proxy in the lab's own process, which has no such limitation.
-  const isLinkBetweenNodes = spec.kind === 'link' && String(spec['from']) !== TEST;
+  const isLinkBetweenNodes = spec.kind === 'link' && String(spec['from']) !== TEST_PROCESS;
   const needsProxyAtNode = spec.kind === 'latency' || isLinkBetweenNodes;
   if (!needsProxyAtNode) return null;
 
-  const nodeAddresses = rules.running.flatMap((node) => addressesOf(node, node));
+  const nodeAddresses = rules.runningNodes.flatMap((node) => listReachableAddresses(node, node));
   const usesIPv6 = nodeAddresses.some((address) => isIPv6(address));
   return usesIPv6 ? 'the proxy needs networks without IPv6' : null;
 }
@@ -80,12 +80,12 @@ function extendPartitionToEndpoints(
   spec: CutSpec,
   endpoints: readonly StableEndpoint[],
 ): RulePlan {
-  const blockingCondition = spec.how === 'reset' ? { reset: true } : { latencyMs: FOR_EVER_MS };
+  const blockingCondition = spec.how === 'reset' ? { reset: true } : { latencyMs: FOREVER_MS };
   const selectCondition: LinkConditionSelector = ({ to, role }) => {
     const isIsolated = spec.isolated?.includes(to) === true;
     return isIsolated && coversPort(spec, role) ? blockingCondition : null;
   };
 
-  const endpointPlan = linkPlan(plan, selectCondition, endpoints);
-  return { ...plan, proxied: { ...endpointPlan.proxied, isAll: false } };
+  const endpointPlan = createLinkPlan(plan, selectCondition, endpoints);
+  return { ...plan, proxyPart: { ...endpointPlan.proxyPart, isWholeFault: false } };
 }

@@ -11,21 +11,21 @@ import { coversPort } from '../../../core/fault-spec.ts';
 import { createEvidence } from '../../../core/fault.ts';
 import type { EvidenceCheck, Evidence, EvidenceOptions, Fault, InjectionTimes } from '../../../core/fault.ts';
 import { poll } from '../../../core/util/poll.ts';
-import { addressesOf, Lives, portsAt } from '../network-rules.ts';
-import type { NetworkRules, RuledNode, NodeRuleState } from '../network-rules.ts';
-import { ruleCountOf } from '../nft.ts';
-import type { Block, Pair } from '../nft.ts';
+import { listReachableAddresses, IncarnationSnapshot, listNamespacePorts } from '../network-rules.ts';
+import type { NetworkRules, NetworkNode, NodeRuleState } from '../network-rules.ts';
+import { countInputRules } from '../nft.ts';
+import type { RuleBlock, AddressPortPair } from '../nft.ts';
 import type { Port } from '../../../core/util/port.ts';
-import { OWN_TRAFFIC } from '../../matrix.ts';
-import type { Counted, RulePlan, Traffic } from './rule-plan.ts';
+import { TARGET_TRAFFIC_POLLING } from '../../probe-matrix.ts';
+import type { CounterCheck, RulePlan, TrafficExpectation } from './rule-plan.ts';
 
 /** The hits of a proxy are counted in the lab's own memory, so they can be polled more often than kernel counters. */
-const PROXY_HIT_POLLING = { ...OWN_TRAFFIC, everyMs: 20 };
+const PROXY_HIT_POLLING = { ...TARGET_TRAFFIC_POLLING, everyMs: 20 };
 
 export class RuleFault implements Fault {
   readonly name: string;
   /** Describes for the report how the fault is produced. */
-  readonly means: string;
+  readonly mechanism: string;
   readonly #plan: RulePlan;
   readonly #rules: NetworkRules;
   /** Whether proxies perform the whole fault, so that the firewall drops no packets. */
@@ -36,7 +36,7 @@ export class RuleFault implements Fault {
   /** The cached result of `#checkTargetTraffic`. Null until evidence is first collected. */
   #targetTrafficChecks: readonly EvidenceCheck[] | null = null;
   /** The nodes that were running, and not frozen, when the fault was injected. */
-  #nodesAtInjection = new Lives([]);
+  #nodesAtInjection = new IncarnationSnapshot([]);
   /** Lifts the fault from the connections of the user's test. Null if the fault does not affect these connections. */
   #liftFromEndpoints: (() => void) | null = null;
   /** The dropped packets and bytes at the last check. They are kept because deleting a table deletes its counters. */
@@ -45,19 +45,21 @@ export class RuleFault implements Fault {
   constructor(plan: RulePlan, rules: NetworkRules) {
     this.#plan = plan;
     this.#rules = rules;
-    this.#isProxyOnly = plan.proxied?.isAll === true;
+    this.#isProxyOnly = plan.proxyPart?.isWholeFault === true;
     this.name = plan.kind;
-    this.means = this.#isProxyOnly ? plan.means : `nftables: ${plan.means}, on a lease that the kernel ends`;
+    this.mechanism = this.#isProxyOnly
+      ? plan.mechanism
+      : `nftables: ${plan.mechanism}, on a lease that the kernel ends`;
   }
 
   async inject(options: EvidenceOptions = {}): Promise<InjectionTimes> {
-    await this.#rules.awaitRestarts();
+    await this.#rules.waitForRestarts();
     this.#checksBeforeInjection = await this.#checkProbes('before', options);
 
-    const unfrozenNodes = this.#rules.running.filter((node) => node.state === 'running');
-    this.#nodesAtInjection = new Lives(unfrozenNodes);
+    const unfrozenNodes = this.#rules.runningNodes.filter((node) => node.state === 'running');
+    this.#nodesAtInjection = new IncarnationSnapshot(unfrozenNodes);
 
-    this.#liftFromEndpoints = this.#plan.proxied?.impose() ?? null;
+    this.#liftFromEndpoints = this.#plan.proxyPart?.imposeOnEndpoints() ?? null;
     // A fault that affects the connections of the user's test has an effect even if no node needs rules.
     const mayAffectNoNode = this.#liftFromEndpoints !== null;
     return this.#rules.enforce(this.#plan, mayAffectNoNode);
@@ -70,15 +72,15 @@ export class RuleFault implements Fault {
   }
 
   /** Collects the evidence that the fault is in effect now. */
-  async evidence(options: EvidenceOptions = {}): Promise<Evidence> {
+  async collectEvidence(options: EvidenceOptions = {}): Promise<Evidence> {
     // The target's traffic is counted before any probe is sent, and the result is cached. Otherwise the lab's own
     // packets would count as the target's traffic. A fault that only proxies perform and that has no counter checks
     // never causes probes, so its traffic is counted again each time.
-    const canRecountTraffic = this.#isProxyOnly && this.#plan.counted === undefined;
+    const canRecountTraffic = this.#isProxyOnly && this.#plan.checkCounters === undefined;
     if (canRecountTraffic) this.#targetTrafficChecks = null;
     this.#targetTrafficChecks ??= await this.#checkTargetTraffic();
 
-    let nodeStates = await this.#rules.read(this.#plan);
+    let nodeStates = await this.#rules.readNodeStates(this.#plan);
     const checks: EvidenceCheck[] = [
       ...this.#checksBeforeInjection,
       ...this.#targetTrafficChecks,
@@ -91,7 +93,7 @@ export class RuleFault implements Fault {
     );
     const keysProvenByTargetTraffic = this.#keysProvenByTargetTraffic;
 
-    const measurementChecks = await this.#plan.measured?.(this.#rules, nodeStates);
+    const measurementChecks = await this.#plan.measureEffect?.(this.#rules, nodeStates);
     if (measurementChecks !== undefined) checks.push(...measurementChecks);
 
     // Nodes may send nothing to an idle port for seconds, and nodes that were down send little. If the counters do not
@@ -99,7 +101,7 @@ export class RuleFault implements Fault {
     const failedCounterChecks = counterChecks.filter((check) => !check.holds);
     if (failedCounterChecks.length > 0) {
       await this.#generateTrafficFor(failedCounterChecks);
-      nodeStates = await this.#rules.read(this.#plan);
+      nodeStates = await this.#rules.readNodeStates(this.#plan);
       counterChecks = this.#runCounterChecks(nodeStates);
     }
 
@@ -113,8 +115,8 @@ export class RuleFault implements Fault {
     checks.push(...probeChecks);
 
     this.#lastDroppedTotals = {
-      count: nodeStates.reduce((total, nodeState) => total + nodeState.stopped.packets, 0),
-      bytes: nodeStates.reduce((total, nodeState) => total + nodeState.stopped.bytes, 0),
+      count: nodeStates.reduce((total, nodeState) => total + nodeState.blockedTraffic.packets, 0),
+      bytes: nodeStates.reduce((total, nodeState) => total + nodeState.blockedTraffic.bytes, 0),
     };
     return createEvidence(checks, this.#lastDroppedTotals);
   }
@@ -122,9 +124,9 @@ export class RuleFault implements Fault {
   /** Removes the fault, and collects the evidence that it is gone. */
   async heal(options: EvidenceOptions = {}): Promise<Evidence> {
     await this.lift();
-    await this.#rules.awaitRestarts();
+    await this.#rules.waitForRestarts();
 
-    const planChecks = (await this.#plan.healed?.(this.#rules)) ?? [];
+    const planChecks = (await this.#plan.checkRecovery?.(this.#rules)) ?? [];
     const probeChecks = await this.#checkProbes('after', options);
 
     // This check always holds here, because `lift` throws if a table is still present.
@@ -149,7 +151,7 @@ export class RuleFault implements Fault {
     const { traffic } = this.#plan;
     if (traffic === undefined) return [];
 
-    const polling = this.#isProxyOnly ? PROXY_HIT_POLLING : OWN_TRAFFIC;
+    const polling = this.#isProxyOnly ? PROXY_HIT_POLLING : TARGET_TRAFFIC_POLLING;
     const result = await poll(() => this.#countTargetTrafficHits(traffic), polling);
     if (result === 'excused') return [];
 
@@ -163,12 +165,12 @@ export class RuleFault implements Fault {
    * @returns the count if it is positive. Otherwise the result is null if the caller should keep waiting, or `excused`
    *   if no traffic can be expected and counter checks can prove the fault instead.
    */
-  async #countTargetTrafficHits(traffic: Traffic): Promise<number | 'excused' | null> {
-    const proxyHitCount = this.#plan.proxied?.hits() ?? 0;
+  async #countTargetTrafficHits(traffic: TrafficExpectation): Promise<number | 'excused' | null> {
+    const proxyHitCount = this.#plan.proxyPart?.getHitCount() ?? 0;
     if (proxyHitCount > 0) return proxyHitCount;
 
-    const nodeStates = this.#isProxyOnly ? [] : await this.#rules.read(this.#plan);
-    const firewallHitCount = nodeStates.reduce((total, nodeState) => total + traffic.hitsAt(nodeState), 0);
+    const nodeStates = this.#isProxyOnly ? [] : await this.#rules.readNodeStates(this.#plan);
+    const firewallHitCount = nodeStates.reduce((total, nodeState) => total + traffic.countHits(nodeState), 0);
     if (firewallHitCount > 0) return firewallHitCount;
 
     if (this.#isTargetTrafficExpected(traffic)) return null;
@@ -180,29 +182,29 @@ export class RuleFault implements Fault {
    * Returns whether any two nodes should be sending traffic that the fault affects. Both nodes must have been running
    * since the injection, and no other fault may have partitioned them.
    */
-  #isTargetTrafficExpected(traffic: Traffic): boolean {
-    const activeNodes = this.#rules.running.filter(
-      (node) => node.state === 'running' && this.#nodesAtInjection.continues(node),
+  #isTargetTrafficExpected(traffic: TrafficExpectation): boolean {
+    const activeNodes = this.#rules.runningNodes.filter(
+      (node) => node.state === 'running' && this.#nodesAtInjection.isSameIncarnation(node),
     );
 
     for (const a of activeNodes) {
       for (const b of activeNodes) {
-        if (a === b || !traffic.isBetween(a, b)) continue;
-        if (!this.#rules.wasCutByAnother(this.#plan, a, b)) return true;
+        if (a === b || !traffic.isExpectedBetween(a, b)) continue;
+        if (!this.#rules.wasPartitionedByOtherFault(this.#plan, a, b)) return true;
       }
     }
     return false;
   }
 
-  #runCounterChecks(nodeStates: readonly NodeRuleState[]): readonly Counted[] {
-    return this.#plan.counted?.(this.#rules, nodeStates) ?? [];
+  #runCounterChecks(nodeStates: readonly NodeRuleState[]): readonly CounterCheck[] {
+    return this.#plan.checkCounters?.(this.#rules, nodeStates) ?? [];
   }
 
   /** Sends probes from and to the nodes whose counters have not proven the fault yet. */
-  async #generateTrafficFor(failedChecks: readonly Counted[]): Promise<void> {
-    const nodeNames = failedChecks.flatMap((check) => check.of);
-    const roundCount = this.#plan.dials ?? 0;
-    for (let round = 0; round < roundCount; round += 1) await this.#rules.dial(nodeNames);
+  async #generateTrafficFor(failedChecks: readonly CounterCheck[]): Promise<void> {
+    const nodeNames = failedChecks.flatMap((check) => check.nodeNames);
+    const roundCount = this.#plan.probeRounds ?? 0;
+    for (let round = 0; round < roundCount; round += 1) await this.#rules.generateTraffic(nodeNames);
   }
 
   /** Probes the connections between all nodes. The result is empty if probes are disabled or would show nothing. */
@@ -210,7 +212,7 @@ export class RuleFault implements Fault {
     phase: 'before' | 'during' | 'after',
     options: EvidenceOptions,
   ): Promise<readonly EvidenceCheck[]> {
-    if (options.probes === false || this.#isProxyOnly) return [];
+    if (options.shouldProbe === false || this.#isProxyOnly) return [];
 
     const check = await this.#rules.checkProbeMatrix();
     if (check === null) return [];
@@ -219,22 +221,22 @@ export class RuleFault implements Fault {
 }
 
 /** Lists the distinct ports of these nodes that the fault covers. */
-export function portsOf(spec: PortSelection, ...nodes: readonly RuledNode[]): readonly Port[] {
+export function listAffectedPorts(spec: PortSelection, ...nodes: readonly NetworkNode[]): readonly Port[] {
   const ports = new Set<Port>();
-  for (const [role, port] of nodes.flatMap(portsAt)) {
+  for (const [role, port] of nodes.flatMap(listNamespacePorts)) {
     if (coversPort(spec, role)) ports.add(port);
   }
   return [...ports];
 }
 
 /** Returns whether the two nodes share a network, and the fault covers a port that is never idle for long. */
-export function isBusy(spec: PortSelection, a: RuledNode, b: RuledNode): boolean {
-  const idleRoles = a.idlePorts ?? [];
+export function hasRegularTraffic(spec: PortSelection, a: NetworkNode, b: NetworkNode): boolean {
+  const idleRoles = a.idlePortRoles ?? [];
   const coversOnlyIdlePorts =
     spec.ports !== undefined && spec.ports.every((role) => idleRoles.includes(role));
   if (coversOnlyIdlePorts) return false;
 
-  return addressesOf(a, b).length > 0;
+  return listReachableAddresses(a, b).length > 0;
 }
 
 /**
@@ -242,16 +244,16 @@ export function isBusy(spec: PortSelection, a: RuledNode, b: RuledNode): boolean
  *
  * @param listPorts Returns the ports to match for a peer. An empty list leaves the peer out.
  */
-export function pairsWith(
-  node: RuledNode,
-  runningNodes: readonly RuledNode[],
-  listPorts: (peer: RuledNode) => readonly Port[],
-): readonly Pair[] {
+export function listPeerPairs(
+  node: NetworkNode,
+  runningNodes: readonly NetworkNode[],
+  listPorts: (peer: NetworkNode) => readonly Port[],
+): readonly AddressPortPair[] {
   const peers = runningNodes.filter((peer) => peer !== node);
 
-  const pairs: Pair[] = [];
+  const pairs: AddressPortPair[] = [];
   for (const peer of peers) {
-    for (const address of addressesOf(peer, node)) {
+    for (const address of listReachableAddresses(peer, node)) {
       for (const port of listPorts(peer)) pairs.push({ peer: address, port });
     }
   }
@@ -259,8 +261,8 @@ export function pairsWith(
 }
 
 /** Returns a key that identifies a counter check across repeated readings. */
-function getCheckKey(check: Counted): string {
-  return check.of.join(' ');
+function getCheckKey(check: CounterCheck): string {
+  return check.nodeNames.join(' ');
 }
 
 function checkRulesOnNode(nodeState: NodeRuleState): EvidenceCheck {
@@ -275,27 +277,27 @@ function checkRulesOnNode(nodeState: NodeRuleState): EvidenceCheck {
  * now.
  */
 function areRulesIntact(nodeState: NodeRuleState): boolean {
-  const { block, rendered, listing } = nodeState;
-  if (listing === null || rendered === null) return false;
+  const { requiredBlock, loadedBlock, listing } = nodeState;
+  if (listing === null || loadedBlock === null) return false;
 
   const isLeaseValid = listing.leaseSeconds > 0;
   const kernelPairsText = formatPairs(listing.pairs);
-  if (!isLeaseValid || kernelPairsText !== formatBlockPairs(rendered)) return false;
+  if (!isLeaseValid || kernelPairsText !== formatBlockPairs(loadedBlock)) return false;
 
   const kernelPairs = new Set(kernelPairsText.split(' '));
-  const requiredPairs = formatBlockPairs(block ?? rendered).split(' ');
+  const requiredPairs = formatBlockPairs(requiredBlock ?? loadedBlock).split(' ');
   if (!requiredPairs.every((pair) => kernelPairs.has(pair))) return false;
 
-  return listing.chains.get('input')?.length === ruleCountOf(rendered);
+  return listing.chains.get('input')?.length === countInputRules(loadedBlock);
 }
 
 /** Formats the pairs of a block like `formatPairs`. The text is empty for a kind of block that has no pairs. */
-function formatBlockPairs(block: Block): string {
+function formatBlockPairs(block: RuleBlock): string {
   return 'pairs' in block ? formatPairs(block.pairs) : '';
 }
 
 /** Formats pairs as a sorted, space-separated list of `address:port`, so that two lists can be compared as text. */
-function formatPairs(pairs: readonly Pair[]): string {
+function formatPairs(pairs: readonly AddressPortPair[]): string {
   const pairTexts = pairs.map(({ peer, port }) => `${peer}:${port}`);
   return pairTexts.toSorted().join(' ');
 }

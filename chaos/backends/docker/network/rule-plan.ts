@@ -4,57 +4,60 @@
  * out a plan.
  */
 import type { EvidenceCheck } from '../../../core/fault.ts';
-import type { RuleRequirement, NetworkRules, RuledNode, NodeRuleState } from '../network-rules.ts';
+import type { RuleRequirement, NetworkRules, NetworkNode, NodeRuleState } from '../network-rules.ts';
 
 /** The rules of a fault, which are inherited from `RuleRequirement`, together with the checks that prove the fault. */
 export interface RulePlan extends RuleRequirement {
   /** The name of the kind of fault, such as `partition`. */
   readonly kind: string;
   /** Describes for the report how the fault is produced. */
-  readonly means: string;
+  readonly mechanism: string;
   /** The traffic that the fault must affect. Absent if the fault can be proven without any traffic. */
-  readonly traffic?: Traffic;
+  readonly traffic?: TrafficExpectation;
   /** The part of the fault that TCP proxies perform. Absent if the firewall performs the whole fault. */
-  readonly proxied?: Proxied;
+  readonly proxyPart?: ProxyPart;
   /** Checks the counters of the kernel and of the proxies while the fault is active. */
-  counted?(rules: NetworkRules, nodeStates: readonly NodeRuleState[]): readonly Counted[];
+  checkCounters?(rules: NetworkRules, nodeStates: readonly NodeRuleState[]): readonly CounterCheck[];
   /** Tests the effect of the active fault directly, for example with a DNS lookup or a timed request. */
-  measured?(rules: NetworkRules, nodeStates: readonly NodeRuleState[]): Promise<readonly EvidenceCheck[]>;
+  measureEffect?(
+    rules: NetworkRules,
+    nodeStates: readonly NodeRuleState[],
+  ): Promise<readonly EvidenceCheck[]>;
   /**
    * How many rounds of connection attempts the lab makes to generate traffic if a counter check fails. The default is
    * 0, for faults whose measurements cause enough traffic.
    */
-  readonly dials?: number;
+  readonly probeRounds?: number;
   /** Runs additional checks after the fault has been lifted. */
-  healed?(rules: NetworkRules): Promise<readonly EvidenceCheck[]>;
+  checkRecovery?(rules: NetworkRules): Promise<readonly EvidenceCheck[]>;
 }
 
-export interface Proxied {
+export interface ProxyPart {
   /** Whether proxies perform the whole fault. No packet is dropped then, so connection attempts would show nothing. */
-  readonly isAll: boolean;
+  readonly isWholeFault: boolean;
   /**
    * Applies the fault to the local proxies through which a user's test connects to the nodes.
    *
    * @returns a function that lifts the fault from these proxies, or null if the fault affects none of them
    */
-  impose(): (() => void) | null;
+  imposeOnEndpoints(): (() => void) | null;
   /** Returns how often the proxies have affected the traffic, for example by delaying a chunk of data. */
-  hits(): number;
+  getHitCount(): number;
 }
 
 /**
  * Describes the traffic of the system under test that a fault should affect. A fault that affects only the lab's own
  * packets proves nothing about the system.
  */
-export interface Traffic {
+export interface TrafficExpectation {
   /** Returns whether the fault affects the link between two nodes, on a port that is never idle for long. */
-  isBetween(a: RuledNode, b: RuledNode): boolean;
+  isExpectedBetween(a: NetworkNode, b: NetworkNode): boolean;
   /** Returns how many packets the fault's rules have affected on one node. */
-  hitsAt(nodeState: NodeRuleState): number;
+  countHits(nodeState: NodeRuleState): number;
 }
 
 /** A check that is based on traffic counters. */
-export interface Counted extends EvidenceCheck {
+export interface CounterCheck extends EvidenceCheck {
   /** The names of the nodes whose traffic the check counts, such as the two nodes of a partitioned pair. */
-  readonly of: readonly string[];
+  readonly nodeNames: readonly string[];
 }

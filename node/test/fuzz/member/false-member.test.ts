@@ -11,7 +11,7 @@ import { existsSync, readFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { fileURLToPath } from 'node:url';
 import { poll } from '../../../../chaos/core/util/poll.ts';
-import { freePorts } from '../../../../gate/cluster/processes/free-ports.ts';
+import { reserveFreePorts } from '../../../../gate/cluster/processes/free-ports.ts';
 import type { LungName } from '../../../protocol/events.ts';
 import type { NodeId } from '../../../protocol/ids.ts';
 import { environment, NodeProcess, until } from '../../../../test/support/node-process.ts';
@@ -79,7 +79,7 @@ async function fuzz(lung: LungName): Promise<void> {
 }
 
 async function startCluster(lung: LungName): Promise<void> {
-  const ports = await freePorts(6);
+  const ports = await reserveFreePorts(6);
   const urls = ports.slice(0, 3).map((port) => `http://127.0.0.1:${port}`);
   const addresses = ports.slice(3).map((port) => `/ip4/127.0.0.1/tcp/${port}`);
 

@@ -3,13 +3,13 @@
  * until it reads a `FuzzOrder` on standard input.
  */
 import { createInterface } from 'node:readline';
-import { editOnLoad } from '../../../../gate/byzantine/edits.ts';
-import { untrueCore } from '../../../../gate/byzantine/untrue-core.ts';
+import { applyEditsOnLoad } from '../../../../gate/byzantine/edits.ts';
+import { coreHookEdit } from '../../../../gate/byzantine/core-hook-edit.ts';
 import type { Core } from '../../../protocol/core.ts';
 import type { Signer } from '../../../protocol/state/signature.ts';
 import { interceptEncoders, setMessageFilter } from './encoders.ts';
 
-editOnLoad([untrueCore]);
+applyEditsOnLoad([coreHookEdit]);
 interceptEncoders();
 
 // The hooks apply only to later imports.

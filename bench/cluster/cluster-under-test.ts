@@ -1,0 +1,41 @@
+/**
+ * Defines the interface through which the benchmarks write to a cluster of five servers, read from it and inject
+ * faults. aethel.ts implements the interface for this project's nodes, and etcd.ts implements it for etcd.
+ */
+import type { ChildProcess } from 'node:child_process';
+
+export const SERVER_COUNT = 5;
+
+/** The value of every write, for both systems. It is a JSON object of a typical size. */
+export const SAMPLE_VALUE_JSON = '{"n":12345,"text":"a value of a usual size"}';
+
+export interface ClusterUnderTest {
+  readonly name: string;
+  /** The servers' processes. The methods identify a server by its index in this list. */
+  readonly servers: readonly ChildProcess[];
+  /**
+   * Writes `SAMPLE_VALUE_JSON` under the key, and resolves when the server has acknowledged the write.
+   *
+   * @throws If the server refuses the write or the connection breaks.
+   */
+  put(serverIndex: number, key: string): Promise<void>;
+  /** Returns whether the server has the key in its local state. */
+  hasKey(serverIndex: number, key: string): Promise<boolean>;
+  /** Returns whether all servers hold the same data. */
+  isConverged(): Promise<boolean>;
+  /** Returns the index of the leader. A system without a leader returns the index of any server. */
+  findLeader(): Promise<number>;
+  /** Closes the connections. The servers keep running until the benchmark's sandbox kills their processes. */
+  close(): void;
+}
+
+/**
+ * Returns the element at an index of a list that has one element for each server.
+ *
+ * @throws RangeError if the list has no such element.
+ */
+export function getElementAt<T>(elements: readonly T[], index: number): T {
+  const element = elements[index];
+  if (element === undefined) throw new RangeError(`no server ${index}`);
+  return element;
+}

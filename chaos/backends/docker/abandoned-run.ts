@@ -1,0 +1,32 @@
+/**
+ * Undoes the faults in the containers of a run whose lab process has died. The reaper (../reaper-process.ts), which
+ * outlives the lab for this purpose, is the only caller.
+ */
+import { TABLE_PREFIX } from './nft.ts';
+import { connectEngine, executeIn, listRunResources } from './engine.ts';
+import type { Container } from './engine.ts';
+
+/**
+ * This script runs in every container of the run. In a node's container, it resumes the processes that SIGSTOP has
+ * frozen. In a sidecar (the helper container in a node's network namespace), it deletes the lab's nftables tables.
+ */
+const UNDO_FAULTS_SCRIPT = `kill -CONT -1
+for table in $(nft list tables 2>/dev/null | sed -n 's/^table inet \\(${TABLE_PREFIX}_.*\\)/\\1/p')
+do nft delete table inet "$table"; done
+true`;
+
+/** Resumes the frozen containers of the run and deletes its firewall rules. Errors in single containers are ignored. */
+export async function undoContainerFaults(runId: string): Promise<void> {
+  const engine = await connectEngine();
+  const resources = await listRunResources(engine, runId);
+
+  const containerResources = resources.filter((resource) => resource.kind === 'container');
+  const containers = containerResources.map(({ id }) => engine.container.dockerode.getContainer(id));
+  await Promise.allSettled(containers.map(undoFaultsInContainer));
+}
+
+async function undoFaultsInContainer(container: Container): Promise<void> {
+  const inspection = await container.inspect();
+  if (inspection.State.Paused) await container.unpause();
+  await executeIn(container, ['sh', '-c', UNDO_FAULTS_SCRIPT]);
+}

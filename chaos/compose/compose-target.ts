@@ -1,0 +1,156 @@
+/**
+ * Turns a target file (the description of a user's compose project) into a `Target`, which is the interface through
+ * which the lab runs scenarios against any system. Each run opens a new copy of the compose project.
+ */
+import { readFileSync, statSync } from 'node:fs';
+import { inspect } from 'node:util';
+import { z } from 'zod';
+import { connectEngine } from '../backends/docker/engine.ts';
+import { ensureFaultsImage } from '../backends/docker/image.ts';
+import { REDACTED } from '../core/util/secrets.ts';
+import type { Secrets } from '../core/util/secrets.ts';
+import type { OpenedTarget, OpenOptions, Target } from '../core/target.ts';
+import { importTarget, isTargetModule } from '../core/target-module.ts';
+import { collectClaimSchemas } from '../core/scenario/file.ts';
+import type { Layout } from '../core/scenario/scenario.ts';
+import { TargetCluster } from './cluster.ts';
+import { createComposeTargetSchema } from './schema.ts';
+import { describeEnvironment } from '../backends/docker/environment.ts';
+import { toPortablePath } from '../core/util/files.ts';
+import type { Project } from './project.ts';
+import { createRandomScenario, readGate, readScenario } from './scenarios.ts';
+import { readTargetDescription, scaleTarget } from './target.ts';
+import type { TargetDescription } from './target.ts';
+import { fillTemplate } from './template.ts';
+import type { Variables } from './template.ts';
+
+/** Matches a text that consists of one line of at most 1,000 characters, and captures that line. */
+const SINGLE_LINE = /^(.{1,1000})\s*$/;
+
+/**
+ * Reads a target file together with its adapter and its scenarios. If the file is a JavaScript or TypeScript module,
+ * this function imports the target from it instead.
+ *
+ * @throws BadFileError if one of the files is invalid.
+ */
+export async function readTarget(file: string): Promise<Target> {
+  if (isTargetModule(file)) return importTarget(file);
+  return createComposeTarget(await readTargetDescription(file));
+}
+
+/**
+ * Creates a target from a parsed target file, and reads the scenarios of its gate (the scenarios that must pass).
+ *
+ * @param stableMs How long the nodes must keep serving after a fault to count as recovered.
+ * @throws BadFileError if a scenario is invalid.
+ */
+export function createComposeTarget(description: TargetDescription, stableMs?: number): Target {
+  const schema = createComposeTargetSchema(description, stableMs);
+  const gate = readGate(description);
+  const gateScenarios = gate.map(({ scenario }) => scenario);
+  const scenarios = [...gateScenarios, createRandomScenario(description)];
+  const claimNames = Object.keys(collectClaimSchemas(schema));
+
+  return {
+    ...schema,
+    describeEnvironment,
+    name: description.name,
+    properties: [...claimNames, 'stays-up'],
+    gate,
+    scenarios: new Map(scenarios.map((scenario) => [scenario.name, scenario])),
+    explicitClaims: Object.keys(description.claims),
+    hasCommand: description.command !== undefined,
+    formatBuilder: (nodeCount) =>
+      formatBuilderCode(description.file, schema.createLayout(nodeCount), nodeCount),
+    parse: (source, { file, nodes }) =>
+      readScenario(file, description, { nodes: nodes ?? undefined }, source),
+    open: (options) => openCluster(scaleTarget(description, options.nodes), options),
+  };
+}
+
+/**
+ * Returns the code with which a generated test selects this target, such as `Lab.target('t.yml').scale('web', 3)`.
+ *
+ * @param nodeCount The number of replicas of each service that clients use, or null for the target's default.
+ */
+function formatBuilderCode(targetFile: string, layout: Layout, nodeCount: number | null): string {
+  const scaleCalls: string[] = [];
+  if (nodeCount !== null) {
+    for (const [serviceName, serviceNodes] of layout.services) {
+      const isUsedByClients = layout.servers.includes(serviceNodes[0] ?? '');
+      if (isUsedByClients) scaleCalls.push(`.scale('${serviceName}', ${nodeCount})`);
+    }
+  }
+
+  const quotedPath = inspect(toPortablePath('', targetFile));
+  return `Lab.target(${quotedPath})${scaleCalls.join('')}`;
+}
+
+/** Starts a copy of the project. If the start fails, this saves the nodes' logs and removes the copy. */
+async function openCluster(description: TargetDescription, options: OpenOptions): Promise<OpenedTarget> {
+  const { runId, preparation, secrets, signal, reportProgress } = options;
+  const variables = resolveVariables(description, options);
+  secrets.registerFromSettings([description, variables], (text) => fillTemplate(text, variables));
+
+  const engine = await connectEngine();
+  await ensureFaultsImage(engine, reportProgress, signal);
+  const cluster = new TargetCluster(engine, description, {
+    runId,
+    variables,
+    preparation,
+    signal,
+    reportProgress,
+    onNodeDeath: options.onDeath,
+    onProject: (project) => registerProjectSecrets(project, secrets),
+  });
+
+  try {
+    await cluster.open();
+  } catch (error) {
+    await options.saveLogs(cluster.nodes);
+    options.onCleanUp(await cluster.close());
+    throw error;
+  }
+  return { cluster, images: cluster.images };
+}
+
+/**
+ * Returns the target's variables, overridden by the variables of the run's schedule. In the stored schedule of an
+ * earlier run, variables with secrets are redacted, so a replay takes their values from the target.
+ */
+function resolveVariables(
+  description: TargetDescription,
+  { schedule, reportProgress }: OpenOptions,
+): Variables {
+  const scheduleVariables = z.record(z.string(), z.string()).parse(schedule.settings['variables'] ?? {});
+
+  const variables = { ...description.variables };
+  for (const [name, value] of Object.entries(scheduleVariables)) {
+    if (value === REDACTED) {
+      reportProgress(`the variable ${name} was redacted; using its value from the target`);
+    } else {
+      variables[name] = value;
+    }
+  }
+  return variables;
+}
+
+/** Registers the secrets in the services' settings and in compose's secret files, so that the run redacts them. */
+function registerProjectSecrets(project: Project, secrets: Secrets): void {
+  // `Secrets` recognises a secret by the name of its field, so each file's content goes into a field `secret`.
+  const fileSecrets = Object.values(project.secrets ?? {}).map(({ file }) => ({
+    secret: readSingleLineFile(file),
+  }));
+  secrets.registerFromSettings([project.services, ...fileSecrets]);
+}
+
+/** Returns the content of a file that has exactly one line. Returns '' for any other file, or if reading fails. */
+function readSingleLineFile(file = ''): string {
+  try {
+    if (!statSync(file).isFile()) return '';
+    const content = readFileSync(file, 'utf8');
+    return SINGLE_LINE.exec(content)?.[1] ?? '';
+  } catch {
+    return '';
+  }
+}

@@ -1,0 +1,133 @@
+/**
+ * Finds out whether the faults of a run affected services that the clients need. A fault of any other service proves
+ * nothing. For example, a static page keeps working when the database dies.
+ *
+ * A node counts as needed if clients send their requests to it, or if a call failed during its fault. A resilient
+ * project may hide the fault from its clients, so for the remaining nodes the lab compares the network traffic with and
+ * without the clients. The result is written to the history, where the checker `needed` in ./claims.ts reads it.
+ */
+import { CallTracker } from '../core/history/call.ts';
+import type { RunContext } from '../core/run-context.ts';
+import type { WorkloadClients, TargetWorkload } from '../core/workload.ts';
+import { isCustomCall } from '../workloads/custom/history.ts';
+import { NEEDED_CHECKS, UNNEEDED_NODES_EVENT } from './claims.ts';
+import type { TargetCluster } from './cluster.ts';
+import { isClientFacing } from './target.ts';
+import type { TargetDescription } from './target.ts';
+
+/** How long packets are counted. This is long enough to include the traffic of a timer that fires once a second. */
+const MEASUREMENT_MS = 1_200;
+/** With the clients running, a needed node has more than this many times its idle traffic. */
+const MIN_TRAFFIC_FACTOR = 2;
+/**
+ * A needed node also exceeds that multiple by this many packets, or by one packet per call if there were fewer calls. A
+ * request and its response are at least two packets, and clients make at least ten calls a second by default.
+ */
+const MIN_EXTRA_PACKETS = 10;
+
+/** Creates the workload of the claim `needed`. The claim is on by default if some service serves no clients. */
+export function createNeededWorkload(target: TargetDescription): TargetWorkload {
+  const hasInternalService = Object.values(target.services).some(
+    (service) => !isClientFacing(service, target),
+  );
+  return {
+    ...NEEDED_CHECKS,
+    defaultClaims: hasInternalService ? { needed: true } : {},
+    open: (context, { claims }) => ('needed' in claims ? createNeedMonitor(context) : null),
+  };
+}
+
+/** Creates the running part of the workload. It sends no requests, and only observes calls, faults and traffic. */
+function createNeedMonitor(context: RunContext): WorkloadClients {
+  const { history, time, signal } = context;
+  const cluster = context.cluster as TargetCluster;
+
+  const neededNodes = new Set(cluster.servers.map(({ name }) => name));
+  // Each element of these two collections is the list of nodes that one fault affects.
+  const nodesPerFault: (readonly string[])[] = [];
+  const nodesPerActiveFault = new Set<readonly string[]>();
+
+  const callTracker = new CallTracker();
+  let completedCallCount = 0;
+  /** Whether a workload that the user has defined has made a call. */
+  let hasCustomCalls = false;
+
+  // These two values are measured after the last fault, while the clients are still running.
+  let packetsUnderLoad: ReadonlyMap<string, number> = new Map();
+  let callCountUnderLoad = 0;
+
+  history.addListener((op) => {
+    const call = callTracker.add(op);
+    if (call === null) return;
+
+    completedCallCount += 1;
+    if (!hasCustomCalls) hasCustomCalls = isCustomCall(call);
+    if (call.outcome !== 'ok') {
+      const affectedNodes = [...nodesPerActiveFault].flat();
+      for (const name of affectedNodes) neededNodes.add(name);
+    }
+  });
+
+  /** Lists the nodes of those faults that affected no node which is known to be needed so far. */
+  const listUnneededNodes = (): readonly string[] => {
+    const usedEndpoints = cluster.stableEndpoints.filter(({ proxy }) => proxy.isUsed);
+    const dialledNodes = usedEndpoints.map(({ node }) => node);
+    // If something connects through the lab's proxies although no user-defined workload makes calls, then a test is
+    // sending requests itself. The lab cannot see those requests, so it reports no node.
+    if (dialledNodes.length > 0 && !hasCustomCalls) return [];
+
+    const isUnneeded = (name: string): boolean => !neededNodes.has(name) && !dialledNodes.includes(name);
+    const unneededNodes = nodesPerFault.filter((faultNodes) => faultNodes.every(isUnneeded)).flat();
+    return [...new Set(unneededNodes)];
+  };
+
+  /** Counts the packets of each seemingly unneeded node for `MEASUREMENT_MS`, and returns the counts by node name. */
+  const measureTraffic = async (): Promise<ReadonlyMap<string, number>> => {
+    const nodes = cluster.nodes.filter(({ name }) => listUnneededNodes().includes(name));
+    const readPacketCounts = () =>
+      Promise.all(nodes.map(async (node) => (node.isUp ? node.sidecar.countPackets() : 0)));
+
+    const countsBefore = await readPacketCounts();
+    if (nodes.length > 0) await time.wait(MEASUREMENT_MS, signal);
+    const countsAfter = await readPacketCounts();
+
+    const packetsByNode = new Map<string, number>();
+    for (const [index, node] of nodes.entries()) {
+      packetsByNode.set(node.name, (countsAfter[index] ?? 0) - (countsBefore[index] ?? 0));
+    }
+    return packetsByNode;
+  };
+
+  return {
+    watch: ({ spec, nodes }) => {
+      const affectedNodes = spec.isolated ?? nodes;
+      nodesPerFault.push(affectedNodes);
+      nodesPerActiveFault.add(affectedNodes);
+      return {
+        onHealed: () => {
+          nodesPerActiveFault.delete(affectedNodes);
+        },
+      };
+    },
+
+    coolDown: async () => {
+      const callCountBefore = completedCallCount;
+      packetsUnderLoad = await measureTraffic();
+      callCountUnderLoad = completedCallCount - callCountBefore;
+    },
+
+    readFinal: async (isRunComplete) => {
+      if (!isRunComplete) return;
+
+      // The clients have stopped by now, so this measures the idle traffic.
+      const idlePacketsByNode = await measureTraffic();
+      const extraPackets = Math.min(MIN_EXTRA_PACKETS, callCountUnderLoad);
+      for (const [name, idlePackets] of idlePacketsByNode) {
+        const threshold = MIN_TRAFFIC_FACTOR * idlePackets + extraPackets;
+        if ((packetsUnderLoad.get(name) ?? 0) > threshold) neededNodes.add(name);
+      }
+
+      history.add(UNNEEDED_NODES_EVENT.createOp(listUnneededNodes()));
+    },
+  };
+}

@@ -1,0 +1,317 @@
+/**
+ * The workload that prepares a compose project and measures its outages and recoveries. It is the first workload of
+ * every run, and has no clients of its own. It waits until the project is ready and set up, and then follows the calls
+ * of all other workloads.
+ *
+ * The project has recovered from a fault when all nodes are ready, and have been serving for some time as they did
+ * before the first fault (see ./serving-tracker.ts). The checkers in ./timing-checkers.ts evaluate the measured times.
+ */
+import { CallTracker } from '../core/history/call.ts';
+import type { Call } from '../core/history/call.ts';
+import { LAB_EVENTS } from '../core/history/events.ts';
+import { LONGEST_GAP_MEASUREMENT, formatRecoveryMeasurementName } from '../core/history/measurement-names.ts';
+import { findBudgetMs } from '../core/history/properties.ts';
+import type { RunClaims } from '../core/history/properties.ts';
+import { LimitExceededError } from '../core/run-context.ts';
+import type { RunContext } from '../core/run-context.ts';
+import { getErrorMessage } from '../core/util/error-message.ts';
+import { poll } from '../core/util/poll.ts';
+import type { WorkloadClients, FaultWatch, Injection, TargetWorkload } from '../core/workload.ts';
+import { isSuccessfulWriteOrProbe, toAdapterOperation } from '../workloads/adapter/operations.ts';
+import { isCustomCall } from '../workloads/custom/history.ts';
+import { RECOVERY_CHECKS } from './claims.ts';
+import type { TargetCluster } from './cluster.ts';
+import type { Probe } from './probe.ts';
+import { ServingTracker } from './serving-tracker.ts';
+
+/**
+ * How long a recovery may take if no claim sets a limit. This is a generous estimate, because a timeout should indicate
+ * a broken target and not a slow machine.
+ */
+const DEFAULT_RECOVERY_LIMIT_MS = 60_000;
+/** How long the nodes must keep serving after a fault to count as recovered. This is also a generous estimate. */
+const DEFAULT_STABLE_MS = 5_000;
+/** How long the clients continue after the last recovery, as a fraction of the stable time. */
+const COOL_DOWN_FRACTION = 0.4;
+/**
+ * If the stable time is shorter than this, the lab skips the health checks after a fault of the kind `link`, because
+ * they take half a second.
+ */
+const MIN_STABLE_MS_FOR_HEALTH_CHECKS = 1_000;
+const MAX_POLL_INTERVAL_MS = 200;
+const MIN_POLLS_PER_STABLE_TIME = 4;
+const MAX_PROBLEM_CHARS = 500;
+
+/** Tracks the longest time without a successful write, probe or user-defined call. */
+interface OutageState {
+  /** When the latest such call ended. */
+  lastSuccessAt: number;
+  longestStartedAt: number;
+  longestMs: number;
+}
+
+/**
+ * Creates the workload.
+ *
+ * @param stableMs How long the nodes must keep serving after a fault to count as recovered.
+ */
+export function createRecoveryWorkload(stableMs = DEFAULT_STABLE_MS): TargetWorkload {
+  return {
+    ...RECOVERY_CHECKS,
+    open: (context, { claims }) => new RecoveryMonitor(context, claims, stableMs),
+  };
+}
+
+/** The running part of the workload. All times are on the clock of the run's history. */
+class RecoveryMonitor implements WorkloadClients {
+  /**
+   * The lab must verify that a fault is gone only after the recovery. That verification probes the nodes' ports, which
+   * stay closed after a crash until the restart policy has started the node again.
+   */
+  readonly verifiesHealAfterRecovery = true;
+  readonly #context: RunContext;
+  readonly #cluster: TargetCluster;
+  readonly #claims: RunClaims;
+  readonly #stableMs: number;
+  readonly #servingTracker = new ServingTracker();
+  /** Null until the project has reached its steady state. */
+  #outage: OutageState | null = null;
+  #lastFault = { id: 0, healedAt: -Infinity };
+  /** When the project last recovered, or null before the first recovery. */
+  #recoveredAt: number | null = null;
+  #isStopped = false;
+  /** Whether a node may have stopped being ready since all nodes last passed their readiness checks. */
+  #needsReadinessCheck = true;
+
+  constructor(context: RunContext, claims: RunClaims, stableMs: number) {
+    this.#context = context;
+    this.#cluster = context.cluster as TargetCluster;
+    this.#claims = claims;
+    this.#stableMs = stableMs;
+
+    const callTracker = new CallTracker();
+    context.history.addListener((op) => {
+      const completedCall = callTracker.add(op);
+      this.#recordCall(completedCall);
+
+      if (LAB_EVENTS.mark.is(op) && op.value === 'steady') {
+        this.#outage = { lastSuccessAt: op.time, longestStartedAt: op.time, longestMs: 0 };
+      }
+    });
+  }
+
+  /** Waits until all nodes are ready, runs the target's set-up probes, and flushes the nodes' disks. */
+  async start(): Promise<void> {
+    const cluster = this.#cluster;
+    this.#context.reportProgress('steady state');
+    await cluster.waitForPrecondition('not ready', () => this.#findNotReadyReason());
+
+    for (const probe of cluster.target.setup) {
+      await cluster.waitForPrecondition('the set-up fails', () => this.#trySetupProbe(probe));
+    }
+    await cluster.flushDisks();
+  }
+
+  /** Makes sure that the project is healthy before a round, which is a group of faults followed by a recovery. */
+  async prepareRound(): Promise<void> {
+    if (!this.#cluster.hasFaults) await this.#cluster.requireNodesRunning();
+    this.#cluster.hasFaults = true;
+    this.#servingTracker.recordBaseline();
+
+    // A project that has recovered may break again without a new fault.
+    if (this.#recoveredAt !== null) await this.#waitForRecovery(this.#recoveredAt);
+  }
+
+  watch({ id, spec }: Injection): FaultWatch {
+    if (spec.kind !== 'link') this.#needsReadinessCheck = true;
+    return {
+      onHealed: (healedAt) => {
+        this.#lastFault = { id, healedAt };
+      },
+    };
+  }
+
+  async recover(healedAt: number): Promise<void> {
+    this.#lastFault = { ...this.#lastFault, healedAt };
+    const recoveredAt = await this.#waitForRecovery(null);
+    this.#context.history.add(LAB_EVENTS.mark.createOp('recovered'), recoveredAt);
+    this.#recordRecoveryTime(recoveredAt);
+  }
+
+  /** Lets the clients run a little longer, and then checks once more that the project is still healthy. */
+  async coolDown(): Promise<void> {
+    await this.#context.time.wait(COOL_DOWN_FRACTION * this.#stableMs, this.#context.signal);
+    this.#needsReadinessCheck = true;
+    await this.prepareRound();
+  }
+
+  async stop(): Promise<void> {
+    // An outage that lasts until the end of the run counts too.
+    this.#endOutage(this.#context.history.now());
+    this.#isStopped = true;
+  }
+
+  /** Records the longest outage of the run. It is infinite if the project never reached its steady state. */
+  async readFinal(): Promise<void> {
+    this.#context.recordMeasurement({
+      what: LONGEST_GAP_MEASUREMENT,
+      from: this.#outage?.longestStartedAt ?? 0,
+      ms: this.#outage?.longestMs ?? Infinity,
+      budgetMs: findBudgetMs(this.#claims, 'availability'),
+      round: 0,
+    });
+  }
+
+  /** Sends the probe to one server after another. Returns null after the first success, or else the last problem. */
+  async #trySetupProbe(probe: Probe): Promise<string | null> {
+    let problem: string | null = null;
+    for (const node of this.#cluster.servers) {
+      problem = await this.#cluster.findProbeProblem(node, probe);
+      if (problem === null) break;
+    }
+    return problem;
+  }
+
+  /**
+   * Waits until all nodes are ready and have been serving as before for the stable time.
+   *
+   * @param knownReadyAt The time since which all nodes are known to be ready, or null if that is not known.
+   * @returns The time since which the nodes have been serving as before.
+   * @throws LimitExceededError if the project does not recover in time.
+   */
+  async #waitForRecovery(knownReadyAt: number | null): Promise<number> {
+    const limitMs = await this.#readRecoveryLimitMs();
+    let readyAt = knownReadyAt;
+    let recoveredAt = 0;
+
+    /** Returns why the project has not recovered yet, or null if it has. Updates the two times above. */
+    const findRecoveryProblem = async (): Promise<string | null> => {
+      const notReadyReason = this.#canSkipReadinessCheck() ? null : await this.#findNotReadyReason();
+      this.#needsReadinessCheck = notReadyReason !== null;
+      if (notReadyReason !== null) {
+        readyAt = null;
+        return notReadyReason;
+      }
+
+      readyAt ??= this.#context.history.now();
+      const status = this.#servingTracker.computeStatus(readyAt, this.#stableMs);
+      if ('problem' in status) return status.problem;
+      recoveredAt = status.restoredAt;
+      return null;
+    };
+
+    // The cast keeps TypeScript from narrowing the type to null, since it does not see the assignment in the callback.
+    let lastProblem = null as string | null;
+
+    /** Returns true to stop polling, and null to continue. */
+    const checkRecovery = async (): Promise<true | null> => {
+      lastProblem = await findRecoveryProblem();
+      if (lastProblem === null) return true;
+
+      const isWaitingPointless = await this.#hasExitedNode();
+      return isWaitingPointless ? true : null;
+    };
+
+    await poll(checkRecovery, {
+      everyMs: Math.min(MAX_POLL_INTERVAL_MS, this.#stableMs / MIN_POLLS_PER_STABLE_TIME),
+      budgetMs: limitMs + this.#stableMs,
+      signal: this.#context.signal,
+    });
+
+    if (lastProblem !== null) {
+      this.#recordRecoveryTime(Infinity);
+      const awaitedEvent = `the recovery from fault ${this.#lastFault.id}`;
+      throw new LimitExceededError(awaitedEvent, limitMs, lastProblem.slice(0, MAX_PROBLEM_CHARS));
+    }
+
+    this.#recoveredAt = recoveredAt;
+    return recoveredAt;
+  }
+
+  async #readRecoveryLimitMs(): Promise<number> {
+    const defaultLimitMs = DEFAULT_RECOVERY_LIMIT_MS + (await this.#cluster.readStartPeriodMs());
+    const startLimitMs = this.#cluster.target['start-limit'] ?? 0;
+
+    // There is no point in waiting longer than the claim `recovery` allows, because the claim has failed by then.
+    return findBudgetMs(this.#claims, 'recovery') ?? Math.max(defaultLimitMs, startLimitMs);
+  }
+
+  #canSkipReadinessCheck(): boolean {
+    return (
+      !this.#needsReadinessCheck &&
+      this.#stableMs < MIN_STABLE_MS_FOR_HEALTH_CHECKS &&
+      this.#cluster.nodes.every(({ isUp }) => isUp)
+    );
+  }
+
+  /**
+   * Checks whether a node has exited and is not being restarted. No fault is active during a recovery, so nothing would
+   * start that node again.
+   */
+  async #hasExitedNode(): Promise<boolean> {
+    for (const node of this.#cluster.nodes) {
+      if (node.isUp) continue;
+
+      const inspection = await node.inspect();
+      if (inspection.State.Status === 'exited') return true;
+    }
+    return false;
+  }
+
+  #recordRecoveryTime(recoveredAt: number): void {
+    const { id, healedAt } = this.#lastFault;
+    this.#context.recordMeasurement({
+      what: formatRecoveryMeasurementName(id),
+      from: healedAt,
+      ms: Math.max(0, recoveredAt - healedAt),
+      budgetMs: findBudgetMs(this.#claims, 'recovery'),
+      round: id,
+    });
+  }
+
+  /** Takes note of a completed call. The call is null for a history entry that completes no call. */
+  #recordCall(call: Call | null): void {
+    // This is null unless the call comes from the lab's built-in clients. The field `f` names the operation.
+    const operation = toAdapterOperation(call);
+
+    // A compare-and-swap may fail on a healthy system, and an update may be a compare-and-swap, so both are ignored.
+    if (operation !== null && operation.f !== 'cas' && operation.f !== 'update') {
+      this.#servingTracker.add(operation);
+    }
+
+    // A healthy system may also refuse a user-defined call, such as an order for a product that is sold out.
+    if (isCustomCall(call) && call.outcome !== 'fail')
+      this.#servingTracker.add({ ...call, reason: call.error });
+
+    // Among the operations of the built-in clients, only writes and probes end an outage. Reads do not.
+    if (call?.outcome !== 'ok') return;
+    if (operation === null || isSuccessfulWriteOrProbe(operation)) this.#endOutage(call.endedAt);
+  }
+
+  /** Ends the period without a success that began at the previous success, and keeps it if it is the longest. */
+  #endOutage(endedAt: number): void {
+    const outage = this.#outage;
+    if (outage === null || this.#isStopped) return;
+
+    const durationMs = endedAt - outage.lastSuccessAt;
+    if (durationMs > outage.longestMs) {
+      outage.longestStartedAt = outage.lastSuccessAt;
+      outage.longestMs = durationMs;
+    }
+    outage.lastSuccessAt = endedAt;
+  }
+
+  /** Returns the reasons of all nodes that are not ready, or null if all nodes are ready. */
+  async #findNotReadyReason(): Promise<string | null> {
+    const reasonPerNode = await Promise.all(
+      this.#cluster.nodes.map(async (node) => {
+        // The check throws if the node exits meanwhile. The error's message then serves as the reason.
+        const reason = await this.#cluster.findNotReadyReason(node).catch(getErrorMessage);
+        return reason === null ? null : `${node.name}: ${reason}`;
+      }),
+    );
+
+    const reasons = reasonPerNode.filter((reason) => reason !== null);
+    return reasons.length === 0 ? null : reasons.join('; ');
+  }
+}

@@ -1,0 +1,74 @@
+/**
+ * The checkers for the claims `createAvailabilityChecker` and `createRecoveryChecker` of a compose project. They read the outages and recovery
+ * times that ./recovery-workload.ts has recorded, and compare them with the budgets (time limits) in the target file.
+ * The budgets apply exactly, without any tolerance.
+ */
+import {
+  LONGEST_GAP_MEASUREMENT,
+  formatRecoveryMeasurementName,
+  getSeriesName,
+} from '../core/history/measurement-names.ts';
+import { createFinding, requireCoverage } from '../core/checker.ts';
+import type { Checker, Finding, Violation } from '../core/checker.ts';
+import { createSuccessAfterFaultConditions } from '../workloads/adapter/coverage-conditions.ts';
+import { deferCheck } from '../workloads/adapter/observations.ts';
+import type { Observations } from '../workloads/adapter/observations.ts';
+
+/** Creates the checker that fails if the longest time without a successful write or probe exceeds the budget. */
+export function createAvailabilityChecker(budgetMs: number): Checker {
+  const begin = deferCheck((observed) => checkBudget(observed, LONGEST_GAP_MEASUREMENT, budgetMs));
+  return { name: 'availability', category: 'timing', claim: 'no outage is longer than its budget', begin };
+}
+
+/**
+ * Creates the checker that fails unless all nodes serve as before after each fault.
+ *
+ * @param budgetMs How long a recovery may take. If this is null, only the lab's own limit on waiting applies.
+ */
+export function createRecoveryChecker(budgetMs: number | null): Checker {
+  const begin = deferCheck((observed) => {
+    // The recoveries from all faults form one series, so any fault id selects them all.
+    const finding = checkBudget(observed, formatRecoveryMeasurementName(0), budgetMs ?? Infinity);
+
+    // The steady probe is the request that the lab's clients repeat. A page that responds with 4xx tests little.
+    const has4xxProbe = observed.operations.some(
+      (operation) => operation.f === 'probe' && operation.value === '4xx',
+    );
+    const detail = has4xxProbe
+      ? `${finding.detail}; warning: the steady probe got 4xx even before the faults; ask for a page that works`
+      : finding.detail;
+
+    // A pass counts only if each kind of operation has succeeded after the last fault.
+    return requireCoverage({ ...finding, detail }, ...createSuccessAfterFaultConditions(observed));
+  });
+
+  return {
+    name: 'recovery',
+    category: 'timing',
+    claim: 'after each fault, all nodes serve as before in time',
+    begin,
+  };
+}
+
+/** Compares the budget with all measurements that belong to the same series as the named measurement. */
+function checkBudget(observed: Observations, measurementName: string, budgetMs: number): Finding {
+  const seriesName = getSeriesName(measurementName);
+  const measurements = observed.measurements.filter(({ what }) => getSeriesName(what) === seriesName);
+
+  const violations: Violation[] = [];
+  for (const { what: name, from: startedAt, ms: durationMs } of measurements) {
+    // The duration is null if the awaited event never happened.
+    if (durationMs === null) {
+      violations.push({ what: `${name}: never`, at: startedAt, node: null });
+    } else if (durationMs > budgetMs) {
+      const message = `${name}: ${Math.round(durationMs)} ms, budget ${budgetMs} ms`;
+      violations.push({ what: message, at: startedAt, node: null });
+    }
+  }
+
+  const detail = `${measurements.length - violations.length} of ${measurements.length} in time`;
+  return requireCoverage(createFinding(violations, detail), [
+    measurements.length > 0,
+    'nothing was measured',
+  ]);
+}

@@ -1,0 +1,52 @@
+/**
+ * The checker `stays-up`, which fails a run if a node exits although the lab did not stop it. A crash is a failure even
+ * if it happens during a shutdown, and even if the node restarts without problems. The only exception is a service that
+ * its target file marks with `may-restart`, whose exits are only counted.
+ */
+import { createFinding } from './checker.ts';
+import type { Checker, Finding, CheckerState, Violation } from './checker.ts';
+import type { Op } from './history/op.ts';
+import { LAB_EVENTS } from './history/events.ts';
+
+export const staysUpChecker: Checker = {
+  name: 'stays-up',
+  category: 'crash',
+  claim: 'no node crashes',
+  begin: () => new StaysUpCheckerState(),
+};
+
+class StaysUpCheckerState implements CheckerState {
+  readonly #crashes: Violation[] = [];
+  /** The name of the node for each exit that `may-restart` allows. A name may occur several times. */
+  readonly #nodesOfAllowedExits: string[] = [];
+
+  add(op: Op): void {
+    if (!LAB_EVENTS.died.is(op)) return;
+
+    const { node } = op;
+    if (op.value.isExcused) {
+      this.#nodesOfAllowedExits.push(node);
+      return;
+    }
+
+    const { exitCode, said: lastLogLines } = op.value;
+    const message =
+      exitCode === null
+        ? `${node} was ended by a signal: ${lastLogLines}`
+        : `${node} ended with exit code ${exitCode}: ${lastLogLines}`;
+    this.#crashes.push({ what: message, at: op.time, node });
+  }
+
+  evaluate(): Finding {
+    const allowedExitCount = this.#nodesOfAllowedExits.length;
+    if (allowedExitCount === 0) {
+      const article = this.#crashes.length === 0 ? 'no' : 'a';
+      return createFinding(this.#crashes, `${article} node ended by itself`);
+    }
+
+    const exitsByNode = Map.groupBy(this.#nodesOfAllowedExits, (node) => node);
+    const countTexts = Array.from(exitsByNode, ([node, exits]) => `${node} ${exits.length} ×`);
+    const detail = `ended by itself, which may-restart excuses: ${countTexts.join(', ')}`;
+    return createFinding(this.#crashes, detail, { excused: allowedExitCount });
+  }
+}

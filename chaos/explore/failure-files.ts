@@ -1,0 +1,201 @@
+/**
+ * Writes a failure that `explore` or `sweep` has found as two files that the user can commit: a scenario file, and a
+ * jest test that runs the same steps. The searches also use this file to build the scenarios that they run.
+ */
+import { existsSync, mkdirSync, writeFileSync } from 'node:fs';
+import path from 'node:path';
+import { inspect } from 'node:util';
+import { Document, isMap, visit } from 'yaml';
+import type { Scenario } from '../core/scenario/scenario.ts';
+import type { StepFields } from '../core/search/variants.ts';
+import type { Target } from '../core/target.ts';
+import { readText } from '../core/util/files.ts';
+import { Secrets } from '../core/util/secrets.ts';
+import type { Failure } from '../core/search/reproducer.ts';
+
+/** The fields of a scenario file that are the same in all runs of a search. */
+export interface CommonScenarioFields {
+  /** Overrides variables of the target (the system under test). */
+  readonly variables?: Readonly<Record<string, string>>;
+  /** Overrides the time budgets of the target's claims. */
+  readonly claims?: Readonly<Record<string, string>>;
+  /** Maps the name of each checker that is switched off to the reason. */
+  readonly except?: Readonly<Record<string, string>>;
+}
+
+/** The part of a scenario that differs between the runs of a search. */
+export interface FaultScript {
+  readonly steps: readonly StepFields[];
+  /** Describes the steps in one line. */
+  readonly description: string;
+  readonly seed: number;
+}
+
+/** Steps that cause a failure, with the name of the failing checker and how often the failure has repeated. */
+type FailingScript = FaultScript & Pick<Failure<unknown, unknown>, 'checker' | 'repeated'>;
+
+/** What a generated test needs to know about its target. */
+export interface TestTargetInfo {
+  readonly name: string;
+  /**
+   * The code that selects the target, such as `Lab.target('target.yml')`, or null if a test cannot start the target.
+   */
+  readonly builderCode: string | null;
+  /** Whether the target runs a command of the user's as a workload. Such a command may run the generated test too. */
+  readonly hasCommand?: boolean | undefined;
+  /** The names other than `Lab` that the code uses to select the target, each with the package that exports it. */
+  readonly builderImports?: Target['builderImports'] | undefined;
+}
+
+/** The `hypothesis` of a scenario has at most 1,000 characters, so the description within it is cut to this length. */
+const MAX_DESCRIPTION_CHARS = 900;
+/**
+ * A scenario's name has at most 40 characters. It consists of these two parts, two hyphens and 8 digits of the seed.
+ */
+const MAX_TARGET_NAME_CHARS = 12;
+const MAX_CHECKER_NAME_CHARS = 18;
+
+/** Returns the fields of a scenario file with these steps. */
+export function toScenarioFields(name: string, script: FaultScript, commonFields: CommonScenarioFields) {
+  const hypothesis = `The claims hold under: ${script.description.slice(0, MAX_DESCRIPTION_CHARS)}.`;
+  return { name, hypothesis, seed: script.seed, ...commonFields, steps: script.steps };
+}
+
+/** Returns the YAML text of a scenario file with these steps. */
+export function formatScenario(
+  name: string,
+  script: FaultScript,
+  commonFields: CommonScenarioFields,
+): string {
+  const document = new Document(toScenarioFields(name, script, commonFields), {
+    aliasDuplicateObjects: false,
+  });
+
+  // Mappings in lists use YAML's flow style, `{ key: value }`, so that each step takes one line.
+  visit(document, {
+    Seq: (_key, list) => {
+      for (const item of list.items) {
+        if (isMap(item)) item.flow = true;
+      }
+    },
+  });
+  return document.toString({ lineWidth: 120 });
+}
+
+/**
+ * Creates a scenario without steps. A search uses it to find out which claims apply to the target with these fields.
+ *
+ * @throws BadFileError if the fields are invalid for this target
+ */
+export function createEmptyScenario(
+  target: Target,
+  commonFields: CommonScenarioFields,
+  parseOptions: Parameters<Target['parse']>[1],
+): Scenario {
+  return target.parse({ name: 'empty', steps: [], ...commonFields }, parseOptions);
+}
+
+/**
+ * Writes the failure as a scenario file and as a jest test.
+ *
+ * @returns the paths of the two files. `test` is null if a test cannot start this target.
+ */
+export function writeFailure(
+  failure: FailingScript,
+  commonFields: CommonScenarioFields,
+  target: TestTargetInfo,
+  outputDirectory: string,
+): { readonly scenario: string; readonly test: string | null } {
+  // The user will commit these files, so secrets are redacted. When the scenario runs, a redacted variable gets its
+  // value from the target.
+  const secrets = new Secrets();
+  secrets.registerFromSettings(commonFields);
+  const redactedFields = secrets.redactJson(commonFields, true);
+
+  const shortTargetName = target.name.slice(0, MAX_TARGET_NAME_CHARS);
+  const shortCheckerName = failure.checker.slice(0, MAX_CHECKER_NAME_CHARS);
+  const scenarioName = `${shortTargetName}-${shortCheckerName}-${failure.seed.toString(16)}`;
+  const testExtension = chooseTestExtension();
+  const scenarioPath = path.join(outputDirectory, `${scenarioName}.yml`);
+  const testPath = path.join(outputDirectory, `${scenarioName}.test.${testExtension}`);
+
+  mkdirSync(outputDirectory, { recursive: true });
+  writeFileSync(scenarioPath, formatScenario(scenarioName, failure, redactedFields));
+
+  const { builderCode } = target;
+  if (builderCode === null) return { scenario: scenarioPath, test: null };
+  const isTypeScript = testExtension === 'ts';
+  writeFileSync(testPath, formatTest(failure, redactedFields, { ...target, builderCode }, isTypeScript));
+  return { scenario: scenarioPath, test: testPath };
+}
+
+/** Formats a value as JavaScript source code on one line. */
+export function formatAsCode(value: unknown): string {
+  return inspect(value, { breakLength: Infinity, depth: null });
+}
+
+/**
+ * Chooses the file extension of the test for the project in the current directory. A project without TypeScript gets a
+ * CommonJS test, which jest runs without any configuration. In an ES module package, that requires the extension `cjs`.
+ */
+function chooseTestExtension(): string {
+  const isEsModulePackage = existsSync('package.json') && /"type":\s*"module"/.test(readText('package.json'));
+  if (existsSync('tsconfig.json')) return 'ts';
+  return isEsModulePackage ? 'cjs' : 'js';
+}
+
+/** Returns the source code of a jest test that runs the failing steps, in TypeScript or in CommonJS. */
+function formatTest(
+  failure: FailingScript,
+  commonFields: CommonScenarioFields,
+  target: TestTargetInfo & { builderCode: string },
+  isTypeScript: boolean,
+): string {
+  const { checker, steps, seed, repeated } = failure;
+  const importLines = formatImports(target, isTypeScript);
+  const stepLines = steps.map((step) => `    ${formatAsCode(step)},`);
+  const builderLines = listBuilderCalls(commonFields, seed).map((call) => `    .${call}`);
+
+  // The lab sets LAB_ID for the user's command. If that command runs this test, the test must not start another lab.
+  const testUnlessInsideLab = `// The target's command may run this file too.\n(process.env.LAB_ID ? test.skip : test)`;
+  const testFunction = target.hasCommand === true ? testUnlessInsideLab : 'test';
+  const title = `${checker} holds under: ${failure.description}`;
+  const stepsTypeAnnotation = isTypeScript ? ': Step[]' : '';
+
+  return `// Written by aethel-chaos. It failed again in ${repeated.failed} of ${repeated.of} runs.
+${importLines.join('\n')}
+
+${testFunction}(${formatAsCode(title)}, async () => {
+  const steps${stepsTypeAnnotation} = [
+${stepLines.join('\n')}
+  ];
+  const lab = await ${target.builderCode}
+${builderLines.join('\n')};
+  await lab.run(steps);
+  await expect(lab).toHold(${formatAsCode(checker)});
+}, 600_000);
+`;
+}
+
+function formatImports(target: TestTargetInfo, isTypeScript: boolean): readonly string[] {
+  const formatImport = (names: string, packageName: string): string =>
+    isTypeScript
+      ? `import { ${names} } from '${packageName}';`
+      : `const { ${names} } = require('${packageName}');`;
+  const targetImports = Object.entries(target.builderImports ?? {});
+
+  return [
+    formatImport(isTypeScript ? 'Lab, type Step' : 'Lab', 'aethel-chaos'),
+    ...targetImports.map(([name, packageName]) => formatImport(name, packageName)),
+    isTypeScript ? "import 'aethel-chaos/jest';" : "require('aethel-chaos/jest');",
+  ];
+}
+
+/** Returns the source code of the chained method calls with which the test configures and starts the lab. */
+function listBuilderCalls({ variables, claims }: CommonScenarioFields, seed: number): readonly string[] {
+  const calls: string[] = [];
+  if (variables !== undefined) calls.push(`variables(${formatAsCode(variables)})`);
+  if (claims !== undefined) calls.push(`claims(${formatAsCode(claims)})`);
+  calls.push('prepareFor(...steps)', `seed(${seed})`, 'start()');
+  return calls;
+}

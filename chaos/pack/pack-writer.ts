@@ -1,0 +1,129 @@
+/**
+ * Writes an evidence pack for the command `pack`. An evidence pack is a signed tar.gz archive of the directory that
+ * holds the results of one run, or of a gate (a set of runs).
+ */
+import { hash, sign } from 'node:crypto';
+import type { KeyObject } from 'node:crypto';
+import { readdirSync, readFileSync, realpathSync, writeFileSync } from 'node:fs';
+import path from 'node:path';
+import { gzipSync } from 'node:zlib';
+import { Header } from 'tar';
+import type { Verdict } from '../core/verdict.ts';
+import type { Environment } from '../core/run/results.ts';
+import type { SigningKey } from './key.ts';
+import {
+  MAX_PACKED_FILES,
+  isPackable,
+  MANIFEST_FILES,
+  MAX_PACK_BYTES,
+  serializeManifest,
+} from './manifest.ts';
+
+/** The tar format stores headers and contents in blocks of this size. */
+export const TAR_BLOCK_BYTES = 512;
+
+/** A file in a tar archive. */
+export type TarEntry = readonly [name: string, content: Buffer];
+
+/** The facts about the packed run or gate that are copied into the pack's manifest. */
+interface PackMetadata {
+  /** The ID of the run or the gate. */
+  readonly run: string;
+  readonly verdict: Verdict;
+  readonly environment: Pick<Environment, 'commit' | 'dirty'>;
+}
+
+/**
+ * Packs the files of a directory, signs their manifest, and writes the archive to `outputPath`.
+ *
+ * @returns The number of packed files.
+ * @throws RangeError if the pack would have more files or more bytes than the command `verify` accepts.
+ */
+export function writePack(
+  directory: string,
+  metadata: PackMetadata,
+  key: SigningKey,
+  outputPath: string,
+): number {
+  const { run, verdict, environment } = metadata;
+  const fileNames = listPackableFiles(realpathSync(directory));
+  const entries = fileNames.map((name): TarEntry => [name, readFileSync(path.join(directory, name))]);
+
+  const manifest = serializeManifest({
+    run,
+    verdict,
+    packedAt: new Date().toISOString(),
+    commit: environment.commit,
+    dirty: environment.dirty,
+    files: entries.map(([name, content]) => ({ path: name, sha256: hash('sha256', content) })),
+  });
+  // Ed25519 has a built-in hash algorithm, so Node.js requires null as the algorithm.
+  const signature = sign(null, manifest, key.privateKey);
+
+  const archive = createPackTarball(manifest, signature, key.publicKey, entries);
+  if (entries.length > MAX_PACKED_FILES || archive.length > MAX_PACK_BYTES)
+    throw new RangeError(
+      `${directory} is too large for a pack: ${entries.length} files, ${archive.length} bytes`,
+    );
+
+  writeFileSync(outputPath, gzipSync(archive), { mode: 0o644 });
+  return entries.length;
+}
+
+/**
+ * Creates the uncompressed tar archive of a pack. The archive records neither owners nor times, so the same contents
+ * always produce the same bytes. The command `verify` rebuilds the archive with this function, and accepts no other.
+ */
+export function createPackTarball(
+  manifest: Buffer,
+  signature: Buffer,
+  publicKey: KeyObject,
+  files: readonly TarEntry[],
+): Buffer {
+  const entries: readonly TarEntry[] = [
+    [MANIFEST_FILES.manifest, manifest],
+    [MANIFEST_FILES.signature, signature],
+    [MANIFEST_FILES.publicKey, Buffer.from(publicKey.export({ type: 'spki', format: 'pem' }))],
+    ...files,
+  ];
+  // A tar archive ends with two blocks of zeros.
+  const endMarker = Buffer.alloc(2 * TAR_BLOCK_BYTES);
+  return Buffer.concat([...entries.flatMap(encodeTarEntry), endMarker]);
+}
+
+/** Returns the three parts of a file in a tar archive: its header, its content, and zeros that fill the last block. */
+function encodeTarEntry([name, content]: TarEntry): readonly Buffer[] {
+  const header = new Header({
+    path: name,
+    size: content.length,
+    type: 'File',
+    mode: 0o644,
+    mtime: new Date(0),
+  });
+  const headerBlock = Buffer.alloc(TAR_BLOCK_BYTES);
+  header.encode(headerBlock);
+
+  const paddedLength = Math.ceil(content.length / TAR_BLOCK_BYTES) * TAR_BLOCK_BYTES;
+  const padding = Buffer.alloc(paddedLength - content.length);
+  return [headerBlock, content, padding];
+}
+
+/**
+ * Returns the sorted relative paths of the regular files below a directory. Symbolic links are left out, and so are
+ * names that a pack may not contain.
+ */
+function listPackableFiles(directory: string): readonly string[] {
+  const entries = readdirSync(directory, { withFileTypes: true, recursive: true });
+
+  // The recursive listing follows links to directories, such as `latest` in the directory of a gate. A file that was
+  // reached through such a link is recognised by a parent path that differs from its real path.
+  const regularFiles = entries.filter(
+    (entry) => entry.isFile() && realpathSync(entry.parentPath) === entry.parentPath,
+  );
+
+  const relativePaths = regularFiles.map((file) => {
+    const relativePath = path.relative(directory, path.join(file.parentPath, file.name));
+    return relativePath.replaceAll(path.sep, '/');
+  });
+  return relativePaths.filter(isPackable).toSorted();
+}

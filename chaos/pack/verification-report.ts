@@ -1,0 +1,153 @@
+/**
+ * Formats the report that the command `verify` prints for an evidence pack (a signed archive of test results) that has
+ * passed verification.
+ *
+ * The pack's author, called the packer, is not trusted. No line may begin with free text from the pack, because that
+ * text could imitate a line of the report.
+ */
+import type { RunResults } from '../core/run/results.ts';
+import { toSafeLine, renderTextTable } from '../report/text.ts';
+import type { Target } from '../core/target.ts';
+import { listUnevaluatedScenarios } from './reevaluation.ts';
+import { belongsToFixedGate, findShippedScenario } from './shipped-scenarios.ts';
+import type { VerifiedPack } from './verification.ts';
+
+const NOT_COMPARED_WARNING =
+  "NOT COMPARED with a gate of yours: the packer has chosen the target's name, its scenarios and their claims.";
+
+/**
+ * Returns the report: a description of the pack, a table of its runs, any warnings, and the verdict.
+ *
+ * @param isSignerTrusted Whether the user has named the signer's fingerprint with `--trust`.
+ * @param target The verifier's own definition of the system under test, or null if the verifier has none.
+ */
+export function renderVerificationReport(
+  pack: VerifiedPack,
+  isSignerTrusted: boolean,
+  target: Target | null,
+): string {
+  const lines = [
+    ...describePack(pack, isSignerTrusted),
+    '',
+    ...renderRunTable(pack.runs, target),
+    ...listCoverageWarnings(pack, target),
+    ...listUnevaluatedRunWarnings(pack.runs, target),
+    ...describeVerdict(pack, isSignerTrusted),
+  ];
+  return `${lines.join('\n')}\n`;
+}
+
+function describePack(pack: VerifiedPack, isSignerTrusted: boolean): readonly string[] {
+  const { run: runOrGateId, commit, dirty, packedAt, files } = pack.manifest;
+  const lines = [
+    `pack ${runOrGateId}: the signature and the hashes of ${files.length} files are valid`,
+    `packed ${packedAt} (time: the packer's clock)`,
+    `from ${commit ?? 'no commit'}${dirty ? ' with uncommitted changes' : ''}`,
+    `signed by ${pack.signer}${isSignerTrusted ? ', the trusted key' : ''}`,
+  ];
+  if (pack.scope !== null) lines.push(`gate: ${describeScope(pack.scope, pack.missing)}`);
+  return lines.map(toSafeLine);
+}
+
+/** Describes how much of the gate (the set of scenarios that every change must pass) the pack covers. */
+function describeScope(
+  scope: NonNullable<VerifiedPack['scope']>,
+  missingScenarios: readonly string[],
+): string {
+  if (scope === 'quick') return 'quick, which is only a part of the whole gate';
+  if (scope === 'unrecorded')
+    return 'an older lab made this pack, and did not record whether it was quick or full';
+  return missingScenarios.length === 0 ? 'full' : 'started as full, but this pack has only a part of it';
+}
+
+function renderRunTable(runs: VerifiedPack['runs'], target: Target | null): readonly string[] {
+  const rows = runs.map((run) => {
+    const { results, checks } = run;
+    const scenarioName = formatScenarioName(results.scenario, results, target);
+    const passedChecks = checks.filter((check) => check.verdict === 'pass');
+    const checkersKnownToFail = run.known?.breaks ?? [];
+    return [
+      `${scenarioName} on ${results.nodes.length} ${results.backend}`,
+      results.verdict.toUpperCase(),
+      `${passedChecks.length} of ${checks.length} hold`,
+      String(results.calls.ok),
+      describeScenarioOrigin(results, checkersKnownToFail, target),
+    ];
+  });
+  return renderTextTable(['judged again', 'verdict', 'claims', 'calls ok', ''], rows);
+}
+
+/** Warns if the pack lacks scenarios of the verifier's gate, or if it could not be compared with that gate at all. */
+function listCoverageWarnings(pack: VerifiedPack, target: Target | null): readonly string[] {
+  const warnings: string[] = [];
+
+  const missingScenarios = pack.missing;
+  if (missingScenarios.length > 0)
+    warnings.push(
+      `PARTIAL: ${missingScenarios.length} of the gate's scenarios are missing: ${missingScenarios.join(', ')}`,
+    );
+
+  const wasComparedWithGate = pack.runs.every(({ results }) => belongsToFixedGate(results, target));
+  if (!wasComparedWithGate) warnings.push(NOT_COMPARED_WARNING);
+
+  return warnings;
+}
+
+/** Warns about runs that ended early or skipped scenarios. Returns no lines if there are no such runs. */
+function listUnevaluatedRunWarnings(runs: VerifiedPack['runs'], target: Target | null): readonly string[] {
+  const unevaluatedRuns = listUnevaluatedRuns(runs);
+  if (unevaluatedRuns.length === 0) return [];
+
+  const scenarioNames = unevaluatedRuns.flatMap(({ results }) =>
+    listUnevaluatedScenarios(results).map((name) => formatScenarioName(name, results, target)),
+  );
+  const nameList = toSafeLine(scenarioNames.join(', '));
+  return [
+    `NOT JUDGED: ${unevaluatedRuns.length} of ${runs.length} runs ended early, according to the packer: ${nameList}`,
+    'A failed run whose history was cut would look the same. Repeat these runs yourself.',
+  ];
+}
+
+function describeVerdict({ manifest, runs }: VerifiedPack, isSignerTrusted: boolean): readonly string[] {
+  const status = isSignerTrusted ? 'VERIFIED' : 'INTACT';
+  const unevaluatedCount = listUnevaluatedRuns(runs).length;
+  const caveat =
+    unevaluatedCount === 0 ? '' : `, but ${unevaluatedCount} of ${runs.length} runs could not be judged`;
+  const verdictLine = `${status}: judged again, the verdict is ${manifest.verdict.toUpperCase()} as before${caveat}`;
+  if (isSignerTrusted) return [verdictLine];
+
+  return [
+    verdictLine,
+    'NOT VERIFIED: signed by an unknown key, and anybody can make one.',
+    'Get the fingerprint from a source that you trust, and repeat with --trust FINGERPRINT.',
+  ];
+}
+
+/** Returns the runs that have at least one scenario that no checker has evaluated. */
+function listUnevaluatedRuns(runs: VerifiedPack['runs']): VerifiedPack['runs'] {
+  return runs.filter(({ results }) => listUnevaluatedScenarios(results).length > 0);
+}
+
+/**
+ * Returns a scenario's name for the report. A scenario outside the verifier's gate is prefixed with the name of its own
+ * target, so that a reader cannot mistake it for one of the verifier's scenarios.
+ */
+function formatScenarioName(name: string, results: RunResults, target: Target | null): string {
+  return belongsToFixedGate(results, target) ? name : `${results.target}/${name}`;
+}
+
+/** Returns a remark if the packer has defined the scenario or its claims. A shipped scenario gets an empty string. */
+function describeScenarioOrigin(
+  results: RunResults,
+  checkersKnownToFail: readonly string[],
+  target: Target | null,
+): string {
+  if (belongsToFixedGate(results, target)) {
+    const isShippedScenario = findShippedScenario(results, target) !== undefined;
+    return isShippedScenario ? '' : "the packer's own scenario";
+  }
+
+  const knownFailures =
+    checkersKnownToFail.length === 0 ? '' : `; known to break ${checkersKnownToFail.join(', ')}`;
+  return `the packer's own claims${knownFailures}`;
+}

@@ -1,0 +1,308 @@
+/**
+ * Verifies an evidence pack for the command `verify`. An evidence pack is a signed archive of the results of one run,
+ * or of a gate (a set of scenarios that must all pass, each with its own run).
+ *
+ * The signature is checked first. The pack is then unpacked into a temporary directory, every run in it is evaluated
+ * again, and the pack is refused if its files contradict each other.
+ *
+ * In this file, `target` is the verifier's own definition of the system under test, or null if the verifier has none. A
+ * target has a "fixed gate" if the list of its gate's scenarios is part of its code. A pack of such a target is also
+ * compared with that list.
+ */
+import { existsSync, mkdirSync, readdirSync } from 'node:fs';
+import path from 'node:path';
+import { isDeepStrictEqual } from 'node:util';
+import { makeScratchDirectory, removeLabDirectory } from '../backends/processes/run-file.ts';
+import { listRunScenarios, summarizeRunForGate } from '../core/run/results.ts';
+import { getErrorMessage } from '../core/util/error-message.ts';
+import type { Verdict } from '../core/verdict.ts';
+import type { GateResults, GateScope, KnownFailures, RunResults } from '../core/run/results.ts';
+import { RUN_FILES, readGate } from '../core/run/run-directory.ts';
+import { applyKnownFailures, computeGateVerdict } from '../core/run/verdict.ts';
+import { listGateEntries } from '../core/target.ts';
+import type { Target } from '../core/target.ts';
+import { reevaluateRun } from './reevaluation.ts';
+import type { RunReevaluation } from './reevaluation.ts';
+import { belongsToFixedGate, findShippedScenario } from './shipped-scenarios.ts';
+import type { Manifest } from './manifest.ts';
+import { openPack, PackRefusedError } from './pack-reader.ts';
+import type { OpenedPack } from './pack-reader.ts';
+
+/** The new evaluation of one run in a pack. */
+interface VerifiedRun extends RunReevaluation {
+  /** The checkers that the gate expects to fail in this run, if any. A fixed gate never expects a failure. */
+  readonly known?: KnownFailures | undefined;
+}
+
+export interface VerifiedPack extends OpenedPack {
+  readonly runs: readonly VerifiedRun[];
+  /**
+   * The scenarios of a fixed gate that the pack lacks, for example because only the quick subset of the gate was run.
+   * The list is empty for any other pack.
+   */
+  readonly missing: readonly string[];
+  /** Whether the pack contains all scenarios of a fixed gate. It is false for a single run and for other gates. */
+  readonly isWholeGate: boolean;
+  /**
+   * Whether the pack declares itself as the `quick` or the `full` gate. The value is `unrecorded` if an older version
+   * of the lab created the pack, and null if the pack contains a single run.
+   */
+  readonly scope: GateScope | 'unrecorded' | null;
+}
+
+/** The part of the verification's result that comes from the runs, and not from the signature. */
+type PackEvaluation = Pick<VerifiedPack, 'runs' | 'missing' | 'isWholeGate' | 'scope'>;
+
+/** A gate's summary of one of its runs. */
+type GateRunEntry = GateResults['runs'][number];
+
+/**
+ * Verifies the pack in a file.
+ *
+ * @param trustedFingerprint The fingerprint of the key that must have signed the pack, or null to accept any key.
+ * @param target Provides the checkers for the runs that name this target. Other runs get the standard checkers.
+ * @throws PackRefusedError if the pack fails any check.
+ */
+export async function verifyPack(
+  packPath: string,
+  trustedFingerprint: string | null,
+  target: Target | null,
+): Promise<VerifiedPack> {
+  const scratchDirectory = makeScratchDirectory('pack');
+  const directory = path.join(scratchDirectory, 'pack');
+  try {
+    mkdirSync(directory);
+    const { manifest, signer } = openPack(packPath, trustedFingerprint, directory);
+
+    // File formats and checkers change between versions of the lab, so even an honest pack can be refused from here on.
+    const createRefusalWithVersionHint = (reason: string): PackRefusedError => {
+      const reasonWithRelativePaths = reason.replaceAll(`${directory}/`, '');
+      return new PackRefusedError(
+        `${reasonWithRelativePaths}. If another version of the lab made it, verify it with that one ` +
+          `(packed ${manifest.packedAt} from ${manifest.commit ?? 'no commit'})`,
+      );
+    };
+
+    // A malformed file can make a parser or a checker throw any error. The pack is then refused, and the lab does not
+    // crash.
+    const evaluation = await evaluatePack(directory, manifest, target).catch((error: unknown) => {
+      if (error instanceof PackRefusedError) throw error;
+      throw createRefusalWithVersionHint(getErrorMessage(error));
+    });
+
+    const differingRun = evaluation.runs.find(({ differences }) => differences.length > 0);
+    if (differingRun === undefined) return { manifest, signer, ...evaluation };
+
+    const { results, differences } = differingRun;
+    const targetHint =
+      target?.name === results.target ? '' : '. If its target has checkers of its own, name it with --target';
+    throw createRefusalWithVersionHint(
+      `judged again, ${results.scenario} has another result: ${differences.join('; ')}${targetHint}`,
+    );
+  } finally {
+    removeLabDirectory(scratchDirectory);
+  }
+}
+
+/** Evaluates the unpacked files, which belong either to a single run or to a gate. */
+async function evaluatePack(
+  directory: string,
+  manifest: Manifest,
+  target: Target | null,
+): Promise<PackEvaluation> {
+  const entries = readdirSync(directory, { withFileTypes: true });
+  const subdirectories = entries.filter((entry) => entry.isDirectory()).map((entry) => entry.name);
+
+  // A run has a history file. A gate has no history of its own, but one subdirectory for each of its runs.
+  const isSingleRun = existsSync(path.join(directory, RUN_FILES.history));
+  if (!isSingleRun) return evaluateGate(directory, manifest, subdirectories, target);
+
+  const run = await evaluateSingleRun(directory, manifest, subdirectories, target);
+  return { runs: [run], missing: [], isWholeGate: false, scope: null };
+}
+
+async function evaluateSingleRun(
+  directory: string,
+  manifest: Manifest,
+  subdirectories: readonly string[],
+  target: Target | null,
+): Promise<RunReevaluation> {
+  const [unexpectedDirectory] = subdirectories;
+  if (unexpectedDirectory !== undefined)
+    throw new PackRefusedError(`${unexpectedDirectory} is not part of a run`);
+
+  const run = await reevaluateRun(directory, target);
+  const { runId, environment } = run.results;
+  if (runId !== manifest.run) throw new PackRefusedError(`its manifest names another run, ${manifest.run}`);
+  checkManifestSource(manifest, environment);
+  checkRunVerdict(run.results, manifest.verdict);
+  return run;
+}
+
+/** Evaluates a gate. The pack must contain every run of the gate exactly once, with the results that the gate lists. */
+async function evaluateGate(
+  directory: string,
+  manifest: Manifest,
+  subdirectories: readonly string[],
+  target: Target | null,
+): Promise<PackEvaluation> {
+  const gate = readGate(directory);
+  if (gate.gateId !== manifest.run)
+    throw new PackRefusedError(`its manifest names another gate, ${manifest.run}`);
+  checkManifestSource(manifest, gate.environment);
+  checkRunDirectories(gate, subdirectories);
+
+  const runs: VerifiedRun[] = [];
+  for (const [index, entry] of gate.runs.entries()) {
+    const run = await reevaluateRun(path.join(directory, entry.directory), target);
+    checkRunMatchesGate(run.results, entry, gate, target);
+    checkRepetition(entry, gate.runs[index + 1]);
+    runs.push({ ...run, known: entry.known });
+  }
+
+  const runResults = runs.map(({ results }) => results);
+  checkNoDuplicateRuns(runResults.map(({ runId }) => runId));
+  checkNodeCounts(gate, runResults, belongsToFixedGate(gate, target));
+  checkGateVerdict(gate, manifest);
+
+  const scope = gate.scope ?? 'unrecorded';
+  // Without a fixed gate, completeness cannot be checked. Only the author's target file defines which scenarios make up
+  // such a gate, and that file may even list a scenario several times.
+  if (!belongsToFixedGate(gate, target)) return { runs, missing: [], isWholeGate: false, scope };
+
+  // An inconclusive run that was repeated does not count, because its repetition counts instead.
+  const countedRuns = gate.runs.filter(({ isRepeated }) => isRepeated !== true);
+  checkNoDuplicateRuns(countedRuns.map(({ scenario }) => scenario));
+
+  const packedScenarios = countedRuns.flatMap(listRunScenarios).map(({ name }) => name);
+  const requiredScenarios = listGateEntries(target, gate.backend).map(({ scenario }) => scenario.name);
+  const missingScenarios = requiredScenarios.filter((name) => !packedScenarios.includes(name));
+  // The pack's author could declare any scope, so the pack must also really contain all required scenarios.
+  const isWholeGate = missingScenarios.length === 0 && scope !== 'quick';
+  return { runs, missing: missingScenarios, isWholeGate, scope };
+}
+
+/** Checks that the pack has one directory for each run of the gate, and no other directory. */
+function checkRunDirectories(gate: GateResults, subdirectories: readonly string[]): void {
+  const expectedDirectories = gate.runs.map((entry) => entry.directory);
+
+  const unexpectedDirectory = subdirectories.find((name) => !expectedDirectories.includes(name));
+  if (unexpectedDirectory !== undefined)
+    throw new PackRefusedError(`${unexpectedDirectory} is not a run of this gate`);
+
+  const missingDirectory = expectedDirectories.find((name) => !subdirectories.includes(name));
+  if (missingDirectory !== undefined) throw new PackRefusedError(`the run ${missingDirectory} is not in it`);
+
+  checkNoDuplicateRuns(expectedDirectories);
+}
+
+/** Checks that a run's own results agree with the gate's entry for that run, and with the gate as a whole. */
+function checkRunMatchesGate(
+  results: RunResults,
+  entry: GateRunEntry,
+  gate: GateResults,
+  target: Target | null,
+): void {
+  checkRunVerdict(results, entry.verdict);
+
+  // The gate adds `known` and `isRepeated` itself. All other fields of the entry are copied from the run's results.
+  const { known: knownFailures, isRepeated: _isRepeated, ...copiedFields } = entry;
+  const isCopyCorrect = isDeepStrictEqual(summarizeRunForGate(results, entry.directory), copiedFields);
+  if (!isCopyCorrect || !isRunAllowedInGate(gate, results, knownFailures, target))
+    throw new PackRefusedError(`the gate disagrees with the run ${entry.directory}`);
+
+  if (!hasSameSource(gate, results))
+    throw new PackRefusedError(`the gate and its run ${entry.directory} name different sources`);
+}
+
+/**
+ * Checks the use of `isRepeated`, which excludes a run from the gate's verdict. A run may be excluded only if it was
+ * inconclusive and the next run repeats its scenario.
+ */
+function checkRepetition(entry: GateRunEntry, nextEntry: GateRunEntry | undefined): void {
+  if (entry.isRepeated !== true) return;
+
+  const verdictInGate = entry.known?.verdict ?? entry.verdict;
+  const mayBeExcluded = verdictInGate === 'inconclusive' && nextEntry?.scenario === entry.scenario;
+  if (!mayBeExcluded) throw new PackRefusedError(`the run ${entry.directory} does not count, but must`);
+}
+
+/** Checks that the gate and the manifest both state the verdict that follows from the gate's runs. */
+function checkGateVerdict(gate: GateResults, manifest: Manifest): void {
+  const expectedVerdict = gate.verdict === 'interrupted' ? 'interrupted' : computeGateVerdict(gate);
+  if (gate.verdict !== expectedVerdict || manifest.verdict !== expectedVerdict)
+    throw new PackRefusedError(`the verdict of its runs is ${expectedVerdict}, and it says ${gate.verdict}`);
+}
+
+function checkNoDuplicateRuns(runNames: readonly string[]): void {
+  const duplicate = runNames.find((name, index) => runNames.indexOf(name) !== index);
+  if (duplicate !== undefined) throw new PackRefusedError(`it counts the run ${duplicate} twice`);
+}
+
+/**
+ * Returns whether a run with these results may be part of the gate.
+ *
+ * @param knownFailures The checkers that the gate expects to fail in this run, and the verdict that the gate has
+ *   derived from that expectation. It is undefined if the gate expects no failure.
+ */
+function isRunAllowedInGate(
+  gate: GateResults,
+  results: RunResults,
+  knownFailures: KnownFailures | undefined,
+  target: Target | null,
+): boolean {
+  if (results.backend !== gate.backend || results.target !== gate.target) return false;
+
+  // A fixed gate accepts only shipped scenarios, because a user's own scenario could choose weaker checkers.
+  if (belongsToFixedGate(gate, target))
+    return (
+      knownFailures === undefined &&
+      results.seed === gate.seed &&
+      findShippedScenario(results, target) !== undefined
+    );
+
+  // In any other gate, a scenario may have its own seed, and it passes if exactly the expected checkers have failed.
+  if (knownFailures === undefined) return true;
+  const recomputed = applyKnownFailures(knownFailures.breaks, results);
+  return recomputed.verdict === knownFailures.verdict;
+}
+
+/**
+ * Returns whether a gate and one of its runs have tested the same source code. A gate records the state of the git
+ * checkout when it ends, and files may have been edited by then. A gate that is marked as having uncommitted changes
+ * may therefore contain a run without any, but not the other way round.
+ */
+function hasSameSource(gate: GateResults, run: RunResults): boolean {
+  const isSameCommit = run.environment.commit === gate.environment.commit;
+  const isOnlyRunDirty = run.environment.dirty && !gate.environment.dirty;
+  return isSameCommit && !isOnlyRunDirty;
+}
+
+/**
+ * Checks the number of nodes that the gate has recorded. In a fixed gate, every run must have that number of nodes. In
+ * any other gate, the largest run must have it.
+ */
+function checkNodeCounts(gate: GateResults, runs: readonly RunResults[], isFixedGate: boolean): void {
+  // A run whose cluster did not start has neither nodes nor checks.
+  const startedRuns = runs.filter(({ nodes, checks }) => nodes.length > 0 || checks.length > 0);
+  const nodeCounts = startedRuns.map(({ nodes }) => nodes.length);
+  const countsToCheck = isFixedGate ? nodeCounts : [Math.max(0, ...nodeCounts)];
+
+  const wrongCount = countsToCheck.find((count) => count !== gate.nodes);
+  if (wrongCount !== undefined)
+    throw new PackRefusedError(`the gate says ${gate.nodes} nodes, and a run has ${wrongCount}`);
+}
+
+/** Checks that the manifest and the results agree on the git commit, and on whether it had uncommitted changes. */
+function checkManifestSource(manifest: Manifest, environment: RunResults['environment']): void {
+  if (manifest.commit !== environment.commit || manifest.dirty !== environment.dirty)
+    throw new PackRefusedError('its manifest and its results name different sources');
+}
+
+/** Checks that a run's results have the verdict that the manifest or the gate declares for that run. */
+function checkRunVerdict(results: RunResults, declaredVerdict: Verdict): void {
+  if (results.verdict !== declaredVerdict)
+    throw new PackRefusedError(
+      `${results.scenario} is ${results.verdict}, and its pack says ${declaredVerdict}`,
+    );
+}

@@ -1,0 +1,456 @@
+/**
+ * Summarises the results of a gate (a set of scenarios that must all pass) as tables and one-line totals that are
+ * independent of the output format. The HTML report, the Markdown summary of a CI job and the output of `--verbose` all
+ * show these same tables.
+ *
+ * This file uses the following terms:
+ *
+ * - An attempt is one run within the gate. An inconclusive attempt is repeated once, and then only the repetition
+ *   counts.
+ * - A chapter is one of several scenarios that share a cluster, and therefore share a run.
+ * - A checker evaluates one claim, such as "no acknowledged write is lost". Its result for one run is a check.
+ * - A promise is a documented guarantee of the system under test, which one or more checkers cover.
+ * - A property is a column of the result matrix. Its ID is the ID of a promise or the name of a checker.
+ */
+import { computeQuantile } from '../core/util/quantile.ts';
+import { isRecoveryMeasurement, getSeriesName } from '../core/history/measurement-names.ts';
+import type { Verdict } from '../core/verdict.ts';
+import { listFailedChapters, listRunScenarios } from '../core/run/results.ts';
+import type { GateAttempt, CompletedGate, RunResults, Run } from '../core/run/results.ts';
+
+/** Selects the colour of a cell in the HTML report. */
+type Tone = 'good' | 'bad' | 'unsure';
+
+export interface TableCell {
+  readonly text: string;
+  readonly tone?: Tone;
+  /** In a header cell whose text is the ID of a property, the description of that property. */
+  readonly explanation?: string;
+  /** The run to whose report the cell links. */
+  readonly run?: Run;
+  /** The chapter within that report to which the cell links. */
+  readonly chapter?: string;
+}
+
+export interface ReportTable {
+  readonly title: string;
+  /** An explanation that is shown with the table. */
+  readonly note?: string;
+  readonly header: readonly TableCell[];
+  readonly rows: readonly (readonly TableCell[])[];
+}
+
+/**
+ * The matrix cell for each status that a property can have, in order of precedence. If the checks of a property have
+ * different statuses, the matrix shows the first of them.
+ */
+const STATUS_CELLS = {
+  fail: { text: '✕', tone: 'bad' },
+  /** The checker could not decide, or a fault of the run has not been proven to take effect. */
+  unknown: { text: '?', tone: 'unsure' },
+  /** The check has failed, and the gate expects that failure. */
+  known: { text: '!', tone: 'unsure' },
+  /** The checks have passed, but they cover only a part of the promise. */
+  partial: { text: '◐', tone: 'unsure' },
+  pass: { text: '✓', tone: 'good' },
+  /** No checker has tested the property. */
+  none: { text: '·' },
+} as const satisfies Record<string, TableCell>;
+type PropertyStatus = keyof typeof STATUS_CELLS;
+
+const VERDICT_LABELS = {
+  pass: 'pass',
+  fail: 'FAIL',
+  inconclusive: 'inconclusive',
+  unsupported: 'skipped',
+  error: 'lab error',
+  interrupted: 'interrupted',
+} as const;
+
+/** Shown instead of a verdict for a chapter of a failed run, if none of the violations occurred in that chapter. */
+const NOT_IMPLICATED_CELL: TableCell = { text: 'not implicated' };
+
+const CHECK_VERDICTS_WORST_FIRST = ['fail', 'unknown', 'pass'] as const;
+const MAX_REASONS_PER_ATTEMPT = 3;
+
+/** Creates the tables of a gate's report. Tables without rows are left out. */
+export function createGateTables(gate: CompletedGate): readonly ReportTable[] {
+  const countedAttempts = gate.attempts.filter(({ isRepeated }) => !isRepeated);
+  const tables = [
+    createReasonsTable(gate),
+    createResultMatrix(gate, countedAttempts),
+    createCoverageGapsTable(gate, countedAttempts),
+    createExceptionsTable(countedAttempts),
+    createTimesTable(gate, countedAttempts),
+  ];
+  return tables.filter(({ rows }) => rows.length > 0);
+}
+
+/**
+ * Lists the facts that the verdict alone would hide: an error that stopped the gate, a restriction to the quick subset
+ * of the gate, skipped scenarios, and repeated scenarios.
+ */
+export function listGateRemarks({ results, attempts }: CompletedGate): readonly string[] {
+  const skippedNames = listSkippedScenarios(attempts).map(({ name }) => name);
+  const disallowedSkips = skippedNames.filter((name) => !results.allowedSkips.includes(name));
+  const repeatedAttempts = attempts.filter(({ isRepeated }) => isRepeated);
+  const repeatedNames = repeatedAttempts.map((attempt) => attempt.results.scenario);
+
+  const remarks: string[] = [];
+  if (results.error !== undefined) remarks.push(results.error);
+  if (results.scope === 'quick') remarks.push('quick gate only');
+  if (skippedNames.length > 0) remarks.push(`partial: skipped ${skippedNames.join(', ')}`);
+  if (disallowedSkips.length > 0)
+    remarks.push(`in CI, a skip needs --allow-skip NAME: ${disallowedSkips.join(', ')}`);
+  if (repeatedNames.length > 0) remarks.push(`repeated once: ${repeatedNames.join(', ')}`);
+  return remarks;
+}
+
+/** Returns the gate's verdict with its remarks, such as `PASS (partial: skipped disk-full)`. */
+export function formatGateVerdict(gate: CompletedGate): string {
+  const remarks = listGateRemarks(gate).join('; ');
+  const remarksSuffix = remarks === '' ? '' : ` (${remarks})`;
+  return `${gate.results.verdict.toUpperCase()}${remarksSuffix}`;
+}
+
+/**
+ * Returns a sentence that states how many scenarios have passed. If a run with chapters has not passed, its scenarios
+ * have no verdicts of their own. The sentence then counts the scenarios that ran, and the results of the checks.
+ */
+export function describeGateTotals(gate: CompletedGate): string {
+  const { attempts, plannedCount } = gate;
+  const { nodes: nodeCount, backend, seed, tookMs } = gate.results;
+  // A replay runs a failed chapter a second time, so including it would count that scenario twice.
+  const countedAttempts = attempts.filter(({ isRepeated, isReplay }) => !isRepeated && !isReplay);
+  const scenarioVerdicts = countedAttempts.flatMap(listScenarioVerdicts);
+
+  const clusterText = `${nodeCount} ${backend === 'simulated' ? 'simulated nodes' : backend}`;
+  const setupAndSeconds = `${clusterText}, seed ${seed}, in ${Math.round(tookMs / 1000)}`;
+
+  const hasSharedVerdict = countedAttempts.some(
+    ({ verdict, results }) => verdict !== 'pass' && results.chapters !== undefined,
+  );
+  if (hasSharedVerdict) {
+    const startedCount = scenarioVerdicts.filter((verdict) => verdict !== 'unsupported').length;
+    const checkCounts = describeChecks(countedAttempts);
+    return `${startedCount} of ${plannedCount} scenarios ran on ${setupAndSeconds} s; checks: ${checkCounts}`;
+  }
+
+  const passedCount = scenarioVerdicts.filter((verdict) => verdict === 'pass').length;
+  return `${passedCount} of ${plannedCount} scenarios passed on ${setupAndSeconds} s`;
+}
+
+/**
+ * Counts the checkers by their results, and returns a text such as `24 held, 1 failed, 0 undecided`. A checker that has
+ * evaluated several runs counts once, with its worst result.
+ */
+export function describeChecks(attempts: readonly GateAttempt[]): string {
+  const allChecks = attempts.flatMap(({ results }) => results.checks);
+  const checksByChecker = Map.groupBy(allChecks, ({ checker }) => checker);
+
+  const counts = { pass: 0, fail: 0, unknown: 0 };
+  for (const checks of checksByChecker.values()) {
+    const verdicts = checks.map((check) => check.verdict);
+    const worstVerdict = CHECK_VERDICTS_WORST_FIRST.find((verdict) => verdicts.includes(verdict));
+    counts[worstVerdict ?? 'unknown'] += 1;
+  }
+  return `${counts.pass} held, ${counts.fail} failed, ${counts.unknown} undecided`;
+}
+
+/** Creates the table that has a row for each attempt and chapter, and a column for each property. */
+function createResultMatrix(gate: CompletedGate, countedAttempts: readonly GateAttempt[]): ReportTable {
+  const { attempts, results } = gate;
+  const { properties, promises = {} } = gate.target;
+
+  // A promise always gets a column. Any other property gets a column only if an attempt has tested it.
+  const isTested = (propertyId: string): boolean =>
+    attempts.some((attempt) => computePropertyStatus([attempt], propertyId, gate) !== 'none');
+  const propertyIds = properties.filter((propertyId) => propertyId in promises || isTested(propertyId));
+  const propertyHeaders = propertyIds.map((propertyId): TableCell => ({
+    text: propertyId,
+    explanation: describeProperty(propertyId, gate),
+  }));
+
+  const createStatusCells = (includedAttempts: readonly GateAttempt[]): readonly TableCell[] =>
+    propertyIds.map((propertyId) => STATUS_CELLS[computePropertyStatus(includedAttempts, propertyId, gate)]);
+
+  const rows: (readonly TableCell[])[] = [];
+  for (const attempt of attempts) {
+    const statusCells = createStatusCells([attempt]);
+    rows.push(
+      createMatrixRow(createAttemptCell(attempt), attempt.verdict, statusCells, attempt.results.tookMs),
+    );
+    rows.push(...createChapterRows(attempt, propertyIds));
+  }
+
+  const needsTotalRow = countedAttempts.length > 1 && Object.keys(promises).length > 0;
+  if (needsTotalRow) {
+    const statusCells = createStatusCells(countedAttempts);
+    rows.push(createMatrixRow({ text: 'all' }, results.verdict, statusCells, results.tookMs));
+  }
+
+  return {
+    title: 'What each scenario has shown',
+    note: '✓ held, ◐ held but checked only in part, ✕ broken, ? undecided, ! broken as known, · not tested',
+    header: [...toCells('scenario', 'verdict'), ...propertyHeaders, { text: 'took' }],
+    rows,
+  };
+}
+
+/** Creates a matrix row for each chapter. The property columns stay empty, because checks apply to the whole run. */
+function createChapterRows(
+  attempt: GateAttempt,
+  propertyIds: readonly string[],
+): readonly (readonly TableCell[])[] {
+  const chapters = attempt.results.chapters ?? [];
+  const chapterVerdicts = listScenarioVerdicts(attempt);
+  const emptyCells = propertyIds.map((): TableCell => ({ text: '' }));
+
+  return chapters.map((chapter, index) => {
+    const nameCell: TableCell = { text: `– ${chapter.name}`, run: attempt, chapter: chapter.name };
+    const durationMs = chapter.to - chapter.from;
+    return createMatrixRow(nameCell, chapterVerdicts[index] ?? null, emptyCells, durationMs);
+  });
+}
+
+/** Creates one row of the result matrix. A null verdict is shown as "not implicated". */
+function createMatrixRow(
+  nameCell: TableCell,
+  verdict: Verdict | null,
+  statusCells: readonly TableCell[],
+  durationMs: number,
+): readonly TableCell[] {
+  const verdictCell: TableCell =
+    verdict === null ? NOT_IMPLICATED_CELL : { text: VERDICT_LABELS[verdict], tone: getVerdictTone(verdict) };
+  return [nameCell, verdictCell, ...statusCells, { text: `${Math.round(durationMs / 1000)} s` }];
+}
+
+/**
+ * Returns the verdict of each scenario in an attempt. An element is null if the attempt has failed, but none of the
+ * violations occurred in that scenario's chapter.
+ */
+function listScenarioVerdicts({ results, verdict }: GateAttempt): readonly (Verdict | null)[] {
+  if (results.chapters === undefined) return [verdict];
+
+  const failedChapterNames = listFailedChapters(results);
+  return listRunScenarios(results).map(({ name, isSkipped }) => {
+    if (isSkipped) return 'unsupported';
+    if (verdict !== 'fail') return verdict;
+    return failedChapterNames.includes(name) ? 'fail' : null;
+  });
+}
+
+interface SkippedScenario {
+  readonly name: string;
+  readonly reason: string;
+}
+
+/** Lists the runs and the chapters that were skipped because they are not supported here. */
+function listSkippedScenarios(attempts: readonly GateAttempt[]): readonly SkippedScenario[] {
+  const skippedScenarios: SkippedScenario[] = [];
+  for (const { results, reasons, isRepeated } of attempts) {
+    if (isRepeated) continue;
+
+    if (results.verdict === 'unsupported') {
+      skippedScenarios.push({ name: results.scenario, reason: reasons[0] ?? '' });
+      continue;
+    }
+    for (const { name, skipped: reason } of results.chapters ?? []) {
+      if (reason !== undefined) skippedScenarios.push({ name, reason });
+    }
+  }
+  return skippedScenarios;
+}
+
+/** Combines all checks of a property in the given attempts into the one status that the matrix shows. */
+function computePropertyStatus(
+  attempts: readonly GateAttempt[],
+  propertyId: string,
+  gate: CompletedGate,
+): PropertyStatus {
+  const statuses = attempts.flatMap((attempt) => {
+    const checks = attempt.results.checks.filter((check) => isCheckOfProperty(check, propertyId));
+    return checks.map((check) => getCheckStatus(check, attempt));
+  });
+
+  const isCheckedOnlyInPart =
+    statuses.length > 0 && listUncheckedParts(attempts, propertyId, gate).length > 0;
+  if (isCheckedOnlyInPart) statuses.push('partial');
+
+  const statusesByPrecedence = Object.keys(STATUS_CELLS) as PropertyStatus[];
+  return statusesByPrecedence.find((status) => statuses.includes(status)) ?? 'none';
+}
+
+function getCheckStatus(check: RunResults['checks'][number], attempt: GateAttempt): PropertyStatus {
+  if (check.verdict === 'fail') {
+    const isKnownToFail = attempt.knownFailures.includes(check.checker);
+    return isKnownToFail ? 'known' : 'fail';
+  }
+
+  // A passing check is meaningless unless the run has proven that its faults took effect.
+  const areFaultsProven = attempt.results.unproven === null;
+  return areFaultsProven ? check.verdict : 'unknown';
+}
+
+/**
+ * Describes the parts of a promise that the given attempts have not checked. These are the claims of the promise's
+ * checkers that did not run in these attempts, and the part of the promise that the gate is known not to test at all.
+ */
+function listUncheckedParts(
+  attempts: readonly GateAttempt[],
+  propertyId: string,
+  gate: CompletedGate,
+): readonly string[] {
+  const allChecks = attempts.flatMap(({ results }) => results.checks);
+  const checksOfProperty = allChecks.filter((check) => isCheckOfProperty(check, propertyId));
+  const executedCheckerNames = checksOfProperty.map((check) => check.checker);
+
+  const checkersOfPromise = gate.checkers.filter((checker) => checker.promises?.includes(propertyId));
+  const missingCheckers = checkersOfPromise.filter((checker) => !executedCheckerNames.includes(checker.name));
+  const uncheckedClaims = new Set(missingCheckers.map((checker) => checker.claim));
+
+  const knownGap = gate.target.promises?.[propertyId]?.gap;
+  return knownGap === undefined ? [...uncheckedClaims] : [...uncheckedClaims, knownGap];
+}
+
+/** Creates the table of everything that the gate has not tested: properties, parts of promises, and scenarios. */
+function createCoverageGapsTable(gate: CompletedGate, countedAttempts: readonly GateAttempt[]): ReportTable {
+  const propertyRows = gate.target.properties.flatMap((propertyId) => {
+    const statuses = countedAttempts.map((attempt) => computePropertyStatus([attempt], propertyId, gate));
+    const isDecided = statuses.some((status) => status !== 'none' && status !== 'unknown');
+    if (!isDecided)
+      return [toCells(propertyId, `${describeProperty(propertyId, gate)}: no scenario has decided this`)];
+
+    return listUncheckedParts(countedAttempts, propertyId, gate).map((part) => toCells(propertyId, part));
+  });
+
+  const skippedRows = listSkippedScenarios(countedAttempts).map(({ name, reason }) => toCells(name, reason));
+
+  const { notRun } = gate.results;
+  const notRunRows = notRun.length > 0 ? [toCells('not run', notRun.join(', '))] : [];
+
+  return {
+    title: 'Not covered',
+    header: toCells('what', 'why'),
+    rows: [...propertyRows, ...skippedRows, ...notRunRows],
+  };
+}
+
+/** Creates the table of the checkers that a scenario has switched off, or that are expected to fail in a scenario. */
+function createExceptionsTable(countedAttempts: readonly GateAttempt[]): ReportTable {
+  const rows = countedAttempts.flatMap((attempt) => {
+    const createRow = (checker: string, reason: string): readonly TableCell[] => [
+      createAttemptCell(attempt),
+      ...toCells(checker, reason),
+    ];
+    const disabledCheckers = attempt.results.exceptions ?? [];
+    const checkersKnownToFail = attempt.knownFailures;
+    return [
+      ...disabledCheckers.map(({ checker, reason }) => createRow(checker, reason)),
+      ...checkersKnownToFail.map((checker) => createRow(checker, 'known to break here, and must break')),
+    ];
+  });
+  return { title: 'Exceptions', header: toCells('scenario', 'checker', 'why'), rows };
+}
+
+function createReasonsTable({ attempts }: CompletedGate): ReportTable {
+  const executedAttempts = attempts.filter(({ verdict }) => verdict !== 'unsupported');
+  const rows = executedAttempts.flatMap((attempt) => {
+    const shownReasons = attempt.reasons.slice(0, MAX_REASONS_PER_ATTEMPT);
+    return shownReasons.map((reason) => [createAttemptCell(attempt), { text: reason }]);
+  });
+  return { title: 'Why runs did not pass', header: toCells('scenario', 'why'), rows };
+}
+
+/** One measured duration. Durations of the same kind, on different nodes or after different faults, form a series. */
+interface TimeSample {
+  readonly seriesName: string;
+  /** The duration is `Infinity` if the awaited event never happened. */
+  readonly durationMs: number;
+  /** The longest allowed duration, or null if there is no limit. */
+  readonly budgetMs: number | null;
+}
+
+/** Creates the table that compares each series of measured durations with its budget (its time limit). */
+function createTimesTable(gate: CompletedGate, countedAttempts: readonly GateAttempt[]): ReportTable {
+  const measurements = countedAttempts.flatMap((attempt) => attempt.results.measurements);
+  // Recoveries are included even if they have no budget, because a gate's slowest recovery is often such a recovery.
+  const shownMeasurements = measurements.filter(
+    (measurement) => measurement.budgetMs !== null || isRecoveryMeasurement(measurement.what),
+  );
+  const samples = shownMeasurements.map((measurement): TimeSample => ({
+    seriesName: getSeriesName(measurement.what),
+    durationMs: measurement.ms ?? Infinity,
+    budgetMs: measurement.budgetMs,
+  }));
+  const samplesBySeries = Map.groupBy(samples, ({ seriesName, budgetMs }) => `${seriesName} ${budgetMs}`);
+
+  const timesTable: ReportTable = {
+    title: 'Measured times and budgets',
+    header: toCells('what', 'median', 'slowest', 'budget', 'met'),
+    rows: Array.from(samplesBySeries.values(), createTimesRow),
+  };
+
+  // The target's description of how budgets are enforced is shown only for real nodes.
+  const { budgetsDescription } = gate.target;
+  if (budgetsDescription === undefined || gate.results.backend === 'simulated') return timesTable;
+  return { ...timesTable, note: budgetsDescription };
+}
+
+/** Creates the row for one series. All its samples have the same name and the same budget. */
+function createTimesRow(samples: readonly TimeSample[]): readonly TableCell[] {
+  const seriesName = samples[0]?.seriesName ?? '';
+  const budgetMs = samples[0]?.budgetMs ?? null;
+  const durationsMs = samples.map(({ durationMs }) => durationMs);
+
+  const medianMs = computeQuantile(durationsMs, 0.5);
+  const slowestMs = Math.max(...durationsMs);
+  const measurementCells = toCells(seriesName, formatDuration(medianMs), formatDuration(slowestMs));
+  if (budgetMs === null) return [...measurementCells, ...toCells('no budget', '')];
+
+  const withinBudgetCount = durationsMs.filter((durationMs) => durationMs <= budgetMs).length;
+  const areAllWithinBudget = withinBudgetCount === durationsMs.length;
+  return [
+    ...measurementCells,
+    { text: formatDuration(budgetMs) },
+    { text: `${withinBudgetCount}/${durationsMs.length}`, tone: areAllWithinBudget ? 'good' : 'unsure' },
+  ];
+}
+
+function formatDuration(durationMs: number): string {
+  return Number.isFinite(durationMs) ? `${Math.round(durationMs)} ms` : 'never';
+}
+
+/** Returns the wording of a promise, or the claim of a checker if the property is not a promise. */
+function describeProperty(propertyId: string, { attempts, target }: CompletedGate): string {
+  const promise = target.promises?.[propertyId];
+  if (promise !== undefined) return promise.statement;
+
+  for (const { results } of attempts) {
+    const firstCheck = results.checks.find((check) => isCheckOfProperty(check, propertyId));
+    if (firstCheck !== undefined) return firstCheck.claim;
+  }
+  return 'not checked';
+}
+
+/** Returns whether the property is the check's own checker, or one of the promises that the check covers. */
+function isCheckOfProperty(check: RunResults['checks'][number], propertyId: string): boolean {
+  const coveredPromises = check.promises ?? [];
+  return check.checker === propertyId || coveredPromises.includes(propertyId);
+}
+
+/** Creates a cell that names an attempt and links to its report. */
+function createAttemptCell(attempt: GateAttempt): TableCell {
+  const name = attempt.results.scenario;
+  return { text: attempt.isRepeated ? `${name}, first attempt` : name, run: attempt };
+}
+
+function getVerdictTone(verdict: Verdict): Tone {
+  if (verdict === 'pass') return 'good';
+  if (verdict === 'fail') return 'bad';
+  return 'unsure';
+}
+
+function toCells(...texts: readonly string[]): readonly TableCell[] {
+  return texts.map((text) => ({ text }));
+}

@@ -1,0 +1,86 @@
+/**
+ * Renders texts in English and Portuguese for the HTML reports. A report contains both versions of each text, and its
+ * style sheet hides the language that the reader has not selected.
+ */
+import { translateToPortuguese } from '../translation.ts';
+import type { Translations } from '../translation.ts';
+import { html } from './markup.ts';
+import type { Markup } from './markup.ts';
+
+/** Renders the given English and Portuguese versions of a text. */
+export function renderBilingual(english: string | Markup, portuguese: string | Markup): Markup {
+  return html`<span lang="en">${english}</span><span lang="pt-BR">${portuguese}</span>`;
+}
+
+/** Renders the given English and Portuguese versions of a text inside an SVG `<text>` element. */
+export function renderBilingualSvg(english: string, portuguese: string): Markup {
+  return html`<tspan lang="en">${english}</tspan><tspan lang="pt-BR">${portuguese}</tspan>`;
+}
+
+/** Looks up the translation of an English text and renders both versions, or only the English if there is none. */
+export function renderTranslated(english: string, translations: Translations): Markup {
+  const portuguese = translateToPortuguese(english, translations);
+  return english === portuguese ? html`${english}` : renderBilingual(english, portuguese);
+}
+
+/**
+ * Looks up the translation of an English text, and renders both versions inside an SVG `<text>` element.
+ *
+ * @param maxLength Each version is truncated to this number of characters.
+ */
+export function renderTranslatedSvg(text: string, translations: Translations, maxLength = Infinity): Markup {
+  const english = text.slice(0, maxLength);
+  const portuguese = translateToPortuguese(text, translations).slice(0, maxLength);
+  return english === portuguese ? html`${english}` : renderBilingualSvg(english, portuguese);
+}
+
+/** The label for each verdict of a run. */
+export const BILINGUAL_VERDICT_LABELS = {
+  pass: renderBilingual('Pass', 'Aprovado'),
+  fail: renderBilingual('Fail', 'Reprovado'),
+  inconclusive: renderBilingual('Inconclusive', 'Inconclusivo'),
+  unsupported: renderBilingual('Not supported here', 'Sem suporte aqui'),
+  error: renderBilingual('Lab error', 'Erro do laboratório'),
+  interrupted: renderBilingual('Interrupted', 'Interrompido'),
+} as const;
+
+/** The sentence that explains each verdict of a run. */
+export const VERDICT_EXPLANATIONS = {
+  pass: renderBilingual(
+    'Every claim held. Every fault is proven to have been in effect, and to be gone.',
+    'Todas as afirmações se confirmaram. Cada falha comprovadamente ocorreu e foi desfeita.',
+  ),
+  fail: renderBilingual('At least one claim did not hold.', 'Pelo menos uma afirmação não se confirmou.'),
+  inconclusive: renderBilingual(
+    'A fault is not proven, or there was too little to judge. This is not a pass.',
+    'Uma falha não foi comprovada, ou houve muito pouco a julgar. Isto não é uma aprovação.',
+  ),
+  unsupported: renderBilingual(
+    'This scenario cannot run here, so this run proves nothing.',
+    'Este cenário não pode ser executado aqui; esta execução nada prova.',
+  ),
+  error: renderBilingual(
+    'The lab itself failed, so this run says nothing about the nodes.',
+    'O próprio laboratório falhou; esta execução nada diz sobre os nós.',
+  ),
+  interrupted: renderBilingual('The run was interrupted.', 'A execução foi interrompida.'),
+} as const;
+
+/** The label for each backend, which is the environment in which the nodes run. */
+export const BACKEND_LABELS = {
+  containers: renderBilingual('containers', 'contêineres'),
+  processes: renderBilingual('processes', 'processos'),
+  simulated: renderBilingual('simulated nodes', 'nós simulados'),
+} as const;
+
+/** The label for each result of checking a single claim. */
+export const CHECK_RESULT_LABELS = {
+  pass: renderBilingual('held', 'confirmada'),
+  fail: renderBilingual('broken', 'violada'),
+  unknown: renderBilingual('undecided', 'indefinida'),
+} as const;
+
+/** Formats a duration for both languages. A missing duration (null) is shown as a dash. */
+export function formatMilliseconds(ms: number | null): string {
+  return ms === null ? '–' : `${Math.round(ms)} ms`;
+}

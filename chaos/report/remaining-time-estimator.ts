@@ -1,0 +1,131 @@
+/**
+ * Estimates the remaining time of a gate (a set of scenarios that must all pass), for the progress bar.
+ *
+ * The schedule of each scenario gives an initial guess of its duration. The scenarios that have finished show how much
+ * slower or faster than these guesses the machine is, and the remaining guesses are scaled by that factor. A simple
+ * rate of scenarios per second would not work: the rate is unknown until the first scenario ends, and some scenarios
+ * take ten times as long as others.
+ */
+import { getStepEndMs, groupStepsByRound } from '../core/nemesis/schedule.ts';
+import { createGateRunOptions } from '../core/run/gate.ts';
+import type { GateOptions, PlannedRun } from '../core/run/gate.ts';
+import { createRunSchedule } from '../core/run/run.ts';
+import type { GateEntry } from '../core/target.ts';
+
+/**
+ * A part of a run: the start of its cluster, one of its scenarios, or the end with the final reads and the clean-up.
+ */
+type Phase = 'start' | GateEntry | 'end';
+
+/**
+ * The typical durations of a run's start, of its end, and of the overhead in each round of a scenario, which consists
+ * of proving the faults and waiting for the recovery. They were measured with five containers on two cores.
+ */
+const TYPICAL_DURATIONS_MS = { start: 12_000, end: 10_000, round: 4_000 };
+
+/**
+ * The estimator starts as if it had already measured this much time, at exactly the guessed speed. This keeps a single
+ * short scenario from dominating the estimate of the machine's speed.
+ */
+const INITIAL_WEIGHT_MS = 10_000;
+
+export class RemainingTimeEstimator {
+  readonly #options: GateOptions;
+  readonly #getTimeMs: () => number;
+  /** Caches the guessed duration of each scenario. */
+  readonly #scenarioGuessesMs = new Map<GateEntry, number>();
+  /** The phases that have not finished yet, beginning with the current phase. */
+  #remainingPhases: readonly Phase[] = [];
+  #phaseStartedAt = 0;
+  /** The guessed duration of the whole gate. */
+  #totalGuessMs = 0;
+  /** The sum of the guessed durations of all finished scenarios. */
+  #finishedGuessMs = INITIAL_WEIGHT_MS;
+  /** The sum of the real durations of all finished scenarios. */
+  #finishedActualMs = INITIAL_WEIGHT_MS;
+
+  constructor(options: GateOptions, getTimeMs: () => number = () => performance.now()) {
+    this.#options = options;
+    this.#getTimeMs = getTimeMs;
+  }
+
+  /**
+   * Records that a run begins.
+   *
+   * @param remainingRuns The run that begins now, followed by all later runs.
+   */
+  startRun(remainingRuns: readonly PlannedRun[]): void {
+    this.#remainingPhases = remainingRuns.flatMap((run): readonly Phase[] => ['start', ...run.parts, 'end']);
+    this.#phaseStartedAt = this.#getTimeMs();
+    this.#totalGuessMs = Math.max(this.#totalGuessMs, this.#sumRemainingGuessesMs());
+  }
+
+  /** Records that a scenario begins, which implies that all phases before it have finished. */
+  startScenario(entry: GateEntry): void {
+    const scenarioIndex = this.#remainingPhases.indexOf(entry);
+    this.#remainingPhases = this.#remainingPhases.slice(scenarioIndex);
+    this.#phaseStartedAt = this.#getTimeMs();
+  }
+
+  /**
+   * Records that the current scenario has ended. Only scenarios that were really executed are used to measure the speed
+   * of the machine. The start of a cluster is not used, because it may include building images.
+   */
+  finishScenario(entry: GateEntry, { isSkipped }: { readonly isSkipped: boolean }): void {
+    if (!isSkipped) {
+      this.#finishedGuessMs += this.#guessDurationMs(entry);
+      this.#finishedActualMs += this.#getTimeMs() - this.#phaseStartedAt;
+    }
+    this.#remainingPhases = this.#remainingPhases.slice(1);
+    this.#phaseStartedAt = this.#getTimeMs();
+  }
+
+  /** Returns the estimated remaining time, and the fraction of the gate (from 0 to 1) that is finished. */
+  computeEstimate(): { readonly remainingMs: number; readonly shareDone: number } {
+    const [currentPhase] = this.#remainingPhases;
+    if (currentPhase === undefined) return { remainingMs: 0, shareDone: 0 };
+
+    // Multiplying a guessed duration by this factor gives the expected real duration on this machine.
+    const slowdownFactor = this.#finishedActualMs / this.#finishedGuessMs;
+
+    // A phase that takes longer than expected counts as complete, but it does not use up the time of later phases.
+    const elapsedInPhaseMs = this.#getTimeMs() - this.#phaseStartedAt;
+    const completedGuessMs = Math.min(elapsedInPhaseMs / slowdownFactor, this.#guessDurationMs(currentPhase));
+
+    const remainingGuessMs = this.#sumRemainingGuessesMs() - completedGuessMs;
+    return {
+      remainingMs: remainingGuessMs * slowdownFactor,
+      shareDone: 1 - remainingGuessMs / this.#totalGuessMs,
+    };
+  }
+
+  #sumRemainingGuessesMs(): number {
+    return this.#remainingPhases.reduce((sum, phase) => sum + this.#guessDurationMs(phase), 0);
+  }
+
+  #guessDurationMs(phase: Phase): number {
+    if (typeof phase === 'string') return TYPICAL_DURATIONS_MS[phase];
+
+    const guessMs = this.#scenarioGuessesMs.get(phase) ?? guessScenarioDurationMs(phase, this.#options);
+    this.#scenarioGuessesMs.set(phase, guessMs);
+    return guessMs;
+  }
+}
+
+/** Guesses a scenario's duration from its schedule. Each round lasts until its last step ends, plus an overhead. */
+function guessScenarioDurationMs(entry: GateEntry, options: GateOptions): number {
+  try {
+    const runOptions = createGateRunOptions(entry, options);
+    const rounds = groupStepsByRound(createRunSchedule(runOptions));
+
+    let durationMs = 0;
+    for (const steps of rounds) {
+      const lastStepEndMs = Math.max(0, ...steps.map(getStepEndMs));
+      durationMs += lastStepEndMs + TYPICAL_DURATIONS_MS.round;
+    }
+    return durationMs;
+  } catch {
+    // A scenario whose schedule cannot be created ends at once. Its run reports the error, so it is ignored here.
+    return 0;
+  }
+}

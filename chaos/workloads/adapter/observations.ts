@@ -1,0 +1,64 @@
+/**
+ * Collects the operations of the lab's built-in clients from a run's history. The checkers of their data compare
+ * operations with each other, so they cannot work incrementally. They share one collector instead, and evaluate its
+ * observations at the end of the run.
+ */
+import type { AdapterOperation, Readback } from './operations.ts';
+import type { Checker, Finding } from '../../core/checker.ts';
+import type { Op, InferOp } from '../../core/history/op.ts';
+import { CallTracker } from '../../core/history/call.ts';
+import type { Call } from '../../core/history/call.ts';
+import { LAB_EVENTS, FAULT_EVENT } from '../../core/history/events.ts';
+import { READBACK_EVENT, toAdapterOperation } from './operations.ts';
+
+export interface Observations {
+  /** The clients' operations in the order in which they ended. Operations that never ended come last. */
+  readonly operations: readonly AdapterOperation[];
+  /** The data that each node returned at the end of the run. */
+  readonly readbacks: readonly Readback[];
+  /** The durations that the lab has measured, such as the time of a recovery. */
+  readonly measurements: readonly InferOp<typeof LAB_EVENTS.measured>['value'][];
+  /** When the last fault was healed, or null if no fault was healed. */
+  readonly lastHealedAt: number | null;
+}
+
+/** Creates the `begin` function of a checker that calls `check` once, with the observations of the whole run. */
+export function deferCheck(check: (observations: Observations) => Finding): Checker['begin'] {
+  return (_nodes, getSharedState) => {
+    // The shared collector receives the history's entries, so the checker's own `add` has nothing to do.
+    const collector = getSharedState(ObservationCollector);
+    return { add: () => undefined, evaluate: () => check(collector) };
+  };
+}
+
+class ObservationCollector implements Observations {
+  readonly readbacks: Readback[] = [];
+  readonly measurements: InferOp<typeof LAB_EVENTS.measured>['value'][] = [];
+  lastHealedAt: number | null = null;
+  readonly #tracker = new CallTracker();
+  readonly #operations: AdapterOperation[] = [];
+
+  /** Read this property only at the end of the run, because it gives all open calls an unknown outcome. */
+  get operations(): readonly AdapterOperation[] {
+    const unfinishedCalls = this.#tracker.close();
+    for (const call of unfinishedCalls) this.#addCall(call);
+    return this.#operations;
+  }
+
+  add(op: Op): void {
+    const completedCall = this.#tracker.add(op);
+    if (completedCall !== null) this.#addCall(completedCall);
+
+    if (READBACK_EVENT.is(op)) this.readbacks.push({ ...op.value, node: op.node, at: op.time });
+    if (LAB_EVENTS.measured.is(op)) this.measurements.push(op.value);
+
+    const isFaultHealed = FAULT_EVENT.is(op) && op.value.phase === 'lifted';
+    if (isFaultHealed) this.lastHealedAt = Math.max(this.lastHealedAt ?? 0, op.time);
+  }
+
+  /** Ignores the calls of other workloads. */
+  #addCall(call: Call): void {
+    const operation = toAdapterOperation(call);
+    if (operation !== null) this.#operations.push(operation);
+  }
+}

@@ -1,0 +1,36 @@
+/**
+ * A card on the demo's page that shows a conflict between concurrent writes to one key. It lists the winning value,
+ * which all nodes return, and the other values (the siblings), which the nodes keep until a later write resolves the
+ * conflict.
+ */
+import { usePage } from './page-context.ts';
+
+export function ConflictCard() {
+  const { view, texts, sendCommand } = usePage();
+  const { conflict } = view;
+  if (conflict === null) return null;
+
+  const isResolved = conflict.settled;
+  return (
+    <div class="conflict">
+      <p class="conflict-key">
+        <code>{conflict.key}</code>
+        <span class="quiet">{texts.describeAgreement(conflict.agreeing.length)}</span>
+      </p>
+      <p>
+        <b>“{conflict.winner}”</b>{' '}
+        <span class="quiet">{isResolved ? texts.conflictResolvedNote : texts.winnerNote}</span>
+      </p>
+      {conflict.siblings.map((sibling) => (
+        <p key={sibling}>
+          “{sibling}” <span class="quiet">{texts.siblingNote}</span>
+        </p>
+      ))}
+      {!isResolved && (
+        <button type="button" class="button" onClick={() => sendCommand({ do: 'settle' })}>
+          {texts.resolveConflictButton}
+        </button>
+      )}
+    </div>
+  );
+}

@@ -1,0 +1,353 @@
+/**
+ * The English texts of the demo's page (the control room). page-texts.ts documents where each text appears.
+ *
+ * The page shows a cluster of nodes, and a payment ledger that runs on that cluster at two sites. A lung is one of a
+ * node's two transports, P2P or HTTP. Zeca is the payer whom visitors control.
+ */
+import type { CutLung, FaultRequest, LogEntry } from '../room/model.ts';
+import type { Situation } from '../room/situation.ts';
+import type { NumberFormatter } from './number-formatter.ts';
+import { describeFault } from './page-texts.ts';
+import type { FaultTexts, NodeSummary, PageTexts } from './page-texts.ts';
+
+const LUNG_NAMES: Readonly<Record<CutLung, string>> = { p2p: 'P2P', http: 'HTTP', both: 'P2P and HTTP' };
+const SITE_NAMES: Readonly<Record<string, string>> = { north: 'North', south: 'South' };
+const AUDIT_VERDICTS: Readonly<Record<string, string>> = { pass: 'passed', fail: 'FAILED' };
+
+const FAULT_TEXTS: FaultTexts = {
+  allNodes: 'all nodes',
+  describeCut: (lung, nodeList) => `${LUNG_NAMES[lung]} cut · ${nodeList}`,
+  describePartition: (lung, groupList) => {
+    const lungSuffix = lung === 'both' ? '' : ` of ${LUNG_NAMES[lung]}`;
+    return `Partition${lungSuffix} · ${groupList}`;
+  },
+  describeKill: (name) => `${name} killed`,
+  describeFreeze: (name) => `${name} frozen`,
+};
+
+export const ENGLISH: PageTexts = {
+  pageTitle: 'Control room',
+  connecting: 'Connecting to the lab …',
+  connectionLost: 'Connection to the lab lost. What you see is old. Reconnecting …',
+  live: 'live',
+  startTourButton: 'Start the tour',
+  stopTourButton: 'Stop the tour',
+  evidenceButton: 'Evidence',
+  auditing: 'Auditing …',
+  describePaymentStatus,
+  languageButton: 'Mudar para português',
+  themeButton: { dark: 'Light theme', light: 'Dark theme' },
+  tabsLabel: 'Views',
+  lattice: 'Lattice',
+  payments: 'Payments',
+  table: 'Table',
+  describeSyncStatus: (stateCount) => (stateCount === 1 ? 'In sync' : `${stateCount} different states`),
+  describeNodesUp: (upCount, totalCount) => `${upCount} of ${totalCount} nodes up`,
+  activeTransport: {
+    P2P: 'data over P2P',
+    HTTP: 'data over HTTP',
+    MIXED: 'data over P2P and HTTP',
+    NONE: 'no data exchange',
+  },
+  legend: {
+    gossip: 'data over P2P',
+    http: 'data over HTTP',
+    warm: 'HTTP on standby',
+    colour: 'same colour: same state',
+  },
+  describeNode,
+  formatStateName: (letter) => `State ${letter}`,
+  conditions: {
+    killed: 'killed',
+    frozen: 'frozen',
+    down: 'no answer',
+    starting: 'starting',
+    cutP2p: 'P2P cut',
+    cutHttp: 'HTTP cut',
+    cutBoth: 'isolated',
+  },
+  target: 'Target',
+  allNodes: 'all',
+  searchPlaceholder: 'Find a node',
+  cutHeading: 'Cut',
+  lungButtons: { p2p: 'P2P', http: 'HTTP', both: 'Both' },
+  processHeading: 'Process',
+  kill: 'Kill',
+  freeze: 'Freeze',
+  restart: 'Restart',
+  networkHeading: 'Network',
+  zone: 'Zone',
+  isolateZoneHeading: 'Cut off zone',
+  partitionButton: 'Partition …',
+  healAllButton: 'Heal all',
+  dataHeading: 'Data',
+  writeButton: 'Write …',
+  createConflictButton: 'Create a conflict',
+  resolveConflictButton: 'Resolve it',
+  activeFaultsHeading: 'Active faults',
+  noFaults: 'None',
+  healButton: 'Heal',
+  describeDroppedCount: (count) => `${count} dropped`,
+  verified: 'verified',
+  notVerified: 'not verified',
+  partitionHint: 'Two sides that cannot reach each other',
+  getSideName: (index) => (index === 0 ? 'A' : 'B'),
+  drawHint: 'Draw a line through the lattice to split it. Escape cancels.',
+  drawButton: 'Draw it',
+  applyPartitionButton: 'Partition',
+  cancelButton: 'Cancel',
+  key: 'Key',
+  value: 'Value',
+  siblingNote: 'kept as well',
+  winnerNote: 'shown on every node',
+  describeAgreement: (count) => `${count} nodes agree`,
+  conflictResolvedNote: 'resolved: one value again',
+  chartTitle: 'Payments',
+  settledPayments: 'settled',
+  latePayments: 'late',
+  perSecond: '/s',
+  describeTimeWindow: (seconds) => `last ${seconds} s`,
+  describeChart: (settledPerSecond, lateCount) =>
+    `Payments per second, last two minutes: ${settledPerSecond} settled, ${lateCount} late`,
+  longestPause: 'Longest pause in payments',
+  longestPauseExplanation: 'The longest time between two settled payments, since the demo began.',
+  logHeading: 'Event log',
+  paymentsView: {
+    describeSituation,
+    getSiteName,
+    moneyLabel: 'holds',
+    machinesLabel: 'Nodes and ledger processes',
+    sharedNodeNote: 'serves both',
+    cutLinkNote: 'cut',
+    formatProcessName: (processNumber) => `ledger ${processNumber}`,
+    describeProcessAction: (isKilled) => (isKilled ? 'start this process' : 'kill this process'),
+    describeWaitingPayments: (count) => `Not paying: ${count} payments are waiting`,
+    cutSitesButton: 'Cut between sites',
+    healCutButton: 'Heal the cut',
+    spendButtons: { far: 'Pay in the south', twice: 'Try to spend it twice' },
+    invitation:
+      "Zeca's money is in the north. Let him pay in the south, or in both at once. Try it during a cut, too.",
+    describeAttempt: {
+      far: (amount) => `Zeca has ${amount} in the north, and pays it in the south:`,
+      twice: (amount) => `Zeca has ${amount}, and sends it at both sites at once:`,
+    },
+    outcomes: {
+      pending: 'pending …',
+      settled: 'settled',
+      'no-funds': 'refused: no funds',
+      'funds-unreachable': 'refused: his money is beyond the cut',
+      expired: 'refused: too late',
+      'id-reused': 'error: the id is in use',
+      archived: 'the outcome is in the archive',
+    },
+    receipt: 'Receipt',
+    invalidReceipt: 'INVALID RECEIPT',
+    checksHeading: 'Checked live, so far',
+    checks: {
+      'no-overdraft': 'No account is overdrawn',
+      'one-outcome': 'Each payment has one outcome',
+      'money-kept': 'No money appears or vanishes',
+      'in-time': 'None is accepted after its deadline',
+      'payments-go-on': 'No single failure stops a site',
+    },
+  },
+  node: 'Node',
+  mode: 'Mode',
+  state: 'State',
+  root: 'Root',
+  peers: 'Peers P2P / HTTP',
+  keys: 'Keys',
+  writes: 'Payments',
+  arrivals: 'Received by gossip / push / sync',
+  condition: 'Condition',
+  describeFault: formatFaultName,
+  describeLogEntry,
+  describeStep: {
+    steady: () => ({
+      title: 'Steady state',
+      hypothesis: 'Payers pay at both sites. Every node has a copy of every payment.',
+      conclusion: 'Both sites paid, and all nodes had the same state.',
+    }),
+    cutP2p: () => ({
+      title: 'P2P outage',
+      hypothesis: 'P2P is cut on every node. HTTP takes over within seconds, and payments go on.',
+      conclusion: 'HTTP took over, and both sites went on paying.',
+    }),
+    cutHttp: () => ({
+      title: 'HTTP outage',
+      hypothesis: 'P2P is back, and HTTP between the nodes is cut. P2P carries on, and payments go on.',
+      conclusion: 'P2P carried on, and both sites went on paying.',
+    }),
+    kill: (node) => ({
+      title: 'A node dies',
+      hypothesis: `${node} is killed. The north needs only a majority of its nodes, so payments go on.`,
+      conclusion: 'Both sites went on paying. The node is back, and has caught up.',
+    }),
+    killLedger: () => ({
+      title: 'A ledger process dies',
+      hypothesis: "The process that settles the north's payments is killed. The other one takes over.",
+      conclusion: 'The other process took over, and both sites went on paying.',
+    }),
+    split: () => ({
+      title: 'Cut between the sites',
+      hypothesis: 'The country splits in two. Each side keeps paying from the money that it holds.',
+      conclusion: 'Both sides went on paying.',
+    }),
+    price: () => ({
+      title: 'The price',
+      hypothesis: 'Zeca has the money, but in the north. During the cut, the south must refuse him.',
+      conclusion: 'A solvent payer was refused. That is the price of never paying twice.',
+    }),
+    twice: () => ({
+      title: 'No double spending',
+      hypothesis: 'Zeca sends the same money on both sides of the cut. Only one payment settles.',
+      conclusion: 'One payment settled, and the other was refused. Both have a valid receipt.',
+    }),
+    heal: () => ({
+      title: 'Recovery',
+      hypothesis: 'The cut is healed. The nodes catch up by themselves.',
+      conclusion: 'All nodes have the same state again.',
+    }),
+    audit: () => ({
+      title: 'Audit',
+      hypothesis: 'The books are closed. They match every answer that the payers got.',
+      conclusion: 'No overdraft, and no payment doubled, lost or pending. Evidence has the proof.',
+    }),
+  },
+  stepStates: {
+    waiting: 'pending',
+    announced: 'next',
+    running: 'running',
+    pass: 'confirmed',
+    fail: 'refuted',
+    inconclusive: 'inconclusive',
+    skipped: 'skipped',
+  },
+  hypothesis: 'Hypothesis',
+  describeStepDetail: (detail, formatter) => {
+    switch (detail.type) {
+      case 'audited':
+        return `${formatter.formatCount(detail.transfers)} settled payments`;
+      case 'pause':
+        return `longest pause ${formatter.formatDuration(detail.ms)}`;
+      case 'stalled':
+        return 'payments no longer settle';
+      case 'violation':
+        return 'a check of the ledger failed; see Evidence';
+      case 'error':
+        return detail.text;
+    }
+  },
+  describeTourResult: (passedCount, totalCount) => `${passedCount} of ${totalCount} hypotheses confirmed`,
+  closeButton: 'Close',
+};
+
+function formatFaultName(request: FaultRequest): string {
+  return describeFault(request, FAULT_TEXTS);
+}
+
+function getSiteName(site: string): string {
+  return SITE_NAMES[site] ?? site;
+}
+
+/** Returns the name of a single node, or the number of nodes if there are several. */
+function summarizeNodes(nodeNames: readonly string[]): string {
+  if (nodeNames.length === 1) return nodeNames[0] ?? '';
+  return `${nodeNames.length} nodes`;
+}
+
+function describePaymentStatus(stalledSites: readonly string[]): string {
+  const [firstStalledSite] = stalledSites;
+  if (firstStalledSite === undefined) return 'Both sites pay';
+  if (stalledSites.length > 1) return 'No site pays';
+  return `${getSiteName(firstStalledSite)} does not pay`;
+}
+
+function describeNode(node: NodeSummary): string {
+  // An offline node has no mode, so only its problem is mentioned.
+  const isOffline = node.condition !== null && node.mode === '';
+  const parts = [
+    node.name,
+    node.condition,
+    isOffline ? null : `mode ${node.mode}`,
+    node.groupLetter === '' ? null : `state ${node.groupLetter}`,
+    `${node.p2pPeerCount} peers over P2P, ${node.httpPeerCount} over HTTP`,
+  ];
+  return parts.filter((part) => part !== null).join('; ');
+}
+
+function describeSituation(situation: Situation, formatter: NumberFormatter): string {
+  switch (situation.type) {
+    case 'well':
+      return 'Two sites settle payments. Each holds a part of the money, and goes on if any one machine fails.';
+    case 'down': {
+      const pause = formatter.formatDuration(situation.pauseMs);
+      return `The ${situation.site} has settled nothing for ${pause}. Payers wait.`;
+    }
+    case 'split':
+      return 'The sites cannot reach each other. Each goes on paying from the money that it holds.';
+    case 'rejoining':
+      return 'The sites are catching up with each other. For now, each pays only from the money that it holds.';
+    case 'nodes': {
+      const verb = situation.names.length === 1 ? 'is' : 'are';
+      return `${summarizeNodes(situation.names)} ${verb} out. Both sites go on paying.`;
+    }
+    case 'process':
+      return 'A ledger process is out. The other process of its site settles the payments.';
+    case 'lung':
+      return `${LUNG_NAMES[situation.lung]} is cut. The other lung carries the data, and both sites go on paying.`;
+    case 'closed':
+      return 'The books are closed for the audit. Payments resume in a moment, on a new ledger.';
+  }
+}
+
+function describeLogEntry(entry: LogEntry, formatter: NumberFormatter): string {
+  switch (entry.type) {
+    case 'started':
+      return `${entry.nodes} nodes are up, and payers are paying`;
+    case 'mode':
+      if (entry.to === 'NONE') return `${summarizeNodes(entry.nodes)} lost all peers`;
+      if (entry.from === 'NONE')
+        return `${summarizeNodes(entry.nodes)} reached peers again, over ${entry.to}`;
+      return `${summarizeNodes(entry.nodes)} switched from ${entry.from} to ${entry.to}`;
+    case 'reach':
+      return entry.reach === 'up' ? `${entry.node} answers again` : `${entry.node} does not answer`;
+    case 'states':
+      return entry.count === 1
+        ? 'All nodes are in sync again'
+        : `The nodes have ${entry.count} different states`;
+    case 'begun':
+      return `Fault: ${formatFaultName(entry.request)}`;
+    case 'ended':
+      return `Healed: ${formatFaultName(entry.request)}`;
+    case 'proof': {
+      const droppedSuffix = entry.dropped > 0 ? ` (${formatter.formatCount(entry.dropped)} dropped)` : '';
+      return entry.proven
+        ? `Fault verified: ${formatFaultName(entry.request)}${droppedSuffix}`
+        : `Fault not verified: ${formatFaultName(entry.request)}`;
+    }
+    case 'paying':
+      return `${getSiteName(entry.site)} ${entry.isPaying ? 'pays again' : 'has stopped paying'}`;
+    case 'audited': {
+      const verdict = AUDIT_VERDICTS[entry.verdict] ?? 'inconclusive';
+      return `Audit: ${verdict}. A new ledger starts.`;
+    }
+    case 'reconciled':
+      return `${summarizeNodes(entry.nodes)} received ${formatter.formatCount(entry.records)} missing records`;
+    case 'conflict':
+      return `Concurrent writes to ${entry.key}: both values are kept`;
+    case 'settled':
+      return `The conflict on ${entry.key} is resolved`;
+    case 'written':
+      return entry.outcome === 'ok'
+        ? `${entry.key} was written on ${entry.node}`
+        : `${entry.node} did not acknowledge ${entry.key}`;
+    case 'tour': {
+      // The title of a step does not mention a node, so an empty node name is enough.
+      const { title } = ENGLISH.describeStep[entry.step]('');
+      return `Tour, ${title}: ${ENGLISH.stepStates[entry.state]}`;
+    }
+    case 'error':
+      return `Lab error: ${entry.detail}`;
+  }
+}

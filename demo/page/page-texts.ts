@@ -1,0 +1,231 @@
+/**
+ * Declares all texts of the demo's page (the control room). page-texts.en.ts provides them in English, and
+ * page-texts.pt.ts in Portuguese. A text that depends on values is a function.
+ *
+ * The page shows a cluster of nodes, and a payment ledger that runs on that cluster at two sites. A lung is one of a
+ * node's two transports, P2P or HTTP.
+ */
+import type {
+  PaymentAttempt,
+  CutLung,
+  FaultRequest,
+  LogEntry,
+  StepDetail,
+  StepState,
+  SpendingView,
+  TourStepName,
+} from '../room/model.ts';
+import type { Situation } from '../room/situation.ts';
+import type { NumberFormatter } from './number-formatter.ts';
+
+export interface PageTexts {
+  // The header and the state of the connection.
+  readonly pageTitle: string;
+  readonly connecting: string;
+  readonly connectionLost: string;
+  readonly live: string;
+  readonly startTourButton: string;
+  readonly stopTourButton: string;
+  readonly evidenceButton: string;
+  readonly auditing: string;
+  /** Summarises whether the sites settle payments, given the names of the sites that do not. */
+  readonly describePaymentStatus: (stalledSites: readonly string[]) => string;
+  /** The label of the button that switches the language. The label is written in the other language. */
+  readonly languageButton: string;
+  /** The label of the button that switches the theme, keyed by the current theme. */
+  readonly themeButton: Readonly<Record<'dark' | 'light', string>>;
+  /** Summarises whether the nodes are in sync, given how many different states they hold. */
+  readonly describeSyncStatus: (stateCount: number) => string;
+  readonly describeNodesUp: (upCount: number, totalCount: number) => string;
+  /** Names the transport that currently carries the cluster's data. */
+  readonly activeTransport: Readonly<Record<'P2P' | 'HTTP' | 'MIXED' | 'NONE', string>>;
+
+  // The tabs of the main panel. The `lattice` tab shows the cluster as a graph.
+  readonly tabsLabel: string;
+  readonly lattice: string;
+  readonly payments: string;
+  readonly table: string;
+
+  // The cluster graph.
+  /** The entries of the legend. `gossip` explains the P2P edges, and `warm` the HTTP edges that are on standby. */
+  readonly legend: Readonly<Record<'gossip' | 'http' | 'warm' | 'colour', string>>;
+  /** Describes a node for screen readers. */
+  readonly describeNode: (node: NodeSummary) => string;
+  readonly formatStateName: (letter: string) => string;
+  /** The names of the problems that a node can have. */
+  readonly conditions: Readonly<
+    Record<'killed' | 'frozen' | 'down' | 'starting' | 'cutP2p' | 'cutHttp' | 'cutBoth', string>
+  >;
+  readonly searchPlaceholder: string;
+
+  // The headings and buttons of the control panel.
+  readonly target: string;
+  readonly allNodes: string;
+  readonly cutHeading: string;
+  readonly lungButtons: Readonly<Record<CutLung, string>>;
+  readonly processHeading: string;
+  readonly kill: string;
+  readonly freeze: string;
+  readonly restart: string;
+  readonly networkHeading: string;
+  readonly zone: string;
+  readonly isolateZoneHeading: string;
+  readonly partitionButton: string;
+  readonly healAllButton: string;
+  readonly dataHeading: string;
+  readonly writeButton: string;
+  readonly createConflictButton: string;
+
+  // The list of active faults.
+  readonly activeFaultsHeading: string;
+  readonly noFaults: string;
+  readonly describeFault: (request: FaultRequest) => string;
+  readonly healButton: string;
+  /** Reports how many packets or chunks of data a fault has dropped. */
+  readonly describeDroppedCount: (formattedCount: string) => string;
+  readonly verified: string;
+  readonly notVerified: string;
+
+  // The forms that partition the cluster and write a value.
+  readonly partitionHint: string;
+  /** Returns the name of the first (0) or second (1) side of a partition. */
+  readonly getSideName: (index: number) => string;
+  readonly drawHint: string;
+  readonly drawButton: string;
+  readonly applyPartitionButton: string;
+  readonly cancelButton: string;
+  readonly key: string;
+  readonly value: string;
+
+  // The card that shows a conflict between concurrent writes.
+  /** The note beside the value that wins the conflict. */
+  readonly winnerNote: string;
+  /** The note beside each of the other values, which the nodes keep too. */
+  readonly siblingNote: string;
+  readonly describeAgreement: (nodeCount: number) => string;
+  readonly resolveConflictButton: string;
+  readonly conflictResolvedNote: string;
+
+  // The chart of payments, and the panel with the longest pauses between payments.
+  readonly chartTitle: string;
+  readonly settledPayments: string;
+  readonly latePayments: string;
+  readonly perSecond: string;
+  readonly describeTimeWindow: (seconds: number) => string;
+  /** Describes the chart for screen readers. Both arguments are formatted numbers. */
+  readonly describeChart: (settledPerSecond: string, lateCount: string) => string;
+  readonly longestPause: string;
+  readonly longestPauseExplanation: string;
+
+  // The content of the payments tab.
+  readonly paymentsView: PaymentsViewTexts;
+
+  // The column headings of the table of nodes.
+  readonly node: string;
+  readonly mode: string;
+  readonly state: string;
+  readonly root: string;
+  readonly peers: string;
+  readonly keys: string;
+  readonly writes: string;
+  readonly arrivals: string;
+  readonly condition: string;
+
+  // The event log.
+  readonly logHeading: string;
+  readonly describeLogEntry: (entry: LogEntry, formatter: NumberFormatter) => string;
+
+  // The guided tour.
+  /** Has one function for each step, which takes the name of the node that the step affects. */
+  readonly describeStep: Readonly<Record<TourStepName, (nodeName: string) => TourStepTexts>>;
+  readonly stepStates: Readonly<Record<StepState, string>>;
+  readonly hypothesis: string;
+  readonly describeStepDetail: (detail: StepDetail, formatter: NumberFormatter) => string;
+  readonly describeTourResult: (passedCount: number, totalCount: number) => string;
+
+  // The error message for a failed command.
+  readonly closeButton: string;
+}
+
+/** The texts of the payments tab. Zeca is the payer whom visitors control. */
+interface PaymentsViewTexts {
+  readonly describeSituation: (situation: Situation, formatter: NumberFormatter) => string;
+  readonly getSiteName: (name: string) => string;
+  /** The word before the amount of money that a site holds. */
+  readonly moneyLabel: string;
+  /** The label of the list of a site's nodes and ledger processes. */
+  readonly machinesLabel: string;
+  /** The note below the node that both sites use. */
+  readonly sharedNodeNote: string;
+  /** The note on a link between a site and the shared node, while that link is cut. */
+  readonly cutLinkNote: string;
+  readonly formatProcessName: (processNumber: number) => string;
+  /** Describes what a click on a ledger process does, which is to start or to kill it. */
+  readonly describeProcessAction: (isKilled: boolean) => string;
+  readonly describeWaitingPayments: (formattedCount: string) => string;
+  readonly cutSitesButton: string;
+  readonly healCutButton: string;
+  /** The labels of the buttons that make Zeca pay. */
+  readonly spendButtons: Readonly<Record<SpendingView['kind'], string>>;
+  /** Invites the visitor to make Zeca pay. It is shown until his first payment. */
+  readonly invitation: string;
+  /** Has one function for each kind of payment, which describes what Zeca is trying to do. */
+  readonly describeAttempt: Readonly<Record<SpendingView['kind'], (formattedAmount: string) => string>>;
+  readonly outcomes: Readonly<Record<PaymentAttempt['outcome'], string>>;
+  readonly receipt: string;
+  readonly invalidReceipt: string;
+  readonly checksHeading: string;
+  /** The claim that each of the ledger's checkers tests, keyed by the checker's name. */
+  readonly checks: Readonly<Record<string, string>>;
+}
+
+interface TourStepTexts {
+  readonly title: string;
+  /** What the step expects to happen. */
+  readonly hypothesis: string;
+  /** What the step has demonstrated. This text replaces the hypothesis once the step has passed. */
+  readonly conclusion: string;
+}
+
+/** The facts about a node that its description for screen readers contains. */
+export interface NodeSummary {
+  readonly name: string;
+  /** The lung that carries the node's data, or an empty string if that is unknown. */
+  readonly mode: string;
+  /** The letter that all nodes with the same records share, or an empty string if the node's state is unknown. */
+  readonly groupLetter: string;
+  readonly p2pPeerCount: number;
+  readonly httpPeerCount: number;
+  /** The translated name of the node's problem, or null if it has none. */
+  readonly condition: string | null;
+}
+
+/** The phrases from which `describeFault` builds the name of a fault. Each language provides its own. */
+export interface FaultTexts {
+  /** Replaces the list of nodes if a fault affects the whole cluster. */
+  readonly allNodes: string;
+  readonly describeCut: (lung: CutLung, nodeList: string) => string;
+  readonly describePartition: (lung: CutLung, groupList: string) => string;
+  readonly describeKill: (name: string) => string;
+  readonly describeFreeze: (name: string) => string;
+}
+
+/** Returns a short name for a fault, such as "node1 killed". */
+export function describeFault(request: FaultRequest, texts: FaultTexts): string {
+  switch (request.kind) {
+    case 'cut': {
+      const nodeList = request.everywhere ? texts.allNodes : request.nodes.join(', ');
+      return texts.describeCut(request.lung, nodeList);
+    }
+    case 'partition': {
+      const nodeLists = request.groups.map((group) => group.join(', '));
+      return texts.describePartition(request.lung, nodeLists.join(' | '));
+    }
+    case 'kill':
+      return texts.describeKill(request.node);
+    case 'kill-ledger':
+      return texts.describeKill(request.process);
+    case 'freeze':
+      return texts.describeFreeze(request.node);
+  }
+}

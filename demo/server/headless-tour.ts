@@ -1,0 +1,82 @@
+/**
+ * Implements `npm run demo -- --once`, which runs the demo's guided tour without the web page. The hypothesis and the
+ * verdict of each step are printed in the terminal, with the same texts that the page uses.
+ */
+import type { Language } from '../language.ts';
+import { createNumberFormatter } from '../page/number-formatter.ts';
+import { ENGLISH } from '../page/page-texts.en.ts';
+import { PORTUGUESE } from '../page/page-texts.pt.ts';
+import type { RoomEvent, TourStep } from '../room/model.ts';
+import { Room } from './room.ts';
+import type { RoomDependencies } from './room.ts';
+import type { TourPace } from './tour.ts';
+
+export interface TourOutput {
+  readonly language: Language;
+  readonly print: (line: string) => void;
+}
+
+type TourVerdict = 'pass' | 'fail' | 'inconclusive';
+
+const TEXTS_BY_LANGUAGE = { en: ENGLISH, pt: PORTUGUESE } as const;
+/** There is no audience, so the tour leaves no time for reading. Twenty payments take about two seconds. */
+const HEADLESS_PACE: TourPace = { readingTimeMs: 0, paymentsPerStep: 20 };
+
+/** Runs the tour until it ends or the signal is aborted, and returns its verdict. */
+export async function runHeadlessTour(
+  dependencies: RoomDependencies,
+  { language, print }: TourOutput,
+  signal: AbortSignal,
+): Promise<TourVerdict> {
+  const texts = TEXTS_BY_LANGUAGE[language];
+  const tourEndController = new AbortController();
+  let steps: readonly TourStep[] = [];
+
+  const handleEvent = (event: RoomEvent): void => {
+    if (event.type === 'fact' && event.fact.type === 'error') {
+      print(texts.describeLogEntry(event.fact, createNumberFormatter(language)));
+    }
+    if (event.type !== 'tour') return;
+
+    const changedSteps = event.tour.steps.filter((step, index) => step.state !== steps[index]?.state);
+    for (const step of changedSteps) {
+      const line = formatStep(step, language);
+      if (line !== null) print(line);
+    }
+
+    steps = event.tour.steps;
+    if (!event.tour.running) tourEndController.abort();
+  };
+
+  const room = new Room(dependencies, handleEvent, { pace: HEADLESS_PACE, maxSessions: 1 });
+  const roomStopped = room.run(AbortSignal.any([tourEndController.signal, signal]));
+  const tourStarted = room.firstSessionReady.then(() => room.execute({ do: 'tour' }));
+  // The room may fail or be stopped before it is ready, in which case the tour never starts.
+  await Promise.race([roomStopped, tourStarted]);
+  await roomStopped;
+
+  const passedCount = steps.filter((step) => step.state === 'pass').length;
+  print(texts.describeTourResult(passedCount, steps.length));
+  return computeTourVerdict(steps);
+}
+
+/** A tour fails if any step has failed. It passes only if it has steps and all of them have passed. */
+export function computeTourVerdict(steps: readonly Pick<TourStep, 'state'>[]): TourVerdict {
+  if (steps.some((step) => step.state === 'fail')) return 'fail';
+
+  const haveAllPassed = steps.length > 0 && steps.every((step) => step.state === 'pass');
+  return haveAllPassed ? 'pass' : 'inconclusive';
+}
+
+/** Returns the hypothesis of an announced step or the verdict of a finished step. Returns null for all other states. */
+function formatStep({ name, node, state, detail }: TourStep, language: Language): string | null {
+  if (state === 'waiting' || state === 'running' || state === 'skipped') return null;
+
+  const texts = TEXTS_BY_LANGUAGE[language];
+  const { title, hypothesis } = texts.describeStep[name](node ?? '');
+  if (state === 'announced') return `${title}: ${hypothesis}`;
+
+  const parts = [`  ${texts.stepStates[state]}`];
+  if (detail !== null) parts.push(texts.describeStepDetail(detail, createNumberFormatter(language)));
+  return parts.join(' · ');
+}

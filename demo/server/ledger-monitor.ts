@@ -1,0 +1,205 @@
+/**
+ * Monitors the payment ledger for the demo's page. The monitor follows the history of one session (the lifetime of one
+ * ledger) while that history is being recorded. It computes what payers experience at each of the ledger's two sites,
+ * and what the ledger's checkers have found so far.
+ *
+ * The statistics cover only steady payments, which simulated payers send at a fixed rate. Unless a comment states
+ * otherwise, times are milliseconds on the history's own clock.
+ */
+import { CallTracker, CheckerSet, type RunContext, type Op } from 'aethel-chaos/plugin';
+import { LEDGER_CHECKERS } from '../../gate/ledger/checkers.ts';
+import type { Gateway } from '../../gate/ledger/gateway.ts';
+import { layoutOf, type LedgerLayout, sidesOf } from '../../gate/ledger/layout.ts';
+import { partsOf, type Payment, paymentOf } from '../../gate/ledger/ops.ts';
+import { Pauses } from '../../gate/ledger/pauses.ts';
+import type { Payers } from '../../gate/ledger/payers.ts';
+import type { LedgerView, CheckView, RoomEvent, SiteView } from '../room/model.ts';
+
+/**
+ * A payment counts as late if it has no outcome after this time. A site counts as not paying if it has settled nothing
+ * for this time.
+ */
+const LATE_AFTER_MS = 2_000;
+/** How often the checkers are evaluated. Each evaluation is expensive, because it reads the whole session. */
+const CHECK_INTERVAL_MS = 3_000;
+/** The number of recent payments that the page shows for each site. */
+const MAX_RECENT_PAYMENTS = 3;
+
+interface SiteStatistics {
+  settledCount: number;
+  lastSettledAt: number;
+  recentPayments: SiteView['recent'];
+}
+
+export class LedgerMonitor {
+  readonly #runContext: RunContext;
+  readonly #applyEvent: (event: RoomEvent) => void;
+  readonly #callTracker = new CallTracker();
+  readonly #pauseTracker = new Pauses();
+  readonly #checkers: CheckerSet;
+  /** The witnesses of a site are the nodes that confirm its payments. */
+  readonly #witnessesBySite: LedgerLayout['witnesses'];
+  /** A site has an entry once it has settled a payment. */
+  readonly #statisticsBySite = new Map<string, SiteStatistics>();
+  /** The payments that have no outcome and are not late yet, keyed by their id. */
+  readonly #pendingPayments = new Map<string, Payment>();
+  readonly #longestPauseMsBySite: Map<string, number>;
+  #lastCheckedAt = -Infinity;
+  #lastCheckResults: readonly CheckView[] = [];
+
+  /**
+   * @param longestPauseMsBySite The longest pause between two settled payments at each site. The monitor updates this
+   *   map, which the caller keeps across sessions.
+   * @param applyEvent Receives a `write` event for each payment that is settled or becomes late.
+   */
+  constructor(
+    runContext: RunContext,
+    longestPauseMsBySite: Map<string, number>,
+    applyEvent: (event: RoomEvent) => void,
+  ) {
+    this.#runContext = runContext;
+    this.#longestPauseMsBySite = longestPauseMsBySite;
+    this.#applyEvent = applyEvent;
+
+    const nodeNames = runContext.cluster.nodes.map((node) => node.name);
+    this.#checkers = new CheckerSet(LEDGER_CHECKERS, nodeNames);
+    this.#witnessesBySite = layoutOf(nodeNames).witnesses;
+    runContext.history.addListener((operation) => this.#handleOperation(operation));
+  }
+
+  /** Returns the number of payments that the site has settled in this session. */
+  getSettledCount(siteName: string): number {
+    return this.#statisticsBySite.get(siteName)?.settledCount ?? 0;
+  }
+
+  /**
+   * Starts to measure the pauses between settled payments.
+   *
+   * @returns A function that returns the longest pause at any site since the start of the measurement, in milliseconds.
+   */
+  startPauseMeasurement(): () => number {
+    const { history } = this.#runContext;
+    const startedAt = history.now();
+    return () => {
+      const siteNames = [...this.#statisticsBySite.keys()];
+      const pausesMs = siteNames.map((siteName) =>
+        this.#pauseTracker.longestMs(siteName, startedAt, history.now()),
+      );
+      return Math.max(0, ...pausesMs);
+    };
+  }
+
+  /** Evaluates the checkers on the history so far. Most verdicts are `unknown` until the session is closed. */
+  runCheckers(): readonly CheckView[] {
+    const findings = this.#checkers.evaluate();
+    const results = findings.map((finding) => ({ name: finding.checker, verdict: finding.verdict }));
+    this.#lastCheckedAt = this.#runContext.history.now();
+    this.#lastCheckResults = results;
+    return results;
+  }
+
+  /** Reports the payments that have become late, and returns the current state of the ledger for the page. */
+  refreshView(payers: Payers): LedgerView {
+    const now = this.#runContext.history.now();
+    this.#reportLatePayments(now);
+
+    const sites = payers.gateways.map((gateway) => this.#createSiteView(gateway, payers, now));
+    const isCheckDue = now - this.#lastCheckedAt > CHECK_INTERVAL_MS;
+    const checks = isCheckDue ? this.runCheckers() : this.#lastCheckResults;
+
+    // A ledger process marks another site as frozen if that site has not responded to a request for money.
+    const processReports = [...payers.reports.values()];
+    const isFrozen = processReports.some((report) => report.sites.some((site) => site.frozen));
+
+    return { shared: payers.ledger.layout.shared, sites, checks, isFrozen, isClosed: false };
+  }
+
+  #reportLatePayments(now: number): void {
+    for (const payment of this.#pendingPayments.values()) {
+      const isLate = now - payment.invokedAt > LATE_AFTER_MS;
+      if (!isLate) continue;
+
+      this.#pendingPayments.delete(payment.id);
+      this.#reportPayment(payment.id, 'failed');
+    }
+  }
+
+  /** Describes the site to which a gateway belongs. A gateway is the client through which payers reach one site. */
+  #createSiteView(gateway: Gateway, payers: Payers, now: number): SiteView {
+    const siteName = gateway.site;
+    const statistics = this.#statisticsBySite.get(siteName);
+    const pauseMs = statistics === undefined ? 0 : now - statistics.lastSettledAt;
+
+    const allNodeNames = this.#runContext.cluster.nodes.map((node) => node.name);
+    const [siteNodeNames] = sidesOf(payers.ledger.layout, siteName, allNodeNames);
+    const processes = gateway.processes.map(({ name }) => ({
+      name,
+      isServing: payers.reports.get(name)?.status === 'serving',
+    }));
+
+    return {
+      name: siteName,
+      nodes: siteNodeNames,
+      processes,
+      money: computeSiteMoney(gateway, payers),
+      recent: statistics?.recentPayments ?? [],
+      waiting: gateway.open.length,
+      isPaying: pauseMs < LATE_AFTER_MS,
+      pauseMs,
+      longestPauseMs: Math.max(pauseMs, this.#longestPauseMsBySite.get(siteName) ?? 0),
+    };
+  }
+
+  #handleOperation(operation: Op): void {
+    this.#pauseTracker.add(operation);
+    this.#checkers.add(operation);
+    const call = this.#callTracker.add(operation);
+
+    const payment = paymentOf(operation, call);
+    if (payment?.purpose !== 'steady') return;
+
+    const isPending = payment.endedAt === Infinity;
+    if (isPending) {
+      this.#pendingPayments.set(payment.id, payment);
+      return;
+    }
+
+    this.#pendingPayments.delete(payment.id);
+    if (payment.outcome === 'settled') this.#recordSettlement(payment);
+  }
+
+  #recordSettlement({ id, from, to, amount, endedAt }: Payment): void {
+    const siteName = partsOf(id).site;
+    const statistics = this.#statisticsBySite.get(siteName);
+
+    const pauseMs = statistics === undefined ? 0 : endedAt - statistics.lastSettledAt;
+    const previousLongestPauseMs = this.#longestPauseMsBySite.get(siteName) ?? 0;
+    this.#longestPauseMsBySite.set(siteName, Math.max(pauseMs, previousLongestPauseMs));
+
+    const earlierPayments = statistics?.recentPayments ?? [];
+    this.#statisticsBySite.set(siteName, {
+      settledCount: (statistics?.settledCount ?? 0) + 1,
+      lastSettledAt: endedAt,
+      recentPayments: [{ id, from, to, amount }, ...earlierPayments].slice(0, MAX_RECENT_PAYMENTS),
+    });
+    this.#reportPayment(id, 'acknowledged');
+  }
+
+  /** Reports a payment to the page as a write on the first node of the payment's site. */
+  #reportPayment(paymentId: string, outcome: 'acknowledged' | 'failed'): void {
+    const siteName = partsOf(paymentId).site;
+    const nodeName = this.#witnessesBySite[siteName]?.[0] ?? '';
+    this.#applyEvent({ type: 'write', at: Date.now(), node: nodeName, outcome });
+  }
+}
+
+/**
+ * Sums the money that the gateway's site holds for all accounts. Returns null if none of the site's processes responds.
+ */
+function computeSiteMoney(gateway: Gateway, payers: Payers): number | null {
+  const processReports = gateway.processes.map(({ name }) => payers.reports.get(name));
+  const report = processReports.find((candidate) => candidate !== undefined);
+  if (report === undefined) return null;
+
+  return report.accounts.reduce((sum, account) => sum + (account.shares[gateway.site] ?? 0), 0);
+}

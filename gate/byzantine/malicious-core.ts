@@ -1,0 +1,225 @@
+/**
+ * Turns a real node into a malicious member, for the program ./node.ts.
+ *
+ * A node's core is its protocol state machine, whose method `step` takes an input and returns effects such as messages
+ * to send. This file patches the core so that its effects, and the Merkle root that it reports, are falsified. A lie is
+ * one named kind of falsification. The lies are shared with the simulator, and are listed in sim/lies/table.ts.
+ */
+import { isDeepStrictEqual } from 'node:util';
+import type { Effect, Input, Now } from '../../node/protocol/inputs-effects.ts';
+import type { Core } from '../../node/protocol/core.ts';
+import type { Digest } from '../../node/protocol/ids.ts';
+import type { StateView } from '../../node/protocol/read-view.ts';
+import {
+  trustStored,
+  verifyRecord,
+  type SignedRecord,
+  type VerifiedRecord,
+} from '../../node/protocol/state/record.ts';
+import type { Signer } from '../../node/protocol/state/signature.ts';
+import { Liar, type LiarModules } from '../../sim/liar.ts';
+import { LIES, type LieName } from '../../sim/lies/table.ts';
+import { TRIAL_KEY_PREFIX } from '../cluster/trial-keys.ts';
+
+/** The minimum time between two rounds in which forged records are gossiped. */
+const MIN_GOSSIP_INTERVAL_MS = 100;
+
+/**
+ * The time from the first heartbeat until gossip reaches every member. The malicious member waits this long, because it
+ * does not keep retrying the records that it authors.
+ */
+const GOSSIP_WARM_UP_MS = 1_000;
+
+/** A lie that reuses existing records may choose among the records of this many keys. */
+const MAX_KNOWN_KEYS = 100;
+
+export class MaliciousCore {
+  readonly #dependencies: LiarModules;
+  /** The core's real state, with the real root. */
+  readonly #realState: StateView;
+  /** The core's original, honest `step` method. */
+  readonly #realStep: Core['step'];
+  readonly #hasEnoughLinks: () => boolean;
+  /** Falsifies messages according to the current lie. Until a lie is selected, it changes nothing. */
+  #falsifier = new Liar({});
+  #lieName: LieName | null = null;
+  /** This count is above zero once the current lie has falsified a message or forged a record. */
+  #forgeryCount = 0;
+  /** Whether the current lie falsifies only responses and relayed records, and so depends on other members' traffic. */
+  #isReactiveLie = false;
+  /** Whether a reactive lie is connected to enough members, and only waits for their traffic. */
+  #isWaitingForTraffic = false;
+  /** The earliest time for the next round of forged records, on the monotonic clock. */
+  #nextGossipAtMs = 0;
+  #previousForgedRecords: readonly SignedRecord[] = [];
+
+  /**
+   * Patches the core in place.
+   *
+   * @param minLinkCount Forged records are gossiped only while this many members are reachable over P2P.
+   */
+  constructor(core: Core, identity: Signer, minLinkCount: number) {
+    const { state } = core;
+    this.#realState = state;
+    this.#hasEnoughLinks = () => {
+      const linkedPeers = core.peers().filter(({ p2p }) => p2p.state === 'alive');
+      return linkedPeers.length >= minLinkCount;
+    };
+    this.#dependencies = {
+      self: identity.id,
+      sign: identity.sign,
+      rng: Math.random,
+      members: () =>
+        core.peers().map((peer) => ({
+          id: peer.id,
+          root: peer.root ?? state.root(),
+          seen: state.vector.last(peer.id),
+        })),
+      wallMs: Date.now,
+      keys: `${TRIAL_KEY_PREFIX}liar/`,
+    };
+
+    this.#realStep = core.step.bind(core);
+    core.step = (input, now) => {
+      const realEffects = this.#realStep(input, now);
+      return this.#falsifyStep(input, now, realEffects);
+    };
+
+    // Responses to HTTP polls do not pass through `step`. They take the root directly from `core.state`.
+    Object.defineProperty(core, 'state', { value: this.#createFalsifiedState() });
+  }
+
+  /** Replaces the current lie. */
+  selectLie(lieName: LieName): void {
+    const falsifications = LIES[lieName](this.#dependencies);
+    this.#falsifier = new Liar(falsifications);
+    // Only a lie that falsifies heartbeats (beacons) or forges records sends something without being prompted.
+    this.#isReactiveLie = falsifications.beacon === undefined && falsifications.records === undefined;
+    this.#isWaitingForTraffic = false;
+    this.#lieName = lieName;
+    this.#forgeryCount = 0;
+  }
+
+  /** Whether the current lie has been used at least once, or would have been used if a member had sent a request. */
+  get hasExercisedLie(): boolean {
+    return this.#forgeryCount > 0 || this.#isWaitingForTraffic;
+  }
+
+  /** Returns the effects that the node performs in place of the real effects of one step. */
+  #falsifyStep(input: Input, now: Now, realEffects: readonly Effect[]): readonly Effect[] {
+    // The falsifier needs the request later, to falsify the response to it.
+    if (input.type === 'request-received') this.#falsifier.asked(input);
+
+    const effects = realEffects.map((effect) => this.#falsifier.told(effect));
+    // Only the first forgery of a lie matters, so the expensive comparison is skipped afterwards.
+    if (this.#forgeryCount === 0) {
+      const changedEffects = effects.filter((effect, i) => !isDeepStrictEqual(effect, realEffects[i]));
+      this.#countForgeries(changedEffects.length);
+    }
+
+    if (!this.#hasEnoughLinks()) {
+      this.#nextGossipAtMs = now.monotonicMs + GOSSIP_WARM_UP_MS;
+    } else if (this.#isReactiveLie && !this.hasExercisedLie) {
+      this.#isWaitingForTraffic = true;
+      console.log(`[LIAR] waits to tell the lie ${this.#lieName}`);
+    }
+
+    if (now.monotonicMs < this.#nextGossipAtMs) return effects;
+    this.#nextGossipAtMs = now.monotonicMs + MIN_GOSSIP_INTERVAL_MS;
+    return [...effects, ...this.#gossipForgedRecords(now)];
+  }
+
+  /** Forges the next records of the current lie, and returns the effects that store and publish them. */
+  #gossipForgedRecords(now: Now): readonly Effect[] {
+    // Tombstones (null values) are left out, because the gate computes roots from listings, which omit tombstones.
+    const candidates = this.#falsifier.records(this.#iterateKnownRecords());
+    const forgedRecords = candidates.filter(({ value }) => value !== null);
+    this.#countForgeries(forgedRecords.length);
+
+    const repeatedRecords = this.#createRepeatedBatch();
+    this.#previousForgedRecords = forgedRecords;
+
+    const batches = [forgedRecords, repeatedRecords].filter((batch) => batch.length > 0);
+    const publishEffects = batches.map((batch): Effect => ({
+      type: 'publish',
+      records: batch,
+      awaited: null,
+    }));
+    return [...this.#storeLocally(forgedRecords, now), ...publishEffects];
+  }
+
+  /**
+   * Returns the previous round's forged records for a second delivery, because a member that rejects a forgery at first
+   * might wrongly accept it the second time. Gossip drops a message that equals an earlier one, so an existing record
+   * is appended to make the message different.
+   */
+  #createRepeatedBatch(): readonly SignedRecord[] {
+    const [existingRecord] = this.#iterateKnownRecords();
+    if (this.#previousForgedRecords.length === 0 || existingRecord === undefined) return [];
+
+    return [...this.#previousForgedRecords, existingRecord];
+  }
+
+  /**
+   * Feeds the forged records to the node's own core, as if another member had gossiped them. A busy member drops gossip
+   * and fetches the records later through anti-entropy, which works only if some node has stored them.
+   *
+   * Records with this node as their author are skipped. The core did not write them, and would conclude that another
+   * process is using its identity.
+   */
+  #storeLocally(forgedRecords: readonly SignedRecord[], now: Now): readonly Effect[] {
+    const ownId = this.#dependencies.self;
+    const foreignRecords = forgedRecords.filter((record) => record.dot.author !== ownId);
+    const verifiedRecords = foreignRecords.flatMap((record) => verifyRecord(record) ?? []);
+
+    const [pretendedSender] = this.#dependencies.members();
+    if (verifiedRecords.length === 0 || pretendedSender === undefined) return [];
+
+    return this.#realStep(
+      { type: 'gossip', peer: pretendedSender.id, records: verifiedRecords, awaited: null },
+      now,
+    );
+  }
+
+  /** Logs the first forgery of each lie. gate/faults/liar.ts reads that line as evidence that the lie was used. */
+  #countForgeries(count: number): void {
+    if (this.#forgeryCount === 0 && count > 0) console.log(`[LIAR] tells the lie ${this.#lieName}`);
+    this.#forgeryCount += count;
+  }
+
+  /** Yields the current records of the first `MAX_KNOWN_KEYS` keys in the node's store. */
+  *#iterateKnownRecords(): Iterable<VerifiedRecord> {
+    let keyCount = 0;
+    for (const key of this.#realState.keysIn()) {
+      yield* this.#realState.live(key).map(trustStored);
+      keyCount += 1;
+      if (keyCount === MAX_KNOWN_KEYS) return;
+    }
+  }
+
+  /** Creates a view that behaves like the real state, except that it reports the root of the current lie. */
+  #createFalsifiedState(): StateView {
+    // Lies falsify the root only as part of a beacon, the summary that a node sends with each heartbeat.
+    const getFalsifiedRoot = (): Digest => {
+      const realBeacon = {
+        root: this.#realState.root(),
+        records: this.#realState.recordCount(),
+        vector: null,
+        wallMs: null,
+        isWatching: false,
+        isResting: false,
+      };
+      return this.#falsifier.beacon(realBeacon, null).root;
+    };
+
+    return new Proxy(this.#realState, {
+      get: (state, property) => {
+        if (property === 'root') return getFalsifiedRoot;
+
+        // Methods are bound to the real object, because its private fields are not accessible through a proxy.
+        const value: unknown = Reflect.get(state, property, state);
+        return typeof value === 'function' ? value.bind(state) : value;
+      },
+    });
+  }
+}
