@@ -1,7 +1,7 @@
 /**
- * The benchmark suite `scaleSuite`, which runs a large cluster of real nodes on this machine. The nodes join the cluster,
- * sit idle, receive writes, are partitioned, are killed, and recover. The suite measures time, CPU use and memory. For
- * much larger clusters, `npm run sim -- scale` counts the messages in a simulation.
+ * The benchmark suite `scaleSuite`, which runs a large cluster of real nodes on this machine. The nodes join the
+ * cluster, sit idle, receive writes, are partitioned, are killed, and recover. The suite measures time, CPU use and
+ * memory. For much larger clusters, `npm run sim -- scale` counts the messages in a simulation.
  *
  * The nodes have converged when they are all connected over their P2P transport and have the same Merkle root, which is
  * a hash of all their data.

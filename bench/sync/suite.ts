@@ -230,7 +230,8 @@ async function startMeasurement({ nodes, links }: ProcessCluster): Promise<() =>
   };
 
   const cpuMsBefore = await readTotalCpuMs();
-  // `startRecording` records the traffic in one direction. It returns a function that stops and returns the recorded bytes.
+  // `startRecording` records the traffic in one direction. It returns a function that stops and returns the recorded
+  // bytes.
   const stopFunctions = links.all.flatMap(({ proxy }) => [
     proxy.startRecording('toTarget'),
     proxy.startRecording('toDialler'),

@@ -1,7 +1,7 @@
 /**
- * The checker `limitsChecker`, which fails a run if a step of its scenario exceeded a hard time limit. Such a timeout ends the
- * scenario and is recorded in the history, where this checker finds it. The limits are generous, so that a timeout
- * indicates a broken node and not a slow machine.
+ * The checker `limitsChecker`, which fails a run if a step of its scenario exceeded a hard time limit. Such a timeout
+ * ends the scenario and is recorded in the history, where this checker finds it. The limits are generous, so that a
+ * timeout indicates a broken node and not a slow machine.
  */
 import { createFinding, requireCoverage } from './checker.ts';
 import type { Checker, CoverageCondition, Finding, CheckerState } from './checker.ts';

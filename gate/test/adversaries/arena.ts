@@ -230,7 +230,9 @@ export async function restart(node: RealNode): Promise<void> {
   await node.start();
 }
 
-/** Checks CPU time, which unlike wall time does not depend on the machine's load. @param readCpuTimeMs before the flood */
+/**
+ * Checks CPU time, which unlike wall time does not depend on the machine's load. @param readCpuTimeMs before the flood
+ */
 export async function demandCheap(node: RealNode, cpuMs: number): Promise<void> {
   const usedMs = Math.round((await node.readCpuTimeMs()) - cpuMs);
   if (usedMs > FLOOD_CPU_MS_MAX)
