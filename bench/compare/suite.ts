@@ -1,5 +1,5 @@
 /**
- * The benchmark suite `compareSuite`, which shows whether a change has made the node (this project's server program)
+ * The benchmark suite `compare`, which shows whether a change has made the node (this project's server program)
  * slower or larger. It builds this checkout ("new") and another checkout ("old"), and compares clusters of five nodes.
  *
  * The suite measures the write rate, the memory of an idle node, and the times of failover (switching from the P2P

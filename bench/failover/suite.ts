@@ -1,5 +1,5 @@
 /**
- * The benchmark suite `failoverSuite`, which measures how five real nodes react to faults. A node normally exchanges
+ * The benchmark suite `failover`, which measures how five real nodes react to faults. A node normally exchanges
  * data over its P2P transport. Switching to its HTTP transport is a failover, and switching back is a failback.
  *
  * The suite measures three things: quantiles of the failover and failback times over many rounds of each fault, the

@@ -1,5 +1,5 @@
 /**
- * The benchmark suite `ledgerSuite`, which compares our ledger (the payment system in ledger/) with transfers that are
+ * The benchmark suite `ledger`, which compares our ledger (the payment system in ledger/) with transfers that are
  * implemented as transactions on etcd. It measures both systems with an intact network and during a partition into two
  * sides, north and south. It also measures the restart of a ledger process. Each measurement starts new servers, and
  * ../README.md describes the method.

@@ -1,5 +1,5 @@
 /**
- * The benchmark suite `proxySuite`, which measures the TCP proxy that the chaos lab (the fault-injection package) puts
+ * The benchmark suite `proxy`, which measures the TCP proxy that the chaos lab (the fault-injection package) puts
  * between services. It shows how much time the proxy adds to a round trip, and how much memory the proxy needs.
  *
  * The suite connects to an echo server in three ways: directly, through the lab's proxy and through HAProxy. It uses

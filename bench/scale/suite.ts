@@ -1,5 +1,5 @@
 /**
- * The benchmark suite `scaleSuite`, which runs a large cluster of real nodes on this machine. The nodes join the
+ * The benchmark suite `scale`, which runs a large cluster of real nodes on this machine. The nodes join the
  * cluster, sit idle, receive writes, are partitioned, are killed, and recover. The suite measures time, CPU use and
  * memory. For much larger clusters, `npm run sim -- scale` counts the messages in a simulation.
  *

@@ -1,5 +1,5 @@
 /**
- * The benchmark suite `startSuite`, which measures how long a node (this project's server program) takes to start with
+ * The benchmark suite `start`, which measures how long a node (this project's server program) takes to start with
  * many stored records, and how much memory each record needs.
  *
  * A start lasts from launching the process until the API responds with the correct Merkle root, which is a hash of all

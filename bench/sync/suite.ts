@@ -1,5 +1,5 @@
 /**
- * The benchmark suite `syncSuite`, which measures what it costs two nodes to synchronise their data after a network
+ * The benchmark suite `sync`, which measures what it costs two nodes to synchronise their data after a network
  * partition.
  *
  * All connections between the nodes pass through proxies of the chaos lab (the fault-injection package). The proxies

@@ -1,5 +1,5 @@
 /**
- * The checkers for the claims `createAvailabilityChecker` and `createRecoveryChecker` of a compose project. They read
+ * The checkers for the claims `availability` and `recovery` of a compose project. They read
  * the outages and recovery times that ./recovery-workload.ts has recorded, and compare them with the budgets (time
  * limits) in the target file. The budgets apply exactly, without any tolerance.
  */

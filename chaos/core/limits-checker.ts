@@ -1,5 +1,5 @@
 /**
- * The checker `limitsChecker`, which fails a run if a step of its scenario exceeded a hard time limit. Such a timeout
+ * The checker `limits`, which fails a run if a step of its scenario exceeded a hard time limit. Such a timeout
  * ends the scenario and is recorded in the history, where this checker finds it. The limits are generous, so that a
  * timeout indicates a broken node and not a slow machine.
  */

@@ -1,5 +1,5 @@
 /**
- * Implements the `runSweep` command of the command line and of the `Lab` API.
+ * Implements the `sweep` command of the command line and of the `Lab` API.
  *
  * A sweep searches a compose project for bugs. It first records a run without faults to find the fault points, which
  * are the project's message types, its system calls on files, and its services. It then runs trials, each of which

@@ -37,7 +37,7 @@ const EXIT_CODE_BY_VERDICT = { pass: 0, fail: 1, inconclusive: 2 } as const;
 /** The exit code for an invalid command line or an error of the demo itself. */
 const ERROR_EXIT_CODE = 3;
 
-/** Dispatches a `onDeath` event whenever a node exits unexpectedly. */
+/** Dispatches a `died` event whenever a node exits unexpectedly. */
 const nodeDeaths = new EventTarget();
 
 const demoArgs = parseDemoArgs(process.argv.slice(2), process.env);

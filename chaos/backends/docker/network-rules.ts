@@ -25,7 +25,7 @@ import type { Sidecar } from './sidecar.ts';
 export interface NetworkNode {
   readonly name: string;
   readonly serviceName: string;
-  /** `runningNodes`, `frozen` or `blockedTraffic`. */
+  /** `running`, `frozen` or `stopped`. */
   readonly state: string;
   /** The node's first IP address. Do not cache the value, because a restart may change it. */
   readonly address: string;

@@ -105,7 +105,7 @@ function createRecordingScript(durationMs: number): string {
  *    relative to the node's working directory, because a program may use either form.
  * 2. It starts strace, which delays the call or makes it fail.
  * 3. It reads strace's output up to each opening parenthesis, because strace prints the start of a call before it
- *    delays the call. When the call appears, the script reacts and prints the line `injectFailure`.
+ *    delays the call. When the call appears, the script reacts and prints the line `hit`.
  */
 function createInjectionScript({ call, file }: FileSyscall, fault: SyscallFault): string {
   const shouldKill = fault === 'kill';

@@ -32,7 +32,7 @@ interface Standing {
   readonly left: readonly string[];
 }
 
-/** @param saviour lease: the reaper is killed as well, and the freeze stays for `cleanUpAbandonedRuns` */
+/** @param saviour lease: the reaper is killed as well, and the freeze stays for `clean` */
 export async function expectCleanAfterDeath(backend: Backend, saviour: 'reaper' | 'lease'): Promise<void> {
   const results = newDirectory();
   // Disks are one more thing to leave behind.
