@@ -95,11 +95,14 @@ export async function explore(
   };
   const allChoices = generator.listChoices(target.createLayout(nodes), options.kinds);
   const choices = allChoices.filter((choice) => isValidChoice(choice, createScenario));
-  if (choices.length === 0) throw new UsageError('none of these faults fits this target');
+  if (choices.length === 0)
+    throw new UsageError(
+      'none of the selected faults can be injected into this target. Select others with --faults.',
+    );
 
   const reportsDirectory = path.join(options.resultsDirectory, `explore-${createRunId()}`);
   const startedAt = performance.now();
-  reportProgress(`seed ${seed}; ${choices.length} combinations of a fault and its victims`);
+  reportProgress(`seed ${seed}; ${choices.length} combinations of a fault and the nodes that it affects`);
 
   const categories = new CheckerCategories(checkers);
   const search = new FailureSearch({
@@ -161,7 +164,9 @@ export function checkVariantNames(
 ): void {
   const unknownName = requestedNames?.find((name) => !variantNames.includes(name));
   if (unknownName !== undefined)
-    throw new UsageError(`--faults takes ${variantNames.join(', ')}, but not ${unknownName}`);
+    throw new UsageError(
+      `--faults has the unknown fault ${unknownName}. Choose from ${variantNames.join(', ')}.`,
+    );
 }
 
 /** Returns the fields that all generated scenarios share: the user's variables, and claims relaxed for harsh faults. */
@@ -178,7 +183,7 @@ function createCommonFields(target: Target, { variables, nodes }: ExploreRunOpti
   if ('availability' in targetClaims)
     fields = {
       ...fields,
-      except: { availability: 'the faults may hit more nodes than the system can spare' },
+      except: { availability: 'the faults may affect more nodes than the system can tolerate' },
     };
   return fields;
 }
@@ -345,7 +350,7 @@ function formatCoverage(result: ExploreResult, choices: readonly FaultChoice[]):
   const verdictCounts = Array.from(runsByVerdict, ([verdict, runs]) => `${runs.length} ${verdict}`);
   const runSummary = verdictCounts.length === 0 ? 'none' : verdictCounts.join(', ');
 
-  return [...renderTextTable(['proven faults', ...FAULT_MOMENTS], rows), `runs: ${runSummary}`];
+  return [...renderTextTable(['verified faults', ...FAULT_MOMENTS], rows), `runs: ${runSummary}`];
 }
 
 /** Lists the choices of faults and the services that the search has not covered. */
@@ -360,9 +365,11 @@ function formatCoverageGaps(
   const uncoveredNames = uncoveredChoices.map((choice) => `${choice.kind} ${choice.who}`);
 
   const lines: string[] = [];
-  if (uncoveredNames.length > 0) lines.push(`not covered: ${uncoveredNames.join(', ')}`);
+  if (uncoveredNames.length > 0) lines.push(`faults that were not tested: ${uncoveredNames.join(', ')}`);
   if (untargetedServices.length > 0)
-    lines.push(`never the victim: ${untargetedServices.join(', ')}; a pass needs a longer --duration`);
+    lines.push(
+      `No fault was injected into ${untargetedServices.join(', ')}, so the search cannot pass. Raise --duration.`,
+    );
   return lines;
 }
 
@@ -388,9 +395,9 @@ function formatFailure(
   const lines = [
     ...failedAttempts.map((attempt) => `${attempt.failedCheckers.join(', ')} failed in ${attempt.directory}`),
     '',
-    `${checker} breaks under: ${describeFaults(steps)}`,
+    `The claim ${checker} is violated by these faults: ${describeFaults(steps)}`,
     ...formatReasons(search.failure?.attempt),
-    `found after ${Math.round(foundAtMs / 1000)} s; failed again in ${repeated.failed} of ${repeated.of} runs`,
+    `Found after ${Math.round(foundAtMs / 1000)} s. Reproduced in ${repeated.failed} of ${repeated.of} runs.`,
     `report: ${report}`,
     `scenario: ${LAB_COMMAND} run ${runArguments.join(' ')}`,
   ];

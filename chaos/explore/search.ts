@@ -162,7 +162,7 @@ export class FailureSearch {
     this.attempts.push(attempt);
 
     const provenCount = this.attempts.flatMap((earlierAttempt) => earlierAttempt.provenFaults).length;
-    const summaryParts = [`${label}: ${attempt.verdict}`, `${provenCount} faults proven so far`];
+    const summaryParts = [`${label}: ${attempt.verdict}`, `${provenCount} faults verified so far`];
     const [firstReason] = attempt.reasons;
     if (firstReason !== undefined) summaryParts.push(firstReason);
     reportProgress(summaryParts.join('; '));
@@ -196,7 +196,7 @@ export class FailureSearch {
   async #shrinkAndRepeat(failure: Failure): Promise<Failure> {
     // A failure that a busy machine can cause is worth shrinking only if it happens a second time.
     if (this.#options.categories.mayBeNoise(failure.checker)) {
-      const secondFailedAttempt = await this.#reproducer.tryToReproduce(failure, 'once more');
+      const secondFailedAttempt = await this.#reproducer.tryToReproduce(failure, 'retry');
       if (secondFailedAttempt === null) return { ...failure, repeated: { failed: 0, of: 1 } };
     }
 

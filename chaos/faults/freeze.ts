@@ -34,7 +34,7 @@ export const freeze: FaultKind<InferSpec<typeof fields>> = {
   exploreVariants: { freeze: { rank: 7, victims: ['leader', 'majority', 'follower'] } },
   // These variants are tried by a sweep, which injects one fault at a time at each point of a recorded run.
   sweepVariants: {
-    freeze: { rank: 10, point: 'service', description: 'it is frozen for 2 s', holdMs: 2_000 },
+    freeze: { rank: 10, point: 'service', description: 'the service is frozen for 2 s', holdMs: 2_000 },
   },
   docs: {
     does: 'Uses the cgroup freezer, or sends SIGSTOP.',

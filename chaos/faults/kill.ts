@@ -13,8 +13,14 @@ export const kill: FaultKind<NodesSpec> = {
   exploreVariants: { kill: { rank: 6, victims: ['leader', 'majority', 'all', 'follower'] } },
   // These variants are tried by a sweep, which injects one fault at a time at each point of a recorded run.
   sweepVariants: {
-    kill: { rank: 3, point: 'service', description: 'it is killed' },
-    away: { rank: 6, point: 'service', description: 'it is away for 4 s', holdMs: 4_000, contrast: 'kill' },
+    kill: { rank: 3, point: 'service', description: 'the service is killed' },
+    away: {
+      rank: 6,
+      point: 'service',
+      description: 'the service is down for 4 s',
+      holdMs: 4_000,
+      contrast: 'kill',
+    },
   },
 };
 
@@ -30,7 +36,7 @@ export const stop: FaultKind<NodesSpec> = {
   // These variants are tried when the lab generates random faults to search for bugs.
   exploreVariants: { stop: { rank: 12, victims: ['leader', 'all'] } },
   // These variants are tried by a sweep, which injects one fault at a time at each point of a recorded run.
-  sweepVariants: { stop: { rank: 8, point: 'service', description: 'it is stopped' } },
+  sweepVariants: { stop: { rank: 8, point: 'service', description: 'the service is stopped gracefully' } },
 };
 
 /**

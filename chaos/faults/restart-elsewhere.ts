@@ -20,7 +20,12 @@ export const restartElsewhere: FaultKind<NodesSpec> = {
   exploreVariants: { 'restart-elsewhere': { victims: ['one'], only: 'random' } },
   // These variants are tried by a sweep, which injects one fault at a time at each point of a recorded run.
   sweepVariants: {
-    move: { rank: 4, point: 'service', description: 'it comes back at another address', contrast: 'kill' },
+    move: {
+      rank: 4,
+      point: 'service',
+      description: 'the service restarts at another IP address',
+      contrast: 'kill',
+    },
   },
   docs: {
     does: 'Restarts the node with another IP address, or other ports.',

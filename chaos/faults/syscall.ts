@@ -33,9 +33,19 @@ export const syscall: FaultKind<InferSpec<typeof fields>> = {
   effect: 'stopped',
   // These variants are tried by a sweep, which injects one fault at a time at each point of a recorded run.
   sweepVariants: {
-    'kill-in': { rank: 7, point: 'syscall', description: 'the node is killed in it' },
-    EIO: { rank: 12, point: 'syscall', fields: { how: 'EIO' }, description: 'it fails with EIO' },
-    ENOSPC: { rank: 13, point: 'syscall', fields: { how: 'ENOSPC' }, description: 'it fails with ENOSPC' },
+    'kill-in': { rank: 7, point: 'syscall', description: 'the service is killed during the system call' },
+    EIO: {
+      rank: 12,
+      point: 'syscall',
+      fields: { how: 'EIO' },
+      description: 'the system call fails with EIO',
+    },
+    ENOSPC: {
+      rank: 13,
+      point: 'syscall',
+      fields: { how: 'ENOSPC' },
+      description: 'the system call fails with ENOSPC',
+    },
   },
   docs: {
     does: 'Waits up to 5 s for the call. A node may end after an error, and is then started again.',

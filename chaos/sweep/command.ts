@@ -64,8 +64,8 @@ const MAX_TIME_LIMIT_MS = 600_000;
 const SLOW_CALL_THRESHOLD_MS = 2_000;
 /** The claims that a sweep does not check, each with the reason. */
 const EXCLUDED_CLAIMS = {
-  availability: 'a sweep also kills what has no replica',
-  needed: 'a sweep breaks what it has recorded',
+  availability: 'a sweep also kills services that have no replica',
+  needed: 'a sweep injects faults only into traffic that it has recorded',
 };
 
 /**
@@ -138,10 +138,14 @@ export async function runSweep(target: Target, options: SweepCommandOptions): Pr
       reportProgress,
     });
     if (savedState !== null && search.pendingTrials.length === 0)
-      throw new UsageError(`the sweep in ${directory} has played all these trials; start a new one`);
+      throw new UsageError(
+        `the sweep in ${directory} has already run all selected trials. Omit --resume to start a new sweep.`,
+      );
 
     const points = new Set(search.trials.map((trial) => trial.point));
-    reportProgress(`${points.size} points, ${search.trials.length} trials; seed ${state.seed}`);
+    reportProgress(
+      `found ${points.size} fault points, which need ${search.trials.length} trials; seed ${state.seed}`,
+    );
     await search.run();
   } catch (error) {
     // A project that does not work without faults, and an interruption, both still lead to a report.
@@ -170,7 +174,7 @@ export async function runSweep(target: Target, options: SweepCommandOptions): Pr
       if (files.test !== null) fileLines.push(`test: ${files.test}`);
       return fileLines;
     } catch (error) {
-      return [`no test was written: ${getErrorMessage(error)}`, inlineSteps];
+      return [`the test for this finding could not be written: ${getErrorMessage(error)}`, inlineSteps];
     }
   };
 
@@ -189,10 +193,8 @@ export async function runSweep(target: Target, options: SweepCommandOptions): Pr
   }));
 
   const lines = [...formatSweepReport(report, writeReproduction)];
-  if (search !== null && search.pendingTrials.length > 0) {
-    const resumeHint = `sweep the same --target with --resume ${directory}`;
-    lines.push(`to go on: ${resumeHint}`);
-  }
+  if (search !== null && search.pendingTrials.length > 0)
+    lines.push(`To run the remaining trials, repeat the command with --resume ${directory}`);
   lines.push(`report: ${reportPath}`);
 
   return { verdict, findings, lines, directory };
@@ -273,7 +275,7 @@ function listProblems(
   if (search !== null) problems.push(...search.errors);
   if (resumedOutcomeCount > 0)
     problems.push(
-      `${resumedOutcomeCount} outcomes are from before --resume, and void if the project has changed`,
+      `${resumedOutcomeCount} results are from before --resume. If the project has changed, start a new sweep.`,
     );
   for (const leftover of leftovers) problems.push(`left behind: ${leftover}`);
   return problems;
@@ -309,7 +311,9 @@ function readState(directory: string, targetName: string): SweepState {
   }
 
   if (state.target !== targetName)
-    throw new UsageError(`${file} is a sweep of ${state.target}, not of ${targetName}`);
+    throw new UsageError(
+      `cannot resume: ${file} is a sweep of the target ${state.target}, not of ${targetName}`,
+    );
   return state;
 }
 

@@ -38,16 +38,22 @@ interface StatusRow {
   readonly statuses: readonly (TrialStatus | null)[];
 }
 
-/** How each status is displayed. The stored status `held` means "passed", and `broke` means "failed". */
-const STATUS_STYLES: Readonly<Record<TrialStatus, { readonly symbol: string; readonly cssClass: string }>> = {
-  held: { symbol: '✓', cssClass: 't-good' },
-  broke: { symbol: '✕', cssClass: 't-bad' },
-  'not reached': { symbol: '?', cssClass: 't-unsure' },
-  unsupported: { symbol: '-', cssClass: 'soft' },
-  'not tried': { symbol: '·', cssClass: 'soft' },
+interface StatusStyle {
+  readonly label: string;
+  readonly symbol: string;
+  readonly cssClass: string;
+}
+
+/** How each status is displayed. The keys are the spellings that sweep.json stores. */
+const STATUS_STYLES: Readonly<Record<TrialStatus, StatusStyle>> = {
+  held: { label: 'passed', symbol: '✓', cssClass: 't-good' },
+  broke: { label: 'failed', symbol: '✕', cssClass: 't-bad' },
+  'not reached': { label: 'inconclusive', symbol: '?', cssClass: 't-unsure' },
+  unsupported: { label: 'unsupported', symbol: '-', cssClass: 'soft' },
+  'not tried': { label: 'not run', symbol: '·', cssClass: 'soft' },
 };
-const LEGEND = Object.entries(STATUS_STYLES)
-  .map(([status, style]) => `${style.symbol} ${status}`)
+const LEGEND = Object.values(STATUS_STYLES)
+  .map(({ symbol, label }) => `${symbol} ${label}`)
   .join(', ');
 /** The text format truncates longer names of fault points. */
 const MAX_POINT_NAME_LENGTH = 60;
@@ -132,9 +138,10 @@ function renderList(lines: readonly string[]) {
 }
 
 function renderCell(status: TrialStatus | null) {
-  const cssClass = status === null ? null : STATUS_STYLES[status].cssClass;
-  const symbol = status === null ? null : STATUS_STYLES[status].symbol;
-  return html`<td class="property ${cssClass}" title="${status}">${symbol}</td>`;
+  if (status === null) return html`<td class="property"></td>`;
+
+  const { cssClass, label, symbol } = STATUS_STYLES[status];
+  return html`<td class="property ${cssClass}" title="${label}">${symbol}</td>`;
 }
 
 function formatTable({ pointKind, variantNames, rows }: StatusTable): readonly string[] {
@@ -176,13 +183,13 @@ function formatSummary(report: SweepReport): string {
 
   const allStatuses = rows.flatMap((row) => row.statuses);
   const statusCounts: string[] = [];
-  for (const countedStatus of Object.keys(STATUS_STYLES)) {
+  for (const [countedStatus, { label }] of Object.entries(STATUS_STYLES)) {
     const count = allStatuses.filter((status) => status === countedStatus).length;
-    if (count > 0) statusCounts.push(`${count} ${countedStatus}`);
+    if (count > 0) statusCounts.push(`${count} ${label}`);
   }
 
   const trialSummary = statusCounts.length > 0 ? statusCounts.join(', ') : 'none';
-  return `${passedRows.length} of ${rows.length} points held; trials: ${trialSummary}`;
+  return `${passedRows.length} of ${rows.length} fault points passed all their trials. Trials: ${trialSummary}.`;
 }
 
 /** A fault point has passed if at least one of its trials passed, and all its other trials are unsupported. */
@@ -192,22 +199,26 @@ function hasPointPassed(row: StatusRow): boolean {
   return hasPassedTrial && statuses.every((status) => status === 'held' || status === 'unsupported');
 }
 
+function formatHeadline({ checker, steps }: SweepFinding, variants: SweepVariants): string {
+  return `The claim ${checker} is violated when ${variants.describeTrials(steps)}.`;
+}
+
 /** Formats how often a finding reproduces, and how often the most similar fault fails in comparison. */
-function formatHeadline(
-  { checker, steps, repeated, contrast }: SweepFinding,
-  variants: SweepVariants,
-): string {
-  const comparison = contrast === null ? '' : `; ${contrast.failed} of ${contrast.of} if ${contrast.says}`;
-  const faultDescription = variants.describeTrials(steps);
-  return `${checker} fails ${repeated.failed} of ${repeated.of} times: ${faultDescription}${comparison}`;
+function formatReproductionRate({ repeated, contrast }: SweepFinding): string {
+  const rate = `Reproduced in ${repeated.failed} of ${repeated.of} runs.`;
+  if (contrast === null) return rate;
+
+  return `${rate} When ${contrast.says} instead, ${contrast.failed} of ${contrast.of} runs fail.`;
 }
 
 function listDetails(finding: SweepFinding): readonly string[] {
   const { logged: firstLoggedError, alike: similarTrialKeys } = finding;
 
-  const details = [...finding.reasons];
-  if (firstLoggedError !== null) details.push(`first new error in a log: ${firstLoggedError}`);
+  const details = [formatReproductionRate(finding), ...finding.reasons];
+  if (firstLoggedError !== null) details.push(`First new error in a service's log: ${firstLoggedError}`);
   if (similarTrialKeys.length > 0)
-    details.push(`${similarTrialKeys.length} more trials failed alike, such as ${similarTrialKeys[0]}`);
+    details.push(
+      `Other trials with the same symptom: ${similarTrialKeys.length}, such as ${similarTrialKeys[0]}`,
+    );
   return details;
 }

@@ -25,7 +25,9 @@ type Model = (since: readonly string[]) => string | null;
 it('plays each trial once on one project, and counts a point that never recurs as not reached', async () => {
   const { sweep, played, starts, lines } = await swept(() => null);
   expect([sweep.verdict, played.length, new Set(played).size, starts]).toEqual(['pass', 50, 50, 1]);
-  expect(lines.at(-1)).toBe('9 of 10 points held; trials: 45 held, 5 not reached');
+  expect(lines.at(-1)).toBe(
+    '9 of 10 fault points passed all their trials. Trials: 45 passed, 5 inconclusive.',
+  );
 });
 
 it('confirms a finding alone, sets it against the most similar fault, and groups those that fail alike', async () => {
@@ -33,9 +35,12 @@ it('confirms a finding alone, sets it against the most similar fault, and groups
     /^lose-answer [cd]$/.test(since.at(-1) ?? '') ? 'no-duplicates' : null,
   );
   expect(sweep.verdict).toBe('fail');
-  expect(lines).toContain('no-duplicates fails 5 of 5 times: [c] its answer is lost; 0 of 5 if it is lost');
-  expect(lines).toContain('  1 more trials failed alike, such as lose-answer d');
-  expect(lines.at(-1)).toBe('7 of 10 points held; trials: 43 held, 2 broke, 5 not reached');
+  expect(lines).toContain('The claim no-duplicates is violated when the response is lost [c].');
+  expect(lines).toContain('  Reproduced in 5 of 5 runs. When the request is lost instead, 0 of 5 runs fail.');
+  expect(lines).toContain('  Other trials with the same symptom: 1, such as lose-answer d');
+  expect(lines.at(-1)).toBe(
+    '7 of 10 fault points passed all their trials. Trials: 43 passed, 2 failed, 5 inconclusive.',
+  );
 });
 
 it('lets a reliable failure stand for an earlier one that came by chance', async () => {
@@ -44,9 +49,10 @@ it('lets a reliable failure stand for an earlier one that came by chance', async
     steps += 1;
     return steps === 1 || since.at(-1) === 'half c' ? 'stays-up' : null;
   });
-  expect(lines.filter((line) => /fails|alike/.test(line))).toEqual([
-    expect.stringMatching(/^stays-up fails 5 of 5 times: \[c\] half its answer/),
-    '  1 more trials failed alike, such as lose-answer a',
+  expect(lines.filter((line) => /violated|Reproduced|same symptom/.test(line))).toEqual([
+    'The claim stays-up is violated when only half of the response arrives [c].',
+    expect.stringMatching(/^ {2}Reproduced in 5 of 5 runs/),
+    '  Other trials with the same symptom: 1, such as lose-answer a',
   ]);
 });
 
@@ -55,7 +61,7 @@ it('shrinks damage that builds up to the repetitions that it needs', async () =>
     since.filter((key) => /^lose [a-f]/.test(key)).length >= 5 ? 'recovery' : null;
   const { state } = await swept(leak, { failFast: true });
   expect(state.findings.map(({ steps }) => variants.describeTrials(steps))).toEqual([
-    '[e] it is lost, 5 times',
+    'the request is lost [e], 5 times in a row',
   ]);
 });
 
@@ -63,12 +69,14 @@ it('makes a failure reliable that comes by chance, also if it shows only in the 
   // The harm of b shows in the next trial. On its own it fails only by chance, which ends after the shrinking.
   let isLucky = true;
   const reportProgress = (line: string): void => {
-    isLucky &&= !line.startsWith('repeat');
+    isLucky &&= !line.startsWith('repetition');
   };
   const late: Model = (since) =>
     since.at(-2) === 'lose-answer b' || (isLucky && since.join() === 'lose-answer b') ? 'stays-up' : null;
   const { lines } = await swept(late, { failFast: true, reportProgress });
-  expect(lines.join('\n')).toMatch(/^stays-up fails 5 of 5 times: \[b\] its answer is lost, 3 times/m);
+  expect(lines.join('\n')).toMatch(
+    /^The claim stays-up is violated when the response is lost \[b\], 3 times.*\n.*in 5 of 5 runs/m,
+  );
 });
 
 it('shrinks a failure that needs two different trials', async () => {
@@ -79,9 +87,9 @@ it('shrinks a failure that needs two different trials', async () => {
 });
 
 it.each([
-  ['recovery', 'pass', /^recovery broke at \[c\]/m],
-  ['calls-end', 'pass', /^calls-end broke at \[c\]/m],
-  ['no-lost-items', 'fail', /^no-lost-items fails 0 of 1 times/m],
+  ['recovery', 'pass', /^The claim recovery was violated once when .*\[c\]/m],
+  ['calls-end', 'pass', /^The claim calls-end was violated once when .*\[c\]/m],
+  ['no-lost-items', 'fail', /^The claim no-lost-items is violated .*\n.*in 0 of 1 runs/m],
 ])('reports a break of %s that never comes again, with the verdict %s', async (checker, verdict, said) => {
   let steps = 0;
   const { sweep, lines } = await swept(() => {

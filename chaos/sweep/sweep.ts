@@ -234,7 +234,7 @@ export class Sweep {
     const findingCount = this.#state.findings.length;
     const remainingSeconds = Math.round((totalRunMs * pendingCount) / executedTrialCount / 1_000);
     this.#options.reportProgress(
-      `${doneCount} of ${totalCount} trials, ${findingCount} findings; about ${remainingSeconds} s left`,
+      `${doneCount} of ${totalCount} trials done, ${findingCount} findings so far; about ${remainingSeconds} s left`,
     );
   }
 
@@ -252,7 +252,7 @@ export class Sweep {
     }
 
     const foundAtMs = this.#options.getElapsedMs();
-    this.#options.reportProgress(`${checker} broke: ${this.#describeTrials([suspect])}`);
+    this.#options.reportProgress(`the claim ${checker} was violated when ${this.#describeTrials([suspect])}`);
 
     // Each finding has its own seed, because the seed is part of the names of its generated files.
     const seed = (this.#state.seed + findings.length) % SEED_MODULUS;
@@ -270,7 +270,10 @@ export class Sweep {
     const hasOtherCheckerFailed = reproduced !== null && reproduced.checker !== checker;
     if (isTimingNoise || hasOtherCheckerFailed) {
       const description = this.#describeTrials([suspect]);
-      notes.push(`${checker} broke at ${description}, but not on a fresh project; see ${result.reportPath}`);
+      notes.push(
+        `The claim ${checker} was violated once when ${description}, but not again after a fresh start of ` +
+          `the project. The report of that run is ${result.reportPath}`,
+      );
     }
     if (isTimingNoise) {
       this.#setOutcome(suspect, 'held');
@@ -378,7 +381,7 @@ export class Sweep {
    * @returns The failure, which may be of another checker than the original failure. Returns null if nothing failed.
    */
   async #findFailure(original: TrialFailure, trials: readonly Trial[]): Promise<TrialFailure | null> {
-    const result = await this.#reproducer.runOnce({ ...original, steps: trials }, 'on a fresh project');
+    const result = await this.#reproducer.runOnce({ ...original, steps: trials }, 'retry on a fresh project');
     const [checker] = result.failedCheckers;
     return checker === undefined ? null : { ...original, checker, attempt: result, steps: trials };
   }
@@ -407,9 +410,9 @@ export class Sweep {
       const hasPassed = result.failedCheckers.length === 0 && result.outcomes.includes('held');
 
       const description = this.#describeTrials(controlTrials);
-      const outcomeText = hasPassed ? 'holds' : 'does not hold';
+      const outcomeText = hasPassed ? 'passed' : 'did not pass';
       this.#options.reportProgress(
-        `for contrast, ${runNumber} of ${repeats}: ${description}: ${outcomeText}`,
+        `control run ${runNumber} of ${repeats}, with a similar fault: ${description}: ${outcomeText}`,
       );
       if (!hasPassed) return null;
     }

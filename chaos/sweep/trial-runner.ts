@@ -113,7 +113,7 @@ export class TrialRunner {
     let callSummary: CallSummary = { slowestCallMs: 0, hasOnlyCustomCalls: false };
 
     const cleanRun = await this.#executeRun([], commonFields, seed, async ({ lab: context }) => {
-      this.#options.reportProgress('recording a clean run');
+      this.#options.reportProgress('recording a run without faults');
       callSummary = await recordRequests(context, requests, { closesConnections: false });
 
       const traceDurationMs = MIN_RECORDING_MS + callSummary.slowestCallMs;
@@ -126,7 +126,7 @@ export class TrialRunner {
 
     const { verdict, reasons } = cleanRun.results;
     if (verdict !== 'pass' && !hasPassedAllChecks(cleanRun.results)) {
-      const headline = `the run without a fault is no pass (${verdict})`;
+      const headline = `The project did not pass even without faults (verdict: ${verdict}). Fix this before you sweep:`;
       throw new NotSteadyError([headline, ...reasons.slice(0, MAX_REPORTED_REASONS)].join('\n'));
     }
 
@@ -135,13 +135,15 @@ export class TrialRunner {
     if (callSummary.hasOnlyCustomCalls) {
       if (requests.length === 0 && fileCallPoints.length === 0)
         throw new NotSteadyError(
-          'the workload caused no message and no write, so faults would prove nothing',
+          'The workload caused no network traffic and no file write in the project, so faults would prove nothing. ' +
+            'Check that the workload sends its requests to the address that the lab gives it.',
         );
 
       const hasOnlyInternalRequests = requests.every((request) => layout.nodes.includes(request.from));
       if (hasOnlyInternalRequests)
         notes.push(
-          'the lab has heard no message of the workload; check that it uses this copy of the project',
+          'The lab saw no request from the workload. Check that the workload uses the address that the lab gives it, ' +
+            'and not another running copy of the project.',
         );
     }
 
@@ -151,7 +153,8 @@ export class TrialRunner {
     });
 
     const { points, omittedCount } = listMessagePoints(requests, layout);
-    if (omittedCount > 0) notes.push(`${omittedCount} rare kinds of message are not swept`);
+    if (omittedCount > 0)
+      notes.push(`The sweep skips ${omittedCount} types of message that occurred only rarely.`);
     return {
       points: [...points, ...listServicePoints(layout), ...fileCallPoints],
       slowestMs: callSummary.slowestCallMs,
@@ -437,7 +440,9 @@ async function recordSyscallPoints(
 ): Promise<readonly FaultPoint[]> {
   const node = cluster.nodes.find(({ name }) => name === nodeName);
   const fileCalls = await node?.syscalls?.record(durationMs).catch((error: unknown) => {
-    notes.push(`the system calls of ${nodeName} are not swept: ${getErrorMessage(error)}`);
+    notes.push(
+      `The sweep skips the system calls of ${nodeName}, because it could not trace them: ${getErrorMessage(error)}`,
+    );
   });
 
   // A secret in a segment of a path is replaced with a wildcard.

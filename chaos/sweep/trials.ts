@@ -69,9 +69,11 @@ export class SweepVariants {
 
   /** Describes a sequence of trials for the user. */
   describeTrials(trials: readonly Trial[]): string {
-    const descriptions = trials.map((trial) => `[${trial.point.name}] ${this.getVariant(trial).description}`);
+    const descriptions = trials.map((trial) => `${this.getVariant(trial).description} [${trial.point.name}]`);
     const isRepetition = trials.length > 1 && new Set(trials.map(getTrialKey)).size === 1;
-    return isRepetition ? `${descriptions[0]}, ${trials.length} times` : descriptions.join('; then ');
+    return isRepetition
+      ? `${descriptions[0]}, ${trials.length} times in a row`
+      : descriptions.join(', and then ');
   }
 
   /**
@@ -82,7 +84,10 @@ export class SweepVariants {
   getVariant(trial: Trial): ListedVariant<SweepVariant, FaultKind> {
     const variantName = trial.way;
     const variant = this.#variantsByName.get(variantName);
-    if (variant === undefined) throw new UsageError(`cannot resume: this target has no fault ${variantName}`);
+    if (variant === undefined)
+      throw new UsageError(
+        `cannot resume: the saved sweep uses the fault ${variantName}, which this target lacks. Start a new sweep.`,
+      );
     return variant;
   }
 }

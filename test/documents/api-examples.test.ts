@@ -22,7 +22,7 @@ const LAB_PREAMBLE = `
   declare const builder: LabBuilder;`;
 
 const CLIENT_PREAMBLE = `
-  import { isConnectError, LatticeClient } from 'aethel-client';
+  import { isConnectError, LatticeClient } from ${JSON.stringify(path.resolve('client/index.ts'))};
   declare const client: LatticeClient;`;
 
 /** For each file: the exports that users call, or all exports. The preamble declares what examples take for granted. */

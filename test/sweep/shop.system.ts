@@ -7,12 +7,12 @@ const SWEEP = 'aethel-chaos sweep --target target.yml';
 const LIMIT_MS = 1_800_000;
 /** By bug: its finding. The two others need a claim on latency, and a slow call with `graceful-stop`. */
 const FINDINGS = {
-  'idle-error': /^stays-up fails/m,
-  leak: /^recovery fails .*\bdb\b/m,
+  'idle-error': /^The claim stays-up is violated/m,
+  leak: /^The claim recovery is violated .*\bdb\b/m,
   double:
-    /^no-duplicates fails .*insert into orders\] its answer is lost; 0 of \d if it is lost\n(?!.*ECONNRESET)/ms,
-  'dual-write': /^all-processed fails .*(redis|insert into orders)/m,
-  'stale-ip': /^recovery fails .*\[api\] it comes back at another address/m,
+    /^The claim no-dup.*response is lost .*insert into orders\].*request is lost instead, 0 of (?!.*ECONNRESET)/ms,
+  'dual-write': /^The claim all-processed is violated .*(redis|insert into orders)/m,
+  'stale-ip': /^The claim recovery is violated .*restarts at another IP address \[api\]/m,
 };
 
 const project = useShop();
@@ -21,7 +21,7 @@ it.each(Object.entries(FINDINGS))(
   'finds the bug %s',
   async (BUG, finding) => {
     const { code, stdout } = await project.start(`${SWEEP} --fail-fast --repeats 2`, { BUG }).ended;
-    process.stderr.write(`${stdout.split('not tried\n\n').at(1)}`);
+    process.stderr.write(`${stdout.split('not run\n\n').at(1)}`);
     expect(stdout).toMatch(finding);
     expect(code).toBe(1);
     // The finding is this bug, and no other, if the twin passes its test.
@@ -34,8 +34,8 @@ it.each([0, 4])(
   'passes the twin beside %i busy loops',
   async (loops) => {
     const { stdout } = await besideBusyLoops(loops, () => project.succeeds(SWEEP));
-    process.stderr.write(`${stdout.split('not tried\n\n').at(1)}`);
-    expect(stdout).toMatch(/^[3-9]\d of \d+ points held/m);
+    process.stderr.write(`${stdout.split('not run\n\n').at(1)}`);
+    expect(stdout).toMatch(/^[3-9]\d of \d+ fault points passed/m);
   },
   LIMIT_MS,
 );
@@ -55,12 +55,12 @@ it('with a command, leaves nothing after Ctrl-C, and goes on where it was', asyn
     Promise.all(lists.map((list) => docker([...list, '-q', `--filter=label=aethel.lab.harness=${pid}`])));
   expect(await parts()).not.toContain('');
   process.kill(-pid, 'SIGINT');
-  expect(await ended).toMatchObject({ code: 130, stdout: expect.stringMatching(/\d+ not tried\n/) });
+  expect(await ended).toMatchObject({ code: 130, stdout: expect.stringMatching(/\d+ not run\.\n/) });
   expect(await parts()).toEqual(['', '', '']);
   const { stdout } = await project.succeeds(
     `aethel-chaos sweep --target resilience/target.yml ${only} --resume stopped/latest`,
   );
-  expect(stdout).not.toMatch(/recording|\d not tried/);
+  expect(stdout).not.toMatch(/recording|\d not run/);
 });
 
 it('throws its finding in a test', async () => {
@@ -72,5 +72,7 @@ it('throws its finding in a test', async () => {
     test('holds', () => shop.sweep({ only: ['message'], failFast: true, repeats: 1 }), 600_000);`,
   );
   const { stderr } = await project.start('jest sweep.test', { BUG: 'double' }).ended;
-  expect(stderr).toMatch(/no-duplicates fails 1 of 1 times.*steps: await lab.run\(.*lose: 'response'/s);
+  expect(stderr).toMatch(
+    /no-duplicates is violated.*in 1 of 1 runs.*steps: await lab.run\(.*lose: 'response'/s,
+  );
 });

@@ -12,12 +12,12 @@ it('names the service that it may not trace, sweeps the other, and shows no secr
     .sweep({ only: ['syscall'] });
   expect(lines.filter((line) => /ptrace|\/var\/tmp/.test(line))).toEqual([
     expect.stringMatching(/^app: write \/var\/tmp\/\*\.log +✓ +✓ +✓/),
-    'the system calls of traced are not swept: ptrace is not allowed here',
+    'The sweep skips the system calls of traced, because it could not trace them: ptrace is not allowed here',
   ]);
 });
 
 it('does not pass a workload that does nothing', async () => {
   await expect(project.workload('idle', { calls: { rest: () => true } }).sweep()).rejects.toThrow(
-    'the workload caused no message and no write',
+    'The workload caused no network traffic and no file write',
   );
 });

@@ -131,7 +131,7 @@ export class FailureReproducer<Step, Attempt extends AttemptOutcome> {
       if (bestPossibleRate < MIN_RELIABLE_FAILURE_RATE) break;
 
       runCount += 1;
-      const attempt = await this.tryToReproduce(failure, `repeat ${runCount} of ${repeats}`);
+      const attempt = await this.tryToReproduce(failure, `repetition ${runCount} of ${repeats}`);
       if (attempt !== null) {
         latestFailedAttempt = attempt;
         failureCount += 1;
@@ -156,7 +156,10 @@ export class FailureReproducer<Step, Attempt extends AttemptOutcome> {
     const attempt = await this.#options.runAttempt(steps, seed);
 
     const { failedCheckers, verdict } = attempt;
-    const outcome = failedCheckers.length > 0 ? `breaks ${failedCheckers.join(', ')}` : `no (${verdict})`;
+    const outcome =
+      failedCheckers.length > 0
+        ? `violates ${failedCheckers.join(', ')}`
+        : `no violation (verdict: ${verdict})`;
     const description = describe(steps).slice(0, MAX_DESCRIPTION_CHARS);
     reportProgress(`${label}: ${description}: ${outcome}`);
     return attempt;
