@@ -1,10 +1,17 @@
-/** The HTTP API of a site. README.md describes it. Failures are problems as in RFC 9457. */
+/**
+ * Implements the HTTP API of the ledger, our sample payment system. ./README.md documents the routes. Errors are
+ * returned as "problem" documents (RFC 9457).
+ *
+ * The ledger has several *sites*. Each site decides its own payments, and records them in a hash chain of entries. The
+ * nodes that vote on those entries are the site's *witnesses*. A *book* is the state that results from a site's chain.
+ * An *order* is a signed command of the operator, for example to open accounts.
+ */
 import { hash, timingSafeEqual } from 'node:crypto';
 import { createServer, type Server } from 'node:http';
 import type { Socket } from 'node:net';
 import { Readable } from 'node:stream';
 import express from 'express';
-import type { NextFunction, Request, Response } from 'express';
+import type { Express, NextFunction, Request, Response } from 'express';
 import { z } from 'zod';
 import { lineOf } from './archive.ts';
 import { accountsOf, areConsistent, computeAgeMs } from './core/balances.ts';
@@ -17,7 +24,7 @@ import type { Head } from './keys.ts';
 import { metricsOf } from './metrics.ts';
 import type { Service } from './service.ts';
 
-const PROBLEMS = {
+const HTTP_STATUS_BY_PROBLEM = {
   'bad-request': 400,
   unauthorized: 401,
   'not-found': 404,
@@ -34,17 +41,31 @@ const PROBLEMS = {
   forked: 503,
 } as const;
 
-/** A site remembers each id until its deadline. Pix allows a payment 40 s. */
-const DEADLINE_MS_MAX = 60_000;
-/** Each holds one waiting request at most. Of those that have shown no token, the oldest makes room for a new one. */
-const CONNECTIONS_MAX = { all: 3_072, anonymous: 1_024 };
-/** Another process may have carried out the order before. This one reads of it within a second. */
-const EARLIER_ORDER_MS = 5_000;
-const Batch = z.array(Transfer).min(1).max(1_000);
-const Query = z.strictObject({ wait_ms: z.coerce.number().int().min(0).max(30_000).default(5_000) });
+/**
+ * How far in the future a transfer's deadline may be. The limit is needed because a site remembers each transfer id
+ * until its deadline. For comparison, Brazil's instant payment system Pix allows 40 s for a payment.
+ */
+const MAX_DEADLINE_AHEAD_MS = 60_000;
+/** Each connection holds at most one waiting request, so this also limits the number of waiting requests. */
+const MAX_CONNECTIONS = 3_072;
+/** Above this number of connections that have not sent the token yet, the oldest such connection is closed. */
+const MAX_UNAUTHENTICATED_CONNECTIONS = 1_024;
+/**
+ * How long an order waits until this process knows the preceding order. Another process of the site may have carried
+ * out that order, and this process normally reads about it within a second.
+ */
+const PRECEDING_ORDER_TIMEOUT_MS = 5_000;
+const MAX_PROBLEM_DETAIL_LENGTH = 1_000;
 
+const TransferBatch = z.array(Transfer).min(1).max(1_000);
+/** `wait_ms` is how long a request waits for its outcome before the response reports `pending`. */
+const WaitQuery = z.strictObject({ wait_ms: z.coerce.number().int().min(0).max(30_000).default(5_000) });
+
+type TransferResult = Awaited<ReturnType<typeof submitTransfers>>[number];
+
+/** An error that the API returns to the client as a problem document. */
 class Problem extends Error {
-  readonly title: keyof typeof PROBLEMS;
+  readonly title: keyof typeof HTTP_STATUS_BY_PROBLEM;
 
   constructor(title: Problem['title'], detail: string) {
     super(detail);
@@ -52,203 +73,312 @@ class Problem extends Error {
   }
 }
 
-/** @param token the bearer token of all calls except `/health` */
-export function ledgerServer(service: Service, token: string, failed: (error: unknown) => void): Server {
-  const { site } = service;
-  const expected = hash('sha256', `Bearer ${token}`, 'buffer');
-  const [json, metrics] = [express.json({ limit: '512kb' }), metricsOf(service)];
-  const books = (): readonly Book[] => [...site.books.values()];
+/**
+ * Creates the HTTP server of one ledger process. The server is not listening yet.
+ *
+ * @param token The bearer token that all routes except `/health` require.
+ * @param onInternalError Called with each unexpected error, for which the client gets status 500.
+ */
+export function ledgerServer(
+  service: Service,
+  token: string,
+  onInternalError: (error: unknown) => void,
+): Server {
+  const expectedAuthorizationHash = hash('sha256', `Bearer ${token}`, 'buffer');
+  const unauthenticatedSockets = new Set<Socket>();
   const app = express().disable('x-powered-by').disable('etag');
-  const anonymous = new Set<Socket>();
 
   app.get('/health', (_request, response) => {
-    const { status, archiveAlarm } = service;
-    const health = { site: site.name, ...status, ...(archiveAlarm !== null && { alarm: archiveAlarm }) };
-    response.status(status.status === 'serving' ? 200 : 503).json(health);
+    const { site, status, archiveAlarm } = service;
+    const alarmField = archiveAlarm === null ? {} : { alarm: archiveAlarm };
+    response
+      .status(status.status === 'serving' ? 200 : 503)
+      .json({ site: site.name, ...status, ...alarmField });
   });
 
   app.use((request, response, next) => {
-    if (timingSafeEqual(hash('sha256', request.headers.authorization ?? '', 'buffer'), expected)) {
-      anonymous.delete(request.socket);
-      return next();
+    // The header is hashed because `timingSafeEqual` needs inputs of equal length.
+    const authorizationHash = hash('sha256', request.headers.authorization ?? '', 'buffer');
+    if (!timingSafeEqual(authorizationHash, expectedAuthorizationHash)) {
+      response.set('WWW-Authenticate', 'Bearer');
+      throw new Problem('unauthorized', 'Send the token of the ledger.');
     }
-    response.set('WWW-Authenticate', 'Bearer');
-    throw new Problem('unauthorized', 'Send the token of the ledger.');
+
+    unauthenticatedSockets.delete(request.socket);
+    next();
   });
 
-  app.post('/transfers', json, async (request, response) => {
-    const isBatch = Array.isArray(request.body);
-    const transfers = isBatch ? Batch.parse(request.body) : [Transfer.parse(request.body)];
-    const answers = await decide(service, transfers, Query.parse(request.query).wait_ms);
-    response.status(answers.some(({ outcome }) => outcome === 'pending') ? 202 : 200);
-    response.json(isBatch ? { transfers: answers } : unlessProblem(answers[0]));
-  });
-
-  app.get('/transfers/:id', ({ params }, response) => {
-    const id = Transfer.shape.id.parse(params.id);
-    requireHome(service, id);
-    const answer = answerOf(service, bookOf(service), { id });
-    if (answer.outcome !== 'pending') return void response.json(unlessProblem(answer));
-    throw new Problem('not-found', 'This process knows no outcome of this id. Submit it to get one.');
-  });
-
-  app.get('/sites', (_request, response) => void response.json(sitesOf(service)));
-
-  app.get('/accounts', (_request, response) => {
-    bookOf(service);
-    response.json({ ...sitesOf(service), accounts: accountsOf(books()) });
-  });
-
-  app.get('/accounts/:name', ({ params: { name } }, response) => {
-    bookOf(service);
-    if (!hasAccount(service, name)) throw new Problem('not-found', 'There is no such account.');
-    response.json({
-      ...accountsOf(books(), [name])[0],
-      is_consistent: areConsistent(books()),
-      age_ms: computePeersAgeMs(service.site),
-    });
-  });
-
-  app.post('/orders', json, async (request, response) => {
-    const isDone = await obey(service, SignedOrder.parse(request.body), Query.parse(request.query).wait_ms);
-    response.status(isDone ? 200 : 202).json({ outcome: isDone ? 'done' : 'pending' });
-  });
-
-  app.get('/export', (_request, response) => {
-    const { state, entries } = bookOf(service);
-    const time = requireTime(service, site.getAgreedTime(performance.now()));
-    const head: Head = { site: site.name, ...state.head, time };
-    response
-      .type('application/jsonl')
-      .write(`${JSON.stringify(service.sign('head', JSON.stringify(head), state))}\n`);
-    Readable.from([...entries])
-      .map(lineOf)
-      .pipe(response);
-  });
-
-  app.get('/metrics', async (_request, response) => void response.type('text/plain').send(await metrics()));
+  addAuthenticatedRoutes(app, service);
 
   app.use(() => {
     throw new Problem('not-found', 'There is no such call. ledger/README.md lists them.');
   });
 
   app.use((error: unknown, _request: Request, response: Response, _next: NextFunction) => {
-    const { title, message: detail } = problemOf(error);
-    if (title === 'internal') failed(error);
-    const status = PROBLEMS[title];
+    const { title, message: detail } = toProblem(error);
+    if (title === 'internal') onInternalError(error);
+
+    const status = HTTP_STATUS_BY_PROBLEM[title];
     response.status(status).type('application/problem+json');
     response.json({ type: `urn:aethel:ledger:${title}`, title, status, detail });
   });
 
-  const server = createServer(app).on('connection', (socket) => {
-    anonymous.add(socket.on('close', () => anonymous.delete(socket)));
-    const [oldest = socket] = anonymous;
-    if (anonymous.size > CONNECTIONS_MAX.anonymous) anonymous.delete(oldest.destroy());
-  });
-  server.maxConnections = CONNECTIONS_MAX.all;
+  const server = createServer(app);
+  server.on('connection', (socket) => trackNewConnection(socket, unauthenticatedSockets));
+  server.maxConnections = MAX_CONNECTIONS;
   return server;
 }
 
-async function decide(service: Service, transfers: readonly Transfer[], waitMs: number) {
+/** Keeps clients without the token from using up all connections. */
+function trackNewConnection(socket: Socket, unauthenticatedSockets: Set<Socket>): void {
+  socket.on('close', () => unauthenticatedSockets.delete(socket));
+  unauthenticatedSockets.add(socket);
+  if (unauthenticatedSockets.size <= MAX_UNAUTHENTICATED_CONNECTIONS) return;
+
+  // A set keeps the order of insertion, so its first element is the oldest connection.
+  const [oldestSocket = socket] = unauthenticatedSockets;
+  oldestSocket.destroy();
+  unauthenticatedSockets.delete(oldestSocket);
+}
+
+function addAuthenticatedRoutes(app: Express, service: Service): void {
   const { site } = service;
-  const before = bookOf(service);
-  // A refusal tells the payer that nothing has changed, so an id that the site knows is never validated again.
-  const isKnown = ({ id }: Transfer): boolean => homeOf(id) === site.name && before.isUsed(id);
-  if (transfers.every(isKnown)) return transfers.map((transfer) => answerOf(service, before, transfer));
+  const parseJsonBody = express.json({ limit: '512kb' });
+  const renderMetrics = metricsOf(service);
+
+  app.post('/transfers', parseJsonBody, async (request, response) => {
+    const isBatch = Array.isArray(request.body);
+    const transfers = isBatch ? TransferBatch.parse(request.body) : [Transfer.parse(request.body)];
+    const waitMs = WaitQuery.parse(request.query).wait_ms;
+
+    const results = await submitTransfers(service, transfers, waitMs);
+    const isAnyPending = results.some(({ outcome }) => outcome === 'pending');
+    response.status(isAnyPending ? 202 : 200);
+
+    // A batch reports errors for each transfer in its body. A single transfer reports its error as an HTTP error.
+    const [firstResult] = results;
+    if (!isBatch) throwIfErrorResult(firstResult);
+    response.json(isBatch ? { transfers: results } : firstResult);
+  });
+
+  app.get('/transfers/:id', (request, response) => {
+    const id = Transfer.shape.id.parse(request.params.id);
+    requireIdOfThisSite(service, id);
+
+    const result = createTransferResult(service, requireOwnBook(service), { id });
+    if (result.outcome === 'pending') {
+      throw new Problem('not-found', 'This process knows no outcome of this id. Submit it to get one.');
+    }
+    throwIfErrorResult(result);
+    response.json(result);
+  });
+
+  app.get('/sites', (_request, response) => {
+    response.json(describeSites(service));
+  });
+
+  app.get('/accounts', (_request, response) => {
+    requireOwnBook(service);
+    response.json({ ...describeSites(service), accounts: accountsOf(listBooks(site)) });
+  });
+
+  app.get('/accounts/:name', (request, response) => {
+    const { name } = request.params;
+    requireOwnBook(service);
+    if (!hasAccount(site, name)) throw new Problem('not-found', 'There is no such account.');
+
+    const books = listBooks(site);
+    const [account] = accountsOf(books, [name]);
+    response.json({ ...account, is_consistent: areConsistent(books), age_ms: computeOtherSitesAgeMs(site) });
+  });
+
+  app.post('/orders', parseJsonBody, async (request, response) => {
+    const signedOrder = SignedOrder.parse(request.body);
+    const waitMs = WaitQuery.parse(request.query).wait_ms;
+
+    const isDone = await executeOrder(service, signedOrder, waitMs);
+    response.status(isDone ? 200 : 202).json({ outcome: isDone ? 'done' : 'pending' });
+  });
+
+  // An export consists of JSON lines. The first line is a signed statement of where the chain ends, and entries follow.
+  app.get('/export', (_request, response) => {
+    const { state, entries } = requireOwnBook(service);
+    const time = requireTime(service, site.getAgreedTime(performance.now()));
+    const head: Head = { site: site.name, ...state.head, time };
+    const signedHead = service.sign('head', JSON.stringify(head), state);
+
+    response.type('application/jsonl').write(`${JSON.stringify(signedHead)}\n`);
+    // The list is copied because it may change while the response is being sent.
+    const entryStream = Readable.from([...entries]);
+    entryStream.map(lineOf).pipe(response);
+  });
+
+  app.get('/metrics', async (_request, response) => {
+    response.type('text/plain');
+    response.send(await renderMetrics());
+  });
+}
+
+/** Submits the valid transfers, waits up to `waitMs` for their outcomes, and returns a result for every transfer. */
+async function submitTransfers(service: Service, transfers: readonly Transfer[], waitMs: number) {
+  const { site } = service;
+  const bookBefore = requireOwnBook(service);
+
+  // The result `invalid` promises that nothing has changed, so an id that the site has accepted is not validated again.
+  const isDecided = ({ id }: Transfer): boolean => homeOf(id) === site.name && bookBefore.isUsed(id);
+  if (transfers.every(isDecided))
+    return transfers.map((transfer) => createTransferResult(service, bookBefore, transfer));
 
   const time = requireTime(service, site.getEntryTime(performance.now()));
-  const mistakes = transfers.map((one) =>
-    isKnown(one) || site.isWaiting(one.id) ? null : findMistake(service, one, time),
-  );
-  const valid = transfers.filter((_, i) => mistakes[i] === null);
-  if (site.waiting + valid.length > WAITING_MAX) throw new Problem('busy', 'Too many transfers are waiting.');
-  let decided = 0;
-  await service.submit({ type: 'submit', transfers: valid }, waitMs, () => {
-    while (decided < valid.length && site.book?.isUsed(valid[decided]?.id ?? '')) decided += 1;
-    return decided === valid.length;
+  const validationErrors = transfers.map((transfer) => {
+    const isAccepted = isDecided(transfer) || site.isWaiting(transfer.id);
+    return isAccepted ? null : findValidationError(site, transfer, time);
   });
+  const validTransfers = transfers.filter((_, i) => validationErrors[i] === null);
+  if (site.waiting + validTransfers.length > WAITING_MAX)
+    throw new Problem('busy', 'Too many transfers are waiting.');
 
-  const book = bookOf(service);
+  // This function is called after each new entry. The counter keeps it from checking decided transfers again.
+  let decidedCount = 0;
+  const areAllDecided = (): boolean => {
+    while (decidedCount < validTransfers.length) {
+      const nextId = validTransfers[decidedCount]?.id ?? '';
+      if (!site.book?.isUsed(nextId)) return false;
+      decidedCount += 1;
+    }
+    return true;
+  };
+  await service.submit({ type: 'submit', transfers: validTransfers }, waitMs, areAllDecided);
+
+  const bookAfter = requireOwnBook(service);
   return transfers.map((transfer, i) => {
-    const detail = mistakes[i] ?? null;
-    return detail === null
-      ? answerOf(service, book, transfer)
-      : ({ outcome: 'invalid', ...transfer, detail } as const);
+    const validationError = validationErrors[i] ?? null;
+    if (validationError === null) return createTransferResult(service, bookAfter, transfer);
+    return { outcome: 'invalid', ...transfer, detail: validationError } as const;
   });
 }
 
-/** @returns why the site does not take this new transfer, or null if it does */
-function findMistake(service: Service, { id, from, to }: Transfer, time: number): string | null {
-  const { name } = service.site;
-  if (homeOf(id) !== name) return `${id}: ${name} decides only ids with its name.`;
-  if (deadlineOf(id) > time + DEADLINE_MS_MAX)
-    return `${id}: the deadline is more than ${DEADLINE_MS_MAX / 1_000} s ahead.`;
-  const unknown = [from, to].find((account) => !hasAccount(service, account));
-  if (unknown !== undefined) return `${id}: there is no account ${unknown}.`;
-  return from === to ? `${id}: from and to are the same account.` : null;
+/** Returns why the site cannot accept this new transfer, or null if the transfer is valid. */
+function findValidationError(site: Site, { id, from, to }: Transfer, nowMs: number): string | null {
+  if (homeOf(id) !== site.name) return `${id}: ${site.name} decides only ids with its name.`;
+  if (deadlineOf(id) > nowMs + MAX_DEADLINE_AHEAD_MS) {
+    return `${id}: the deadline is more than ${MAX_DEADLINE_AHEAD_MS / 1_000} s ahead.`;
+  }
+
+  const unknownAccount = [from, to].find((account) => !hasAccount(site, account));
+  if (unknownAccount !== undefined) return `${id}: there is no account ${unknownAccount}.`;
+  if (from === to) return `${id}: from and to are the same account.`;
+  return null;
 }
 
-/** @param asked an id, or the transfer that a payer has sent under it */
-function answerOf(service: Service, book: Book, asked: Transfer | Pick<Transfer, 'id'>) {
-  const place = book.placeOf(asked.id);
-  if (place === undefined)
-    return { outcome: book.isUsed(asked.id) ? 'archived' : 'pending', ...asked } as const;
-  const { type: _, outcome, ...transfer } = decisionAt(place.entry.sealed, place.index);
-  if ('amount' in asked && !isSameTransfer(asked, transfer))
-    return { outcome: 'id-reused', ...asked } as const;
-  const acceptedAt = new Date(place.entry.time).toISOString();
+/**
+ * Looks up the outcome of a transfer, and returns it in the format of the API.
+ *
+ * @param requested The transfer that the client has sent, or only the id that the client has queried.
+ */
+function createTransferResult(service: Service, book: Book, requested: Transfer | Pick<Transfer, 'id'>) {
+  const location = book.placeOf(requested.id);
+  if (location === undefined) {
+    // An id that counts as used but cannot be found is so old that only the archive may have its outcome.
+    const outcome = book.isUsed(requested.id) ? 'archived' : 'pending';
+    return { outcome, ...requested } as const;
+  }
+
+  const { type: _type, outcome, ...transfer } = decisionAt(location.entry.sealed, location.index);
+  const isFullTransfer = 'amount' in requested;
+  if (isFullTransfer && !isSameTransfer(requested, transfer))
+    return { outcome: 'id-reused', ...requested } as const;
+
+  const outcomeFields =
+    outcome === 'settled' ? { outcome } : ({ outcome: 'rejected', reason: outcome } as const);
+  const acceptedAt = new Date(location.entry.time).toISOString();
   return {
-    ...(outcome === 'settled' ? { outcome } : ({ outcome: 'rejected', reason: outcome } as const)),
+    ...outcomeFields,
     ...transfer,
     accepted_at: acceptedAt,
     // This alias is deprecated, because the entry may have become final much later.
     final_at: acceptedAt,
-    receipt: service.receiptOf(place, book.state),
+    receipt: service.receiptOf(location, book.state),
   };
 }
 
-function unlessProblem(answer?: Awaited<ReturnType<typeof decide>>[number]): object | undefined {
-  if (answer?.outcome === 'invalid') throw new Problem('bad-request', answer.detail);
-  if (answer?.outcome === 'id-reused')
-    throw new Problem('id-reused', `${answer.id} is the id of another transfer.`);
-  if (answer?.outcome !== 'archived') return answer;
-  throw new Problem('archived', `${answer.id} cannot settle any more. \`ledger find\` tells whether it has.`);
-}
-
-/** It needs no started site, or a lost one could not be recovered. @returns false while the order is pending */
-async function obey(service: Service, signed: SignedOrder, waitMs: number): Promise<boolean> {
-  const { site, keys } = service;
-  const { order, signature } = signed;
-  const refuse = (why: string): never => {
-    throw new Problem('order-refused', `Order ${order.number} was not carried out now: ${why}.`);
-  };
-  if (!keys.isOfOperator(signed))
-    throw new Problem('unauthorized', "The order lacks the operator's signature.");
-  const isDone = (): boolean => site.book?.state.lastOrder === signature;
-  const taken = (): number => site.book?.state.orders ?? 0;
-  await service.until(() => taken() >= order.number - 1, Math.min(waitMs, EARLIER_ORDER_MS));
-  if (isDone()) return true;
-  if (order.type !== 'recover') requireTime(service, site.getEntryTime(performance.now()));
-  if (order.type === 'configure' || order.type === 'recover') {
-    const { witnesses, public_key: key } = order;
-    if (!service.hasKey(key)) refuse('this process has no file with the new key');
-    if (witnesses.length - (await service.countUnknown(witnesses)) < quorumOf(witnesses.length))
-      refuse('this process reaches too few of the witnesses; see its --nodes');
-    const added = witnesses.filter((one) => site.book?.state.witnesses.includes(one) !== true);
-    if ((await service.countUnknown(added)) > 0) refuse('a new witness answers at none of its --nodes');
+function throwIfErrorResult(result: TransferResult | undefined): void {
+  if (result?.outcome === 'invalid') throw new Problem('bad-request', result.detail);
+  if (result?.outcome === 'id-reused')
+    throw new Problem('id-reused', `${result.id} is the id of another transfer.`);
+  if (result?.outcome === 'archived') {
+    throw new Problem(
+      'archived',
+      `${result.id} cannot settle any more. \`ledger find\` tells whether it has.`,
+    );
   }
-  const recoveryProblem = order.type === 'recover' ? service.findRecoveryProblem() : null;
-  if (recoveryProblem !== null) refuse(recoveryProblem);
-  if (order.type === 'issue' && !hasAccount(service, order.account))
-    refuse(`there is no account ${order.account}`);
-  const problem = new Draft(site.book ?? bookOf(service), Date.now()).add({ type: 'order', ...signed });
-  if (problem !== null && !isDone()) refuse(problem);
-  const isTaken = (): boolean => taken() >= order.number;
-  await service.submit({ type: 'order', order: signed }, waitMs, isTaken);
-  return isDone() || (isTaken() && refuse('another order has its number, or has followed it'));
 }
 
-function sitesOf({ site, keys, status }: Service) {
+/**
+ * Validates an order of the operator, submits it, and waits for it. The site need not have finished starting, because a
+ * site that has lost its witnesses cannot start until it has carried out the order `recover`.
+ *
+ * @returns True if the order has been carried out, and false if it is still pending after `waitMs`.
+ */
+async function executeOrder(service: Service, signedOrder: SignedOrder, waitMs: number): Promise<boolean> {
+  const { site, keys: signer } = service;
+  const { order, signature } = signedOrder;
+  if (!signer.isOfOperator(signedOrder))
+    throw new Problem('unauthorized', "The order lacks the operator's signature.");
+
+  // A site carries out its orders in the sequence of their numbers.
+  const getCompletedOrderCount = (): number => site.book?.state.orders ?? 0;
+  const isPrecedingOrderDone = (): boolean => getCompletedOrderCount() >= order.number - 1;
+  const isNumberUsed = (): boolean => getCompletedOrderCount() >= order.number;
+  const isThisOrderDone = (): boolean => site.book?.state.lastOrder === signature;
+
+  await service.until(isPrecedingOrderDone, Math.min(waitMs, PRECEDING_ORDER_TIMEOUT_MS));
+  if (isThisOrderDone()) return true;
+
+  if (order.type !== 'recover') requireTime(service, site.getEntryTime(performance.now()));
+
+  if (order.type === 'configure' || order.type === 'recover') {
+    const { witnesses, public_key: newPublicKey } = order;
+    if (!service.hasKey(newPublicKey)) refuseOrder(order, 'this process has no file with the new key');
+
+    const reachableCount = witnesses.length - (await service.countUnknown(witnesses));
+    if (reachableCount < quorumOf(witnesses.length)) {
+      refuseOrder(order, 'this process reaches too few of the witnesses; see its --nodes');
+    }
+
+    const currentWitnesses = site.book?.state.witnesses ?? [];
+    const newWitnesses = witnesses.filter((witness) => !currentWitnesses.includes(witness));
+    const unreachableNewCount = await service.countUnknown(newWitnesses);
+    if (unreachableNewCount > 0) refuseOrder(order, 'a new witness answers at none of its --nodes');
+  }
+
+  if (order.type === 'recover') {
+    const recoveryProblem = service.findRecoveryProblem();
+    if (recoveryProblem !== null) refuseOrder(order, recoveryProblem);
+  }
+  if (order.type === 'issue' && !hasAccount(site, order.account)) {
+    refuseOrder(order, `there is no account ${order.account}`);
+  }
+
+  // A trial draft of the next entry shows whether the ledger's rules allow the order. Without a book,
+  // `requireOwnBook` throws a problem that explains why there is none.
+  const book = site.book ?? requireOwnBook(service);
+  const trialDraft = new Draft(book, Date.now());
+  const ruleViolation = trialDraft.add({ type: 'order', ...signedOrder });
+  if (ruleViolation !== null && !isThisOrderDone()) refuseOrder(order, ruleViolation);
+
+  await service.submit({ type: 'order', order: signedOrder }, waitMs, isNumberUsed);
+  if (isThisOrderDone()) return true;
+  if (isNumberUsed()) refuseOrder(order, 'another order has its number, or has followed it');
+  return false;
+}
+
+function refuseOrder(order: SignedOrder['order'], reason: string): never {
+  throw new Problem('order-refused', `Order ${order.number} was not carried out now: ${reason}.`);
+}
+
+/** Returns the body of `GET /sites`. */
+function describeSites({ site, keys: signer, status }: Service) {
   const sites = Array.from(site.books, ([name, { state }]) => ({
     name,
     ...state.head,
@@ -259,52 +389,73 @@ function sitesOf({ site, keys, status }: Service) {
     trouble: site.troubles.get(name) ?? null,
   }));
   return {
-    ledger: keys.genesisHash,
+    ledger: signer.genesisHash,
     site: site.name,
     ...status,
-    is_consistent: areConsistent([...site.books.values()]),
-    age_ms: computePeersAgeMs(site),
+    is_consistent: areConsistent(listBooks(site)),
+    age_ms: computeOtherSitesAgeMs(site),
     sites,
   };
 }
 
-function computePeersAgeMs(site: Site): number | null {
-  const peers = [...site.books.values()].filter((book) => book !== site.book);
-  return computeAgeMs(peers, Math.round(site.getAgreedTime(performance.now()) ?? Date.now()));
+/** Returns how outdated this process's view of the other sites may be, or null if that is unknown. */
+function computeOtherSitesAgeMs(site: Site): number | null {
+  const otherBooks = listBooks(site).filter((book) => book !== site.book);
+  const nowMs = site.getAgreedTime(performance.now()) ?? Date.now();
+  return computeAgeMs(otherBooks, Math.round(nowMs));
 }
 
-/** Our book, if it lacks no payment from before the start and can sign. A site that is only paused has one. */
-function bookOf(service: Service): Book {
+/**
+ * Returns the book of this process's own site. The book is available even while the site is paused.
+ *
+ * @throws Problem if the book may lack payments from before the process started, if the chain has forked, or if the
+ *   process lacks the key with which to sign receipts.
+ */
+function requireOwnBook(service: Service): Book {
   const { book, hasStarted } = service.site;
   const { status } = service;
-  if (book !== undefined && hasStarted && status.status !== 'forked' && service.hasKey(book.state.key))
-    return book;
-  throw status.status === 'serving'
-    ? new Error('a serving site has a book')
-    : new Problem(status.status, status.reason);
+  const isBookTrustworthy = book !== undefined && hasStarted && status.status !== 'forked';
+  if (isBookTrustworthy && service.hasKey(book.state.key)) return book;
+
+  if (status.status === 'serving') throw new Error('a serving site has a book');
+  throw new Problem(status.status, status.reason);
 }
 
-/** @param time null: the clocks do not agree, and the status says why */
+/**
+ * Returns the given time, or throws a problem that explains why there is none.
+ *
+ * @param time The site's time, which is null if the clocks of this process and of its witnesses do not agree.
+ */
 function requireTime({ status }: Service, time: number | null): number {
   if (time !== null) return time;
   if (status.status !== 'serving') throw new Problem(status.status, status.reason);
   throw new Problem('wrong-clock', 'The clocks have only just come to agree. Repeat the request.');
 }
 
-function requireHome({ site }: Service, id: string): void {
+/** A transfer's id begins with the name of the only site that may decide the transfer. */
+function requireIdOfThisSite({ site }: Service, id: string): void {
   if (homeOf(id) !== site.name)
     throw new Problem('bad-request', `${id}: ${site.name} decides only ids with its name.`);
 }
 
-function hasAccount({ site }: Service, name: string): boolean {
-  return [...site.books.values()].some(({ shares }) => shares.has(name));
+/** Lists the books of all sites, as far as this process has read their chains. */
+function listBooks(site: Site): readonly Book[] {
+  return [...site.books.values()];
 }
 
-function problemOf(error: unknown): Problem {
+function hasAccount(site: Site, accountName: string): boolean {
+  return listBooks(site).some((book) => book.shares.has(accountName));
+}
+
+function toProblem(error: unknown): Problem {
   if (error instanceof Problem) return error;
-  if (error instanceof z.ZodError) return new Problem('bad-request', z.prettifyError(error).slice(0, 1_000));
-  // Express marks errors of the request with a status.
-  if (error instanceof Error && 'status' in error && Number(error.status) < 500)
-    return new Problem('bad-request', error.message);
+  if (error instanceof z.ZodError) {
+    return new Problem('bad-request', z.prettifyError(error).slice(0, MAX_PROBLEM_DETAIL_LENGTH));
+  }
+
+  // Express sets a 4xx `status` on errors that the request has caused, such as malformed JSON.
+  const isClientError = error instanceof Error && 'status' in error && Number(error.status) < 500;
+  if (isClientError) return new Problem('bad-request', error.message);
+
   return new Problem('internal', 'The outcome is unknown. Repeat the request.');
 }

@@ -1,6 +1,9 @@
 /**
- * When a site is lost, its archive may have final entries that no surviving node has received. The process that is to
- * continue the site publishes those entries again, so that all sites read them and the recovery keeps them.
+ * Copies entries from a site's archive directory back into the lattice, the replicated key-value store that holds the
+ * ledger's chains of entries.
+ *
+ * When a site is lost, its archive may contain final entries that no surviving node has received. The process that will
+ * continue the site publishes those entries again, so that all sites can read them and the recovery keeps them.
  */
 import { existsSync, readdirSync } from 'node:fs';
 import type { Logger } from 'winston';
@@ -20,22 +23,23 @@ export interface ArchiveImportModules {
 }
 
 export class ArchiveImport {
-  readonly #modules: ArchiveImportModules;
-  readonly #directory: string;
-  #loggedError = '';
-  /** The position and the files of the last complete import. Repeating that import would only cost time. */
-  #lastImport = '';
+  readonly #dependencies: ArchiveImportModules;
+  readonly #archiveDirectory: string;
+  #lastLoggedError = '';
+  /** Identifies the start position and the files of the last complete import. Repeating it would only cost time. */
+  #lastImportKey = '';
 
-  constructor(modules: ArchiveImportModules, directory: string) {
-    this.#modules = modules;
-    this.#directory = directory;
+  constructor(dependencies: ArchiveImportModules, archiveDirectory: string) {
+    this.#dependencies = dependencies;
+    this.#archiveDirectory = archiveDirectory;
   }
 
-  /** @returns why a recovery after the head of this state could lose archived entries, or null if it cannot */
+  /** Returns why a recovery after the last entry of this state could lose archived entries, or null if it is safe. */
   findRecoveryProblem(state: State): string | null {
+    const { keys: signer } = this.#dependencies;
     try {
-      const [next] = readArchivedContinuation(this.#modules.keys, this.#directory, getNextPosition(state));
-      if (next === undefined) return null;
+      const [nextEntry] = readArchivedContinuation(signer, this.#archiveDirectory, getNextPosition(state));
+      if (nextEntry === undefined) return null;
       return `the archive goes on after entry ${state.head.sequence}; wait until GET /sites shows its last entry`;
     } catch (error) {
       return `the archive may have later entries, but ${String(error)}; restore that file or move it away`;
@@ -43,54 +47,82 @@ export class ArchiveImport {
   }
 
   /**
-   * Publishes the archived entries that the lattice lacks.
+   * Publishes the archived entries that the lattice lacks. An unreadable archive is only logged.
    *
-   * @param gap The entry whose absence keeps the process from reading further, or null if none is known.
-   * @throws LatticeError
+   * @param missingSequence The sequence number of a missing entry that keeps this process from reading further, or null
+   *   if no such entry is known.
+   * @throws LatticeError if the nodes fail.
    */
-  async publishMissingEntries(state: State, gap: number | null): Promise<void> {
-    if (!(await this.#isAtEndOfLattice(state, gap))) return;
+  async publishMissingEntries(state: State, missingSequence: number | null): Promise<void> {
+    const hasReadEverything = await this.#hasReadAllThatNodesHave(state, missingSequence);
+    if (!hasReadEverything) return;
 
-    const next = getNextPosition(state);
-    const position = gap === null || gap <= next.sequence ? next : { ...next, sequence: gap, previous: null };
+    // If the missing entry lies further ahead, the import starts there. The hash of its predecessor is then unknown.
+    const nextPosition = getNextPosition(state);
+    const isGapFurtherAhead = missingSequence !== null && missingSequence > nextPosition.sequence;
+    const startPosition = isGapFurtherAhead
+      ? { ...nextPosition, sequence: missingSequence, previous: null }
+      : nextPosition;
+
     try {
-      const files = existsSync(this.#directory) ? readdirSync(this.#directory) : [];
-      const thisImport = JSON.stringify([position, files]);
-      if (thisImport === this.#lastImport) return;
-      await this.#publishFrom(position, quorumOf(state.witnesses.length));
-      this.#lastImport = thisImport;
+      const fileNames = existsSync(this.#archiveDirectory) ? readdirSync(this.#archiveDirectory) : [];
+      const importKey = JSON.stringify([startPosition, fileNames]);
+      if (importKey === this.#lastImportKey) return;
+
+      await this.#publishFrom(startPosition, quorumOf(state.witnesses.length));
+      this.#lastImportKey = importKey;
     } catch (error) {
       if (error instanceof LatticeError) throw error;
-      if (String(error) === this.#loggedError) return;
-      this.#loggedError = String(error);
-      this.#modules.logger.error('the archive cannot be read', { error: this.#loggedError });
+      this.#logIfNew(String(error));
     }
   }
 
-  /** One node may be empty or behind. Believing that node would copy the whole archive back into the lattice. */
-  async #isAtEndOfLattice(state: State, gap: number | null): Promise<boolean> {
-    const { nodes, chains } = this.#modules;
-    const results = await Promise.allSettled(nodes.clients.map((client) => chains.hasMore(client, state)));
-    const responses = results.flatMap((result) => (result.status === 'fulfilled' ? result.value : []));
+  /**
+   * Returns whether this process has read as much of the chain as the nodes can give it. A quorum of nodes must
+   * respond, because a single node may be empty or behind. Trusting such a node would copy the whole archive into the
+   * lattice.
+   */
+  async #hasReadAllThatNodesHave(state: State, missingSequence: number | null): Promise<boolean> {
+    const { nodes, chains: chainStore } = this.#dependencies;
+    const results = await Promise.allSettled(
+      nodes.clients.map((client) => chainStore.hasMore(client, state)),
+    );
+    const responses = results.filter((result) => result.status === 'fulfilled');
     if (responses.length < quorumOf(state.witnesses.length)) return false;
-    return gap !== null || !responses.includes(true);
+
+    const isBlockedByGap = missingSequence !== null;
+    const doesAnyNodeHaveMore = responses.some((response) => response.value);
+    return isBlockedByGap || !doesAnyNodeHaveMore;
   }
 
-  async #publishFrom(position: ChainPosition, copies: number): Promise<void> {
-    const { keys, chains, logger } = this.#modules;
+  /** @param minCopies The number of nodes that must store each entry. */
+  async #publishFrom(position: ChainPosition, minCopies: number): Promise<void> {
+    const { keys: signer, chains: chainStore, logger } = this.#dependencies;
     let page: Entry[] = [];
     let count = 0;
-    for (const entry of readArchivedContinuation(keys, this.#directory, position)) {
+
+    for (const entry of readArchivedContinuation(signer, this.#archiveDirectory, position)) {
       count += 1;
-      if (page.push(entry) < PAGE) continue;
-      await chains.publishArchived(page, copies);
-      page = [];
+      page.push(entry);
+      if (page.length >= PAGE) {
+        await chainStore.publishArchived(page, minCopies);
+        page = [];
+      }
     }
-    await chains.publishArchived(page, copies);
+    await chainStore.publishArchived(page, minCopies);
+
     if (count > 0) logger.info('archived entries were published again', { from: position.sequence, count });
+  }
+
+  #logIfNew(errorText: string): void {
+    if (errorText === this.#lastLoggedError) return;
+
+    this.#lastLoggedError = errorText;
+    this.#dependencies.logger.error('the archive cannot be read', { error: errorText });
   }
 }
 
+/** Returns the position that follows the chain's last entry, its head. */
 function getNextPosition({ site, head }: State): ChainPosition {
   return { site, sequence: head.sequence + 1, previous: head.hash };
 }

@@ -1,9 +1,13 @@
 /**
- * The files that hold the entries which have left the lattice. Each segment of a chain has one file, named
- * `<site>-<first sequence>-<hash of its last entry>.jsonl.gz`. Release 2.0 wrote names without the hash.
+ * Reads and writes the ledger's archive files. Each site of the ledger records its payments in a hash chain of entries.
+ * Old entries are removed from the key-value nodes, and remain only in these files.
  *
- * The hash keeps a branch that a recovery has abandoned apart from the branch that continues. All processes of a site
- * write the same files, so they may share a directory, and their directories may be merged.
+ * A file holds one *segment* of a chain, which consists of the entries between two checkpoints. Its name is
+ * `<site>-<first sequence number>-<hash of its last entry>.jsonl.gz`. Release 2.0 wrote names without the hash.
+ *
+ * After a lost site has been recovered, its chain may have an abandoned branch. The hash in the name keeps the files of
+ * the two branches apart. All processes of a site write identical files, so they may share a directory, and their
+ * directories may be merged.
  */
 import { randomUUID } from 'node:crypto';
 import { readdirSync, readFileSync } from 'node:fs';
@@ -15,8 +19,13 @@ import type { Kept } from './core/book.ts';
 import type { Entry } from './core/schema.ts';
 import { jsonIn, type Keys } from './keys.ts';
 
-/** The text of the largest segment has about 25 MB. */
-const TEXT_BYTES_MAX = 64 * 2 ** 20;
+/** The limit for the decompressed size of a file from an untrusted source. The largest segment has about 25 MB. */
+const MAX_DECOMPRESSED_BYTES = 64 * 2 ** 20;
+/** Captures the site and the first sequence number in a file's name. */
+const FILE_NAME_PATTERN = /^([a-z0-9]+)-(\d+).*\.jsonl\.gz$/;
+
+const gzipAsync = promisify(gzip);
+const gunzipAsync = promisify(gunzip);
 
 export interface ArchiveFile {
   readonly name: string;
@@ -26,35 +35,46 @@ export interface ArchiveFile {
 
 export function getArchiveFileName(site: string, segment: readonly Kept[]): string {
   const firstSequence = String(segment[0]?.sequence).padStart(12, '0');
-  return `${site}-${firstSequence}-${segment.at(-1)?.hash.slice(0, 16)}.jsonl.gz`;
+  const shortLastHash = segment.at(-1)?.hash.slice(0, 16);
+  return `${site}-${firstSequence}-${shortLastHash}.jsonl.gz`;
 }
 
 export async function createArchiveFile(site: string, segment: readonly Kept[]): Promise<ArchiveFile> {
-  const content = await promisify(gzip)(segment.map(lineOf).join(''));
+  const content = await gzipAsync(segment.map(lineOf).join(''));
   return { name: getArchiveFileName(site, segment), content };
 }
 
-/** Whether the file holds exactly the signed entries that its name promises. */
-export async function isGenuineArchiveFile(keys: Keys, site: string, file: ArchiveFile): Promise<boolean> {
-  const text = await promisify(gunzip)(file.content, { maxOutputLength: TEXT_BYTES_MAX }).catch(() => '');
+/** Returns whether the file holds an unbroken chain of validly signed entries that matches the file's name. */
+export async function isGenuineArchiveFile(signer: Keys, site: string, file: ArchiveFile): Promise<boolean> {
+  // A file that cannot be decompressed is treated as one empty line, which fails the verification below.
+  const content = await gunzipAsync(file.content, { maxOutputLength: MAX_DECOMPRESSED_BYTES }).catch(
+    () => '',
+  );
+  const lines = content.toString().trimEnd().split('\n');
+
   const entries: Entry[] = [];
-  for (const line of text.toString().trimEnd().split('\n')) {
-    const entry = keys.openEntry(jsonIn(line), site);
-    if (entry === null || entry.previous !== (entries.at(-1)?.hash ?? entry.previous)) return false;
+  for (const line of lines) {
+    const entry = signer.openEntry(jsonIn(line), site);
+    if (entry === null) return false;
+
+    const previousEntry = entries.at(-1);
+    if (previousEntry !== undefined && entry.previous !== previousEntry.hash) return false;
     entries.push(entry);
   }
   return getArchiveFileName(site, entries) === file.name;
 }
 
 /**
- * Resolves when the directory has a durable file with exactly these entries. A torn or damaged file of that name is
- * replaced, and a failed write leaves no file behind.
+ * Resolves when the directory has a durable file with exactly these entries. An incomplete or damaged file of that name
+ * is replaced, and a failed write leaves no file behind.
  *
- * @throws the error of the file system
+ * @throws The error of the file system.
  */
 export async function writeArchiveFile(directory: string, file: ArchiveFile): Promise<void> {
   const path = join(directory, file.name);
-  if (!(await hasSameEntries(path, file.content))) {
+  const isAlreadyStored = await hasSameEntries(path, file.content);
+
+  if (!isAlreadyStored) {
     await mkdir(directory, { recursive: true });
     const temporaryPath = `${path}.${randomUUID()}.part`;
     try {
@@ -64,48 +84,59 @@ export async function writeArchiveFile(directory: string, file: ArchiveFile): Pr
       await rm(temporaryPath, { force: true });
     }
   }
-  // Another process may have renamed the file without having flushed the directory yet.
+
+  // This is needed for an existing file too. Another process may have created it without flushing the directory yet.
   await flushDirectory(directory);
 }
 
-export function lineOf({ sealed }: Kept): string {
-  return `${JSON.stringify(sealed)}\n`;
+/** Returns an entry in its signed form as one line of JSON, which is the format of archives and exports. */
+export function lineOf(entry: Kept): string {
+  return `${JSON.stringify(entry.sealed)}\n`;
 }
 
 /**
- * Yields the lines of a site's files, oldest first.
+ * Yields the lines of a site's archive files, oldest first.
  *
- * @param firstSequenceMin Files that begin before this entry are skipped.
- * @throws if a file is damaged
+ * @param minFirstSequence Files that begin before the entry with this sequence number are skipped.
+ * @throws If a file is damaged.
  */
 export function* archivedLines(
   directories: readonly string[],
   site: string,
-  firstSequenceMin = 0,
+  minFirstSequence = 0,
 ): Generator<string> {
-  const isWanted = (name: string): boolean => {
-    const [, owner, firstSequence] = /^([a-z0-9]+)-(\d+).*\.jsonl\.gz$/.exec(name) ?? [];
-    return owner === site && Number(firstSequence) >= firstSequenceMin;
+  const isWanted = (fileName: string): boolean => {
+    const match = FILE_NAME_PATTERN.exec(fileName);
+    if (match === null) return false;
+
+    const [, fileSite, firstSequence] = match;
+    return fileSite === site && Number(firstSequence) >= minFirstSequence;
   };
-  const files = directories.flatMap((one) =>
-    readdirSync(one)
-      .filter(isWanted)
-      .map((name) => ({ name, path: join(one, name) })),
-  );
-  for (const { path } of files.toSorted((a, b) => a.name.localeCompare(b.name))) {
+  const files = directories.flatMap((directory) => {
+    const names = readdirSync(directory).filter(isWanted);
+    return names.map((name) => ({ name, path: join(directory, name) }));
+  });
+
+  const oldestFirst = files.toSorted((a, b) => a.name.localeCompare(b.name));
+  for (const { path } of oldestFirst) {
     try {
-      yield* gunzipSync(readFileSync(path)).toString().split('\n');
+      const text = gunzipSync(readFileSync(path)).toString();
+      yield* text.split('\n');
     } catch (cause) {
       throw new Error(`${path} cannot be read: ${String(cause)}`, { cause });
     }
   }
 }
 
-/** Two versions of zlib may compress the same text differently, so this function compares the texts. */
-async function hasSameEntries(path: string, content: Buffer): Promise<boolean> {
+/**
+ * Returns whether the file exists and has the same entries as the compressed content. Two versions of zlib may compress
+ * the same text differently, so this function compares the decompressed texts.
+ */
+async function hasSameEntries(path: string, compressedContent: Buffer): Promise<boolean> {
   try {
-    const stored = await promisify(gunzip)(await readFile(path));
-    return stored.equals(await promisify(gunzip)(content));
+    const storedText = await gunzipAsync(await readFile(path));
+    const expectedText = await gunzipAsync(compressedContent);
+    return storedText.equals(expectedText);
   } catch {
     return false;
   }
@@ -114,6 +145,7 @@ async function hasSameEntries(path: string, content: Buffer): Promise<boolean> {
 async function flushDirectory(directory: string): Promise<void> {
   // Windows cannot flush a directory, and does not need to.
   if (process.platform === 'win32') return;
+
   const handle = await open(directory);
   try {
     await handle.sync();

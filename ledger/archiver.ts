@@ -1,8 +1,11 @@
 /**
- * Keeps every closed segment of a site's chain safe before its entries leave the lattice. A segment goes to the archive
- * directory. While that fails, the segment's file waits in the backlog, and the archiver raises an alarm.
+ * Archives the old entries of a ledger site before they are removed from the key-value nodes. The entries are archived
+ * in *segments*, each of which ends with a checkpoint.
+ *
+ * A segment is normally written to a file in the archive directory. While that fails, the archiver raises an alarm and
+ * stores the file on the nodes instead, in the *backlog* (./backlog.ts).
  */
-import { setTimeout as pause } from 'node:timers/promises';
+import { setTimeout as sleep } from 'node:timers/promises';
 import { createArchiveFile, getArchiveFileName, type ArchiveFile } from './archive.ts';
 import type { Backlog } from './backlog.ts';
 import type { Kept } from './core/book.ts';
@@ -17,11 +20,13 @@ export interface ArchiverModules {
 export interface ArchiverOptions {
   readonly site: string;
   /**
-   * A disk that takes longer than this to write a file counts as failing. The default of 10 s is a guess. A higher
-   * value delays the alarm and the checkpoint.
+   * A disk that takes longer than this to write a file counts as failing. The default of 10 s is an estimate. A higher
+   * value delays both the alarm and the checkpoint.
    */
   readonly writeTimeoutMs?: number;
 }
+
+const DEFAULT_WRITE_TIMEOUT_MS = 10_000;
 
 interface StoredSegment {
   readonly entries: readonly Kept[];
@@ -29,104 +34,130 @@ interface StoredSegment {
 }
 
 export class Archiver {
-  readonly #modules: ArchiverModules;
+  readonly #dependencies: ArchiverModules;
   readonly #options: ArchiverOptions;
-  /** The segments that the site still remembers, by the name of their file. */
-  readonly #segments = new Map<string, StoredSegment>();
-  /** The last write that failed. Repeating that write shows whether the disk works again. */
-  #failure: { readonly file: ArchiveFile; readonly code: string } | null = null;
-  /** A write has timed out and not ended yet. Further writes would only block the other threads of Node's pool. */
+  /** The stored segments that the site still keeps in memory, by the name of their file. */
+  readonly #segmentsByFileName = new Map<string, StoredSegment>();
+  /** The last write that failed, with its error code. Repeating that write shows whether the disk works again. */
+  #lastFailure: { readonly file: ArchiveFile; readonly code: string } | null = null;
+  /** Whether a write has timed out and is still running. Further writes would only block more of Node's I/O threads. */
   #isDiskHanging = false;
 
-  constructor(modules: ArchiverModules, options: ArchiverOptions) {
-    this.#modules = modules;
+  constructor(dependencies: ArchiverModules, options: ArchiverOptions) {
+    this.#dependencies = dependencies;
     this.#options = options;
   }
 
-  /** A sentence for the operator from the first failed write until the archive has caught up, and otherwise null. */
+  /** A message for the operator, or null. It is set from the first failed write until the backlog is on disk. */
   get alarm(): string | null {
-    if (this.#failure === null) return null;
+    if (this.#lastFailure === null) return null;
+
+    const { code } = this.#lastFailure;
     return (
-      `The archive cannot be written (${this.#failure.code}). Payments go on, and older entries wait on the nodes. ` +
+      `The archive cannot be written (${code}). Payments go on, and older entries wait on the nodes. ` +
       'Repair the disk or make room before the nodes fill up.'
     );
   }
 
   /**
-   * Resolves when these segments, and those that the site has forgotten since the last call, are on disk or in the
-   * backlog. Calls must not overlap.
+   * Stores each new segment on disk or in the backlog. Segments that the site has dropped since the last call are
+   * verified on disk once more. Calls must not overlap.
    *
-   * @param segments All closed segments that the site remembers.
-   * @param copies The number of nodes that must have a file of the backlog.
-   * @throws LatticeError if both the disk and the lattice fail
+   * @param segments All completed segments that the site currently keeps in memory.
+   * @param minCopies The number of nodes that must store a file that goes to the backlog.
+   * @throws LatticeError if both the disk and the nodes fail.
    */
-  async store(segments: readonly (readonly Kept[])[], copies: number): Promise<void> {
-    const remembered = new Map(segments.map((one) => [getArchiveFileName(this.#options.site, one), one]));
+  async store(segments: readonly (readonly Kept[])[], minCopies: number): Promise<void> {
+    const { site } = this.#options;
+    const currentSegments = new Map(segments.map((entries) => [getArchiveFileName(site, entries), entries]));
 
-    for (const [name, { entries, location }] of this.#segments) {
-      if (remembered.has(name)) continue;
-      // The entries are about to leave the lattice, and their file may have been damaged since it was written.
-      if (location === 'disk') await this.#storeSegment(entries, copies);
-      this.#segments.delete(name);
+    for (const [fileName, { entries, location }] of this.#segmentsByFileName) {
+      if (currentSegments.has(fileName)) continue;
+
+      // The entries are about to be removed from the nodes, and their file may have been damaged since it was written.
+      if (location === 'disk') await this.#storeSegment(entries, minCopies);
+      this.#segmentsByFileName.delete(fileName);
     }
 
-    for (const [name, entries] of remembered) {
-      if (this.#segments.has(name)) continue;
-      this.#segments.set(name, { entries, location: await this.#storeSegment(entries, copies) });
+    for (const [fileName, entries] of currentSegments) {
+      if (this.#segmentsByFileName.has(fileName)) continue;
+
+      const location = await this.#storeSegment(entries, minCopies);
+      this.#segmentsByFileName.set(fileName, { entries, location });
     }
   }
 
-  /** Moves the backlog to the disk, whichever process has left it, and then ends the alarm. @throws LatticeError */
+  /**
+   * Moves all files from the backlog to the disk, including files that other processes of the site have put there. If
+   * that succeeds, the alarm ends.
+   *
+   * @throws LatticeError if the nodes fail.
+   */
   async catchUp(): Promise<void> {
-    const { backlog, logger } = this.#modules;
-    const failure = this.#failure;
-    if (failure !== null && !(await this.#tryWrite(failure.file))) return;
+    const { backlog, logger } = this.#dependencies;
+    const failureAtStart = this.#lastFailure;
+    if (failureAtStart !== null) {
+      const isDiskWorking = await this.#tryWrite(failureAtStart.file);
+      if (!isDiskWorking) return;
+    }
 
     for await (const file of backlog.readFiles()) {
-      if (!(await this.#tryWrite(file))) return;
+      const isWritten = await this.#tryWrite(file);
+      if (!isWritten) return;
       await backlog.remove(file);
     }
 
-    if (failure === null || this.#failure !== failure) return;
-    this.#failure = null;
+    const hasFailedMeanwhile = this.#lastFailure !== failureAtStart;
+    if (failureAtStart === null || hasFailedMeanwhile) return;
+
+    this.#lastFailure = null;
     logger.info('the archive has caught up');
   }
 
-  async #storeSegment(entries: readonly Kept[], copies: number): Promise<StoredSegment['location']> {
+  async #storeSegment(entries: readonly Kept[], minCopies: number): Promise<StoredSegment['location']> {
     const file = await createArchiveFile(this.#options.site, entries);
-    if (await this.#tryWrite(file)) return 'disk';
+    const isWritten = await this.#tryWrite(file);
+    if (isWritten) return 'disk';
 
-    await this.#modules.backlog.add(file, copies);
+    await this.#dependencies.backlog.add(file, minCopies);
     return 'backlog';
   }
 
-  /** @returns whether the file is on disk */
+  /** Returns whether the file is now on disk. A failure raises the alarm, and is logged if its error code is new. */
   async #tryWrite(file: ArchiveFile): Promise<boolean> {
     try {
-      await this.#writeInTime(file);
+      await this.#writeWithTimeout(file);
       return true;
     } catch (error) {
+      // `Object` makes it safe to read the property, whatever was thrown.
       const code = String(Reflect.get(Object(error), 'code'));
-      if (this.#failure?.code !== code)
-        this.#modules.logger.error('the archive cannot be written', { error: String(error) });
-      this.#failure = { file, code };
+      if (code !== this.#lastFailure?.code) {
+        this.#dependencies.logger.error('the archive cannot be written', { error: String(error) });
+      }
+      this.#lastFailure = { file, code };
       return false;
     }
   }
 
-  async #writeInTime(file: ArchiveFile): Promise<void> {
-    if (!this.#isDiskHanging) {
-      const { writeTimeoutMs = 10_000 } = this.#options;
-      const write = this.#modules.writeFile(file);
-      const isWritten = await Promise.race([
-        write.then(() => true),
-        pause(writeTimeoutMs, false, { ref: false }),
-      ]);
-      if (isWritten) return;
+  async #writeWithTimeout(file: ArchiveFile): Promise<void> {
+    if (this.#isDiskHanging) throw createTimeoutError();
 
-      this.#isDiskHanging = true;
-      void Promise.allSettled([write]).then(() => (this.#isDiskHanging = false));
-    }
-    throw Object.assign(new Error('The disk does not respond.'), { code: 'ETIMEDOUT' });
+    const { writeTimeoutMs = DEFAULT_WRITE_TIMEOUT_MS } = this.#options;
+    const write = this.#dependencies.writeFile(file);
+    const trueOnSuccess = write.then(() => true);
+    const falseOnTimeout = sleep(writeTimeoutMs, false, { ref: false });
+    const isWritten = await Promise.race([trueOnSuccess, falseOnTimeout]);
+    if (isWritten) return;
+
+    // The write cannot be cancelled, so the disk counts as hanging until the write ends.
+    this.#isDiskHanging = true;
+    void Promise.allSettled([write]).then(() => {
+      this.#isDiskHanging = false;
+    });
+    throw createTimeoutError();
   }
+}
+
+function createTimeoutError(): Error {
+  return Object.assign(new Error('The disk does not respond.'), { code: 'ETIMEDOUT' });
 }

@@ -1,4 +1,10 @@
-/** Replays all chains offline with the sites' own rules, and checks what no single chain shows. */
+/**
+ * Audits a ledger offline. Each site of the ledger records its payments in a hash chain of entries. The audit replays
+ * every chain with the same rules that the sites apply.
+ *
+ * It also checks the money that moves between sites, which no single chain shows. The giving site records a *grant*,
+ * and the receiving site then records a *credit*. Every credit must have a matching grant.
+ */
 import { BranchFilter } from './branches.ts';
 import { accountsOf, type Account } from './core/balances.ts';
 import { beginnings, Book } from './core/book.ts';
@@ -6,104 +12,181 @@ import type { Entry, Exchange } from './core/schema.ts';
 import { jsonIn, type Head, type Keys, type Proven } from './keys.ts';
 
 export interface Sources {
-  /** the signed end of each chain */
+  /** The signed statements of where each chain ends. A site's export begins with such a head. */
   readonly heads: readonly Head[];
-  /** the stored entries of a site as JSON text, oldest first. Some may come twice. It is called twice */
+  /**
+   * Returns the stored entries of a site as lines of JSON, oldest first. An entry may occur more than once. The
+   * function is called twice for each site.
+   */
   readonly linesOf: (site: string) => Iterable<string>;
-  /** the chains must have each of them */
+  /** Verified receipts of payers. The chains must contain the entry of each receipt. */
   readonly receipts: readonly Proven[];
 }
 
+/** The ledger is sound if both `violations` and `outdated` are empty. */
 export interface Audit {
+  /** The number of entries that were replayed. */
   readonly entries: number;
+  /** The number of settled transfers. */
   readonly settled: number;
+  /** The number of rejected transfers. */
   readonly rejected: number;
-  /** The number of entries that a recovery has abandoned. They are not among `entries`. */
+  /** The number of entries that the recovery of a lost site has abandoned. They do not count towards `entries`. */
   readonly abandoned: number;
   readonly accounts: readonly Account[];
-  /** it is sound if both are empty */
+  /** A description of each broken rule. */
   readonly violations: readonly string[];
-  /** sites whose export is older than a grant that another site has credited, so that money is unproven */
+  /** The sites whose export is too old to contain a grant that another site has credited. That money is unproven. */
   readonly outdated: readonly string[];
 }
 
-/** A site may learn of a grant this much before another process of the donor does. A guess. */
-const LAG_MS = 5_000;
+/**
+ * A site may read a grant this much earlier than the process that exports the granting site's chain does. The value is
+ * an estimate.
+ */
+const MAX_PROCESS_LAG_MS = 5_000;
 
-/** @param visit gets each entry that keeps the rules */
-export function audit(keys: Keys, sources: Sources, visit: (entry: Entry) => void = () => {}): Audit {
-  const { genesis, genesisHash } = keys;
+/** @param onEntry Called with each entry that follows the rules. */
+export function audit(signer: Keys, sources: Sources, onEntry: (entry: Entry) => void = () => {}): Audit {
+  const { genesis, genesisHash } = signer;
   const violations: string[] = [];
   const counts = { entries: 0, settled: 0, rejected: 0, abandoned: 0 };
-  const books: Book[] = [];
-  /** by requester, donor and number: a grant or a credit whose other half has not come yet */
-  const unmatched = new Map<string, Exchange & { readonly time: number }>();
-  const note = (entry: Entry): void => {
-    const { site, time } = entry;
+  const grantMatcher = new GrantMatcher(violations);
+
+  const handleEntry = (entry: Entry): void => {
     counts.entries += 1;
-    for (const one of entry.operations) {
-      if (one.type === 'transfer') counts[one.outcome === 'settled' ? 'settled' : 'rejected'] += 1;
-      if (one.type !== 'grant' && one.type !== 'credit') continue;
-      const [giver, taker] = one.type === 'grant' ? [site, one.peer] : [one.peer, site];
-      const name = `grant ${one.number} of ${giver} to ${taker}`;
-      const half = unmatched.get(name);
-      if (half === undefined) unmatched.set(name, { ...one, time });
-      else if (unmatched.delete(name) && (half.account !== one.account || half.amount !== one.amount))
-        violations.push(`${name} differs from its credit`);
+    for (const operation of entry.operations) {
+      if (operation.type === 'transfer') {
+        if (operation.outcome === 'settled') counts.settled += 1;
+        else counts.rejected += 1;
+      }
+      if (operation.type === 'grant' || operation.type === 'credit') grantMatcher.add(operation, entry);
     }
-    visit(entry);
+    onEntry(entry);
   };
-  // The first chain may add sites.
-  for (let next; (next = beginnings(genesis, genesisHash, books[0]?.state)[books.length]);) {
-    const book = new Book(genesis, next, true);
+
+  // A book is the state that results from one site's chain.
+  const books: Book[] = [];
+  while (true) {
+    // The list of sites is computed again each time, because the first site's chain may add sites.
+    const initialSnapshots = beginnings(genesis, genesisHash, books[0]?.state);
+    const initialSnapshot = initialSnapshots[books.length];
+    if (initialSnapshot === undefined) break;
+
+    const { site } = initialSnapshot.state;
+    const keepsTransferIds = true;
+    const book = new Book(genesis, initialSnapshot, keepsTransferIds);
     books.push(book);
-    const branches = new BranchFilter(keys, next.state.site, sources.linesOf(next.state.site));
-    const problem = replay(keys, book, { ...sources, branches }, note);
-    counts.abandoned += branches.abandonedCount;
+
+    const branchFilter = new BranchFilter(signer, site, sources.linesOf(site));
+    const problem = replayChain(signer, book, sources, branchFilter, handleEntry);
+    counts.abandoned += branchFilter.abandonedCount;
     if (problem !== null) violations.push(`${book.state.site}: ${problem}`);
   }
-  const outdated = new Set<string>();
-  for (const [name, { type, peer, time }] of violations.length > 0 ? [] : unmatched) {
-    if (type !== 'credit') continue;
-    const heads = sources.heads.filter(({ site }) => site === peer);
-    if (heads.length > 0 && heads.every((head) => time >= head.time - LAG_MS)) outdated.add(peer);
-    else violations.push(`${name} was credited, but never made`);
-  }
-  return { ...counts, accounts: accountsOf(books), violations, outdated: [...outdated] };
+
+  // A replay stops at its first violation. Grants may then be missing only because they were not replayed.
+  const outdatedSites = violations.length === 0 ? grantMatcher.checkUnmatchedCredits(sources.heads) : [];
+  return { ...counts, accounts: accountsOf(books), violations, outdated: outdatedSites };
 }
 
-/** Stops at the signed head, so the balances are those of that moment. @returns the first problem */
-function replay(
-  keys: Keys,
+/** Matches each credit with its grant. The two may be added in either order. */
+class GrantMatcher {
+  readonly #violations: string[];
+  /** The grants and credits whose counterpart has not been added yet, by the name of the grant. */
+  readonly #unmatched = new Map<string, Exchange & { readonly time: number }>();
+
+  /** @param violations The list to which this object adds the violations that it finds. */
+  constructor(violations: string[]) {
+    this.#violations = violations;
+  }
+
+  /** Takes a grant or a credit, together with the entry that contains it. */
+  add(exchange: Exchange, entry: Entry): void {
+    const isGrant = exchange.type === 'grant';
+    const givingSite = isGrant ? entry.site : exchange.peer;
+    const receivingSite = isGrant ? exchange.peer : entry.site;
+    const grantName = `grant ${exchange.number} of ${givingSite} to ${receivingSite}`;
+
+    const counterpart = this.#unmatched.get(grantName);
+    if (counterpart === undefined) {
+      this.#unmatched.set(grantName, { ...exchange, time: entry.time });
+      return;
+    }
+
+    this.#unmatched.delete(grantName);
+    const isMatch = counterpart.account === exchange.account && counterpart.amount === exchange.amount;
+    if (!isMatch) this.#violations.push(`${grantName} differs from its credit`);
+  }
+
+  /**
+   * Reports each credit without a grant as a violation, unless the export of the giving site may predate the grant. A
+   * grant without a credit is fine, because its money is still in transit.
+   *
+   * @returns The sites whose exports may predate such a grant.
+   */
+  checkUnmatchedCredits(heads: readonly Head[]): readonly string[] {
+    const outdatedSites = new Set<string>();
+    for (const [grantName, { type, peer: givingSite, time: creditedAt }] of this.#unmatched) {
+      if (type !== 'credit') continue;
+
+      const giverHeads = heads.filter(({ site }) => site === givingSite);
+      const mayPredateGrant = (head: Head): boolean => head.time - MAX_PROCESS_LAG_MS <= creditedAt;
+      if (giverHeads.length > 0 && giverHeads.every(mayPredateGrant)) outdatedSites.add(givingSite);
+      else this.#violations.push(`${grantName} was credited, but never made`);
+    }
+    return [...outdatedSites];
+  }
+}
+
+/**
+ * Applies a site's entries to its book. The replay stops at the latest signed head, so the balances are those of that
+ * moment.
+ *
+ * @returns The first problem in the chain, or null if there is none.
+ */
+function replayChain(
+  signer: Keys,
   book: Book,
-  sources: Sources & { readonly branches: BranchFilter },
-  visit: (entry: Entry) => void,
+  sources: Sources,
+  branchFilter: BranchFilter,
+  onEntry: (entry: Entry) => void,
 ): string | null {
   const { site } = book.state;
-  const heads = sources.heads.filter((one) => one.site === site);
+  const heads = sources.heads.filter((head) => head.site === site);
   if (heads.length === 0) return 'there is no export with a signed head, so entries may be missing';
-  const signed = [...heads, ...sources.receipts.filter((one) => one.site === site)];
-  const end = Math.max(...heads.map(({ sequence }) => sequence));
+
+  // Both heads and receipts are signed statements that the chain has an entry with a given sequence number and hash.
+  const receipts = sources.receipts.filter((receipt) => receipt.site === site);
+  const attestedEntries = [...heads, ...receipts];
+  const endSequence = Math.max(...heads.map(({ sequence }) => sequence));
+
   for (const line of sources.linesOf(site)) {
-    const next = book.state.head.sequence + 1;
-    if (next > end) break;
+    const expectedSequence = book.state.head.sequence + 1;
+    if (expectedSequence > endSequence) break;
     if (line.trim() === '') continue;
-    const entry = keys.openEntry(jsonIn(line), site);
-    if (entry === null) return `a line after entry ${next - 1} is no signed entry`;
-    if (sources.branches.isAbandoned(entry)) continue;
+
+    const entry = signer.openEntry(jsonIn(line), site);
+    if (entry === null) return `a line after entry ${expectedSequence - 1} is no signed entry`;
+    if (branchFilter.isAbandoned(entry)) continue;
+
     const { sequence, hash } = entry;
-    if (sequence > next) return `entry ${next} is missing; is it in an archive that you have not named?`;
-    const known = [...signed, ...(sequence < next ? book.entries : [])];
-    if (known.some((one) => one.sequence === sequence && one.hash !== hash))
-      return `it has signed two different entries ${sequence}`;
-    if (sequence < next) continue;
+    if (sequence > expectedSequence) {
+      return `entry ${expectedSequence} is missing; is it in an archive that you have not named?`;
+    }
+
+    const isAlreadyApplied = sequence < expectedSequence;
+    const knownEntries = isAlreadyApplied ? [...attestedEntries, ...book.entries] : attestedEntries;
+    const isContradicted = knownEntries.some((other) => other.sequence === sequence && other.hash !== hash);
+    if (isContradicted) return `it has signed two different entries ${sequence}`;
+    if (isAlreadyApplied) continue;
+
     const problem = book.apply(entry);
     if (problem !== null) return `entry ${sequence}: ${problem}`;
-    visit(entry);
+    onEntry(entry);
   }
-  const last = Math.max(...signed.map(({ sequence }) => sequence));
-  const { sequence } = book.state.head;
-  return sequence < last
-    ? `the chain ends at entry ${sequence}, but the site has signed for entry ${last}`
-    : null;
+
+  const lastReplayedSequence = book.state.head.sequence;
+  const lastAttestedSequence = Math.max(...attestedEntries.map(({ sequence }) => sequence));
+  if (lastReplayedSequence >= lastAttestedSequence) return null;
+  return `the chain ends at entry ${lastReplayedSequence}, but the site has signed for entry ${lastAttestedSequence}`;
 }

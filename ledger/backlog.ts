@@ -1,6 +1,9 @@
 /**
- * The archive files that wait in the lattice while the disk of the archive fails. A file is stored in parts, under
- * `backlog/<file name>/<SHA-256 of its content>/<part>`. All methods throw LatticeError if the nodes fail.
+ * Holds the ledger's archive files on the key-value nodes while the disk of the archive is failing. ./archiver.ts adds
+ * files to this backlog, and later moves them to the disk.
+ *
+ * A file is split into parts, which are stored under the keys `backlog/<file name>/<SHA-256 of the content>/<part
+ * number>`. All methods throw LatticeError if the nodes fail.
  */
 import { hash } from 'node:crypto';
 import type { LatticeClient } from '../client/index.ts';
@@ -8,62 +11,77 @@ import { isGenuineArchiveFile, type ArchiveFile } from './archive.ts';
 import type { Keys } from './keys.ts';
 import type { Nodes } from './nodes.ts';
 
-/** A value has 64 KiB, and base64 adds a third. */
-const PART_BYTES = 45_000;
-const PART_KEY = /^([^/]+)\/([0-9a-f]{64})\/\d{6}$/;
+/** A value may have at most 64 KiB, and base64 makes a part a third larger. */
+const PART_SIZE_BYTES = 45_000;
+/** Captures the file name and the hash in the key of a part, after the backlog's prefix. */
+const PART_KEY_PATTERN = /^([^/]+)\/([0-9a-f]{64})\/\d{6}$/;
+
+interface BacklogOptions {
+  readonly site: string;
+  /** The prefix of all keys of the backlog, including the final slash. */
+  readonly prefix: string;
+}
 
 export class Backlog {
-  readonly #keys: Keys;
+  readonly #signer: Keys;
   readonly #nodes: Nodes;
   readonly #site: string;
   readonly #prefix: string;
 
-  /** @param options.prefix The start of all keys of the backlog, with its final slash. */
-  constructor(
-    keys: Keys,
-    nodes: Nodes,
-    { site, prefix }: { readonly site: string; readonly prefix: string },
-  ) {
-    this.#keys = keys;
+  constructor(signer: Keys, nodes: Nodes, { site, prefix }: BacklogOptions) {
+    this.#signer = signer;
     this.#nodes = nodes;
     this.#site = site;
     this.#prefix = prefix;
   }
 
-  /** Resolves when this many nodes have the whole file on disk. */
-  async add(file: ArchiveFile, copies: number): Promise<void> {
-    const folder = this.#getFolder(file.name, hash('sha256', file.content));
-    for (let part = 0; part * PART_BYTES < file.content.length; part += 1) {
-      const text = file.content.toString('base64', part * PART_BYTES, (part + 1) * PART_BYTES);
-      await this.#nodes.put(folder + String(part).padStart(6, '0'), text, copies);
+  /** Resolves when at least `minCopies` nodes have each part of the file on disk. */
+  async add(file: ArchiveFile, minCopies: number): Promise<void> {
+    const filePrefix = this.#formatFilePrefix(file.name, hash('sha256', file.content));
+    const partCount = Math.ceil(file.content.length / PART_SIZE_BYTES);
+
+    for (let partNumber = 0; partNumber < partCount; partNumber += 1) {
+      const offset = partNumber * PART_SIZE_BYTES;
+      const encodedPart = file.content.toString('base64', offset, offset + PART_SIZE_BYTES);
+      const partKey = filePrefix + String(partNumber).padStart(6, '0');
+      await this.#nodes.put(partKey, encodedPart, minCopies);
     }
   }
 
   /** Yields the complete files, oldest first. A file that is still being stored or replicated is left out. */
   async *readFiles(): AsyncGenerator<ArchiveFile> {
-    const keys = await this.#nodes.any((client) => listKeys(client, this.#prefix));
-    const seenFolders = new Set<string>();
-    for (const key of keys) {
-      const [, name, digest] = PART_KEY.exec(key.slice(this.#prefix.length)) ?? [];
-      if (name === undefined || digest === undefined) continue;
-      const folder = this.#getFolder(name, digest);
-      if (seenFolders.has(folder)) continue;
-      seenFolders.add(folder);
+    const partKeys = await this.#nodes.any((client) => listKeys(client, this.#prefix));
+    const seenFilePrefixes = new Set<string>();
 
-      const content = await this.#nodes.any((client) => readParts(client, folder));
-      if (hash('sha256', content) !== digest) continue;
-      // The file replaces one of the same name, so whoever can write to the lattice must not be able to forge it.
-      if (await isGenuineArchiveFile(this.#keys, this.#site, { name, content })) yield { name, content };
+    for (const partKey of partKeys) {
+      const match = PART_KEY_PATTERN.exec(partKey.slice(this.#prefix.length));
+      const name = match?.[1];
+      const contentHash = match?.[2];
+      if (name === undefined || contentHash === undefined) continue;
+
+      const filePrefix = this.#formatFilePrefix(name, contentHash);
+      if (seenFilePrefixes.has(filePrefix)) continue;
+      seenFilePrefixes.add(filePrefix);
+
+      const content = await this.#nodes.any((client) => readAndJoinParts(client, filePrefix));
+      const isComplete = hash('sha256', content) === contentHash;
+      if (!isComplete) continue;
+
+      // The file will overwrite any archive file of the same name. Its signatures are checked so that write access to
+      // the nodes is not enough to forge the archive.
+      const isGenuine = await isGenuineArchiveFile(this.#signer, this.#site, { name, content });
+      if (isGenuine) yield { name, content };
     }
   }
 
   async remove(file: ArchiveFile): Promise<void> {
-    const folder = this.#getFolder(file.name, hash('sha256', file.content));
-    await this.#nodes.any((client) => client.deletePrefix(folder));
+    const filePrefix = this.#formatFilePrefix(file.name, hash('sha256', file.content));
+    await this.#nodes.any((client) => client.deletePrefix(filePrefix));
   }
 
-  #getFolder(name: string, digest: string): string {
-    return `${this.#prefix}${name}/${digest}/`;
+  /** Returns the common prefix of the keys of a file's parts. */
+  #formatFilePrefix(fileName: string, contentHash: string): string {
+    return `${this.#prefix}${fileName}/${contentHash}/`;
   }
 }
 
@@ -73,9 +91,10 @@ async function listKeys(client: LatticeClient, prefix: string): Promise<readonly
   return keys;
 }
 
-async function readParts(client: LatticeClient, prefix: string): Promise<Buffer> {
+async function readAndJoinParts(client: LatticeClient, prefix: string): Promise<Buffer> {
   const parts: Buffer[] = [];
-  for await (const { value } of client.list({ prefix }))
+  for await (const { value } of client.list({ prefix })) {
     if (typeof value === 'string') parts.push(Buffer.from(value, 'base64'));
+  }
   return Buffer.concat(parts);
 }

@@ -1,35 +1,39 @@
 /**
- * Limits the attempts to connect to a node that is down. Votes, reads and the upkeep each retry by themselves, and
- * together they would open dozens of TLS connections a second, at the very time when the node tries to start.
+ * Provides a `fetch` function that limits how often the ledger tries to connect to a key-value node that is down.
+ *
+ * The ledger's votes, reads and background tasks each retry independently. Together they would open dozens of TLS
+ * connections a second, just when the node is trying to start.
  */
 import { isConnectError } from '../client/index.ts';
 
-/** A witness that has come back gets its next request at most this much later. */
+/** The time between two attempts to connect. A node that is back gets its next request at most this much later. */
 export const RECONNECT_DELAY_MS = 500;
 
-interface Refusal {
+interface ConnectFailure {
   readonly error: unknown;
   readonly retryAt: number;
 }
 
 /**
- * Creates a `fetch` that remembers which origins it could not connect to. For `RECONNECT_DELAY_MS`, requests to such an
- * origin fail at once with the same error, and nothing is sent. Timeouts and broken connections delay no request.
+ * Creates a `fetch` that remembers the origins to which it could not connect. For `RECONNECT_DELAY_MS`, requests to
+ * such an origin fail at once with the same error, and nothing is sent. Timeouts and broken connections do not cause
+ * such a delay.
  *
- * @param now a monotonic clock, in ms
+ * @param getNowMs Returns the time of a monotonic clock.
  */
-export function createBackoffFetch(now = () => performance.now()): typeof fetch {
-  const refusals = new Map<string, Refusal>();
+export function createBackoffFetch(getNowMs = () => performance.now()): typeof fetch {
+  const failuresByOrigin = new Map<string, ConnectFailure>();
 
   return async (input, init) => {
     const { origin } = new URL(input instanceof Request ? input.url : input);
-    const refusal = refusals.get(origin);
-    if (refusal !== undefined && now() < refusal.retryAt) throw refusal.error;
+    const lastFailure = failuresByOrigin.get(origin);
+    if (lastFailure !== undefined && getNowMs() < lastFailure.retryAt) throw lastFailure.error;
 
     try {
       return await fetch(input, init);
     } catch (error) {
-      if (isConnectError(error)) refusals.set(origin, { error, retryAt: now() + RECONNECT_DELAY_MS });
+      if (isConnectError(error))
+        failuresByOrigin.set(origin, { error, retryAt: getNowMs() + RECONNECT_DELAY_MS });
       throw error;
     }
   };

@@ -1,55 +1,73 @@
 /**
- * A recovery continues a chain after the entry that the operator names. If the lost site had gone further, the chain
- * has two branches, and an archive may hold both. This file tells the abandoned branch from the one that counts.
+ * Distinguishes the valid branch of a ledger site's hash chain from abandoned branches, when entries are read from an
+ * archive.
+ *
+ * If a site is lost, the operator signs an order to recover it, which continues the chain after an entry that the
+ * operator names. If the lost site had written further entries, the chain now has two branches, and an archive may hold
+ * both.
  */
 import { existsSync } from 'node:fs';
 import { archivedLines } from './archive.ts';
 import type { Entry } from './core/schema.ts';
 import { jsonIn, type Keys } from './keys.ts';
 
-/** Where a chain is to be continued. */
+/** The position in a chain at which reading is to continue. */
 export interface ChainPosition {
   readonly site: string;
-  /** The sequence of the first entry that is wanted. */
+  /** The sequence number of the first entry to read. */
   readonly sequence: number;
-  /** The hash of the entry before, or null if that is unknown. */
+  /** The hash of the preceding entry, or null if that hash is unknown. */
   readonly previous: string | null;
 }
 
-/** A recovery order, as it appears in the JSON line of an entry. */
-const RECOVERY_TEXT = String.raw`\"type\":\"recover\"`;
-/** An entry counts as more than this many operations towards a checkpoint, which bounds the length of a segment. */
-const ENTRY_WEIGHT_MIN = 20;
+/**
+ * The line of every recovery entry contains this text. Its quotes are escaped, because the order is JSON within JSON.
+ */
+const RECOVERY_MARKER = String.raw`\"type\":\"recover\"`;
+/**
+ * A checkpoint follows after a fixed number of operations, and each entry counts as more than this many operations.
+ * That limits the number of entries between two checkpoints, and so in one archive file.
+ */
+const MIN_ENTRY_WEIGHT = 20;
 
-/** Recognises the entries that a recovery has abandoned. Only an order with the operator's signature does that. */
+/** Recognises the entries that a recovery has abandoned. Only a recovery that the operator has signed counts. */
 export class BranchFilter {
-  /** The recoveries, by the hash of the entry that each follows. */
-  readonly #recoveries = new Map<string, Entry>();
+  /** The entries that contain a recovery order, by the hash of the entry that each of them follows. */
+  readonly #recoveriesByPreviousHash = new Map<string, Entry>();
   readonly #abandonedHashes = new Set<string>();
 
-  /** @param lines All stored entries of the site. The filter searches them for recoveries. */
-  constructor(keys: Keys, site: string, lines: Iterable<string>) {
+  /** @param lines All stored entries of the site, as lines of JSON. The filter searches them for recoveries. */
+  constructor(signer: Keys, site: string, lines: Iterable<string>) {
     for (const line of lines) {
-      const entry = line.includes(RECOVERY_TEXT) ? keys.openEntry(jsonIn(line), site) : null;
-      if (entry === null || !isOrderedRecovery(entry)) continue;
+      // This cheap test avoids verifying the signature of every entry.
+      if (!line.includes(RECOVERY_MARKER)) continue;
+
+      const entry = signer.openEntry(jsonIn(line), site);
+      if (entry === null || !isAuthorisedRecovery(entry)) continue;
 
       // A recovered site can be lost again before anybody has seen its recovery. The later recovery then counts.
-      const rival = this.#recoveries.get(entry.previous);
-      if (rival === undefined || rival.time < entry.time) this.#recoveries.set(entry.previous, entry);
+      const otherRecovery = this.#recoveriesByPreviousHash.get(entry.previous);
+      const isLatest = otherRecovery === undefined || otherRecovery.time < entry.time;
+      if (isLatest) this.#recoveriesByPreviousHash.set(entry.previous, entry);
     }
   }
 
-  /** The number of different abandoned entries that `isAbandoned` has been given. */
+  /** The number of distinct entries that `isAbandoned` has recognised so far. */
   get abandonedCount(): number {
     return this.#abandonedHashes.size;
   }
 
-  /** The entries of each branch must be passed in their order. */
+  /**
+   * Returns whether a recovery has replaced this entry or one of its predecessors. The filter remembers abandoned
+   * entries in order to recognise their successors, so pass the entries of each branch in their order.
+   */
   isAbandoned(entry: Entry): boolean {
-    const recovery = this.#recoveries.get(entry.previous);
-    // A second entry under the recovery's own key is not abandoned. It proves that the site has signed two chains.
-    const isReplaced = recovery !== undefined && recovery.key !== entry.key;
-    if (!isReplaced && !this.#abandonedHashes.has(entry.previous)) return false;
+    // A competing entry that is signed with the recovery's own key does not count as abandoned. Such an entry proves
+    // that the site has signed two chains, which an audit must notice.
+    const recovery = this.#recoveriesByPreviousHash.get(entry.previous);
+    const isReplacedByRecovery = recovery !== undefined && recovery.key !== entry.key;
+    const followsAbandonedEntry = this.#abandonedHashes.has(entry.previous);
+    if (!isReplacedByRecovery && !followsAbandonedEntry) return false;
 
     this.#abandonedHashes.add(entry.hash);
     return true;
@@ -57,36 +75,45 @@ export class BranchFilter {
 }
 
 /**
- * Yields the entries of an archive that continue a chain without a gap. A directory that does not exist has none.
+ * Yields the archived entries that continue a chain from the given position without a gap. If the directory does not
+ * exist, nothing is yielded.
  *
- * @throws if a file is damaged
+ * @throws If a file is damaged.
  */
 export function* readArchivedContinuation(
-  keys: Keys,
+  signer: Keys,
   directory: string,
   position: ChainPosition,
 ): Generator<Entry> {
   if (!existsSync(directory)) return;
-  const segmentLengthMax = Math.ceil(keys.genesis.checkpoint_every / ENTRY_WEIGHT_MIN);
-  const readLines = () => archivedLines([directory], position.site, position.sequence - segmentLengthMax);
-  const branches = new BranchFilter(keys, position.site, readLines());
 
-  let { sequence, previous } = position;
+  // A file that begins before `minFirstSequence` cannot be long enough to contain the first wanted entry.
+  const { site } = position;
+  const maxEntriesPerFile = Math.ceil(signer.genesis.checkpoint_every / MIN_ENTRY_WEIGHT);
+  const minFirstSequence = position.sequence - maxEntriesPerFile;
+  const readLines = () => archivedLines([directory], site, minFirstSequence);
+  const branchFilter = new BranchFilter(signer, site, readLines());
+
+  let nextSequence = position.sequence;
+  let previousHash = position.previous;
   for (const line of readLines()) {
-    const entry = keys.openEntry(jsonIn(line), position.site);
-    if (entry === null || branches.isAbandoned(entry)) continue;
-    if (entry.sequence !== sequence || (previous !== null && entry.previous !== previous)) continue;
+    const entry = signer.openEntry(jsonIn(line), site);
+    if (entry === null || branchFilter.isAbandoned(entry)) continue;
+
+    const followsPreviousEntry = previousHash === null || entry.previous === previousHash;
+    if (entry.sequence !== nextSequence || !followsPreviousEntry) continue;
 
     yield entry;
-    sequence += 1;
-    previous = entry.hash;
+    nextSequence += 1;
+    previousHash = entry.hash;
   }
 }
 
-/** Whether the entry is a recovery at the place, and with the key, that the operator has signed. */
-function isOrderedRecovery(entry: Entry): boolean {
+/** Returns whether the entry is a recovery whose site, position and signing key match the operator's order in it. */
+function isAuthorisedRecovery(entry: Entry): boolean {
   const [operation] = entry.operations;
   if (operation?.type !== 'order' || operation.order.type !== 'recover') return false;
-  const { site, after, public_key: key } = operation.order;
-  return site === entry.site && after === entry.previous && key === entry.key;
+
+  const { order } = operation;
+  return order.site === entry.site && order.after === entry.previous && order.public_key === entry.key;
 }

@@ -1,4 +1,10 @@
-/** The files of one site, or of the operator: genesis.json, the API's token, and private keys named `*.key`. */
+/**
+ * Reads and writes the configuration directory of one ledger site, or of the ledger's operator. The directory contains:
+ *
+ * - `genesis.json`, the signed definition of the ledger, with its sites and its opening balances.
+ * - `token`, the bearer token of the ledger's HTTP API.
+ * - Private keys, in files named `*.key`.
+ */
 import { createPrivateKey, generateKeyPairSync, type KeyObject } from 'node:crypto';
 import { mkdirSync, readdirSync, readFileSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
@@ -6,54 +12,71 @@ import { z } from 'zod';
 import { Genesis } from './core/schema.ts';
 import { jsonIn, Keys, publicKeyOf } from './keys.ts';
 
-const TOKEN_LENGTH_MIN = 16;
+const MIN_TOKEN_LENGTH = 16;
 
 export class Directory {
   readonly path: string;
-  readonly #privateKeys = new Map<string, KeyObject>();
+  readonly #privateKeysByPublicKey = new Map<string, KeyObject>();
 
   constructor(path: string) {
     this.path = path;
   }
 
-  /** An edited genesis would be a new ledger with the old opening balances. @throws unless the operator signed it */
+  /**
+   * Reads the genesis, and returns the object that signs and verifies the data of that ledger.
+   *
+   * @throws If the genesis is invalid or lacks the operator's signature. An edited genesis would silently start a new
+   *   ledger with the old opening balances.
+   */
   readKeys(): Keys {
     const file = join(this.path, 'genesis.json');
-    const { signature, ...rest } = Object(jsonIn(readFileSync(file, 'utf8'))) as Record<string, unknown>;
-    const { data, error } = Genesis.safeParse(rest);
+    // `Object` turns content that is not a JSON object into an object, which the schema then rejects.
+    const content = Object(jsonIn(readFileSync(file, 'utf8'))) as Record<string, unknown>;
+    const { signature, ...genesisFields } = content;
+    const { data: genesis, error } = Genesis.safeParse(genesisFields);
     if (error !== undefined) throw new Error(`${file} is no genesis: ${z.prettifyError(error)}`);
-    const keys = new Keys(data);
-    if (keys.isSigned('genesis', '', String(signature), data.operator_key)) return keys;
-    throw new Error(`${file} has been edited. Put the original back; orders open accounts and add sites.`);
+
+    // The signed text is empty, because every signature already covers the hash of the genesis.
+    const signer = new Keys(genesis);
+    if (!signer.isSigned('genesis', '', String(signature), genesis.operator_key)) {
+      throw new Error(`${file} has been edited. Put the original back; orders open accounts and add sites.`);
+    }
+    return signer;
   }
 
   readToken(): string {
     const token = readFileSync(join(this.path, 'token'), 'utf8').trim();
-    if (token.length >= TOKEN_LENGTH_MIN) return token;
-    throw new Error(`the token must have at least ${TOKEN_LENGTH_MIN} characters`);
+    if (token.length < MIN_TOKEN_LENGTH)
+      throw new Error(`the token must have at least ${MIN_TOKEN_LENGTH} characters`);
+    return token;
   }
 
-  /** It also finds a key that was added since the start. */
+  /** Finds the private key for a public key. It also finds a key whose file was added after the process started. */
   privateKeyOf(publicKey: string): KeyObject | undefined {
-    if (!this.#privateKeys.has(publicKey))
-      for (const name of readdirSync(this.path).filter((one) => one.endsWith('.key'))) {
-        const key = keyIn(join(this.path, name));
-        if (key !== null) this.#privateKeys.set(publicKeyOf(key), key);
-      }
-    return this.#privateKeys.get(publicKey);
+    if (!this.#privateKeysByPublicKey.has(publicKey)) this.#loadPrivateKeys();
+    return this.#privateKeysByPublicKey.get(publicKey);
   }
 
-  /** @returns the public key */
+  /** Saves a private key, by default a new key, and returns its public key. */
   writeKey(privateKey = newKey()): string {
     const publicKey = publicKeyOf(privateKey);
-    const name = Buffer.from(publicKey, 'base64url').toString('hex', 0, 4);
-    this.write(`${name}.key`, privateKey.export({ type: 'pkcs8', format: 'pem' }), 0o600);
+    // The file is named after the first four bytes of the public key.
+    const baseName = Buffer.from(publicKey, 'base64url').toString('hex', 0, 4);
+    this.write(`${baseName}.key`, privateKey.export({ type: 'pkcs8', format: 'pem' }), 0o600);
     return publicKey;
   }
 
-  write(name: string, content: string | Buffer, mode: number): void {
+  write(fileName: string, content: string | Buffer, mode: number): void {
     mkdirSync(this.path, { recursive: true });
-    writeFileSync(join(this.path, name), content, { mode, flush: true });
+    writeFileSync(join(this.path, fileName), content, { mode, flush: true });
+  }
+
+  #loadPrivateKeys(): void {
+    const keyFileNames = readdirSync(this.path).filter((fileName) => fileName.endsWith('.key'));
+    for (const fileName of keyFileNames) {
+      const privateKey = tryReadPrivateKey(join(this.path, fileName));
+      if (privateKey !== null) this.#privateKeysByPublicKey.set(publicKeyOf(privateKey), privateKey);
+    }
   }
 }
 
@@ -61,8 +84,8 @@ export function newKey(): KeyObject {
   return generateKeyPairSync('ed25519').privateKey;
 }
 
-/** @returns null for another file, or one that is still being copied */
-function keyIn(file: string): KeyObject | null {
+/** Returns null if the file holds no valid private key, for example because it is still being copied. */
+function tryReadPrivateKey(file: string): KeyObject | null {
   try {
     return createPrivateKey(readFileSync(file));
   } catch {

@@ -1,4 +1,11 @@
-/** All signatures of a ledger: Ed25519 over `aethel/ledger/v2/<kind>\n<hash of the genesis>\n<JSON text>`. */
+/**
+ * Creates and verifies all signatures of a ledger. Each signature is Ed25519 over the text
+ * `aethel/ledger/v2/<kind>\n<hash of the genesis>\n<JSON text>`, so it is valid only for one kind of data in one
+ * ledger.
+ *
+ * The *genesis* is the document that defines a ledger. It names the operator's public key and the first public key of
+ * each site. The operator can later add sites or replace their keys with a signed command, which is called an *order*.
+ */
 import { createPublicKey, hash, sign, verify, type KeyObject } from 'node:crypto';
 import { z } from 'zod';
 import type { Snapshot } from './core/book.ts';
@@ -7,147 +14,211 @@ import type { Entry, EntryBody } from './core/schema.ts';
 import type { State } from './core/state.ts';
 import { rootAlong, rootOf, treeOf } from './merkle.ts';
 
-/** What a site states about final entries. `authority`: the order that named its key, unless the genesis did. */
-const Statement = z.object({ payload: z.string(), signature: z.string(), authority: SignedOrder.optional() });
+/** A statement that a site has signed about its decided entries, such as a receipt or a checkpoint. */
+const Statement = z.object({
+  payload: z.string(),
+  signature: z.string(),
+  /** The operator's order that gave the site its signing key. It is absent if the genesis names that key. */
+  authority: SignedOrder.optional(),
+});
 export type Statement = z.infer<typeof Statement>;
 
-/** Its payload is the header of an entry. An entry's own signature would not do: a mere proposal has that too. */
+/**
+ * Proves the outcome of one transfer. The payload is the header of the entry that contains the transfer. The entry's
+ * own signature would not be enough, because an entry is already signed when it is only proposed.
+ */
 const Receipt = Statement.extend({
+  /** The JSON text of the transfer and its outcome. */
   operation: z.string(),
+  /** The position of the transfer among the entry's operations. */
   index: z.int().min(0),
+  /** The Merkle path from the operation to the root in the entry's header. */
   path: z.array(z.hex().length(64)).max(32).readonly(),
 });
 export type Receipt = z.infer<typeof Receipt>;
 
-/** At this time, the chain of the site ended with this entry. */
+/** States that at `time`, the site's chain ended with the entry that has this sequence number and hash. */
 const Head = z.strictObject({ site: z.string(), sequence: z.int(), hash: z.string(), time: z.int() });
 export type Head = z.infer<typeof Head>;
 
-/** An operation, and the final entry that has it. */
+/**
+ * What a valid receipt proves: the outcome of a transfer, with the header and the hash of the entry that contains it.
+ */
 export interface Proven extends Header {
   readonly hash: string;
   readonly decision: Decision;
 }
 
-type Kind = 'genesis' | 'order' | 'entry' | 'receipt' | 'head' | 'checkpoint';
+type SignatureKind = 'genesis' | 'order' | 'entry' | 'receipt' | 'head' | 'checkpoint';
 
+/** This class holds no private keys. The methods that sign take the key as a parameter. */
 export class Keys {
   readonly genesis: Genesis;
-  /** SHA-256 of the genesis, in hex. It names the ledger. */
+  /** The SHA-256 of the genesis, in hexadecimal. It identifies the ledger. */
   readonly genesisHash: string;
 
   constructor(genesis: Genesis) {
+    // Parsing also puts the fields into a fixed order, on which the hash depends.
     this.genesis = Genesis.parse(genesis);
     this.genesisHash = hash('sha256', JSON.stringify(this.genesis));
   }
 
-  /** @returns base64 */
-  sign(kind: Kind, text: string, privateKey: KeyObject): string {
-    return sign(null, this.#bytesOf(kind, text), privateKey).toString('base64');
+  /** Returns the signature in base64. */
+  sign(kind: SignatureKind, text: string, privateKey: KeyObject): string {
+    return sign(null, this.#toSignedBytes(kind, text), privateKey).toString('base64');
   }
 
-  isSigned(kind: Kind, text: string, signature: string, x: string): boolean {
-    const key = { key: { kty: 'OKP', crv: 'Ed25519', x }, format: 'jwk' } as const;
-    return verify(null, this.#bytesOf(kind, text), key, Buffer.from(signature, 'base64'));
+  /**
+   * @param signature The signature in base64.
+   * @param publicKey The public key in base64url.
+   */
+  isSigned(kind: SignatureKind, text: string, signature: string, publicKey: string): boolean {
+    const jsonWebKey = { kty: 'OKP', crv: 'Ed25519', x: publicKey };
+    const signatureBytes = Buffer.from(signature, 'base64');
+    return verify(null, this.#toSignedBytes(kind, text), { key: jsonWebKey, format: 'jwk' }, signatureBytes);
   }
 
-  /** @throws ZodError */
-  signOrder(given: unknown, operatorKey: KeyObject): SignedOrder {
-    const order = Order.parse(given);
+  /** @throws ZodError if the input is not a valid order. */
+  signOrder(input: unknown, operatorKey: KeyObject): SignedOrder {
+    const order = Order.parse(input);
     return { order, signature: this.sign('order', JSON.stringify(order), operatorKey) };
   }
 
-  /** @param order as its schema returns it, which fixes the order of the fields */
+  /** The order must have been parsed with its schema, because the signature depends on the sequence of its fields. */
   isOfOperator({ order, signature }: SignedOrder): boolean {
     return this.isSigned('order', JSON.stringify(order), signature, this.genesis.operator_key);
   }
 
+  /** Signs an entry. The signature covers the header, which covers the operations through their Merkle root. */
   seal({ site, sequence, previous, time, key, operations }: EntryBody, privateKey: KeyObject): Entry {
-    const leaves = operations.map((one) => JSON.stringify(one));
-    const fields = {
-      site,
-      sequence,
-      previous,
-      time,
-      root: rootOf(treeOf(leaves)),
-      count: leaves.length,
-      key,
-    };
-    const header = JSON.stringify(fields);
-    const sealed = { header, signature: this.sign('entry', header, privateKey), operations: leaves };
-    return { ...fields, hash: hash('sha256', header), operations, sealed };
+    const operationTexts = operations.map((operation) => JSON.stringify(operation));
+    const root = rootOf(treeOf(operationTexts));
+    const header = { site, sequence, previous, time, root, count: operationTexts.length, key };
+    const headerText = JSON.stringify(header);
+
+    const signature = this.sign('entry', headerText, privateKey);
+    const sealed = { header: headerText, signature, operations: operationTexts };
+    return { ...header, hash: hash('sha256', headerText), operations, sealed };
   }
 
-  /** @returns null unless the value is an entry of this site, and its root and all its signatures hold */
+  /**
+   * Parses and verifies a stored entry. The signature is checked against the key in the entry's own header. The caller
+   * must check that this key belongs to the site.
+   *
+   * @returns Null unless the value is an entry of this site with a correct Merkle root and only valid signatures.
+   */
   openEntry(value: unknown, site: string): Entry | null {
     const sealed = Sealed.safeParse(value).data;
-    const header = Header.safeParse(jsonIn(sealed?.header ?? '')).data;
-    if (sealed === undefined || header?.site !== site || header.count !== sealed.operations.length)
+    if (sealed === undefined) return null;
+
+    const header = Header.safeParse(jsonIn(sealed.header)).data;
+    if (header === undefined || header.site !== site || header.count !== sealed.operations.length)
       return null;
+    if (!this.isSigned('entry', sealed.header, sealed.signature, header.key)) return null;
+    if (rootOf(treeOf(sealed.operations)) !== header.root) return null;
+
     const operations = z.array(Operation).safeParse(sealed.operations.map(jsonIn)).data;
-    const isSound =
-      this.isSigned('entry', sealed.header, sealed.signature, header.key) &&
-      rootOf(treeOf(sealed.operations)) === header.root &&
-      operations?.every((one) => one.type !== 'order' || this.isOfOperator(one)) === true;
-    return isSound ? { ...header, hash: hash('sha256', sealed.header), operations, sealed } : null;
+    if (operations === undefined) return null;
+
+    const hasForgedOrder = operations.some(
+      (operation) => operation.type === 'order' && !this.isOfOperator(operation),
+    );
+    if (hasForgedOrder) return null;
+
+    return { ...header, hash: hash('sha256', sealed.header), operations, sealed };
   }
 
-  /** @returns null unless the value is a receipt from the site that decides its id */
+  /** Returns null unless the value is a valid receipt from the site that is responsible for its transfer. */
   openReceipt(value: unknown): Proven | null {
     const receipt = Receipt.safeParse(value).data;
-    const header = Header.safeParse(jsonIn(receipt?.payload ?? '')).data;
-    const decision = Decision.safeParse(jsonIn(receipt?.operation ?? '')).data;
-    if (receipt === undefined || header === undefined || decision === undefined) return null;
-    const isSound =
-      homeOf(decision.id) === header.site &&
-      this.#isStated('receipt', receipt, header.site) &&
-      rootAlong(receipt.operation, receipt.index, header.count, receipt.path) === header.root;
-    return isSound ? { ...header, hash: hash('sha256', receipt.payload), decision } : null;
+    if (receipt === undefined) return null;
+
+    const header = Header.safeParse(jsonIn(receipt.payload)).data;
+    const decision = Decision.safeParse(jsonIn(receipt.operation)).data;
+    if (header === undefined || decision === undefined) return null;
+
+    const isFromResponsibleSite = homeOf(decision.id) === header.site;
+    if (!isFromResponsibleSite || !this.#isSignedBySite('receipt', receipt, header.site)) return null;
+
+    const computedRoot = rootAlong(receipt.operation, receipt.index, header.count, receipt.path);
+    if (computedRoot !== header.root) return null;
+
+    return { ...header, hash: hash('sha256', receipt.payload), decision };
   }
 
-  /** @returns null unless the value is a head that its site has signed */
+  /** Returns null unless the value is a statement of where a chain ends that the chain's site has signed. */
   openHead(value: unknown): Head | null {
     const statement = Statement.safeParse(value).data;
-    const head = Head.safeParse(jsonIn(statement?.payload ?? '')).data;
-    return statement && head && this.#isStated('head', statement, head.site) ? head : null;
+    if (statement === undefined) return null;
+
+    const head = Head.safeParse(jsonIn(statement.payload)).data;
+    if (head === undefined) return null;
+
+    return this.#isSignedBySite('head', statement, head.site) ? head : null;
   }
 
-  /** @returns the last value that the site's newest key has signed; never one from a key that is older than `known` */
-  openCheckpoint(values: readonly unknown[], known: Pick<State, 'site' | 'authority'>): Snapshot | null {
-    const signed = values
-      .flatMap((value) => Statement.safeParse(value).data ?? [])
-      .filter((one) => this.#isStated('checkpoint', one, known.site));
-    const newest = Math.max(...[known, ...signed].map(({ authority }) => generationOf(authority)));
-    const last = signed.findLast(({ authority }) => generationOf(authority) === newest);
-    return last === undefined ? null : (JSON.parse(last.payload) as Snapshot);
-  }
-
-  #isStated(kind: Kind, { payload, signature, authority }: Statement, site: string): boolean {
-    const named =
-      authority === undefined ? this.genesis.sites : this.isOfOperator(authority) ? [authority.order] : [];
-    return named.some(
-      (one) =>
-        'public_key' in one &&
-        ('name' in one ? one.name : one.site) === site &&
-        this.isSigned(kind, payload, signature, one.public_key),
+  /**
+   * Finds the last checkpoint among the values that is signed with the site's newest key. A checkpoint is never
+   * accepted if its key is older than the key in `knownState`, because a replaced key may have been stolen.
+   *
+   * @returns The checkpoint's snapshot of the site, or null if there is no acceptable checkpoint.
+   */
+  openCheckpoint(values: readonly unknown[], knownState: Pick<State, 'site' | 'authority'>): Snapshot | null {
+    const statements = values.flatMap((value) => Statement.safeParse(value).data ?? []);
+    const checkpoints = statements.filter((statement) =>
+      this.#isSignedBySite('checkpoint', statement, knownState.site),
     );
+
+    const generations = checkpoints.map(({ authority }) => getKeyGeneration(authority));
+    const newestGeneration = Math.max(getKeyGeneration(knownState.authority), ...generations);
+    const checkpoint = checkpoints.findLast(
+      ({ authority }) => getKeyGeneration(authority) === newestGeneration,
+    );
+    return checkpoint === undefined ? null : (JSON.parse(checkpoint.payload) as Snapshot);
   }
 
-  #bytesOf(kind: Kind, text: string): Buffer {
+  #isSignedBySite(kind: SignatureKind, { payload, signature, authority }: Statement, site: string): boolean {
+    const publicKey = this.#findSiteKey(site, authority);
+    return publicKey !== undefined && this.isSigned(kind, payload, signature, publicKey);
+  }
+
+  /**
+   * Finds the public key that the operator's order assigns to the site or, without an order, that the genesis names.
+   */
+  #findSiteKey(site: string, authority: SignedOrder | undefined): string | undefined {
+    if (authority === undefined) return this.genesis.sites.find(({ name }) => name === site)?.public_key;
+
+    const { order } = authority;
+    if (!this.isOfOperator(authority) || !('public_key' in order)) return undefined;
+
+    // The order `add-site` is sent to an existing site, and has the new site in `name`.
+    const keyOwner = 'name' in order ? order.name : order.site;
+    return keyOwner === site ? order.public_key : undefined;
+  }
+
+  #toSignedBytes(kind: SignatureKind, text: string): Buffer {
     return Buffer.from(`aethel/ledger/v2/${kind}\n${this.genesisHash}\n${text}`);
   }
 }
 
-/** Grows with each order that names a key of the site. The number of `add-site` is that of another site. */
-function generationOf(authority?: SignedOrder | null): number {
-  return authority && authority.order.type !== 'add-site' ? authority.order.number : 0;
+/**
+ * Returns a number that grows with each replacement of a site's key, and that is 0 for the site's first key.
+ *
+ * @param authority The order that assigned the key, if there is one.
+ */
+function getKeyGeneration(authority: SignedOrder | null | undefined): number {
+  if (authority === null || authority === undefined) return 0;
+
+  // Orders are numbered for each site. The number of an order `add-site` belongs to the site that carried it out.
+  return authority.order.type === 'add-site' ? 0 : authority.order.number;
 }
 
+/** Returns the public key in base64url. */
 export function publicKeyOf(privateKey: KeyObject): string {
   return createPublicKey(privateKey).export({ format: 'jwk' }).x ?? '';
 }
 
-/** @returns undefined if the text is not JSON */
+/** Returns undefined if the text is not valid JSON. */
 export function jsonIn(text: string): unknown {
   try {
     return JSON.parse(text);

@@ -1,12 +1,22 @@
-/** `npm run ledger -- COMMAND`: creates a ledger, runs a process of a site, gives orders, and audits offline. */
+/**
+ * The command line of the ledger (`npm run ledger -- COMMAND`), a sample payment system that stores its data on our
+ * key-value nodes, the "lattice". The commands create a ledger, run a process of one of its sites, send the operator's
+ * signed commands (*orders*) to a site, and audit the ledger offline.
+ *
+ * Each *site* records its payments in a hash chain of entries, on which a few nodes, its *witnesses*, vote. The
+ * *genesis* is the document that defines the sites and the opening balances. Amounts are in centavos (Brazilian cents).
+ *
+ * This is the main file of the folder. Read ./README.md next, then ./server.ts for the HTTP API, and ./service.ts for
+ * how a process connects the logic in ./core/ with the nodes.
+ */
 import { randomBytes } from 'node:crypto';
 import { once } from 'node:events';
 import { existsSync, readFileSync, statSync } from 'node:fs';
 import type { AddressInfo } from 'node:net';
 import { join } from 'node:path';
 import { text } from 'node:stream/consumers';
-import { setTimeout as pause } from 'node:timers/promises';
-import { program } from 'commander';
+import { setTimeout as sleep } from 'node:timers/promises';
+import { program, type Command } from 'commander';
 import winston from 'winston';
 import { z } from 'zod';
 import { ledgerServer } from './app.ts';
@@ -18,25 +28,48 @@ import { jsonIn, Keys, publicKeyOf, type Proven } from './keys.ts';
 import { fetchIdentity, Nodes, type NodeIdentity } from './nodes.ts';
 import { Service } from './service.ts';
 
-const EXIT = { violation: 1, usage: 2 } as const;
-/** Under compose, the nodes start together with `init`. */
-const NODE_WAIT = { tries: 60, everyMs: 1_000 };
-const OPERATOR = 'operator';
+/** `usage` also stands for other errors, and for an audit that cannot reach a verdict. */
+const EXIT_CODES = { violation: 1, usage: 2 } as const;
+/** Docker Compose starts the nodes together with the command `init`, so that command waits for them. */
+const MAX_NODE_ATTEMPTS = 60;
+const NODE_RETRY_DELAY_MS = 1_000;
+const ORDER_REQUEST_TIMEOUT_MS = 40_000;
+const AUDIT_PROGRESS_INTERVAL_MS = 5_000;
+const OPERATOR_DIRECTORY_NAME = 'operator';
 
-interface Options {
+// commander derives the fields of the following types from the flags, which are described below.
+
+interface CommonOptions {
   readonly dir: string;
   readonly latticeTokenFile?: string;
 }
 
-interface OrderOptions extends Options {
+interface InitOptions extends CommonOptions {
+  readonly sites: readonly string[];
+  readonly accounts: readonly string[];
+  readonly checkpointEvery: string;
+}
+
+interface ServeOptions extends CommonOptions {
+  readonly site: string;
+  readonly host: string;
+  readonly port: string;
+  readonly nodes: readonly string[];
+  readonly archive?: string;
+}
+
+interface OrderOptions extends CommonOptions {
+  /** The URL of a process of the site. */
   readonly at: string;
   readonly number?: string;
   readonly key?: string;
   readonly witnesses?: readonly string[];
 }
 
-/** The part of `GET /sites` that an order needs. */
-const Sites = z.object({
+type JsonObject = Record<string, unknown>;
+
+/** The part of the response to `GET /sites` that an order needs. */
+const SitesResponse = z.object({
   site: z.string(),
   sites: z.array(
     z.looseObject({
@@ -49,8 +82,18 @@ const Sites = z.object({
   ),
 });
 
-// A synchronous read of a pipe can fail with EAGAIN.
+// The file name `-` stands for standard input. That input is read here, asynchronously, because a synchronous read of a
+// pipe can fail with EAGAIN.
 const standardInput = process.argv.includes('-') ? await text(process.stdin) : '';
+
+// Several commands share these flags. Each constant holds a flag and its help text.
+const TOKEN_FILE_FLAG = ['--lattice-token-file <file>', 'the API token of the nodes'] as const;
+const WITNESSES_FLAG = ['--witnesses <nodes...>', 'all of them, each by its URL or peer id'] as const;
+const KEY_FLAG = ['--key <public key>', 'from keygen'] as const;
+const SOURCES_ARGUMENT = [
+  '<sources...>',
+  "each site's export, and the directories of their archives",
+] as const;
 
 program
   .name('npm run ledger --')
@@ -58,19 +101,9 @@ program
     'afterAll',
     '\nExit: 0 done or valid, 1 a violation or an invalid receipt, 2 wrong usage, an error, or undecided.',
   )
-  .exitOverride(({ exitCode }) => process.exit(exitCode === 0 ? 0 : EXIT.usage));
-const command = (name: string, description: string, dir = 'holds genesis.json') =>
-  program.command(name).description(description).requiredOption('--dir <directory>', dir);
-const TOKEN_FILE = ['--lattice-token-file <file>', 'the API token of the nodes'] as const;
-const WITNESSES = ['--witnesses <nodes...>', 'all of them, each by its URL or peer id'] as const;
-const KEY = ['--key <public key>', 'from keygen'] as const;
-const SOURCES = ['<sources...>', "each site's export, and the directories of their archives"] as const;
-const orderCommand = (name: string, description: string) =>
-  command(name, `order: ${description}`, "the operator's directory")
-    .requiredOption('--at <url>', 'a process of the site')
-    .option('--number <number>', 'repeats an order whose outcome is unknown; default: the next number');
+  .exitOverride(({ exitCode }) => process.exit(exitCode === 0 ? 0 : EXIT_CODES.usage));
 
-command(
+addCommand(
   'init',
   'writes a directory for each site and the operator; keeps a ledger that exists',
   'their parent',
@@ -78,326 +111,469 @@ command(
   .requiredOption('--sites <sites...>', 'NAME=NODE,NODE,NODE: the witnesses, each by its URL or peer id')
   .option('--accounts <accounts...>', 'NAME=CENTAVOS; the sites get equal shares', [])
   .option('--checkpoint-every <operations>', 'an entry counts as 20 more', '20000')
-  .option(...TOKEN_FILE)
-  .action(init);
-command('serve', 'runs one process of a site', "the site's directory")
+  .option(...TOKEN_FILE_FLAG)
+  .action(createLedger);
+
+addCommand('serve', 'runs one process of a site', "the site's directory")
   .requiredOption('--site <name>')
   .requiredOption('--nodes <urls...>', 'where its witnesses answer')
-  .option(...TOKEN_FILE)
+  .option(...TOKEN_FILE_FLAG)
   .option('--archive <directory>', 'for older entries; default: archive in --dir')
   .option('--host <address>', 'where to listen', '127.0.0.1')
   .option('--port <port>', '0: any free port', '8100')
   .action(serve);
-command('keygen', 'adds a private key, and prints its public key', "the site's directory").action(
-  ({ dir }: Options) => console.log(new Directory(dir).writeKey()),
+
+addCommand('keygen', 'adds a private key, and prints its public key', "the site's directory").action(
+  generateSiteKey,
 );
-orderCommand('open-accounts', 'opens empty accounts')
+
+addOrderCommand('open-accounts', 'opens empty accounts')
   .argument('<names...>')
   .action((names: string[], options: OrderOptions) =>
-    order(options, () => ({ type: 'open-accounts', names })),
+    sendOrder(options, () => ({ type: 'open-accounts', names })),
   );
-orderCommand('issue', "adds new money to this site's share of an account")
+
+addOrderCommand('issue', "adds new money to this site's share of an account")
   .arguments('<account> <centavos>')
   .action((account: string, amount: string, options: OrderOptions) =>
-    order(options, () => ({ type: 'issue', account, amount: Number(amount) })),
+    sendOrder(options, () => ({ type: 'issue', account, amount: Number(amount) })),
   );
-orderCommand('add-site', 'adds a site without money; --at must be the first site')
+
+addOrderCommand('add-site', 'adds a site without money; --at must be the first site')
   .argument('<name>')
-  .requiredOption(...KEY)
-  .requiredOption(...WITNESSES)
-  .option(...TOKEN_FILE)
+  .requiredOption(...KEY_FLAG)
+  .requiredOption(...WITNESSES_FLAG)
+  .option(...TOKEN_FILE_FLAG)
   .action((name: string, options: OrderOptions) =>
-    order(options, (config) => ({ type: 'add-site', name, ...config })),
+    sendOrder(options, (siteConfig) => ({ type: 'add-site', name, ...siteConfig })),
   );
-orderCommand('configure', 'replaces the key or the witnesses of the site')
-  .option(...KEY)
-  .option(...WITNESSES)
-  .option(...TOKEN_FILE)
-  // The registers stay in use, so this order must not declare a lost one to be new.
+
+// This order leaves out the witnesses' incarnations. The site continues to use the votes that its witnesses have
+// stored, so the order must not declare a witness that has lost its votes to be a new witness.
+addOrderCommand('configure', 'replaces the key or the witnesses of the site')
+  .option(...KEY_FLAG)
+  .option(...WITNESSES_FLAG)
+  .option(...TOKEN_FILE_FLAG)
   .action((options: OrderOptions) =>
-    order(options, ({ public_key, witnesses }) => ({ type: 'configure', public_key, witnesses })),
+    sendOrder(options, ({ public_key, witnesses }) => ({ type: 'configure', public_key, witnesses })),
   );
-orderCommand('recover', 'continues a lost site on new witnesses; its old processes must be off for good')
+
+addOrderCommand('recover', 'continues a lost site on new witnesses; its old processes must be off for good')
   .requiredOption('--after <hash>', 'of the last entry that stays, from GET /sites')
-  .requiredOption(...KEY)
-  .requiredOption(...WITNESSES)
-  .option(...TOKEN_FILE)
+  .requiredOption(...KEY_FLAG)
+  .requiredOption(...WITNESSES_FLAG)
+  .option(...TOKEN_FILE_FLAG)
   .action((options: OrderOptions & { after: string }) =>
-    order(options, (config) => ({ type: 'recover', ...config, after: options.after })),
+    sendOrder(options, (siteConfig) => ({ type: 'recover', ...siteConfig, after: options.after })),
   );
-command('receipt', 'checks a receipt')
+
+addCommand('receipt', 'checks a receipt')
   .argument('<file>', 'a receipt, or an answer with receipts; - for standard input')
-  .action(printReceipt);
-command('audit', 'replays all chains up to their signed heads, and prints the balances')
-  .argument(...SOURCES)
+  .action(printReceipts);
+
+addCommand('audit', 'replays all chains up to their signed heads, and prints the balances')
+  .argument(...SOURCES_ARGUMENT)
   .option('--receipts <files...>', 'the chains must agree with them', [])
   .action(printAudit);
-command(
+
+addCommand(
   'find',
   'audits, and prints outcomes as JSON lines; `none`: it never settles; `unknown`: it still may',
 )
-  .argument(...SOURCES)
+  .argument(...SOURCES_ARGUMENT)
   .option('--ids <ids...>', 'default: all')
   .action(printOutcomes);
 
-await program.parseAsync().catch((error: unknown) => {
-  console.error(
-    error instanceof z.ZodError ? z.prettifyError(error) : error instanceof Error ? error.message : error,
-  );
-  process.exit(EXIT.usage);
-});
+await program.parseAsync().catch(exitWithError);
 
-async function init(
-  options: Options & { sites: string[]; accounts: string[]; checkpointEvery: string },
-): Promise<void> {
-  const { dir, sites, accounts } = options;
-  if (existsSync(join(dir, OPERATOR, 'genesis.json')))
-    return console.log(`${dir} has a ledger already; nothing was changed`);
-  const operator = { name: OPERATOR, key: newKey() };
-  const parties = await Promise.all(
-    sites.map(async (given) => {
-      const [, name, nodes = ''] = /^([^=]*)=(.+)$/.exec(given) ?? [];
-      if (name === undefined || name === OPERATOR) throw new Error(`${given} must be NAME=NODE,NODE,NODE`);
-      return { name, key: newKey(), naming: await nameWitnesses(nodes.split(','), options, NODE_WAIT.tries) };
-    }),
-  );
-  const keys = new Keys({
-    version: 2,
-    operator_key: publicKeyOf(operator.key),
-    checkpoint_every: Number(options.checkpointEvery),
-    sites: parties.map(({ name, key, naming }) => ({ name, public_key: publicKeyOf(key), ...naming })),
-    accounts: accounts.map((given) => {
-      const [, name, centavos] = /^(.*)=(\d+)$/.exec(given) ?? [];
-      if (name === undefined) throw new Error(`${given} must be NAME=CENTAVOS`);
-      const [each, rest] = [Math.floor(Number(centavos) / sites.length), Number(centavos) % sites.length];
-      return { name, shares: sites.map((_, i) => each + (i < rest ? 1 : 0)) };
-    }),
-  });
-  const genesis = JSON.stringify(
-    { ...keys.genesis, signature: keys.sign('genesis', '', operator.key) },
-    null,
-    2,
-  );
-  const token = randomBytes(24).toString('base64url');
-  for (const { name, key } of [...parties, operator]) {
-    const directory = new Directory(join(dir, name));
-    directory.writeKey(key);
-    directory.write('token', `${token}\n`, 0o600);
-    directory.write('genesis.json', `${genesis}\n`, 0o644);
-  }
-  console.log(`${dir}: ledger ${keys.genesisHash}`);
+/** Adds a command with the flag `--dir`, which every command needs. */
+function addCommand(name: string, description: string, directoryHelp = 'holds genesis.json'): Command {
+  return program.command(name).description(description).requiredOption('--dir <directory>', directoryHelp);
 }
 
-async function serve(
-  options: Options & Record<'site' | 'host' | 'port', string> & { nodes: string[]; archive?: string },
-) {
-  // A parent with an IPC channel, such as the lab, takes this process with it when it dies.
+function addOrderCommand(name: string, description: string): Command {
+  return addCommand(name, `order: ${description}`, "the operator's directory")
+    .requiredOption('--at <url>', 'a process of the site')
+    .option('--number <number>', 'repeats an order whose outcome is unknown; default: the next number');
+}
+
+function exitWithError(error: unknown): never {
+  if (error instanceof z.ZodError) console.error(z.prettifyError(error));
+  else if (error instanceof Error) console.error(error.message);
+  else console.error(error);
+
+  process.exit(EXIT_CODES.usage);
+}
+
+/** Creates the genesis, the keys and the API token of a new ledger, with a directory for each site and the operator. */
+async function createLedger(options: InitOptions): Promise<void> {
+  const { dir } = options;
+  if (existsSync(join(dir, OPERATOR_DIRECTORY_NAME, 'genesis.json'))) {
+    console.log(`${dir} has a ledger already; nothing was changed`);
+    return;
+  }
+
+  const operator = { name: OPERATOR_DIRECTORY_NAME, privateKey: newKey() };
+  const sites = await Promise.all(options.sites.map((argument) => prepareSite(argument, options)));
+  const signer = new Keys({
+    version: 2,
+    operator_key: publicKeyOf(operator.privateKey),
+    checkpoint_every: Number(options.checkpointEvery),
+    sites: sites.map(({ name, privateKey, witnessFields }) => ({
+      name,
+      public_key: publicKeyOf(privateKey),
+      ...witnessFields,
+    })),
+    accounts: options.accounts.map((argument) => parseAccount(argument, sites.length)),
+  });
+
+  // The signed text is empty, because every signature already covers the hash of the genesis.
+  const signature = signer.sign('genesis', '', operator.privateKey);
+  const genesisJson = JSON.stringify({ ...signer.genesis, signature }, null, 2);
+  const token = randomBytes(24).toString('base64url');
+
+  for (const { name, privateKey } of [...sites, operator]) {
+    const directory = new Directory(join(dir, name));
+    directory.writeKey(privateKey);
+    directory.write('token', `${token}\n`, 0o600);
+    directory.write('genesis.json', `${genesisJson}\n`, 0o644);
+  }
+  console.log(`${dir}: ledger ${signer.genesisHash}`);
+}
+
+/** Parses an argument of the form `NAME=NODE,NODE,NODE`, generates the site's key, and identifies its witnesses. */
+async function prepareSite(argument: string, options: CommonOptions) {
+  const match = /^([^=]*)=(.+)$/.exec(argument);
+  const name = match?.[1];
+  const nodeList = match?.[2] ?? '';
+  if (name === undefined || name === OPERATOR_DIRECTORY_NAME)
+    throw new Error(`${argument} must be NAME=NODE,NODE,NODE`);
+
+  const privateKey = newKey();
+  const witnessFields = await identifyWitnesses(nodeList.split(','), options, MAX_NODE_ATTEMPTS);
+  return { name, privateKey, witnessFields };
+}
+
+/** Parses an argument of the form `NAME=CENTAVOS`, and divides the balance evenly among the sites. */
+function parseAccount(argument: string, siteCount: number) {
+  const match = /^(.*)=(\d+)$/.exec(argument);
+  const name = match?.[1];
+  if (name === undefined) throw new Error(`${argument} must be NAME=CENTAVOS`);
+
+  const balance = Number(match?.[2]);
+  const baseShare = Math.floor(balance / siteCount);
+  const remainder = balance % siteCount;
+  const shares = Array.from({ length: siteCount }, (_, i) => (i < remainder ? baseShare + 1 : baseShare));
+  return { name, shares };
+}
+
+async function serve(options: ServeOptions): Promise<void> {
+  // If the parent process has an IPC channel to this process, as the chaos lab does, this process ends when the parent
+  // dies. The parent may already have died before the listeners were added.
   for (const event of ['SIGINT', 'SIGTERM', 'disconnect']) process.on(event, () => process.exit(0));
-  if (process.send !== undefined && !process.connected) return;
+  const hasParentDied = process.send !== undefined && !process.connected;
+  if (hasParentDied) return;
+
   const { dir, site, host, port, archive = join(dir, 'archive') } = options;
   const directory = new Directory(dir);
-  const { combine, json, timestamp } = winston.format;
+  const { format } = winston;
   const logger = winston.createLogger({
-    format: combine(timestamp(), json()),
+    format: format.combine(format.timestamp(), format.json()),
     transports: new winston.transports.Console(),
   });
-  const nodes = new Nodes({ urls: options.nodes, token: latticeTokenOf(options) });
-  const service = new Service({ keys: directory.readKeys(), nodes, directory, logger }, { site, archive });
-  const failed = (error: unknown): unknown => logger.error('a request failed', { error: String(error) });
-  const server = ledgerServer(service, directory.readToken(), failed).listen(Number(port), host);
-  await once(server, 'listening');
-  logger.info('listening', {
-    site,
-    ledger: service.keys.genesisHash,
-    port: (server.address() as AddressInfo).port,
+  const nodes = new Nodes({ urls: options.nodes, token: readNodeToken(options) });
+  const signer = directory.readKeys();
+  const service = new Service({ keys: signer, nodes, directory, logger }, { site, archive });
+
+  const server = ledgerServer(service, directory.readToken(), (error) => {
+    logger.error('a request failed', { error: String(error) });
   });
+  server.listen(Number(port), host);
+  await once(server, 'listening');
+
+  const address = server.address() as AddressInfo;
+  logger.info('listening', { site, ledger: signer.genesisHash, port: address.port });
   await service.run();
 }
 
-/** @param actionOf gets the key and the witnesses: those of the options, else those that the site has */
-async function order(
+function generateSiteKey({ dir }: CommonOptions): void {
+  const publicKey = new Directory(dir).writeKey();
+  console.log(publicKey);
+}
+
+/**
+ * Signs an order with the operator's key, sends it to a site, and waits until the site has carried it out.
+ *
+ * @param createOrderFields Returns the order's type and its specific fields. It receives the public key and the
+ *   witnesses from the flags or, for a flag that is missing, the site's current value.
+ */
+async function sendOrder(
   options: OrderOptions,
-  actionOf: (config: Record<string, unknown>) => object,
+  createOrderFields: (siteConfig: JsonObject) => object,
 ): Promise<void> {
   const directory = new Directory(options.dir);
-  const keys = directory.readKeys();
-  const operatorKey = directory.privateKeyOf(keys.genesis.operator_key);
+  const signer = directory.readKeys();
+  const operatorKey = directory.privateKeyOf(signer.genesis.operator_key);
   if (operatorKey === undefined) throw new Error(`${options.dir} lacks the operator's key`);
-  const headers = { Authorization: `Bearer ${directory.readToken()}`, 'Content-Type': 'application/json' };
-  const ask = async (path: string, body?: object): Promise<Record<string, unknown>> => {
-    const init = {
-      headers,
-      signal: AbortSignal.timeout(40_000),
-      ...(body && { method: 'POST', body: JSON.stringify(body) }),
-    };
-    const response = await fetch(new URL(path, options.at), init).catch(() => null);
-    const answer = Object(await response?.json().catch(() => null)) as Record<string, unknown>;
-    if (response !== null && response.status >= 400 && response.status < 500)
-      throw new Error(String(answer['detail']));
-    return answer;
-  };
-  const { site, sites = [] } = Sites.safeParse(await ask('/sites')).data ?? {};
-  const own = sites.find(({ name }) => name === site);
-  if (own === undefined) throw new Error(`no site of a ledger answers at ${options.at}`);
-  const naming = options.witnesses
-    ? await nameWitnesses(options.witnesses, options, 1)
-    : { witnesses: own['witnesses'] };
-  const number = Number(options.number ?? own.orders + 1);
-  const action = actionOf({ public_key: options.key ?? own.public_key, ...naming });
-  const { outcome } = await ask(
-    '/orders?wait_ms=30000',
-    keys.signOrder({ ...action, site, number }, operatorKey),
-  );
+  const token = directory.readToken();
+
+  const sitesBody = await sendRequest(options.at, token, '/sites');
+  const sitesResponse = SitesResponse.safeParse(sitesBody).data;
+  const site = sitesResponse?.sites.find(({ name }) => name === sitesResponse.site);
+  if (site === undefined) throw new Error(`no site of a ledger answers at ${options.at}`);
+
+  const maxAttempts = 1;
+  const witnessFields = options.witnesses
+    ? await identifyWitnesses(options.witnesses, options, maxAttempts)
+    : { witnesses: site['witnesses'] };
+  const orderNumber = Number(options.number ?? site.orders + 1);
+  const orderFields = createOrderFields({ public_key: options.key ?? site.public_key, ...witnessFields });
+  const signedOrder = signer.signOrder({ ...orderFields, site: site.name, number: orderNumber }, operatorKey);
+
+  const { outcome } = await sendRequest(options.at, token, '/orders?wait_ms=30000', signedOrder);
   if (outcome !== 'done')
-    throw new Error(`The outcome is unknown. Repeat the command with --number ${number}.`);
-  console.log(`${site} has carried out order ${number}`);
+    throw new Error(`The outcome is unknown. Repeat the command with --number ${orderNumber}.`);
+  console.log(`${site.name} has carried out order ${orderNumber}`);
 }
 
-function printReceipt(file: string, { dir }: Options): void {
-  const keys = new Directory(dir).readKeys();
-  for (const { decision, site, sequence, time } of receiptsIn(file, keys)) {
+/**
+ * Sends a request to a ledger process. The method is POST if there is a body, and otherwise GET.
+ *
+ * @returns The body of the response, or an empty object if there was no response with a JSON body.
+ * @throws If the process refuses the request with a 4xx status.
+ */
+async function sendRequest(baseUrl: string, token: string, path: string, body?: object): Promise<JsonObject> {
+  const headers = { Authorization: `Bearer ${token}`, 'Content-Type': 'application/json' };
+  const postFields = body === undefined ? {} : { method: 'POST', body: JSON.stringify(body) };
+  const request = { headers, signal: AbortSignal.timeout(ORDER_REQUEST_TIMEOUT_MS), ...postFields };
+
+  const response = await fetch(new URL(path, baseUrl), request).catch(() => null);
+  const responseBody = toJsonObject(await response?.json().catch(() => null));
+
+  const isRefused = response !== null && response.status >= 400 && response.status < 500;
+  if (isRefused) throw new Error(String(responseBody['detail']));
+  return responseBody;
+}
+
+function printReceipts(file: string, { dir }: CommonOptions): void {
+  const signer = new Directory(dir).readKeys();
+  for (const { decision, site, sequence, time } of readReceiptsOrExit(file, signer)) {
     const { id, from, to, amount, outcome } = decision;
-    const what = `${amount} centavos from ${from} to ${to}`;
-    console.log(
-      `valid: ${id} ${outcome === 'settled' ? `paid ${what}` : `was rejected (${outcome}): ${what}`}`,
-    );
+    const payment = `${amount} centavos from ${from} to ${to}`;
+    const result = outcome === 'settled' ? `paid ${payment}` : `was rejected (${outcome}): ${payment}`;
+    console.log(`valid: ${id} ${result}`);
     console.log(`accepted at ${new Date(time).toISOString()}, and final in entry ${sequence} of ${site}`);
   }
-  console.log(`ledger ${keys.genesisHash}; compare this with the one that the operator has published`);
+  console.log(`ledger ${signer.genesisHash}; compare this with the one that the operator has published`);
 }
 
-function printAudit(sources: readonly string[], { dir, receipts }: Options & { receipts: string[] }): void {
-  const keys = new Directory(dir).readKeys();
-  const result = auditOf(
-    keys,
-    sources,
-    receipts.flatMap((file) => receiptsIn(file, keys)),
-  );
-  const { entries, settled, rejected, accounts, violations, outdated } = result;
-  const verdict = violations.length > 0 ? 'NOT SOUND' : outdated.length > 0 ? 'UNDECIDED' : 'sound';
-  for (const { name, balance } of verdict === 'sound' ? accounts : []) console.log(`${name} ${balance}`);
-  for (const site of outdated)
+function printAudit(sources: readonly string[], options: CommonOptions & { receipts: string[] }): void {
+  const signer = new Directory(options.dir).readKeys();
+  const receipts = options.receipts.flatMap((file) => readReceiptsOrExit(file, signer));
+  const { result, heads } = runAudit(signer, sources, receipts);
+  const verdict = getVerdict(result);
+
+  if (verdict === 'sound') {
+    for (const { name, balance } of result.accounts) console.log(`${name} ${balance}`);
+  }
+  for (const site of result.outdated)
     console.log(`${site}'s export lacks a grant that was credited: export it again`);
-  if (result.abandoned > 0)
+  if (result.abandoned > 0) {
     console.log(`a recovery has abandoned ${result.abandoned} archived entries; their payments do not count`);
-  if (verdict === 'UNDECIDED') process.exitCode = EXIT.usage;
-  for (const { site, sequence, time } of result.heads)
+  }
+  if (verdict === 'UNDECIDED') process.exitCode = EXIT_CODES.usage;
+
+  for (const { site, sequence, time } of heads) {
     console.log(`${site} had ${sequence} entries at ${new Date(time).toISOString()}`);
+  }
   console.log(
-    `ledger ${keys.genesisHash}\n${verdict}: ${entries} entries with ${settled} settled and ` +
-      `${rejected} rejected transfers`,
+    `ledger ${signer.genesisHash}\n${verdict}: ${result.entries} entries with ${result.settled} settled and ` +
+      `${result.rejected} rejected transfers`,
   );
 }
 
-function printOutcomes(sources: readonly string[], { dir, ids }: Options & { ids?: string[] }): void {
-  const open = new Set(ids);
-  /** by site: the time of its last entry */
-  const finalUntil = new Map<string, number>();
-  const { violations } = auditOf(
-    new Directory(dir).readKeys(),
-    sources,
-    [],
-    ({ site, operations, sequence, time }) => {
-      finalUntil.set(site, time);
-      const acceptedAt = new Date(time).toISOString();
-      for (const one of operations)
-        if (one.type === 'transfer' && (ids === undefined || open.delete(one.id)))
-          console.log(
-            JSON.stringify({
-              ...one,
-              type: undefined,
-              sequence,
-              accepted_at: acceptedAt,
-              final_at: acceptedAt,
-            }),
-          );
-    },
-  );
-  for (const id of violations.length === 0 ? open : []) {
-    const isOver = (finalUntil.get(homeOf(id)) ?? 0) > deadlineOf(id);
-    console.log(JSON.stringify({ id, outcome: isOver ? 'none' : 'unknown' }));
+function getVerdict({ violations, outdated: outdatedSites }: Audit) {
+  if (violations.length > 0) return 'NOT SOUND';
+  if (outdatedSites.length > 0) return 'UNDECIDED';
+  return 'sound';
+}
+
+/** Audits the ledger, and prints the outcome of each transfer whose id is given, or of all transfers. */
+function printOutcomes(sources: readonly string[], { dir, ids }: CommonOptions & { ids?: string[] }): void {
+  const unresolvedIds = new Set(ids);
+  const lastEntryTimeBySite = new Map<string, number>();
+
+  const printTransfers = ({ site, operations, sequence, time }: Entry): void => {
+    lastEntryTimeBySite.set(site, time);
+    const acceptedAt = new Date(time).toISOString();
+
+    for (const operation of operations) {
+      if (operation.type !== 'transfer') continue;
+      const isRequested = ids === undefined || unresolvedIds.has(operation.id);
+      if (!isRequested) continue;
+
+      unresolvedIds.delete(operation.id);
+      const { type: _type, ...transfer } = operation;
+      console.log(JSON.stringify({ ...transfer, sequence, accepted_at: acceptedAt, final_at: acceptedAt }));
+    }
+  };
+
+  const signer = new Directory(dir).readKeys();
+  const { result } = runAudit(signer, sources, [], printTransfers);
+  if (result.violations.length > 0) return;
+
+  // A transfer's id names its site and its deadline. Once that site's chain has passed the deadline, the transfer can
+  // never settle.
+  for (const id of unresolvedIds) {
+    const lastEntryTime = lastEntryTimeBySite.get(homeOf(id)) ?? 0;
+    const hasDeadlinePassed = lastEntryTime > deadlineOf(id);
+    console.log(JSON.stringify({ id, outcome: hasDeadlinePassed ? 'none' : 'unknown' }));
   }
 }
 
-/** Prints the violations, and sets the exit code. */
-function auditOf(
-  keys: Keys,
+/**
+ * Audits the ledger. If there are violations, this function prints them and sets the exit code.
+ *
+ * @param sources The paths of export files and of archive directories.
+ * @param onEntry Called with each valid entry.
+ */
+function runAudit(
+  signer: Keys,
   sources: readonly string[],
   receipts: readonly Proven[],
-  visit?: (entry: Entry) => void,
+  onEntry?: (entry: Entry) => void,
 ) {
-  const archives = sources.filter((one) => one !== '-' && statSync(one).isDirectory());
-  const exports = sources
-    .filter((one) => !archives.includes(one))
-    .map((file) => {
-      const [first = '', ...lines] = textOf(file).split('\n');
-      const head = keys.openHead(jsonIn(first));
-      if (head === null)
-        throw new Error(`${file} is no export of this ledger: it does not begin with a signed head`);
-      return { head, lines };
-    });
-  function* linesOf(site: string): Generator<string> {
-    yield* archivedLines(archives, site);
-    for (const { head, lines } of exports) if (head.site === site) yield* lines;
+  const archiveDirectories = sources.filter((path) => path !== '-' && statSync(path).isDirectory());
+  const exportFiles = sources.filter((path) => !archiveDirectories.includes(path));
+  const siteExports = exportFiles.map((file) => readExport(file, signer));
+  const heads = siteExports.map(({ head }) => head);
+
+  function* readSiteLines(site: string): Generator<string> {
+    yield* archivedLines(archiveDirectories, site);
+    for (const { head, entryLines } of siteExports) {
+      if (head.site === site) yield* entryLines;
+    }
   }
-  const heads = exports.map(({ head }) => head);
-  let shownAt = performance.now();
-  const result: Audit = audit(keys, { heads, linesOf, receipts }, (entry) => {
-    visit?.(entry);
-    if (performance.now() - shownAt < 5_000) return;
-    shownAt = performance.now();
+
+  let lastProgressAt = performance.now();
+  const result = audit(signer, { heads, linesOf: readSiteLines, receipts }, (entry) => {
+    onEntry?.(entry);
+    if (performance.now() - lastProgressAt < AUDIT_PROGRESS_INTERVAL_MS) return;
+
+    lastProgressAt = performance.now();
     console.error(`at entry ${entry.sequence} of ${entry.site}`);
   });
+
   for (const violation of result.violations) console.log(`violation: ${violation}`);
-  if (result.violations.length > 0) process.exitCode = EXIT.violation;
-  return { ...result, heads };
+  if (result.violations.length > 0) process.exitCode = EXIT_CODES.violation;
+  return { result, heads };
 }
 
-/** Exits unless there is one, all are valid, and each says the same as the answer around it. */
-function receiptsIn(file: string, keys: Keys): readonly Proven[] {
-  const json = Object(jsonIn(textOf(file))) as Record<string, unknown>;
-  const batch = z.array(z.record(z.string(), z.unknown())).safeParse(json['transfers']).data;
-  const answers = batch?.filter((one) => 'receipt' in one || one['outcome'] === 'settled') ?? [json];
-  const proven = answers.flatMap((answer) => {
-    const receipt = keys.openReceipt(answer['receipt'] ?? answer);
-    const { outcome, reason = outcome } = answer;
-    const told: Record<string, unknown> = { ...answer, outcome: outcome === 'rejected' ? reason : outcome };
-    const agrees = ([field, value]: [string, unknown]): boolean => (told[field] ?? value) === value;
-    return receipt !== null && Object.entries(receipt.decision).every(agrees) ? receipt : [];
-  });
-  if (proven.length > 0 && proven.length === answers.length) return proven;
+/**
+ * Reads the output of `GET /export`. Its first line, the head, is the site's signed statement of where its chain ends.
+ */
+function readExport(file: string, signer: Keys) {
+  const [firstLine = '', ...entryLines] = readFileOrStdin(file).split('\n');
+  const head = signer.openHead(jsonIn(firstLine));
+  if (head === null)
+    throw new Error(`${file} is no export of this ledger: it does not begin with a signed head`);
+
+  return { head, entryLines };
+}
+
+/**
+ * Reads and verifies the receipts in a file. The file holds a bare receipt, the response to one transfer, or the
+ * response to a batch. The process exits unless there is at least one receipt, and all receipts are valid.
+ */
+function readReceiptsOrExit(file: string, signer: Keys): readonly Proven[] {
+  const content = toJsonObject(jsonIn(readFileOrStdin(file)));
+  const batchResults = z.array(z.record(z.string(), z.unknown())).safeParse(content['transfers']).data;
+
+  // A batch may include transfers without a receipt, such as pending transfers. A settled transfer must have a receipt.
+  const needsVerification = (result: JsonObject): boolean =>
+    'receipt' in result || result['outcome'] === 'settled';
+  const results = batchResults === undefined ? [content] : batchResults.filter(needsVerification);
+
+  const validReceipts = results.flatMap((result) => verifyTransferResult(result, signer) ?? []);
+  if (validReceipts.length > 0 && validReceipts.length === results.length) return validReceipts;
+
   console.log(
-    `invalid: ${file} lacks a matching receipt from the site of its id, in ledger ${keys.genesisHash}`,
+    `invalid: ${file} lacks a matching receipt from the site of its id, in ledger ${signer.genesisHash}`,
   );
-  process.exit(EXIT.violation);
+  process.exit(EXIT_CODES.violation);
 }
 
-/** Returns the fields that name these witnesses in the genesis or an order. Only a URL reveals an incarnation. */
-async function nameWitnesses(nodes: readonly string[], options: Options, tries: number) {
-  const token = latticeTokenOf(options);
-  const identify = (url: string, left: number): Promise<NodeIdentity> =>
-    fetchIdentity(url, token).catch(async (error: Error) => {
-      if (left === 1) throw error;
-      if (left % 10 === 5) console.error(`waiting for ${error.message}`);
-      return pause(NODE_WAIT.everyMs).then(() => identify(url, left - 1));
-    });
+/**
+ * Returns what a receipt proves, or null if the receipt is invalid or contradicts the unsigned fields next to it.
+ *
+ * @param result The API's result for one transfer, or a bare receipt.
+ */
+function verifyTransferResult(result: JsonObject, signer: Keys): Proven | null {
+  const receipt = signer.openReceipt(result['receipt'] ?? result);
+  if (receipt === null) return null;
+
+  // The API reports a rejection as the outcome `rejected` with a `reason`. In a receipt, that reason is the outcome.
+  const { outcome, reason = outcome } = result;
+  const unsignedFields: JsonObject = { ...result, outcome: outcome === 'rejected' ? reason : outcome };
+
+  const isConsistent = Object.entries(receipt.decision).every(([field, provenValue]) => {
+    const unsignedValue = unsignedFields[field];
+    return unsignedValue === undefined || unsignedValue === null || unsignedValue === provenValue;
+  });
+  return isConsistent ? receipt : null;
+}
+
+/**
+ * Returns the fields that name these witnesses in the genesis or in an order. The fields are the witnesses' peer ids
+ * and, for each node that has ever lost data, its *incarnation*, an id that changes with every such loss.
+ *
+ * @param nodes A URL or a peer id for each node. The incarnation can be found only for a node that is given by its URL.
+ */
+async function identifyWitnesses(nodes: readonly string[], options: CommonOptions, maxAttempts: number) {
+  const token = readNodeToken(options);
   const identities = await Promise.all(
-    nodes.map(async (node): Promise<NodeIdentity> =>
-      node.includes('://') ? identify(node, tries) : { peerId: node },
-    ),
+    nodes.map(async (node): Promise<NodeIdentity> => {
+      const isUrl = node.includes('://');
+      return isUrl ? fetchIdentityWithRetries(node, token, maxAttempts) : { peerId: node };
+    }),
   );
 
   const witnesses = identities.map(({ peerId }) => peerId);
-  const losses = identities.flatMap(({ peerId, incarnation }) =>
+  const incarnationEntries = identities.flatMap(({ peerId, incarnation }) =>
     incarnation === undefined ? [] : [[peerId, incarnation] as const],
   );
-  return { witnesses, ...(losses.length > 0 && { incarnations: Object.fromEntries(losses) }) };
+  if (incarnationEntries.length === 0) return { witnesses };
+  return { witnesses, incarnations: Object.fromEntries(incarnationEntries) };
 }
 
-function latticeTokenOf({ latticeTokenFile: file }: Options): string | undefined {
-  return file === undefined ? undefined : textOf(file).trim();
+async function fetchIdentityWithRetries(
+  url: string,
+  token: string | undefined,
+  maxAttempts: number,
+): Promise<NodeIdentity> {
+  for (let remainingAttempts = maxAttempts; ; remainingAttempts -= 1) {
+    try {
+      return await fetchIdentity(url, token);
+    } catch (error) {
+      if (remainingAttempts === 1) throw error;
+
+      // Every tenth attempt prints a message. The first few attempts print none, because a short wait is normal.
+      if (remainingAttempts % 10 === 5) console.error(`waiting for ${(error as Error).message}`);
+      await sleep(NODE_RETRY_DELAY_MS);
+    }
+  }
 }
 
-function textOf(file: string): string {
+/** Returns the API token of the key-value nodes, or undefined if the user has named no token file. */
+function readNodeToken({ latticeTokenFile }: CommonOptions): string | undefined {
+  return latticeTokenFile === undefined ? undefined : readFileOrStdin(latticeTokenFile).trim();
+}
+
+function readFileOrStdin(file: string): string {
   return file === '-' ? standardInput : readFileSync(file, 'utf8');
+}
+
+/** Makes it safe to read fields from any value. Null and undefined become an empty object. */
+function toJsonObject(value: unknown): JsonObject {
+  return Object(value) as JsonObject;
 }

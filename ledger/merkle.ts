@@ -1,54 +1,81 @@
-/** The Merkle tree over the operations of an entry. Hashes are SHA-256 in hex. @see RFC 9162, section 2.1 */
+/**
+ * Builds the Merkle tree over the operations of one ledger entry, and creates and checks the paths with which a receipt
+ * proves that an operation belongs to that entry. All hashes are SHA-256 in hexadecimal.
+ *
+ * @see RFC 9162, section 2.1
+ */
 import { hash } from 'node:crypto';
 
-/** Its levels, from the leaves up to the root. A node without a sibling moves up unchanged. */
+/** The hashes on each level of a tree, from the leaves up to the root. A node without a sibling moves up unchanged. */
 export type Tree = readonly (readonly string[])[];
 
 export function treeOf(leaves: readonly string[]): Tree {
-  let level = leaves.map(leafHash);
+  let level = leaves.map(hashLeaf);
   const levels = [level];
   while (level.length > 1) {
-    const below = level;
-    level = Array.from({ length: Math.ceil(below.length / 2) }, (_, i) => {
-      const [left = '', right] = [below[2 * i], below[2 * i + 1]];
-      return right === undefined ? left : nodeHash(left, right);
-    });
+    level = computeParentLevel(level);
     levels.push(level);
   }
   return levels;
 }
 
+/** The root of an empty tree is the hash of the empty string. */
 export function rootOf(tree: Tree): string {
   return tree.at(-1)?.[0] ?? hash('sha256', '');
 }
 
-/** The siblings of a leaf and its ancestors. */
-export function pathOf(tree: Tree, index: number): readonly string[] {
-  return tree.flatMap((level, height) => level[(index >> height) ^ 1] ?? []);
+/** Returns the hashes that lead from a leaf to the root, which are the siblings of the leaf and of its ancestors. */
+export function pathOf(tree: Tree, leafIndex: number): readonly string[] {
+  return tree.flatMap((level, height) => {
+    const ancestorIndex = leafIndex >> height;
+    const siblingIndex = ancestorIndex % 2 === 0 ? ancestorIndex + 1 : ancestorIndex - 1;
+    const sibling = level[siblingIndex];
+    return sibling === undefined ? [] : [sibling];
+  });
 }
 
-/** @returns the root that a path leads to; null if it does not fit a tree with `count` leaves */
+/** Returns the root to which a leaf's path leads, or null if the path does not fit a tree with `leafCount` leaves. */
 export function rootAlong(
   leaf: string,
-  index: number,
-  count: number,
+  leafIndex: number,
+  leafCount: number,
   path: readonly string[],
 ): string | null {
-  const siblings = [...path];
-  let node = leafHash(leaf);
-  for (let [at, last] = [index, count - 1]; last > 0; [at, last] = [at >> 1, last >> 1]) {
-    if (at === last && at % 2 === 0) continue;
-    const sibling = siblings.shift();
-    if (sibling === undefined) return null;
-    node = at % 2 === 0 ? nodeHash(node, sibling) : nodeHash(sibling, node);
+  const remainingSiblings = [...path];
+  let currentHash = hashLeaf(leaf);
+
+  // Each iteration moves up one level, on which both indexes are halved.
+  let index = leafIndex;
+  let lastIndex = leafCount - 1;
+  while (lastIndex > 0) {
+    const isLeftChild = index % 2 === 0;
+    const hasSibling = !isLeftChild || index !== lastIndex;
+    if (hasSibling) {
+      const sibling = remainingSiblings.shift();
+      if (sibling === undefined) return null;
+      currentHash = isLeftChild ? hashChildren(currentHash, sibling) : hashChildren(sibling, currentHash);
+    }
+    index >>= 1;
+    lastIndex >>= 1;
   }
-  return siblings.length === 0 && index < count ? node : null;
+
+  const doesPathFit = remainingSiblings.length === 0 && leafIndex < leafCount;
+  return doesPathFit ? currentHash : null;
 }
 
-function leafHash(leaf: string): string {
+function computeParentLevel(level: readonly string[]): string[] {
+  return Array.from({ length: Math.ceil(level.length / 2) }, (_, i) => {
+    const left = level[2 * i] ?? '';
+    const right = level[2 * i + 1];
+    return right === undefined ? left : hashChildren(left, right);
+  });
+}
+
+/** A leaf is prefixed with the byte 0 and an inner node with the byte 1, so that neither can pass for the other. */
+function hashLeaf(leaf: string): string {
   return hash('sha256', `\0${leaf}`);
 }
 
-function nodeHash(left: string, right: string): string {
+function hashChildren(left: string, right: string): string {
   return hash('sha256', Buffer.from(`01${left}${right}`, 'hex'));
 }

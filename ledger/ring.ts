@@ -1,87 +1,135 @@
 /**
- * The published entries of one site. An entry is stored in the pool `<prefix><sequence modulo size>/` (slots.ts), so a
- * reader knows where to look, and the keys are used again in the next round.
+ * Stores the published entries of one ledger site on the key-value nodes, in a ring buffer of reusable keys.
  *
- * A pool usually has one slot. It gets more if the site remembers more entries than the ring has pools. No entry is
- * ever overwritten to make room. All methods throw LatticeError if the node fails.
+ * The ring consists of *pools*. A pool is a key prefix with a few numbered keys, which are called *slots* (see
+ * ./slots.ts). An entry is stored in the pool `<prefix><sequence number modulo ring size>/`, so a reader knows where to
+ * look, and the keys are reused on the next pass around the ring.
+ *
+ * A pool usually has one slot. It gets more slots if the site keeps more entries than the ring has pools, because no
+ * entry is ever overwritten to make room. All methods throw LatticeError if the node fails.
  */
 import type { Json, LatticeClient } from '../client/index.ts';
 import { Header, Sealed, type Genesis } from './core/schema.ts';
 import { jsonIn } from './keys.ts';
 import { freeSlots, readSlots, storeInPool, type Slot } from './slots.ts';
 
-/** The stored values by the sequence that each claims. Nothing about them is verified yet. */
+/** The stored values, by the sequence number that each value claims to have. The values have not been verified. */
 export type ValuesBySequence = Map<number, Json[]>;
 
 /**
- * A ring has room for about eight segments of the smallest entries, and a site usually remembers six. These two numbers
- * are part of the format: a process with other numbers would not find the entries.
+ * These two numbers determine the size of a ring. The ring then has room for the entries of about eight checkpoint
+ * intervals, even if each entry is as small as possible, and a site usually keeps six intervals. The numbers are part
+ * of the storage format, because a process with other numbers would not find the entries.
  */
 const OPERATIONS_PER_POOL = 2.5;
-const POOLS_MIN = 32;
-/** Most polls find nothing new, so a read begins with few pools, and widens while it finds entries. */
-const WINDOW = { first: 2, growth: 4 };
+const MIN_POOL_COUNT = 32;
 
+/** Most polls find nothing new, so a read begins with few pools, and reads more at once while it finds entries. */
+const INITIAL_WINDOW_SIZE = 2;
+const WINDOW_GROWTH_FACTOR = 4;
+
+/** In the methods of this class, a range includes `startSequence` and excludes `endSequence`. */
 export class Ring {
   /** The number of pools. */
   readonly size: number;
   readonly #prefix: string;
 
+  /** @param genesis The definition of the ledger, which states after how many operations a checkpoint follows. */
   constructor(genesis: Genesis, prefix: string) {
-    this.size = Math.max(POOLS_MIN, Math.ceil(genesis.checkpoint_every / OPERATIONS_PER_POOL));
+    this.size = Math.max(MIN_POOL_COUNT, Math.ceil(genesis.checkpoint_every / OPERATIONS_PER_POOL));
     this.#prefix = prefix;
   }
 
-  /** Resolves when this many nodes have the entry on disk. */
-  store(client: LatticeClient, sequence: number, sealed: Json, copies: number): Promise<void> {
-    return storeInPool(client, this.#getPool(sequence % this.size), [sealed], copies);
+  /** Resolves when at least `minCopies` nodes have the entry on disk. */
+  store(client: LatticeClient, sequence: number, signedEntry: Json, minCopies: number): Promise<void> {
+    const poolPrefix = this.#formatPoolPrefix(sequence % this.size);
+    return storeInPool(client, poolPrefix, [signedEntry], minCopies);
   }
 
-  /** Reads the entries from `from` up to, but not including, `to`. */
-  async read(client: LatticeClient, from: number, to: number): Promise<ValuesBySequence> {
-    const found: ValuesBySequence = new Map();
-    for (const { values } of await this.readSlots(client, from, to))
-      for (const value of values) {
+  /** Reads the stored values of the entries in the range. */
+  async read(client: LatticeClient, startSequence: number, endSequence: number): Promise<ValuesBySequence> {
+    const slots = await this.readSlots(client, startSequence, endSequence);
+
+    const valuesBySequence: ValuesBySequence = new Map();
+    for (const slot of slots) {
+      for (const value of slot.values) {
         const sequence = parseSequence(value);
-        if (sequence >= from && sequence < to) found.set(sequence, [...(found.get(sequence) ?? []), value]);
+        if (sequence < startSequence || sequence >= endSequence) continue;
+
+        const earlierValues = valuesBySequence.get(sequence) ?? [];
+        valuesBySequence.set(sequence, [...earlierValues, value]);
       }
-    return found;
-  }
-
-  /** Reads as `read` does, but stops early where the chain seems to end. */
-  async readUntilEnd(client: LatticeClient, from: number, to: number): Promise<ValuesBySequence> {
-    const found: ValuesBySequence = new Map();
-    for (let start = from, width = WINDOW.first; start < to; start += width, width *= WINDOW.growth) {
-      const end = Math.min(start + width, to);
-      for (const [sequence, values] of await this.read(client, start, end)) found.set(sequence, values);
-      if (!found.has(end - 1)) break;
     }
-    return found;
+    return valuesBySequence;
   }
 
-  /** Reads the pools of these sequences, with the entries of all rounds. */
-  async readSlots(client: LatticeClient, from: number, to: number): Promise<readonly Slot[]> {
-    const start = from % this.size;
-    const end = start + Math.min(to - from, this.size);
-    const readPools = (first: number, next: number) =>
-      readSlots(client, { prefix: this.#prefix, start: this.#getPool(first), end: this.#getPool(next) });
+  /** Works like `read`, but stops early where the site's entries appear to end. */
+  async readUntilEnd(
+    client: LatticeClient,
+    startSequence: number,
+    endSequence: number,
+  ): Promise<ValuesBySequence> {
+    const valuesBySequence: ValuesBySequence = new Map();
+    let windowStart = startSequence;
+    let windowSize = INITIAL_WINDOW_SIZE;
 
-    const slots = await readPools(start, end);
-    return end <= this.size ? slots : [...slots, ...(await readPools(0, end - this.size))];
+    while (windowStart < endSequence) {
+      const windowEnd = Math.min(windowStart + windowSize, endSequence);
+      const windowValues = await this.read(client, windowStart, windowEnd);
+      for (const [sequence, values] of windowValues) valuesBySequence.set(sequence, values);
+
+      const hasLastEntryOfWindow = valuesBySequence.has(windowEnd - 1);
+      if (!hasLastEntryOfWindow) break;
+
+      windowStart += windowSize;
+      windowSize *= WINDOW_GROWTH_FACTOR;
+    }
+    return valuesBySequence;
   }
 
-  /** Frees those of the slots that hold nothing from entry `oldest` on. */
-  freeBefore(client: LatticeClient, slots: readonly Slot[], oldest: number): Promise<void> {
-    return freeSlots(client, slots, (value) => parseSequence(value) < oldest);
+  /** Reads all slots of the pools for the range. They may also hold entries from other passes around the ring. */
+  async readSlots(
+    client: LatticeClient,
+    startSequence: number,
+    endSequence: number,
+  ): Promise<readonly Slot[]> {
+    const readPools = (startPosition: number, endPosition: number) => {
+      const start = this.#formatPoolPrefix(startPosition);
+      const end = this.#formatPoolPrefix(endPosition);
+      return readSlots(client, { prefix: this.#prefix, start, end });
+    };
+
+    const firstPosition = startSequence % this.size;
+    const poolCount = Math.min(endSequence - startSequence, this.size);
+    const slots = await readPools(firstPosition, firstPosition + poolCount);
+
+    // A range that passes the end of the ring continues at its start.
+    const wrappedPoolCount = firstPosition + poolCount - this.size;
+    if (wrappedPoolCount <= 0) return slots;
+
+    const wrappedSlots = await readPools(0, wrappedPoolCount);
+    return [...slots, ...wrappedSlots];
   }
 
-  #getPool(position: number): string {
+  /** Frees each of the slots that holds only entries before `oldestKeptSequence`. */
+  freeBefore(client: LatticeClient, slots: readonly Slot[], oldestKeptSequence: number): Promise<void> {
+    return freeSlots(client, slots, (value) => parseSequence(value) < oldestKeptSequence);
+  }
+
+  #formatPoolPrefix(position: number): string {
     return `${this.#prefix}${String(position).padStart(6, '0')}/`;
   }
 }
 
-/** @returns 0 if the value is no entry */
+/** Returns the sequence number in the header of a stored entry, or 0 if the value has no such header. */
 function parseSequence(value: Json): number {
-  const header = jsonIn(Sealed.shape.header.safeParse(Reflect.get(Object(value), 'header')).data ?? '');
-  return Header.shape.sequence.safeParse(Reflect.get(Object(header), 'sequence')).data ?? 0;
+  // An entry stores its header as JSON text.
+  const headerText = Sealed.shape.header.safeParse(getField(value, 'header')).data ?? '';
+  const sequence = getField(jsonIn(headerText), 'sequence');
+  return Header.shape.sequence.safeParse(sequence).data ?? 0;
+}
+
+/** Returns undefined if the value is not an object with this field. */
+function getField(value: unknown, fieldName: string): unknown {
+  return Reflect.get(Object(value), fieldName);
 }

@@ -1,6 +1,13 @@
-/** Runs the core of one process: feeds it transfers and the chains, performs its effects, and wakes waiting payers. */
+/**
+ * Runs one process of a ledger site. The site's logic (./core/site.ts) is a pure state machine, which takes inputs and
+ * returns effects. This file feeds it inputs, performs its effects on the key-value nodes (the "lattice") and on the
+ * archive, and notifies the HTTP requests that are waiting for an outcome.
+ *
+ * Each site records its payments in a hash chain of entries, on which a few nodes, its *witnesses*, vote. A *book* is
+ * the state that results from a site's chain, and a *checkpoint* is a signed snapshot of that state.
+ */
 import { EventEmitter } from 'node:events';
-import { setTimeout as pause } from 'node:timers/promises';
+import { setTimeout as sleep } from 'node:timers/promises';
 import { LRUCache } from 'lru-cache';
 import type { Logger } from 'winston';
 import { LatticeError, type LatticeClient } from '../client/index.ts';
@@ -26,69 +33,102 @@ export interface ServiceModules {
 
 export interface ServiceOptions {
   readonly site: string;
-  /** a directory */
+  /** The path of the archive directory. */
   readonly archive: string;
 }
 
-type Checkpoint = Extract<Effect, { type: 'checkpoint' }>;
+interface ServiceEvents {
+  /** Our own chain has advanced, either by this entry or, with null, by a jump to a checkpoint. */
+  advanced: [entry: Entry | null];
+  /** A value that was missing or overwritten in the lattice has been written again. */
+  repaired: [];
+}
 
-/** Then another node is asked too. */
+/** The progress of reading one site's chain. */
+interface ChainReads {
+  /** The start time of the pending read on each node. */
+  readonly pendingSinceByClient: Map<LatticeClient, number>;
+  /** Counts the reads, so that they rotate through the nodes. */
+  rotationCount: number;
+}
+
+interface ArchivedCheckpoint {
+  readonly state: State;
+  readonly statement: Statement;
+  /** This is true until this process has stored the checkpoint in the lattice. */
+  isNew: boolean;
+}
+
+/** The data that all receipts for the transfers of one entry share. */
+interface SharedReceiptData {
+  readonly statement: Statement;
+  readonly tree: Tree;
+}
+
+type CheckpointEffect = Extract<Effect, { type: 'checkpoint' }>;
+
+/** If the read of a chain takes longer than this, the chain may be read from another node too. */
 const SLOW_READ_MS = 400;
-const UPKEEP_EVERY_MS = 3_000;
-const IMPORT_EVERY_MS = 1_000;
-/** The status names a full node for this long after it has refused a write. A refused write is repeated sooner. */
-const FULL_NODE_MS = 10_000;
+const MAINTENANCE_INTERVAL_MS = 3_000;
+const ARCHIVE_IMPORT_INTERVAL_MS = 1_000;
+/**
+ * The status mentions a full node for this long after the node has refused a write. Refused writes are retried sooner,
+ * so the notice stays for as long as the node is full.
+ */
+const FULL_NODE_NOTICE_MS = 10_000;
 
-/** The process needs no state of its own to start, so it may be killed at any moment. */
+/** A process needs no local state in order to start, so it may be killed at any moment. */
 export class Service {
   readonly site: Site;
   readonly keys: Keys;
-  /** `advanced`: with the new entry of our chain, or null. `repaired`: a key of the lattice was written again */
-  readonly events = new EventEmitter<{ advanced: [Entry | null]; repaired: [] }>().setMaxListeners(0);
-  readonly #modules: ServiceModules;
-  readonly #chains: Chains;
-  readonly #archiveImport: ArchiveImport;
+  /** Every waiting request adds a listener, so the number of listeners is unlimited. */
+  readonly events = new EventEmitter<ServiceEvents>().setMaxListeners(0);
+  readonly #dependencies: ServiceModules;
+  readonly #chainStore: Chains;
+  readonly #archiveImporter: ArchiveImport;
   readonly #archiver: Archiver;
-  /** by site: the nodes that are being asked for its chain, and since when */
-  readonly #reads = new Map<string, { readonly asked: Map<LatticeClient, number>; turn: number }>();
-  /** sites whose checkpoint is being read */
-  readonly #restoring = new Set<string>();
-  /** by the hash of an entry. Payers mostly ask for the latest ones. */
-  readonly #receipts = new LRUCache<string, { readonly statement: Statement; readonly tree: Tree }>({
-    max: 32,
-  });
-  /** segments that are not archived yet come first */
-  #archiving: Promise<unknown> = Promise.resolve();
-  /** the latest whose segments are in the archive or its backlog */
-  #checkpoint: { readonly state: State; readonly signed: Statement; isNew: boolean } | null = null;
-  #scrubFrom = 0;
-  /** The entry of our chain that the lattice has lacked since the chain last advanced. */
-  #gap: number | null = null;
-  /** the last error of the lattice */
-  #trouble: string | null = null;
-  /** The last time that a node refused a write for lack of room, and its advice. */
-  #fullNode = { at: -Infinity, message: '' };
-  #logged = '';
+  readonly #chainReadsBySite = new Map<string, ChainReads>();
+  /** The sites whose books are being restored from a checkpoint. */
+  readonly #restoringSites = new Set<string>();
+  /** A small cache is enough, because payers mostly request receipts for the latest entries. */
+  readonly #receiptDataByEntryHash = new LRUCache<string, SharedReceiptData>({ max: 32 });
+  /** The end of a chain of promises that archives the checkpoints one at a time, in their order. */
+  #archiveQueue: Promise<unknown> = Promise.resolve();
+  /** The latest checkpoint whose entries are safe in the archive or in the archive's backlog. */
+  #latestCheckpoint: ArchivedCheckpoint | null = null;
+  /** The entry with which the next comparison of our chain with the lattice begins. */
+  #nextScrubSequence = 0;
+  /** An entry of our chain that has been found missing in the lattice since the chain last advanced, or null. */
+  #missingSequence: number | null = null;
+  /** The message of the last error from the lattice since the status was last logged. */
+  #lastLatticeError: string | null = null;
+  /** When a node last refused a write because it was full, and the node's error message. */
+  #fullNodeRefusal = { refusedAt: -Infinity, message: '' };
+  #lastLoggedStatus = '';
 
-  constructor(modules: ServiceModules, options: ServiceOptions) {
-    const { keys, nodes, directory } = modules;
-    [this.#modules, this.keys] = [modules, keys];
-    this.#chains = new Chains(keys, nodes, options.site);
-    this.#archiveImport = new ArchiveImport({ ...modules, chains: this.#chains }, options.archive);
+  constructor(dependencies: ServiceModules, options: ServiceOptions) {
+    const { keys: signer, nodes, directory, logger } = dependencies;
+    this.#dependencies = dependencies;
+    this.keys = signer;
+    this.#chainStore = new Chains(signer, nodes, options.site);
+    this.#archiveImporter = new ArchiveImport(
+      { keys: signer, nodes, chains: this.#chainStore, logger },
+      options.archive,
+    );
     this.#archiver = new Archiver(
       {
         writeFile: (file) => writeArchiveFile(options.archive, file),
-        backlog: this.#chains.backlog,
-        logger: modules.logger,
+        backlog: this.#chainStore.backlog,
+        logger,
       },
       { site: options.site },
     );
     this.site = new Site(
       {
-        genesis: keys.genesis,
-        genesisHash: keys.genesisHash,
-        hasKey: (key) => directory.privateKeyOf(key) !== undefined,
-        seal: (body) => keys.seal(body, this.#privateKey(body.key)),
+        genesis: signer.genesis,
+        genesisHash: signer.genesisHash,
+        hasKey: (publicKey) => directory.privateKeyOf(publicKey) !== undefined,
+        seal: (body) => signer.seal(body, this.#requirePrivateKey(body.key)),
         random: Math.random,
       },
       options.site,
@@ -98,254 +138,371 @@ export class Service {
   get status(): Status {
     const now = performance.now();
     const status = this.site.statusAt(now);
-    if (status.status === 'serving' || now - this.#fullNode.at > FULL_NODE_MS) return status;
-    return { ...status, reason: `${status.reason} A node is full: ${this.#fullNode.message}` };
+    if (status.status === 'serving' || !this.#wasNodeRecentlyFull(now)) return status;
+
+    return { ...status, reason: `${status.reason} A node is full: ${this.#fullNodeRefusal.message}` };
   }
 
-  /** What is wrong with the archive, or null if it works. Payments go on either way. */
+  /** Describes what is wrong with the archive, or is null if the archive works. Payments continue in both cases. */
   get archiveAlarm(): string | null {
     return this.#archiver.alarm;
   }
 
-  /** Never ends. An error that is neither the lattice's nor the archive's ends the process. */
+  /**
+   * Runs the periodic tasks, and never resolves. Failures of the lattice and of the archive are retried. Any other
+   * error ends the process.
+   */
   async run(): Promise<void> {
-    const every = async (ms: number, turn: () => unknown): Promise<never> => {
-      for (;;) await Promise.all([turn(), pause(ms)]);
-    };
     await Promise.all([
-      every(TICK_MS, () => this.#tick()),
-      every(UPKEEP_EVERY_MS, () => this.#upkeep().catch(this.#failed)),
-      every(UPKEEP_EVERY_MS, () => this.#archiver.catchUp().catch(this.#failed)),
-      every(IMPORT_EVERY_MS, () => this.#importArchive().catch(this.#failed)),
+      repeatForever(TICK_MS, () => this.#tick()),
+      repeatForever(MAINTENANCE_INTERVAL_MS, () => this.#maintainChain().catch(this.#handleLatticeError)),
+      repeatForever(MAINTENANCE_INTERVAL_MS, () => this.#archiver.catchUp().catch(this.#handleLatticeError)),
+      repeatForever(ARCHIVE_IMPORT_INTERVAL_MS, () => this.#importArchive().catch(this.#handleLatticeError)),
     ]);
   }
 
-  /** Steps the core, and resolves when `isDone` or after `waitMs`. */
+  /** Passes transfers or an operator's order to the site, and then waits as `waitUntil` does. */
   submit(
     input: Extract<Input, { type: 'submit' | 'order' }>,
-    waitMs: number,
+    timeoutMs: number,
     isDone: () => boolean,
   ): Promise<void> {
     this.#step(input);
-    return this.until(isDone, waitMs);
+    return this.until(isDone, timeoutMs);
   }
 
-  /** Resolves when `isDone` or after `waitMs`. It asks again whenever a book has advanced. */
-  until(isDone: () => boolean, waitMs: number): Promise<void> {
+  /** Resolves when `isDone` returns true, or after the timeout. `isDone` is called whenever our chain advances. */
+  until(isDone: () => boolean, timeoutMs: number): Promise<void> {
     return new Promise((resolve) => {
-      const end = (): void => {
+      const finish = (): void => {
         clearTimeout(timer);
-        this.events.off('advanced', check);
+        this.events.off('advanced', finishIfDone);
         resolve();
       };
-      const check = (): void => (isDone() ? end() : undefined);
-      const timer = setTimeout(end, waitMs);
-      this.events.on('advanced', check);
-      check();
+      const finishIfDone = (): void => {
+        if (isDone()) finish();
+      };
+
+      const timer = setTimeout(finish, timeoutMs);
+      this.events.on('advanced', finishIfDone);
+      finishIfDone();
     });
   }
 
+  /** Returns whether this process has the private key that belongs to the public key. */
   hasKey(publicKey: string): boolean {
-    return this.#modules.directory.privateKeyOf(publicKey) !== undefined;
+    return this.#dependencies.directory.privateKeyOf(publicKey) !== undefined;
   }
 
-  /** @returns why a recovery after the current head could lose archived entries, or null if it cannot */
+  /**
+   * Returns why recovering the site after its current last entry could lose archived entries, or null if it is safe.
+   */
   findRecoveryProblem(): string | null {
     const { book } = this.site;
-    return book === undefined ? null : this.#archiveImport.findRecoveryProblem(book.state);
+    return book === undefined ? null : this.#archiveImporter.findRecoveryProblem(book.state);
   }
 
-  /** How many of these witnesses it cannot find. */
-  async countUnknown(witnesses: readonly string[]): Promise<number> {
-    const found = await Promise.allSettled(witnesses.map((one) => this.#modules.nodes.named(one)));
-    return found.filter(({ status }) => status === 'rejected').length;
+  /** Counts the witnesses that this process cannot find at any of its node URLs. */
+  async countUnknown(witnessIds: readonly string[]): Promise<number> {
+    const lookups = await Promise.allSettled(
+      witnessIds.map((peerId) => this.#dependencies.nodes.named(peerId)),
+    );
+    return lookups.filter(({ status }) => status === 'rejected').length;
   }
 
-  /** All receipts of an entry share one signature. */
-  receiptOf({ entry: { hash, sealed }, index }: Place, state: State): Receipt {
-    const { header, operations } = sealed;
-    const signed = this.#receipts.get(hash) ?? {
+  /**
+   * Creates the receipt for the transfer at this position of an entry. All receipts of an entry share one signature.
+   */
+  receiptOf({ entry, index }: Place, state: State): Receipt {
+    const { header, operations } = entry.sealed;
+    const sharedData = this.#receiptDataByEntryHash.get(entry.hash) ?? {
       statement: this.sign('receipt', header, state),
       tree: treeOf(operations),
     };
-    this.#receipts.set(hash, signed);
+    this.#receiptDataByEntryHash.set(entry.hash, sharedData);
+
     return {
-      ...signed.statement,
+      ...sharedData.statement,
       operation: operations[index] ?? '',
       index,
-      path: pathOf(signed.tree, index),
+      path: pathOf(sharedData.tree, index),
     };
   }
 
-  sign(kind: 'receipt' | 'head' | 'checkpoint', payload: string, { key, authority }: State): Statement {
-    return {
-      payload,
-      signature: this.keys.sign(kind, payload, this.#privateKey(key)),
-      ...(authority && { authority }),
-    };
+  /** Signs a payload with the key that the site has in this state. */
+  sign(kind: 'receipt' | 'head' | 'checkpoint', payload: string, state: State): Statement {
+    const signature = this.keys.sign(kind, payload, this.#requirePrivateKey(state.key));
+
+    // If an operator's order has assigned the key, the statement includes that order, so that anybody can verify it.
+    const { authority } = state;
+    return authority === null ? { payload, signature } : { payload, signature, authority };
   }
 
+  /** Passes one input to the state machine, and starts the resulting effects without waiting for them. */
   #step(input: Input): void {
-    for (const effect of this.site.step(input, performance.now(), Date.now())) void this.#perform(effect);
+    const effects = this.site.step(input, performance.now(), Date.now());
+    for (const effect of effects) void this.#performEffect(effect);
   }
 
-  async #perform(effect: Effect): Promise<void> {
+  async #performEffect(effect: Effect): Promise<void> {
     switch (effect.type) {
       case 'call': {
-        const reading = await this.#chains.call(effect).catch(this.#failed);
-        return this.#step({ type: 'answered', acceptor: effect.acceptor, reading });
+        const reading = await this.#chainStore.call(effect).catch(this.#handleLatticeError);
+        this.#step({ type: 'answered', acceptor: effect.acceptor, reading });
+        return;
       }
       case 'read-clock': {
-        const report = await this.#modules.nodes.readClock(effect.witness).catch(this.#failed);
+        const report = await this.#dependencies.nodes
+          .readClock(effect.witness)
+          .catch(this.#handleLatticeError);
         if (report !== null) this.#step({ type: 'clock', witness: effect.witness, report });
         return;
       }
       case 'publish':
-        while ((await this.#chains.publish(effect.entry, effect.copies).catch(this.#failed)) === null)
-          await pause(TICK_MS);
-        return this.#step({ type: 'published', sequence: effect.entry.sequence });
+        await this.#retryUntilSuccess(TICK_MS, () => this.#chainStore.publish(effect.entry, effect.copies));
+        this.#step({ type: 'published', sequence: effect.entry.sequence });
+        return;
       case 'read':
-        return this.#read(effect.site);
+        return this.#readChain(effect.site);
       case 'advanced':
-        this.#gap = null;
-        return void this.events.emit('advanced', effect.entry);
+        this.#missingSequence = null;
+        this.events.emit('advanced', effect.entry);
+        return;
       case 'checkpoint':
-        return void (await (this.#archiving = this.#archiving.then(() => this.#archive(effect))));
+        this.#archiveQueue = this.#archiveQueue.then(() => this.#archiveCheckpoint(effect));
+        await this.#archiveQueue;
+        return;
     }
   }
 
   #tick(): void {
     this.#step({ type: 'tick' });
-    this.#logChanges();
+    this.#logStatusIfChanged();
   }
 
-  /** Asks the nodes in turn, so that one that is behind or frozen only slows it down. */
-  async #read(site: string): Promise<void> {
-    const { clients } = this.#modules.nodes;
-    const reads = this.#reads.get(site) ?? { asked: new Map<LatticeClient, number>(), turn: 0 };
-    this.#reads.set(site, reads);
-    if (
-      this.#restoring.has(site) ||
-      performance.now() - Math.max(-Infinity, ...reads.asked.values()) < SLOW_READ_MS
-    )
-      return;
-    const idle = clients.filter((one) => !reads.asked.has(one));
-    const client = idle[(reads.turn += 1) % idle.length];
+  /**
+   * Reads the next entries of a site's chain, and passes them to the state machine. Successive reads go to different
+   * nodes, so a node that is behind or frozen only slows the process down.
+   */
+  async #readChain(site: string): Promise<void> {
+    const reads = this.#chainReadsBySite.get(site) ?? { pendingSinceByClient: new Map(), rotationCount: 0 };
+    this.#chainReadsBySite.set(site, reads);
+    if (this.#restoringSites.has(site)) return;
+
+    const client = this.#selectClientForRead(reads);
     if (client === undefined) return;
-    const head = (): number => this.site.books.get(site)?.state.head.sequence ?? 0;
-    const before = head();
-    reads.asked.set(client, performance.now());
+
+    const getHeadSequence = (): number => this.site.books.get(site)?.state.head.sequence ?? 0;
+    const isAlreadyApplied = (sequence: number): boolean => sequence <= getHeadSequence();
+    const headSequenceBefore = getHeadSequence();
+
+    reads.pendingSinceByClient.set(client, performance.now());
     try {
-      const page = await this.#chains.read(client, site, before + 1, (sequence) => sequence <= head());
+      const page = await this.#chainStore.read(client, site, headSequenceBefore + 1, isAlreadyApplied);
       this.#step({ type: 'read', site, entries: page.entries });
-      // The entries before a gap may have gone to the archive.
+
+      // Missing entries may have been moved to the archive, in which case a checkpoint replaces them.
       const state = this.site.books.get(site)?.state;
-      if (state !== undefined && isBehindPage(state, page)) await this.#restore(client, site);
+      if (state !== undefined && isBehindPage(state, page)) await this.#restoreFromCheckpoint(client, site);
     } catch (error) {
-      this.#failed(error);
+      this.#handleLatticeError(error);
     }
-    reads.asked.delete(client);
-    if (head() >= before + PAGE) await this.#read(site);
+    reads.pendingSinceByClient.delete(client);
+
+    const mayHaveMoreEntries = getHeadSequence() >= headSequenceBefore + PAGE;
+    if (mayHaveMoreEntries) await this.#readChain(site);
   }
 
-  async #restore(client: LatticeClient, site: string): Promise<void> {
-    const known = this.site.books.get(site)?.state;
-    if (known === undefined || this.#restoring.has(site)) return;
-    this.#restoring.add(site);
-    const book = await this.#chains.restore(client, known).finally(() => this.#restoring.delete(site));
-    if (typeof book !== 'number') this.#step({ type: 'checkpoint', book });
-    else if (site === this.site.name) {
-      this.#gap = book;
-      this.#step({ type: 'gap', sequence: book });
+  /**
+   * Returns the next node without a pending read. Returns undefined if there is none, or if a read has only just begun.
+   */
+  #selectClientForRead(reads: ChainReads): LatticeClient | undefined {
+    const latestStart = Math.max(-Infinity, ...reads.pendingSinceByClient.values());
+    if (performance.now() - latestStart < SLOW_READ_MS) return undefined;
+
+    const idleClients = this.#dependencies.nodes.clients.filter(
+      (client) => !reads.pendingSinceByClient.has(client),
+    );
+    reads.rotationCount += 1;
+    return idleClients[reads.rotationCount % idleClients.length];
+  }
+
+  async #restoreFromCheckpoint(client: LatticeClient, site: string): Promise<void> {
+    const knownState = this.site.books.get(site)?.state;
+    if (knownState === undefined || this.#restoringSites.has(site)) return;
+
+    this.#restoringSites.add(site);
+    const bookOrMissingSequence = await this.#chainStore
+      .restore(client, knownState)
+      .finally(() => this.#restoringSites.delete(site));
+
+    if (typeof bookOrMissingSequence !== 'number') {
+      this.#step({ type: 'checkpoint', book: bookOrMissingSequence });
+    } else if (site === this.site.name) {
+      this.#missingSequence = bookOrMissingSequence;
+      this.#step({ type: 'gap', sequence: bookOrMissingSequence });
     }
   }
 
-  /** Only a process that waits for a recovery imports: it has never started, and too few witnesses can vote. */
+  /**
+   * Copies missing entries from the archive into the lattice, but only while this process waits for the operator to
+   * recover a lost site. Such a process has never finished starting, and too few of its witnesses can vote.
+   */
   async #importArchive(): Promise<void> {
     const { book, hasStarted, proposer } = this.site;
-    if (book === undefined || hasStarted || proposer.voters >= quorumOf(book.state.witnesses.length)) return;
-    await this.#archiveImport.publishMissingEntries(book.state, this.#gap);
+    if (book === undefined || hasStarted) return;
+
+    const hasQuorum = proposer.voters >= quorumOf(book.state.witnesses.length);
+    if (hasQuorum) return;
+
+    await this.#archiveImporter.publishMissingEntries(book.state, this.#missingSequence);
   }
 
-  async #archive({ snapshot, segments }: Checkpoint): Promise<void> {
+  /** Archives the entries up to a checkpoint, and then signs the checkpoint, which `#maintainChain` stores. */
+  async #archiveCheckpoint({ snapshot, segments }: CheckpointEffect): Promise<void> {
     const { state } = snapshot;
-    const copies = quorumOf(state.witnesses.length);
-    while ((await this.#archiver.store(segments, copies).catch(this.#failed)) === null)
-      await pause(UPKEEP_EVERY_MS);
-    if (this.hasKey(state.key))
-      this.#checkpoint = {
-        state,
-        signed: this.sign('checkpoint', JSON.stringify(snapshot), state),
-        isNew: true,
-      };
+    const minCopies = quorumOf(state.witnesses.length);
+    await this.#retryUntilSuccess(MAINTENANCE_INTERVAL_MS, () => this.#archiver.store(segments, minCopies));
+    if (!this.hasKey(state.key)) return;
+
+    const statement = this.sign('checkpoint', JSON.stringify(snapshot), state);
+    this.#latestCheckpoint = { state, statement, isNew: true };
   }
 
-  /** Stores the checkpoint, which lets older entries go. Then it checks the next page of our chain, in a circle. */
-  async #upkeep(): Promise<void> {
-    const [checkpoint, { book }] = [this.#checkpoint, this.site];
+  /**
+   * Makes sure that the lattice has the latest checkpoint, which allows older entries to be removed. Then compares the
+   * next page of our chain with the lattice ("scrubbing"), and writes lost entries again.
+   */
+  async #maintainChain(): Promise<void> {
+    const checkpoint = this.#latestCheckpoint;
+    const { book } = this.site;
     if (book === undefined || !this.site.hasStarted || this.status.status === 'forked') return;
+
     if (checkpoint !== null) {
-      const result = await this.#chains.keepCheckpoint(checkpoint.state, checkpoint.signed, checkpoint.isNew);
+      const result = await this.#chainStore.keepCheckpoint(
+        checkpoint.state,
+        checkpoint.statement,
+        checkpoint.isNew,
+      );
+      // Another process has stored a newer checkpoint, and may have removed entries that this process still has.
       if (result === 'behind') return;
+
       checkpoint.isNew = false;
-      if (result === 'repaired') this.#repaired('checkpoint', checkpoint.state.head);
+      if (result === 'repaired') this.#reportRepair('checkpoint', checkpoint.state.head.sequence);
     }
-    const page = book.entries.filter(({ sequence }) => sequence >= this.#scrubFrom).slice(0, PAGE);
-    this.#scrubFrom = page.length < PAGE ? 0 : (page.at(-1)?.sequence ?? 0) + 1;
+
+    const page = this.#takeNextScrubPage(book.entries);
     if (page.length === 0) return;
-    const { lost, contested } = await this.#chains.scrub(page, book.state);
-    if (contested[0] !== undefined) return this.#step({ type: 'forked', sequence: contested[0].sequence });
-    // Meanwhile a checkpoint may have replaced some.
-    for (const entry of lost.filter((one) => this.site.book?.entries.includes(one))) {
-      await this.#chains.publish(entry, quorumOf(book.state.witnesses.length));
-      this.#repaired('entry', entry);
+
+    const { lost: lostEntries, contested: contestedEntries } = await this.#chainStore.scrub(page, book.state);
+    const [firstContestedEntry] = contestedEntries;
+    if (firstContestedEntry !== undefined) {
+      this.#step({ type: 'forked', sequence: firstContestedEntry.sequence });
+      return;
+    }
+
+    // A new checkpoint may have made some of the entries obsolete during the comparison.
+    const entriesToRepair = lostEntries.filter((entry) => this.site.book?.entries.includes(entry));
+    for (const entry of entriesToRepair) {
+      await this.#chainStore.publish(entry, quorumOf(book.state.witnesses.length));
+      this.#reportRepair('entry', entry.sequence);
     }
   }
 
-  #repaired(what: string, { sequence }: Pick<Kept, 'sequence'>): void {
-    this.#modules.logger.warn('a missing or overwritten value was written again', { what, sequence });
+  /**
+   * Returns the next page of entries to compare. After the last page, the comparison starts again with the first page.
+   */
+  #takeNextScrubPage(entries: readonly Kept[]): readonly Kept[] {
+    const page = entries.filter(({ sequence }) => sequence >= this.#nextScrubSequence).slice(0, PAGE);
+    const isLastPage = page.length < PAGE;
+    const lastSequence = page.at(-1)?.sequence ?? 0;
+    this.#nextScrubSequence = isLastPage ? 0 : lastSequence + 1;
+    return page;
+  }
+
+  #reportRepair(kindOfValue: string, sequence: number): void {
+    const { logger } = this.#dependencies;
+    logger.warn('a missing or overwritten value was written again', { what: kindOfValue, sequence });
     this.events.emit('repaired');
   }
 
-  #privateKey(publicKey: string) {
-    const key = this.#modules.directory.privateKeyOf(publicKey);
-    if (key === undefined) throw new Error(`no key file has ${publicKey}`);
-    return key;
+  #requirePrivateKey(publicKey: string) {
+    const privateKey = this.#dependencies.directory.privateKeyOf(publicKey);
+    if (privateKey === undefined) throw new Error(`no key file has ${publicKey}`);
+    return privateKey;
   }
 
-  readonly #failed = (error: unknown): null => {
+  /** Repeats an operation for as long as it fails with an error of the lattice. */
+  async #retryUntilSuccess(retryDelayMs: number, operation: () => Promise<void>): Promise<void> {
+    while (true) {
+      const result = await operation().catch(this.#handleLatticeError);
+      const hasFailed = result === null;
+      if (!hasFailed) return;
+
+      await sleep(retryDelayMs);
+    }
+  }
+
+  /** A handler for `catch` that notes an error of the lattice and returns null. It rethrows all other errors. */
+  readonly #handleLatticeError = (error: unknown): null => {
     if (!(error instanceof LatticeError)) throw error;
-    this.#trouble = error.message;
+
+    this.#lastLatticeError = error.message;
     if (isNodeFull(error)) this.#noteFullNode(error.message);
     return null;
   };
 
-  /** The message has counters. Keeping the first one avoids a new status, and so a log line, for every retry. */
+  /**
+   * The node's message includes changing numbers. Only the first message is kept, because every retry would otherwise
+   * change the status and cause a log line.
+   */
   #noteFullNode(message: string): void {
-    const at = performance.now();
-    const isKnown = at - this.#fullNode.at <= FULL_NODE_MS;
-    this.#fullNode = { at, message: isKnown ? this.#fullNode.message : message };
+    const now = performance.now();
+    const firstMessage = this.#wasNodeRecentlyFull(now) ? this.#fullNodeRefusal.message : message;
+    this.#fullNodeRefusal = { refusedAt: now, message: firstMessage };
   }
 
-  #logChanges(): void {
+  #wasNodeRecentlyFull(now: number): boolean {
+    return now - this.#fullNodeRefusal.refusedAt <= FULL_NODE_NOTICE_MS;
+  }
+
+  #logStatusIfChanged(): void {
     const { site, status } = this;
-    const unreachable = [...site.books.keys()].filter((name) => !site.isReachable(name));
-    const facts = {
+    const unreachableSites = [...site.books.keys()].filter((name) => !site.isReachable(name));
+    const logFields = {
       ...status,
       witnesses: site.proposer.reachable,
       lostRegisters: site.proposer.lost,
-      unreachable,
+      unreachable: unreachableSites,
       troubles: [...site.troubles.values()],
     };
-    // The reason for a wrong clock has a number of seconds, which may change all the time.
-    const summary = JSON.stringify({ ...facts, ...(status.status === 'wrong-clock' && { reason: '' }) });
-    if (summary === this.#logged) return;
-    this.#logged = summary;
-    const needsOperator =
-      ['incomplete', 'wrong-clock', 'no-key', 'forked'].includes(status.status) || site.troubles.size > 0;
-    const isDegraded = status.status === 'paused' || facts.lostRegisters.length > 0;
-    const level = needsOperator ? 'error' : isDegraded ? 'warn' : 'info';
-    this.#modules.logger.log(level, 'status changed', { ...facts, lastError: this.#trouble });
-    this.#trouble = null;
+
+    // The reason for a wrong clock includes a number of seconds that may change constantly, so it is not compared.
+    const comparedFields = status.status === 'wrong-clock' ? { ...logFields, reason: '' } : logFields;
+    const statusText = JSON.stringify(comparedFields);
+    if (statusText === this.#lastLoggedStatus) return;
+    this.#lastLoggedStatus = statusText;
+
+    const level = chooseLogLevel(status, site);
+    this.#dependencies.logger.log(level, 'status changed', {
+      ...logFields,
+      lastError: this.#lastLatticeError,
+    });
+    this.#lastLatticeError = null;
   }
+}
+
+/** Starts the task at most once in each interval. A run that takes longer than the interval delays the next run. */
+async function repeatForever(intervalMs: number, task: () => unknown): Promise<never> {
+  while (true) await Promise.all([task(), sleep(intervalMs)]);
+}
+
+function chooseLogLevel({ status }: Status, site: Site) {
+  const hasUnreadableChain = site.troubles.size > 0;
+  const needsOperator =
+    ['incomplete', 'wrong-clock', 'no-key', 'forked'].includes(status) || hasUnreadableChain;
+  if (needsOperator) return 'error';
+
+  const hasWitnessLostVotes = site.proposer.lost.length > 0;
+  return status === 'paused' || hasWitnessLostVotes ? 'warn' : 'info';
 }

@@ -1,53 +1,76 @@
-/** Checks the signed acknowledgements in the answer to a write with `signatures=1`. */
+/**
+ * Verifies the acknowledgements in the API's response to a write with `signatures=1`. An acknowledgement is a node's
+ * signed statement that it has certain records on its disk. The offline verifier (verify-proof.ts) uses this file.
+ */
 import { z } from 'zod';
 import { Acknowledgements } from '../node/http/schemas.ts';
 import { isNodeId, type NodeId, type RecordId } from '../node/protocol/ids.ts';
 import { isAcknowledgement } from '../node/protocol/state/acknowledgement.ts';
 
-const Written = z.object({ version: z.string() });
-const Answer = z.object({ acknowledgements: Acknowledgements, acks: z.number() }).and(
-  // Not both: one of them would go unchecked.
-  z.union([
-    z.object({ entries: z.array(Written).min(1), version: z.never().optional() }),
-    Written.extend({ entries: z.never().optional() }),
-  ]),
-);
+/** One written record. Its version is the record's id. */
+const WrittenEntry = z.object({ version: z.string() });
+// A response has either `entries` or `version`. If it could have both, one of the two would go unchecked.
+const BatchWriteFields = z.object({ entries: z.array(WrittenEntry).min(1), version: z.never().optional() });
+const SingleWriteFields = WrittenEntry.extend({ entries: z.never().optional() });
+
+/** The response to a write. `acks` is the number of nodes that have stored the write, according to the response. */
+const SignedWriteResponse = z
+  .object({ acknowledgements: Acknowledgements, acks: z.number() })
+  .and(z.union([BatchWriteFields, SingleWriteFields]));
 
 export type AcknowledgementsVerdict =
-  /** `holders` signed that they have all of `versions` on disk; sorted */
+  /** `holders` is the sorted list of the nodes that have signed that all records in `versions` are on their disks. */
   | { readonly ok: true; readonly versions: readonly string[]; readonly holders: readonly NodeId[] }
-  /** a sentence */
+  /** `reason` is a complete sentence for the user. */
   | { readonly ok: false; readonly reason: string };
 
 /**
- * @param json the answer to a PUT, a DELETE or a batch
- * @param expected a node that must be among the signers; null: anybody
+ * Checks that every signature is valid, and that at least as many nodes have signed for the whole write as the response
+ * claims.
+ *
+ * @param json the response to a PUT, a DELETE or a batch of writes
+ * @param requiredSigner a node that must be among the signers, or null to accept any signers
  */
-export function judgeAcknowledgements(json: unknown, expected: NodeId | null): AcknowledgementsVerdict {
-  const parsed = Answer.safeParse(json);
+export function judgeAcknowledgements(json: unknown, requiredSigner: NodeId | null): AcknowledgementsVerdict {
+  const parsed = SignedWriteResponse.safeParse(json);
   if (!parsed.success) return { ok: false, reason: 'This is not the answer to a write with signatures=1.' };
-  const answer = parsed.data;
-  const signedBy = new Map<NodeId, Set<string>>();
-  for (const { versions, signatures } of answer.acknowledgements) {
+  const response = parsed.data;
+
+  const versionsBySigner = new Map<NodeId, Set<string>>();
+  for (const { versions, signatures } of response.acknowledgements) {
     const records = versions.map((id) => ({ id: id as RecordId }));
-    for (const { peer_id: member, signature } of signatures) {
-      if (!isNodeId(member)) return { ok: false, reason: 'A signer is not the peer id of an Ed25519 key.' };
-      if (!isAcknowledgement(Buffer.from(signature, 'base64'), member, records))
-        return { ok: false, reason: `A signature of ${member} is not genuine.` };
-      const signed = signedBy.get(member) ?? new Set();
-      for (const id of versions) signed.add(id);
-      signedBy.set(member, signed);
+    for (const { peer_id: signer, signature } of signatures) {
+      if (!isNodeId(signer)) return { ok: false, reason: 'A signer is not the peer id of an Ed25519 key.' };
+
+      const isSignatureValid = isAcknowledgement(Buffer.from(signature, 'base64'), signer, records);
+      if (!isSignatureValid) return { ok: false, reason: `A signature of ${signer} is not genuine.` };
+
+      const signedVersions = versionsBySigner.get(signer) ?? new Set();
+      for (const version of versions) signedVersions.add(version);
+      versionsBySigner.set(signer, signedVersions);
     }
   }
-  const versions =
-    answer.entries === undefined ? [answer.version] : answer.entries.map(({ version }) => version);
-  const holders = [...signedBy].flatMap(([member, ids]) =>
-    versions.every((id) => ids.has(id)) ? [member] : [],
-  );
-  const needed = Math.max(answer.acks, 1);
-  if (holders.length < needed)
-    return { ok: false, reason: `Only ${holders.length} of ${needed} nodes signed for the whole write.` };
-  if (expected !== null && !holders.includes(expected))
-    return { ok: false, reason: `${expected} did not sign for the whole write.` };
-  return { ok: true, versions, holders: holders.sort() };
+
+  const writtenVersions =
+    response.entries === undefined ? [response.version] : response.entries.map(({ version }) => version);
+  const holders = listSignersOfAllVersions(versionsBySigner, writtenVersions);
+
+  const requiredCount = Math.max(response.acks, 1);
+  if (holders.length < requiredCount)
+    return { ok: false, reason: `Only ${holders.length} of ${requiredCount} nodes signed for the whole write.` };
+  if (requiredSigner !== null && !holders.includes(requiredSigner))
+    return { ok: false, reason: `${requiredSigner} did not sign for the whole write.` };
+  return { ok: true, versions: writtenVersions, holders: holders.sort() };
+}
+
+function listSignersOfAllVersions(
+  versionsBySigner: ReadonlyMap<NodeId, ReadonlySet<string>>,
+  versions: readonly string[],
+): NodeId[] {
+  const signers: NodeId[] = [];
+  for (const [signer, signedVersions] of versionsBySigner) {
+    const hasSignedAll = versions.every((version) => signedVersions.has(version));
+    if (hasSignedAll) signers.push(signer);
+  }
+  return signers;
 }

@@ -1,4 +1,8 @@
-/** `npm run api-report`: writes or checks the reports of the lab's public API, so that every change shows in a diff. */
+/**
+ * Implements `npm run api-report`, which writes or checks the reports in chaos/api-reports. A report lists every
+ * declaration that one entry point of the chaos lab's package makes public, so that every change to the API shows up in
+ * a diff. API Extractor generates the reports.
+ */
 import assert from 'node:assert/strict';
 import { readdirSync, readFileSync, rmSync } from 'node:fs';
 import path from 'node:path';
@@ -6,51 +10,80 @@ import { CompilerState, Extractor, ExtractorConfig, ExtractorLogLevel } from '@m
 import { Command } from 'commander';
 import { compile, ROOT } from './packing.ts';
 
-/** By the name of its report: the declarations of each entry point. */
+/** Maps the name of each report to the declaration file of its entry point. */
 const ENTRY_POINTS = {
   index: 'api/index.d.ts',
   jest: 'api/jest.d.ts',
   plugin: 'plugin.d.ts',
   docker: 'docker.d.ts',
 };
-const PACKAGE = path.join(ROOT, 'chaos');
-const REPORTS = path.join(PACKAGE, 'api-reports');
-/** One declaration of a report. The extractor appends a number to a name that it has seen before. */
-const DECLARATION =
+const PACKAGE_DIRECTORY = path.join(ROOT, 'chaos');
+const REPORTS_DIRECTORY = path.join(PACKAGE_DIRECTORY, 'api-reports');
+/**
+ * Matches one declaration in a report, and captures the keyword `export` (if present), the kind and the name. API
+ * Extractor appends a suffix such as `_2` to a name that it has seen before. The captured name excludes that suffix.
+ */
+const DECLARATION_PATTERN =
   /^(export )?(?:abstract )?(class|const|function|interface|type) (\w+?)(?:_\d+)?\b[^]*?(?=\n\n|\nexport \{)/gm;
-const EXPORTED_ALIAS = /(?<=^export \{ \w+ as )\w+/gm;
+/** Matches the public name in a statement such as `export { Name_2 as Name }`. */
+const EXPORTED_ALIAS_PATTERN = /(?<=^export \{ \w+ as )\w+/gm;
 
-const { check: isCheck = false } = new Command('npm run api-report --')
+/** A top-level declaration in a report. */
+interface ReportDeclaration {
+  /** The whole source text of the declaration. */
+  readonly text: string;
+  readonly isExported: boolean;
+  /** The keyword that introduces the declaration, such as `class` or `type`. */
+  readonly kind: string;
+  readonly name: string;
+}
+
+const command = new Command('npm run api-report --')
   .description('Writes the reports of the public API of aethel-chaos to chaos/api-reports.')
   .option('--check', 'change nothing, and exit with 1 if a report is not current')
-  .parse()
-  .opts<{ check?: true }>();
+  .parse();
+const isCheckOnly = command.opts<{ check?: true }>().check === true;
 
-// The declarations must lie in the package. Elsewhere, the extractor would take them for those of another package.
-const scratch = path.join(PACKAGE, 'dist');
-rmSync(scratch, { recursive: true, force: true });
+// The compiled declarations must be inside the package. Otherwise, API Extractor would treat them as declarations of
+// another package.
+const temporaryDirectory = path.join(PACKAGE_DIRECTORY, 'dist');
+rmSync(temporaryDirectory, { recursive: true, force: true });
 try {
-  await compile('scripts/lab.tsconfig.json', scratch);
-  const problems = [...extractReports(scratch), ...findAmbiguousNames()];
-  console.log(problems.join('\n') || 'The reports of the API are current.');
-  if (problems.length > 0) process.exitCode = 1;
+  await compile('scripts/lab.tsconfig.json', temporaryDirectory);
+  const problems = [...extractReports(temporaryDirectory), ...findAmbiguousNames()];
+  if (problems.length > 0) {
+    console.log(problems.join('\n'));
+    process.exitCode = 1;
+  } else {
+    console.log('The reports of the API are current.');
+  }
 } finally {
-  rmSync(scratch, { recursive: true, force: true });
+  rmSync(temporaryDirectory, { recursive: true, force: true });
 }
 
-/** Returns one problem for each report that is not current or cannot be made. */
-function extractReports(declarations: string): readonly string[] {
-  const files = Object.values(ENTRY_POINTS).map((file) => path.join(declarations, file));
+/**
+ * Runs API Extractor on every entry point. The reports are rewritten, or only compared if `--check` was given.
+ *
+ * @returns one message for each report that is outdated or cannot be generated
+ */
+function extractReports(declarationsDirectory: string): readonly string[] {
+  const entryPointFiles = Object.values(ENTRY_POINTS).map((file) => path.join(declarationsDirectory, file));
+  const problems: string[] = [];
+  // All entry points share one compiler state, so that the declarations are analysed only once.
   let compilerState: CompilerState | undefined;
-  return Object.entries(ENTRY_POINTS).flatMap(([name, file]) => {
-    const config = createConfig(name, path.join(declarations, file), declarations);
-    compilerState ??= CompilerState.create(config, { additionalEntryPoints: files });
-    const { succeeded } = Extractor.invoke(config, { compilerState, localBuild: !isCheck });
-    return succeeded ? [] : [`The report of the entry point ${name} is not current: run npm run api-report`];
-  });
+
+  for (const [name, file] of Object.entries(ENTRY_POINTS)) {
+    const config = createExtractorConfig(name, path.join(declarationsDirectory, file), declarationsDirectory);
+    compilerState ??= CompilerState.create(config, { additionalEntryPoints: entryPointFiles });
+
+    // In a "local build", API Extractor overwrites an outdated report and does not fail.
+    const { succeeded } = Extractor.invoke(config, { compilerState, localBuild: !isCheckOnly });
+    if (!succeeded) problems.push(`The report of the entry point ${name} is not current: run npm run api-report`);
+  }
+  return problems;
 }
 
-function createConfig(name: string, entryPoint: string, declarations: string): ExtractorConfig {
+function createExtractorConfig(reportName: string, entryPoint: string, declarationsDirectory: string): ExtractorConfig {
   const compilerOptions = {
     target: 'es2024',
     module: 'preserve',
@@ -59,55 +92,74 @@ function createConfig(name: string, entryPoint: string, declarations: string): E
     allowImportingTsExtensions: true,
     noEmit: true,
   };
-  const ignored = { default: { logLevel: ExtractorLogLevel.None } };
+  const ignoreAllMessages = { default: { logLevel: ExtractorLogLevel.None } };
+
   return ExtractorConfig.prepare({
     configObjectFullPath: undefined,
-    packageJsonFullPath: path.join(PACKAGE, 'package.json'),
+    packageJsonFullPath: path.join(PACKAGE_DIRECTORY, 'package.json'),
     configObject: {
-      projectFolder: PACKAGE,
+      projectFolder: PACKAGE_DIRECTORY,
       mainEntryPointFilePath: entryPoint,
       newlineKind: 'lf',
       compiler: { overrideTsconfig: { compilerOptions, files: [entryPoint] } },
       apiReport: {
         enabled: true,
-        reportFileName: name,
-        reportFolder: REPORTS,
-        reportTempFolder: declarations,
-        // A type that is not exported still shapes the signatures that use it.
+        reportFileName: reportName,
+        reportFolder: REPORTS_DIRECTORY,
+        reportTempFolder: declarationsDirectory,
+        // The report also shows types that are not exported, because they are part of the signatures that use them.
         includeForgottenExports: true,
       },
-      messages: { extractorMessageReporting: ignored, tsdocMessageReporting: ignored },
+      messages: { extractorMessageReporting: ignoreAllMessages, tsdocMessageReporting: ignoreAllMessages },
     },
   });
 }
 
-/** An exported name is ambiguous if two entry points export it, or if the API has another type of that name. */
+/**
+ * Returns one message for each ambiguous name. An exported name is ambiguous if two entry points export it, or if the
+ * API contains two different types with that name.
+ */
 function findAmbiguousNames(): readonly string[] {
-  const reports = readdirSync(REPORTS).map((file) => readFileSync(path.join(REPORTS, file), 'utf8'));
+  const reports = readdirSync(REPORTS_DIRECTORY).map((file) => readFileSync(path.join(REPORTS_DIRECTORY, file), 'utf8'));
+  // A relative import in a report would hide a declaration from the checks below.
   for (const report of reports)
     assert.doesNotMatch(report, /from '\./, 'a report only imports a declaration that it should show');
 
-  const exported = reports.flatMap(listExportedNames);
-  console.log(`aethel-chaos exports ${exported.length} names.`);
+  const exportedNames = reports.flatMap(listExportedNames);
+  console.log(`aethel-chaos exports ${exportedNames.length} names.`);
 
-  const types = reports
-    .flatMap((report) => [...report.matchAll(DECLARATION)])
-    .filter(([, , kind]) => kind !== 'const' && kind !== 'function');
-  const countMeanings = (name: string): number => {
-    const texts = types
-      .filter((type) => type[3] === name)
-      .map(([text]) => text.replaceAll(/^export |(?<=[a-z])_\d+\b/g, ''));
-    return new Set(texts).size;
-  };
-  return exported
-    .filter((name, index) => exported.indexOf(name) < index || countMeanings(name) > 1)
-    .map((name) => `The name ${name} has two meanings or two exports in the API: rename or remove one`);
+  const types = reports.flatMap(parseDeclarations).filter(({ kind }) => kind !== 'const' && kind !== 'function');
+  const ambiguousNames = exportedNames.filter((name, index) => {
+    const isRepeatedExport = exportedNames.indexOf(name) < index;
+    return isRepeatedExport || countDistinctDefinitions(name, types) > 1;
+  });
+  return ambiguousNames.map(
+    (name) => `The name ${name} has two meanings or two exports in the API: rename or remove one`,
+  );
 }
 
-/** A schema and its type share a name, which counts once. */
+/**
+ * Counts the different definitions of a type name. Several reports may show the same definition, so the comparison
+ * ignores the keyword `export` and suffixes such as `_2`.
+ */
+function countDistinctDefinitions(name: string, types: readonly ReportDeclaration[]): number {
+  const definitions = types
+    .filter((type) => type.name === name)
+    .map((type) => type.text.replaceAll(/^export |(?<=[a-z])_\d+\b/g, ''));
+  return new Set(definitions).size;
+}
+
+/** Lists the names that a report exports. A name that a zod schema shares with its type is listed only once. */
 function listExportedNames(report: string): readonly string[] {
-  const declared = [...report.matchAll(DECLARATION)].flatMap(([, isExported, , name = '']) =>
-    isExported ? name : [],
-  );
-  return [...new Set([...declared, ...(report.match(EXPORTED_ALIAS) ?? [])])];
+  const exportedDeclarations = parseDeclarations(report).filter(({ isExported }) => isExported);
+  const declaredNames = exportedDeclarations.map(({ name }) => name);
+  const aliases = report.match(EXPORTED_ALIAS_PATTERN) ?? [];
+  return [...new Set([...declaredNames, ...aliases])];
+}
+
+function parseDeclarations(report: string): readonly ReportDeclaration[] {
+  return Array.from(report.matchAll(DECLARATION_PATTERN), (match) => {
+    const [text, exportKeyword, kind = '', name = ''] = match;
+    return { text, isExported: exportKeyword !== undefined, kind, name };
+  });
 }

@@ -1,19 +1,21 @@
 /**
- * The chaos lab as the npm package aethel-chaos, for use in other projects. It has the API and the commands for targets
- * and packs, and nothing of the node, the simulator or the gate.
+ * Builds the npm package aethel-chaos for a release, so that other projects can use the chaos lab. The package contains
+ * the lab's API, and the commands that test a system and handle evidence packs (signed archives of results). It
+ * contains no code of the node, the simulator or the gate (the node's own chaos tests).
  */
 import { cpSync, globSync, mkdirSync, writeFileSync } from 'node:fs';
 import path from 'node:path';
 import { fileURLToPath } from 'node:url';
 import { build } from 'esbuild';
-import type { BuildOptions } from 'esbuild';
+import type { BuildOptions, Plugin } from 'esbuild';
 import manifest from '../chaos/package.json' with { type: 'json' };
 import { noticeOf } from './licences.ts';
 import { compile, copyPages, npmPack, ROOT, run, writeJson, type Job } from './packing.ts';
 
-const PAGES = ['chaos/README.md', 'docs/reference/{targets,scenarios,faults,sweep,lab-*}.md'];
-/** Files that the lab reads at run time, by their name in the package. */
-const FILES = {
+/** Glob patterns for the documents that the package includes. */
+const DOCUMENT_PATTERNS = ['chaos/README.md', 'docs/reference/{targets,scenarios,faults,sweep,lab-*}.md'];
+/** Maps the name of each file that the lab reads at run time to its source in the repository. */
+const RUNTIME_FILES = {
   'probe.pl': 'chaos/backends/docker/probe.pl',
   'proxy-program.ts': 'chaos/backends/proxy/proxy-program.ts',
   'proxy.ts': 'chaos/backends/proxy/proxy.ts',
@@ -23,52 +25,66 @@ const FILES = {
   'faults.Dockerfile': 'chaos/backends/docker/faults.Dockerfile',
 };
 
-/** These are inlined. birpc is only an ES module, which the API could not require under jest. */
+/**
+ * The dependencies whose code is copied into the bundles. birpc is published only as an ES module, which the API could
+ * not load with `require` under jest.
+ */
 const BUNDLED_PACKAGES = ['birpc'];
 
-const BUNDLE: BuildOptions = {
+const COMMON_BUILD_OPTIONS: BuildOptions = {
   absWorkingDir: ROOT,
   bundle: true,
   external: Object.keys(manifest.dependencies),
   platform: 'node',
 };
 
+/** Builds the package in the job's working directory, and packs it into a tarball. */
 export async function packLab(job: Job): Promise<void> {
   const { directory } = job;
   await buildPrograms(directory);
   await buildApi(directory);
   await buildTypes(directory);
-  copyPages(globSync(PAGES, { cwd: ROOT }), directory);
-  for (const [name, source] of Object.entries(FILES))
+
+  copyPages(globSync(DOCUMENT_PATTERNS, { cwd: ROOT }), directory);
+  for (const [name, source] of Object.entries(RUNTIME_FILES))
     cpSync(path.join(ROOT, source), path.join(directory, name), { recursive: true });
-  const bundled = BUNDLED_PACKAGES.map((name) =>
-    fileURLToPath(new URL('.', import.meta.resolve(`${name}/package.json`))),
-  );
-  writeFileSync(path.join(directory, 'NOTICE'), noticeOf(bundled));
+
+  const bundledPackageDirectories = BUNDLED_PACKAGES.map(resolvePackageDirectory);
+  writeFileSync(path.join(directory, 'NOTICE'), noticeOf(bundledPackageDirectories));
   await writeSchemas(path.join(directory, 'schemas'));
 
-  // The workspace exports its sources. As in pnpm and Yarn, `publishConfig` has the fields that differ in the tarball.
-  const { publishConfig, ...shared } = manifest;
-  const onlyForTests = { scripts: undefined, devDependencies: undefined, optionalDependencies: undefined };
-  await npmPack(job, { ...shared, ...onlyForTests, ...publishConfig });
+  // In the repository, the package.json exports the TypeScript sources. As in pnpm and Yarn, its `publishConfig` holds
+  // the fields that differ in the published package.
+  const { publishConfig, ...commonFields } = manifest;
+  // These fields serve only the tests. Setting them to undefined leaves them out of the written JSON.
+  const omittedFields = { scripts: undefined, devDependencies: undefined, optionalDependencies: undefined };
+  await npmPack(job, { ...commonFields, ...omittedFields, ...publishConfig });
 }
 
-/** JSON Schemas, with which editors complete and check the files. */
+function resolvePackageDirectory(packageName: string): string {
+  const manifestUrl = import.meta.resolve(`${packageName}/package.json`);
+  return fileURLToPath(new URL('.', manifestUrl));
+}
+
+/** Writes the JSON Schemas with which editors complete and validate the lab's target files and scenario files. */
 async function writeSchemas(directory: string): Promise<void> {
-  const printSchema = (...args: readonly string[]): Promise<string> =>
+  const generateSchema = (...args: readonly string[]): Promise<string> =>
     run(process.execPath, 'chaos/main.ts', 'target', 'schema', ...args);
+
   mkdirSync(directory);
-  writeFileSync(path.join(directory, 'target.json'), await printSchema());
-  writeFileSync(path.join(directory, 'scenario.json'), await printSchema('scenario'));
+  writeFileSync(path.join(directory, 'target.json'), await generateSchema());
+  writeFileSync(path.join(directory, 'scenario.json'), await generateSchema('scenario'));
 }
 
+/** Bundles the command line, the API for plug-ins and the lab's helper processes as ES modules. */
 async function buildPrograms(outdir: string): Promise<void> {
   await build({
-    ...BUNDLE,
+    ...COMMON_BUILD_OPTIONS,
     outdir,
     entryPoints: {
       main: 'chaos/main.ts',
-      // In the same build, so that a plug-in shares its classes with the command and the session.
+      // The API for plug-ins is part of the same build, so that a plug-in uses the same classes as the command line and
+      // the session process.
       plugin: 'chaos/plugin.ts',
       docker: 'chaos/docker.ts',
       session: 'chaos/session/main.ts',
@@ -77,34 +93,46 @@ async function buildPrograms(outdir: string): Promise<void> {
     outExtension: { '.js': '.mjs' },
     format: 'esm',
     target: 'node24',
-    // The launcher must run before the rest is parsed.
+    // With splitting, dynamic imports become separate files. The start-up code of the program must run before Node.js
+    // parses the rest.
     splitting: true,
   });
 }
 
-/** Only as CommonJS, which `import` loads too. So there is one list of running labs, however a test loads the API. */
+/**
+ * Bundles the API that users call from their tests. The API is built only as CommonJS, which both `require` and
+ * `import` can load. A test process therefore has a single list of running labs, however it loads the API.
+ */
 async function buildApi(outdir: string): Promise<void> {
-  const shared = { path: './lab-process.js', external: true };
+  // lab-process.ts holds the list of running labs. The other entry points import it, and do not bundle a copy.
+  const externalLabProcess = { path: './lab-process.js', external: true };
+  const shareLabProcess: Plugin = {
+    name: 'shared',
+    setup: (pluginBuild) => pluginBuild.onResolve({ filter: /^\.\/lab-process\.ts$/ }, () => externalLabProcess),
+  };
+
   await build({
-    ...BUNDLE,
+    ...COMMON_BUILD_OPTIONS,
     outdir,
     entryPoints: ['chaos/api/index.ts', 'chaos/api/jest.ts', 'chaos/api/lab-process.ts'],
     format: 'cjs',
     target: 'node20',
+    // CommonJS has no `import.meta.url`, so the banner defines a variable that takes its place.
     define: { 'import.meta.url': 'moduleUrl' },
     banner: { js: "'use strict';\nconst moduleUrl = require('node:url').pathToFileURL(__filename).href;" },
-    plugins: [
-      { name: 'shared', setup: (on) => on.onResolve({ filter: /^\.\/lab-process\.ts$/ }, () => shared) },
-    ],
+    plugins: [shareLabProcess],
   });
 }
 
-/** TypeScript takes a declaration's module format from its package.json, and the entry points differ in that. */
+/**
+ * Writes the type declarations twice, once as CommonJS and once as ES modules, because the package has entry points in
+ * both formats. TypeScript takes the format of a declaration file from the nearest package.json.
+ */
 async function buildTypes(outdir: string): Promise<void> {
-  const commonJsTypes = path.join(outdir, 'types');
-  await compile('scripts/lab.tsconfig.json', commonJsTypes);
+  const commonJsTypesDirectory = path.join(outdir, 'types');
+  await compile('scripts/lab.tsconfig.json', commonJsTypesDirectory);
 
-  const moduleTypes = path.join(outdir, 'types-esm');
-  cpSync(commonJsTypes, moduleTypes, { recursive: true });
-  writeJson(path.join(moduleTypes, 'package.json'), { type: 'module' });
+  const esModuleTypesDirectory = path.join(outdir, 'types-esm');
+  cpSync(commonJsTypesDirectory, esModuleTypesDirectory, { recursive: true });
+  writeJson(path.join(esModuleTypesDirectory, 'package.json'), { type: 'module' });
 }

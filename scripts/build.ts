@@ -1,14 +1,14 @@
 /**
- * `npm run build -- [DIRECTORY] [--library]`: bundles one node into dist/. That directory runs anywhere with the pinned
- * Node.
+ * Implements `npm run build -- [DIRECTORY] [--library]`, which bundles the node program into DIRECTORY (default:
+ * dist/). That directory is self-contained, and needs only the version of Node.js that the project pins. It contains:
  *
- *   aethel-node.mjs     the program, and beside it the chunks that it loads later
- *   *-worker.mjs        the programs of its threads
- *   create-node.mjs     with --library: the node for use in other programs
+ *   aethel-node.mjs     the program, next to the chunks that it loads later
+ *   *-worker.mjs        the programs of the worker threads
+ *   create-node.mjs     the node as a library for other programs (only with --library)
  *   node_modules/       what cannot be bundled: packages with native code, and the files of Swagger UI
- *   NOTICE              the licences of all of them (scripts/licences.ts)
+ *   NOTICE              the licences of all included packages (see scripts/licences.ts)
  *
- * A bundle of some dozens of files starts three times as fast as a thousand small modules.
+ * A bundle of a few dozen files starts three times as fast as a thousand small modules.
  */
 import {
   chmodSync,
@@ -32,57 +32,70 @@ import { noticeOf } from './licences.ts';
 const ROOT = fileURLToPath(new URL('..', import.meta.url));
 const USAGE = 'usage: npm run build -- [DIRECTORY] [--library]';
 const EXIT_USAGE = 2;
-/** The names that a build writes. esbuild ends the name of a chunk with a hash. */
-const BUILT =
+/** Matches the names of the files that a build writes. The name of a chunk ends with a hash that esbuild adds. */
+const BUILD_OUTPUT_PATTERN =
   /^(NOTICE|node_modules|(aethel-node|create-node|(verifying|writing)-worker|.+-[A-Z2-7]{8})\.mjs(\.map)?)$/;
-const { dist: DIST, isLibrary } = readArguments();
-const NATIVE = ['fs-native-extensions', 'lmdb', 'sodium-native'];
-/** The files of Swagger UI that `/docs` serves, and their licences. The rest of the package takes 10 MB. */
-const SWAGGER_UI = /^(|package\.json|LICENSE|NOTICE|swagger-ui\.css|swagger-ui-bundle\.js(\.LICENSE\.txt)?)$/;
-/** The folder of this platform's prebuilt binaries, as prebuildify names it. */
-const PREBUILT = `${process.platform}-${process.arch}`;
+/** The packages with native code, which are copied because they cannot be bundled. */
+const NATIVE_PACKAGES = ['fs-native-extensions', 'lmdb', 'sodium-native'];
+/**
+ * Matches the files of Swagger UI that the node serves at `/docs`, and their licences. The rest of the package would
+ * take 10 MB. The empty alternative matches the package's directory itself.
+ */
+const SWAGGER_UI_FILE_PATTERN = /^(|package\.json|LICENSE|NOTICE|swagger-ui\.css|swagger-ui-bundle\.js(\.LICENSE\.txt)?)$/;
+/** The name that the tool prebuildify gives to the folder with this platform's prebuilt binaries. */
+const PREBUILD_FOLDER = `${process.platform}-${process.arch}`;
 
-rmSync(DIST, { recursive: true, force: true });
-const bundled = [
-  await bundle('aethel-node', 'node/main.ts'),
-  // A thread starts from a file of its own, beside the program.
-  await bundle('verifying-worker', 'node/signing/verifying-worker.ts'),
-  ...(isLibrary ? [await bundle('create-node', 'node/create-node.ts')] : []),
+const { outputDirectory, isLibrary } = readArguments();
+rmSync(outputDirectory, { recursive: true, force: true });
+
+const metafiles = [
+  await buildBundle('aethel-node', 'node/main.ts'),
+  // A worker thread starts from a separate file next to the program.
+  await buildBundle('verifying-worker', 'node/signing/verifying-worker.ts'),
 ];
-// The image links to it as `aethel`.
-chmodSync(path.join(DIST, 'aethel-node.mjs'), 0o755);
-const copied = new Set<string>();
-for (const name of NATIVE) copyPackage(name, ROOT);
+if (isLibrary) metafiles.push(await buildBundle('create-node', 'node/create-node.ts'));
+// The program must be executable, because the command `aethel` in the Docker image is a link to it.
+chmodSync(path.join(outputDirectory, 'aethel-node.mjs'), 0o755);
+
+/** The source directories of the packages that have been copied so far. */
+const copiedPackages = new Set<string>();
+for (const name of NATIVE_PACKAGES) copyPackage(name, ROOT);
 copySwaggerUi();
-writeFileSync(path.join(DIST, 'NOTICE'), noticeOf([...copied, ...bundled.flatMap(packagesIn)]));
-const files = readdirSync(DIST).filter((name) => name.endsWith('.mjs'));
-for (const name of files) toAscii(path.join(DIST, name));
-const bytes = files.reduce((sum, name) => sum + statSync(path.join(DIST, name)).size, 0);
+
+const includedPackages = [...copiedPackages, ...metafiles.flatMap(listBundledPackages)];
+writeFileSync(path.join(outputDirectory, 'NOTICE'), noticeOf(includedPackages));
+
+const bundleFiles = readdirSync(outputDirectory).filter((name) => name.endsWith('.mjs'));
+for (const name of bundleFiles) escapeNonAsciiCharacters(path.join(outputDirectory, name));
+
+const totalBytes = bundleFiles.reduce((sum, name) => sum + statSync(path.join(outputDirectory, name)).size, 0);
+const programFile = path.join(outputDirectory, 'aethel-node.mjs');
 console.log(
-  `${path.join(DIST, 'aethel-node.mjs')}: ${Math.round(bytes / 1024)} KiB in ${files.length} files, ` +
-    `and ${copied.size} packages beside them`,
+  `${programFile}: ${Math.round(totalBytes / 1024)} KiB in ${bundleFiles.length} files, ` +
+    `and ${copiedPackages.size} packages beside them`,
 );
 
-async function bundle(name: string, source: string): Promise<Metafile> {
+/** Bundles one entry point, and returns esbuild's description of the bundle's inputs and outputs. */
+async function buildBundle(outputName: string, entryPoint: string): Promise<Metafile> {
   const { metafile } = await build({
     absWorkingDir: ROOT,
     metafile: true,
-    entryPoints: [{ in: path.join(ROOT, source), out: name }],
-    outdir: DIST,
+    entryPoints: [{ in: path.join(ROOT, entryPoint), out: outputName }],
+    outdir: outputDirectory,
     outExtension: { '.js': '.mjs' },
     bundle: true,
-    // Dynamically imported modules get their own chunks, so they do not delay the first answer.
+    // Dynamically imported modules get their own chunks, so that they do not delay the node's first response.
     splitting: true,
     platform: 'node',
     format: 'esm',
     target: 'node24',
-    external: NATIVE,
-    // Names and lines stay, so that a stack trace can be read.
+    external: NATIVE_PACKAGES,
+    // Only whitespace is minified, and lines stay short, so that stack traces remain readable.
     minifyWhitespace: true,
     lineLimit: 160,
     sourcemap: 'linked',
     sourcesContent: false,
-    // The licences are in NOTICE.
+    // Licence comments can be dropped, because the file NOTICE contains the licences.
     legalComments: 'none',
     logLevel: 'warning',
     // CommonJS packages inside the bundle call require(), which an ES module does not have.
@@ -97,10 +110,11 @@ async function bundle(name: string, source: string): Promise<Metafile> {
 }
 
 /**
- * V8 stores a source with two bytes per character if any character is outside Latin-1. esbuild leaves such characters
- * in regular expressions.
+ * Rewrites a file so that every non-ASCII character is an escape sequence. This saves memory, because V8 stores a
+ * source file with two bytes per character if any character is outside Latin-1. esbuild escapes such characters too,
+ * but not in regular expressions.
  */
-function toAscii(file: string): void {
+function escapeNonAsciiCharacters(file: string): void {
   const source = readFileSync(file, 'utf8');
   const escaped = source.replaceAll(
     /[^\0-\x7f]/g,
@@ -109,79 +123,110 @@ function toAscii(file: string): void {
   if (escaped !== source) writeFileSync(file, escaped);
 }
 
-/** The directories of the installed packages whose code is in a bundle. */
-function packagesIn({ inputs }: Metafile): readonly string[] {
-  const directories = Object.keys(inputs).map((file) => /^.*node_modules\/(@[^/]+\/)?[^/]+/.exec(file)?.[0]);
-  return [...new Set(directories)].filter((name) => name !== undefined).map((name) => path.join(ROOT, name));
+/** Lists the directories of the installed packages whose code is in a bundle. */
+function listBundledPackages(metafile: Metafile): readonly string[] {
+  const packageDirectories = new Set<string>();
+  for (const inputFile of Object.keys(metafile.inputs)) {
+    // The match ends after the package name, with its optional scope, that follows the last node_modules/.
+    const packageDirectory = /^.*node_modules\/(@[^/]+\/)?[^/]+/.exec(inputFile)?.[0];
+    if (packageDirectory !== undefined) packageDirectories.add(packageDirectory);
+  }
+  return [...packageDirectories].map((directory) => path.join(ROOT, directory));
 }
 
-/** Copies an installed package and all its dependencies, nested as npm installed them. */
-function copyPackage(name: string, importer: string): void {
-  const source = locate(name, importer);
-  // An optional dependency for another platform is not installed.
-  if (source === null || copied.has(source)) return;
-  copied.add(source);
-  const target = path.join(DIST, path.relative(ROOT, source));
+/** Copies an installed package and all its dependencies, in the same directory structure in which npm put them. */
+function copyPackage(name: string, importerDirectory: string): void {
+  const source = findPackageDirectory(name, importerDirectory);
+  // The package is missing if it is an optional dependency for another platform.
+  if (source === null || copiedPackages.has(source)) return;
+  copiedPackages.add(source);
+
+  const target = path.join(outputDirectory, path.relative(ROOT, source));
   mkdirSync(path.dirname(target), { recursive: true });
-  cpSync(source, target, { recursive: true, filter: (file) => isWanted(path.relative(source, file)) });
+  cpSync(source, target, { recursive: true, filter: (file) => shouldCopyFile(path.relative(source, file)) });
+
   const manifest = JSON.parse(readFileSync(path.join(source, 'package.json'), 'utf8')) as {
     readonly dependencies?: Readonly<Record<string, string>>;
     readonly optionalDependencies?: Readonly<Record<string, string>>;
   };
-  for (const needed of Object.keys({ ...manifest.dependencies, ...manifest.optionalDependencies })) {
-    copyPackage(needed, source);
-  }
+  const dependencyNames = Object.keys({ ...manifest.dependencies, ...manifest.optionalDependencies });
+  for (const dependencyName of dependencyNames) copyPackage(dependencyName, source);
 }
 
 function copySwaggerUi(): void {
   const source = path.join(ROOT, 'node_modules/swagger-ui-dist');
-  copied.add(source);
-  cpSync(source, path.join(DIST, 'node_modules/swagger-ui-dist'), {
+  copiedPackages.add(source);
+  cpSync(source, path.join(outputDirectory, 'node_modules/swagger-ui-dist'), {
     recursive: true,
-    filter: (file) => SWAGGER_UI.test(path.relative(source, file)),
+    filter: (file) => SWAGGER_UI_FILE_PATTERN.test(path.relative(source, file)),
   });
 }
 
-/** Finds a package as Node does: in the nearest node_modules upwards. */
-function locate(name: string, importer: string): string | null {
-  for (let directory = importer; ; directory = path.dirname(directory)) {
+/**
+ * Finds a package as Node.js does, by searching the node_modules of the importer's directory and of its parents.
+ *
+ * @returns the package's directory, or null if the package is not installed in this project
+ */
+function findPackageDirectory(name: string, importerDirectory: string): string | null {
+  for (let directory = importerDirectory; ; directory = path.dirname(directory)) {
     const candidate = path.join(directory, 'node_modules', name);
     if (existsSync(candidate)) return candidate;
-    if (directory === ROOT || directory === path.dirname(directory)) return null;
+
+    const isFileSystemRoot = directory === path.dirname(directory);
+    if (directory === ROOT || isFileSystemRoot) return null;
   }
 }
 
-/** Leaves out nested packages, which are copied on their own, other platforms' binaries, and C sources. */
-function isWanted(file: string): boolean {
-  const [top, second] = file.split(path.sep);
-  // Some packages ship their authors' editor settings.
-  if (top?.startsWith('.') === true) return false;
-  if (top === 'node_modules' || top === 'deps' || top === 'dependencies' || top === 'src') return false;
-  if (top === 'prebuilds' && second !== undefined) return second === PREBUILT;
+/**
+ * Returns whether a file of a package belongs in the build. Source code, source maps, documents and the binaries of
+ * other platforms are left out. So are nested packages, which `copyPackage` copies separately.
+ *
+ * @param file a path relative to the package's directory
+ */
+function shouldCopyFile(file: string): boolean {
+  const [topLevelName = '', secondLevelName] = file.split(path.sep);
+  // Some packages include their authors' editor settings in hidden files.
+  if (topLevelName.startsWith('.')) return false;
+  if (['node_modules', 'deps', 'dependencies', 'src'].includes(topLevelName)) return false;
+  if (topLevelName === 'prebuilds' && secondLevelName !== undefined) return secondLevelName === PREBUILD_FOLDER;
   return !file.endsWith('.map') && !file.endsWith('.md') && !file.endsWith('.c');
 }
 
-/** Exits on `--help` and on bad arguments. A build empties its directory, so that may hold only an earlier build. */
-function readArguments(): { readonly dist: string; readonly isLibrary: boolean } {
+/** Reads the command line. Ends the process on `--help`, on invalid arguments and on an unsafe output directory. */
+function readArguments(): { readonly outputDirectory: string; readonly isLibrary: boolean } {
   const { values, positionals } = parseArgs({ strict: false });
-  const { help, library, ...unknown } = values;
+  const { help, library, ...unknownOptions } = values;
   if (help === true) {
     console.log(USAGE);
     process.exit(0);
   }
-  if (positionals.length > 1 || Object.keys(unknown).length > 0 || typeof library === 'string') refuse(USAGE);
-  // The project's own dist/ holds only generated files, such as the demo's page.
-  const own = path.join(ROOT, 'dist');
-  const dist = path.resolve(positionals[0] ?? own);
-  if (dist === own || !existsSync(dist)) return { dist, isLibrary: library === true };
-  const found = readdirSync(dist);
-  const foreign = found.includes('aethel-node.mjs') ? found.find((name) => !BUILT.test(name)) : found[0];
-  if (foreign !== undefined)
-    refuse(`${dist} holds ${foreign}, which a build would delete. Name another directory.`);
-  return { dist: realpathSync(dist), isLibrary: library === true };
+
+  const hasUnknownOptions = Object.keys(unknownOptions).length > 0;
+  const hasValueForFlag = typeof library === 'string';
+  if (positionals.length > 1 || hasUnknownOptions || hasValueForFlag) exitWithUsageError(USAGE);
+
+  return { outputDirectory: resolveOutputDirectory(positionals[0]), isLibrary: library === true };
 }
 
-function refuse(message: string): never {
+/**
+ * Returns the absolute path of the output directory. A build deletes the directory's contents, so this function ends
+ * the process if the directory contains anything other than an earlier build.
+ */
+function resolveOutputDirectory(requestedDirectory: string | undefined): string {
+  // The project's own dist/ needs no check, because it contains only generated files, such as the demo's web page.
+  const defaultDirectory = path.join(ROOT, 'dist');
+  const directory = path.resolve(requestedDirectory ?? defaultDirectory);
+  if (directory === defaultDirectory || !existsSync(directory)) return directory;
+
+  const existingNames = readdirSync(directory);
+  const hasEarlierBuild = existingNames.includes('aethel-node.mjs');
+  const unrelatedName = hasEarlierBuild ? existingNames.find((name) => !BUILD_OUTPUT_PATTERN.test(name)) : existingNames[0];
+  if (unrelatedName !== undefined)
+    exitWithUsageError(`${directory} holds ${unrelatedName}, which a build would delete. Name another directory.`);
+  return realpathSync(directory);
+}
+
+function exitWithUsageError(message: string): never {
   console.error(message);
   process.exit(EXIT_USAGE);
 }

@@ -1,33 +1,44 @@
-/** `npm run check`: what every change must pass. See `--help`. */
+/**
+ * Implements `npm run check`, which runs the static checks and the quick tests that every change must pass. Each check
+ * is called a part, and can be run alone. `npm run check -- --help` lists the parts.
+ */
 import { spawnSync } from 'node:child_process';
 import { Argument, Command } from 'commander';
 
-/** In the order in which they run. npm puts the programs on the PATH. */
+const TYPESCRIPT_PROJECTS = ['.', 'demo/page', 'demo/test', 'client'];
+
+/** The shell command of each part, in the order in which the parts run. npm puts the programs on the PATH. */
 const PARTS = {
   format: 'oxfmt --check .',
   lint: 'oxlint --type-aware --deny-warnings .',
-  types: ['.', 'demo/page', 'demo/test', 'client'].map((each) => `tsc --noEmit -p ${each}`).join(' && '),
+  types: TYPESCRIPT_PROJECTS.map((project) => `tsc --noEmit -p ${project}`).join(' && '),
+  // The part `arrows` checks the rules about which folder may import which.
   arrows: 'depcruise node client ledger sim chaos gate demo scripts test bench',
   unused: 'knip',
   docs: 'node scripts/docs/main.ts',
   api: 'node scripts/api-report.ts --check',
+  // The part `traces` checks that the simulator still produces the recorded traces.
   traces: 'node sim/trace-hashes.ts',
   test: 'npm test',
 };
 const parts = Object.entries(PARTS);
+const partsHelp = parts.map(([name, shellCommand]) => `  ${name.padEnd(8)}${shellCommand}`).join('\n');
 
 const command = new Command('npm run check --')
   .description('Runs the static checks and the quick tests, and stops at the first part that fails.')
   .addArgument(new Argument('[part...]', 'default: all').choices(Object.keys(PARTS)))
   .option('--static', 'without the part test')
-  .addHelpText('after', `\nParts:\n${parts.map(([name, line]) => `  ${name.padEnd(8)}${line}`).join('\n')}`)
+  .addHelpText('after', `\nParts:\n${partsHelp}`)
   .parse();
-const { args: chosen } = command;
+const selectedParts = command.args;
+const shouldSkipTests = command.opts()['static'] === true;
 
-for (const [name, line] of parts) {
-  if (chosen.length > 0 && !chosen.includes(name)) continue;
-  if (name === 'test' && command.opts()['static'] === true) continue;
-  console.log(`\n> ${name}: ${line}`);
-  const { status } = spawnSync(line, { shell: true, stdio: 'inherit' });
+for (const [name, shellCommand] of parts) {
+  const isSelected = selectedParts.length === 0 || selectedParts.includes(name);
+  if (!isSelected) continue;
+  if (name === 'test' && shouldSkipTests) continue;
+
+  console.log(`\n> ${name}: ${shellCommand}`);
+  const { status } = spawnSync(shellCommand, { shell: true, stdio: 'inherit' });
   if (status !== 0) process.exit(status ?? 1);
 }

@@ -1,4 +1,10 @@
-/** Checks answers of `GET /api/lattice/log`: that they show one append-only log, and that it has certain records. */
+/**
+ * Verifies responses of `GET /api/lattice/log` for the offline verifier (verify-proof.ts).
+ *
+ * Each node keeps an append-only log of its commits (the groups of records that it has signed). A checkpoint is the
+ * signed size and Merkle root of that log. This file checks that a series of checkpoints describes one log that has
+ * only grown, and that the log contains certain records.
+ */
 import { LogResponse } from '../node/http/schemas.ts';
 import { CodecError } from '../node/protocol/codec.ts';
 import type { NodeId } from '../node/protocol/ids.ts';
@@ -12,37 +18,41 @@ import { verifierKey } from '../node/protocol/state/proof/signed-note.ts';
 import { base64, base64Of } from '../node/protocol/state/proof/strict-json.ts';
 import type { StoriesVerdict } from './stories.ts';
 
-/** A signed checkpoint, with the unsigned proofs that came with it. */
-type Answer = Checkpoint & Pick<LogResponse, 'consistency' | 'inclusion'>;
+/** A signed checkpoint, together with the unsigned proofs from the same response. */
+type CheckpointWithProofs = Checkpoint & Pick<LogResponse, 'consistency' | 'inclusion'>;
 
 /**
- * @param jsons one or more answers, the oldest first
- * @param documents proof documents, whose winning records the log must have
- * @param signer who must have signed the checkpoints and documents; null: anybody
+ * Verifies the checkpoints and their proofs, and describes the result in lines of text.
+ *
+ * @param responses one or more parsed responses, the oldest first
+ * @param documents proof documents, each of which proves the state of one key. The log must contain the record that
+ *   determines that state (the winning record).
+ * @param requiredSigner the node that must have signed the checkpoints and the documents, or null to accept any node
  */
 export function judgeCheckpoints(
-  jsons: readonly unknown[],
+  responses: readonly unknown[],
   documents: readonly unknown[],
-  signer: NodeId | null,
+  requiredSigner: NodeId | null,
 ): StoriesVerdict {
   try {
-    const answers = jsons.map((json) => answerOf(json, signer));
-    const origins = new Set(answers.map(({ peerId, name }) => originOf(peerId, name)));
+    const checkpoints = responses.map((response) => parseLogResponse(response, requiredSigner));
+    // The origin is the text that identifies the log to which a checkpoint belongs.
+    const origins = new Set(checkpoints.map(({ peerId, name }) => originOf(peerId, name)));
     if (origins.size > 1) throw new CodecError(`these are different logs: ${[...origins].join(', ')}`);
-    const lines = answers.map(
+
+    const lines = checkpoints.map(
       ({ peerId, size, root }) => `checkpoint of ${peerId}: ${size} commits, root ${base64(root)}`,
     );
-    const fork = answers.find((one) =>
-      answers.some(({ size, root }) => size === one.size && Buffer.compare(root, one.root) !== 0),
-    );
+
+    const fork = findForkedCheckpoint(checkpoints);
     if (fork !== undefined) {
       lines.push(`contradiction: ${fork.peerId} signed two roots for its first ${fork.size} commits`);
       return { ok: true, lines, hasContradiction: true };
     }
-    lines.push(
-      ...continuations(answers),
-      ...documents.map((document) => inclusion(answers, document, signer)),
-    );
+
+    const consistencyLines = verifyConsistency(checkpoints);
+    const inclusionLines = documents.map((document) => verifyInclusion(checkpoints, document, requiredSigner));
+    lines.push(...consistencyLines, ...inclusionLines);
     return { ok: true, lines, hasContradiction: false };
   } catch (error) {
     if (!(error instanceof CodecError)) throw error;
@@ -50,50 +60,98 @@ export function judgeCheckpoints(
   }
 }
 
-function answerOf(json: unknown, signer: NodeId | null): Answer {
+/**
+ * Parses one response and verifies the signature of its checkpoint.
+ *
+ * @throws CodecError if the response is invalid, or is not signed by the required node
+ */
+function parseLogResponse(json: unknown, requiredSigner: NodeId | null): CheckpointWithProofs {
   const parsed = LogResponse.safeParse(json);
   if (!parsed.success) throw new CodecError('a file is not an answer to GET /api/lattice/log');
-  const answer = { ...parsed.data, ...readCheckpoint(parsed.data.checkpoint) };
-  if (signer !== null && answer.peerId !== signer)
-    throw new CodecError(`it is signed by ${answer.peerId}, not by ${signer}`);
-  const key = verifierKey(originOf(answer.peerId, answer.name), answer.peerId);
-  if (answer.peer_id !== answer.peerId || answer.verifier_key !== key || parsed.data.size !== answer.size)
-    throw new CodecError('the fields of an answer differ from its checkpoint');
-  return answer;
+  const response = parsed.data;
+
+  const checkpoint = readCheckpoint(response.checkpoint);
+  if (requiredSigner !== null && checkpoint.peerId !== requiredSigner)
+    throw new CodecError(`it is signed by ${checkpoint.peerId}, not by ${requiredSigner}`);
+
+  // The response repeats some of the checkpoint's data in unsigned fields, which anybody could have changed.
+  const expectedKey = verifierKey(originOf(checkpoint.peerId, checkpoint.name), checkpoint.peerId);
+  const matchesCheckpoint =
+    response.peer_id === checkpoint.peerId &&
+    response.verifier_key === expectedKey &&
+    response.size === checkpoint.size;
+  if (!matchesCheckpoint) throw new CodecError('the fields of an answer differ from its checkpoint');
+
+  return { ...response, ...checkpoint };
 }
 
-/** @param answers with one root for each size. @throws CodecError unless each continues the one before */
-function continuations(answers: readonly Answer[]): readonly string[] {
-  return answers.flatMap((older, i) => {
-    const size = answers[i + 1]?.size ?? older.size;
-    if (size === older.size) return [];
-    if (size < older.size) throw new CodecError(`it shrank from ${older.size} to ${size} commits`);
-    const isProven = answers.some(
-      (newer) => newer.size === size && isConsistent(older, newer, hashesOf(newer.consistency?.proof ?? [])),
-    );
-    if (!isProven) throw new CodecError(`no valid proof leads from ${older.size} to ${size} commits`);
-    return `consistent: the ${size} commits begin with the ${older.size} from before`;
-  });
+/** Finds a checkpoint for which another checkpoint has the same size but a different root. */
+function findForkedCheckpoint(checkpoints: readonly Checkpoint[]): Checkpoint | undefined {
+  return checkpoints.find((checkpoint) =>
+    checkpoints.some((other) => other.size === checkpoint.size && Buffer.compare(other.root, checkpoint.root) !== 0),
+  );
 }
 
-/** @throws CodecError unless an answer proves the commit of the document's winning record */
-function inclusion(answers: readonly Answer[], document: unknown, signer: NodeId | null): string {
-  const verdict = verifyDocument(document, signer);
+/**
+ * Verifies that the log of each checkpoint begins with the log of the previous checkpoint.
+ *
+ * @param checkpoints the checkpoints, the oldest first. Checkpoints of the same size must have the same root.
+ * @returns one line of text for each time that the log has grown
+ * @throws CodecError if the log has shrunk, or if a valid consistency proof is missing
+ */
+function verifyConsistency(checkpoints: readonly CheckpointWithProofs[]): readonly string[] {
+  const lines: string[] = [];
+  for (const [index, older] of checkpoints.entries()) {
+    const nextSize = checkpoints[index + 1]?.size;
+    if (nextSize === undefined || nextSize === older.size) continue;
+    if (nextSize < older.size) throw new CodecError(`it shrank from ${older.size} to ${nextSize} commits`);
+
+    // Several responses may have the next size, and any of them may contain the proof.
+    const candidates = checkpoints.filter(({ size }) => size === nextSize);
+    const isProven = candidates.some((newer) => {
+      const proofHashes = decodeHashes(newer.consistency?.proof ?? []);
+      return isConsistent(older, newer, proofHashes);
+    });
+    if (!isProven) throw new CodecError(`no valid proof leads from ${older.size} to ${nextSize} commits`);
+
+    lines.push(`consistent: the ${nextSize} commits begin with the ${older.size} from before`);
+  }
+  return lines;
+}
+
+/**
+ * Verifies that the log contains the commit of the document's winning record.
+ *
+ * @returns a line of text that states the commit's position in the log
+ * @throws CodecError if the document is invalid, or if no response has a valid inclusion proof for the commit
+ */
+function verifyInclusion(
+  checkpoints: readonly CheckpointWithProofs[],
+  document: unknown,
+  requiredSigner: NodeId | null,
+): string {
+  const verdict = verifyDocument(document, requiredSigner);
   if (!verdict.ok || verdict.winner === null)
     throw new CodecError('a file is neither a checkpoint nor a valid proof of a record');
-  const { id, dot } = verdict.winner;
-  const leaf = hashOfStatement(signedOf(verdict.winner).message);
-  for (const answer of answers) {
-    const { index = -1, proof = [] } = answer.inclusion ?? {};
-    if (answer.peerId === dot.author && isIncluded(leaf, index, hashesOf(proof), answer))
-      return `included: the commit at index ${index} has the version ${id}`;
+
+  const record = verdict.winner;
+  const { author, sequence } = record.dot;
+  const commitHash = hashOfStatement(signedOf(record).message);
+
+  for (const checkpoint of checkpoints) {
+    if (checkpoint.peerId !== author) continue;
+
+    // For a response without an inclusion proof, the index -1 makes `isIncluded` return false.
+    const { index = -1, proof = [] } = checkpoint.inclusion ?? {};
+    if (isIncluded(commitHash, index, decodeHashes(proof), checkpoint))
+      return `included: the commit at index ${index} has the version ${record.id}`;
   }
-  throw new CodecError(`no valid proof shows the sequence ${dot.sequence} of ${dot.author}`);
+  throw new CodecError(`no valid proof shows the sequence ${sequence} of ${author}`);
 }
 
-function hashesOf(texts: readonly string[]): readonly Uint8Array[] {
-  return texts.map((text) => {
-    const hash = base64Of(text, 'a hash', HASH_BYTES);
+function decodeHashes(base64Hashes: readonly string[]): readonly Uint8Array[] {
+  return base64Hashes.map((base64Hash) => {
+    const hash = base64Of(base64Hash, 'a hash', HASH_BYTES);
     if (hash.length < HASH_BYTES) throw new CodecError('a hash is too short');
     return hash;
   });

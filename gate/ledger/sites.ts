@@ -15,7 +15,7 @@ export interface LedgerOptions {
   readonly cluster: {
     readonly nodes: readonly Pick<LatticeNode, 'name' | 'url'>[];
     readonly apiToken: string | null;
-    /** `caCertificate`: of the nodes' TLS certificate, PEM */
+    /** `authority`: of the nodes' TLS certificate, PEM */
     readonly bank?: { readonly caCertificate: string } | null;
   };
   /** by account: its centavos, which the sites share equally */

@@ -98,7 +98,9 @@ function chooseRoles({ first, second }: Pair, nodes: readonly string[], random: 
   const [secondVictim = '', neighbour = ''] = shuffle(siteNodes, random);
 
   const mustSpareSharedWitness = first.losesRecords && second.losesRecords;
-  const otherCandidates = mustSpareSharedWitness ? otherNodes.filter((node) => node !== layout.shared) : otherNodes;
+  const otherCandidates = mustSpareSharedWitness
+    ? otherNodes.filter((node) => node !== layout.shared)
+    : otherNodes;
   const hasSameVictim = random() < 0.5;
   const firstVictim = hasSameVictim ? secondVictim : pickOne(otherCandidates, random);
   return { firstVictim, secondVictim, neighbour };
@@ -147,7 +149,9 @@ function planCircumstance(
   // The separation makes some nodes miss payments. The recovery cut then leaves the victim with only those nodes.
   const sharedWitness = layoutOf(nodes).shared;
   const isStale = circumstance === 'stale';
-  const separation = isStale ? createOutage(nodes, neighbour) : [createCut(nodes, [secondVictim, sharedWitness])];
+  const separation = isStale
+    ? createOutage(nodes, neighbour)
+    : [createCut(nodes, [secondVictim, sharedWitness])];
   const recoveryCut = createCut(nodes, isStale ? [secondVictim, neighbour] : [sharedWitness]);
 
   // This step keeps the recovery cut active. It does not count time in which the nodes were starved of CPU time.

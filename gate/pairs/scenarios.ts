@@ -13,7 +13,7 @@ import { CIRCUMSTANCES, planPair } from './pair.ts';
 import type { Pair } from './pair.ts';
 import { STATE_FAULTS } from './state-faults.ts';
 import type { StateFault } from './state-faults.ts';
- 
+
 type FaultCombination = Omit<Pair, 'circumstance'>;
 
 /**
@@ -35,7 +35,12 @@ const CLIENT_PACE = {
 const TIME_LIMIT_FACTOR = 3;
 const COMMON_DEFINITION = {
   claims: { ledger: true },
-  settings: { ...LEDGER_SETTINGS, clients: CLIENT_PACE, setup: 'bank', 'time-limit-factor': TIME_LIMIT_FACTOR },
+  settings: {
+    ...LEDGER_SETTINGS,
+    clients: CLIENT_PACE,
+    setup: 'bank',
+    'time-limit-factor': TIME_LIMIT_FACTOR,
+  },
 } as const;
 
 /**
@@ -95,7 +100,7 @@ function planRounds(combinations: readonly FaultCombination[], context: PlanCont
   });
 }
 
-/** Returns whether the cluster can inject the fault. The result does not depend on which node is the victim. */
+/** Returns whether the cluster can inject the fault. The first node stands in for the fault's victim. */
 function isSupported(fault: StateFault, context: PlanContext): boolean {
   const { layout, findUnsupportedReason } = context;
   const { nodes } = layout;

@@ -37,12 +37,12 @@ export interface StateFault {
 }
 
 /** A brief fault ends almost at once. For example, a node restarts as soon as the lab has changed its disk. */
-const RESTART_MS = 100;
+const BRIEF_FAULT_MS = 100;
 /**
  * The duration of a fault that lasts. The ledger archives its payments about every five seconds, so a disk that is full
  * for this long makes at least one write to the archive fail.
  */
-const LASTING_MS = 6_000;
+const LASTING_FAULT_MS = 6_000;
 /**
  * Nodes reject a clock that is more than 60 s off, so there are jumps below and above that limit. Every jump exceeds
  * the 10 s deadline of the test payments.
@@ -52,7 +52,7 @@ const CLOCK_JUMPS_MS = [25_000, 45_000, 120_000, 3_600_000].flatMap((ms) => [ms,
 export const STATE_FAULTS: readonly StateFault[] = [
   {
     name: 'damage',
-    holdMs: RESTART_MS,
+    holdMs: BRIEF_FAULT_MS,
     stops: 'machine',
     losesRecords: true,
     createSteps: (target) => [
@@ -62,7 +62,7 @@ export const STATE_FAULTS: readonly StateFault[] = [
   },
   {
     name: 'wipe',
-    holdMs: RESTART_MS,
+    holdMs: BRIEF_FAULT_MS,
     stops: 'machine',
     losesRecords: true,
     createSteps: (target) => [
@@ -72,7 +72,7 @@ export const STATE_FAULTS: readonly StateFault[] = [
   },
   {
     name: 'restore',
-    holdMs: RESTART_MS,
+    holdMs: BRIEF_FAULT_MS,
     stops: 'machine',
     losesRecords: true,
     prepare: ({ victim }) => [{ spec: { kind: 'save-backup', nodes: [victim] } }],
@@ -83,7 +83,7 @@ export const STATE_FAULTS: readonly StateFault[] = [
   },
   {
     name: 'revocation',
-    holdMs: RESTART_MS,
+    holdMs: BRIEF_FAULT_MS,
     stops: 'nothing',
     losesRecords: false,
     prepare: () => [{ spec: { kind: 'extra-member' } }],
@@ -98,7 +98,7 @@ export const STATE_FAULTS: readonly StateFault[] = [
   },
   {
     name: 'clock',
-    holdMs: LASTING_MS,
+    holdMs: LASTING_FAULT_MS,
     stops: 'nothing',
     losesRecords: false,
     createSteps(target) {
@@ -111,13 +111,14 @@ export const STATE_FAULTS: readonly StateFault[] = [
   },
   {
     name: 'disk-full',
-    holdMs: LASTING_MS,
+    holdMs: LASTING_FAULT_MS,
     stops: 'nothing',
     losesRecords: false,
     createSteps(target) {
       // All ledger processes of a site share one archive, as in compose/ledger.yml, so they all get a full disk.
       const witnessesOfEachSite = Object.values(layoutOf(target.nodes).witnesses);
-      const victimSiteNodes = witnessesOfEachSite.find((witnesses) => witnesses.includes(target.victim)) ?? [];
+      const victimSiteNodes =
+        witnessesOfEachSite.find((witnesses) => witnesses.includes(target.victim)) ?? [];
       return [
         { spec: { kind: 'disk-full', nodes: [target.victim] } },
         ...createLedgerSteps('fill-ledger-disk', target, victimSiteNodes),
@@ -128,7 +129,7 @@ export const STATE_FAULTS: readonly StateFault[] = [
     // The victim also loses its disk. The writes that it has acknowledged survive only if other nodes have flushed
     // them.
     name: 'power-loss',
-    holdMs: RESTART_MS,
+    holdMs: BRIEF_FAULT_MS,
     stops: 'cluster',
     losesRecords: true,
     createSteps: (target) => [
@@ -152,7 +153,9 @@ export function createLedgerSteps(
   fields: Readonly<Record<string, unknown>> = {},
 ): readonly StepBody[] {
   const hostNodes = layoutOf(nodes).processes.map((ledgerProcess) => ledgerProcess.home);
-  const affectedHosts = hostNodes.filter((node) => affectedNodes.includes(node) && runningNodes.includes(node));
+  const affectedHosts = hostNodes.filter(
+    (node) => affectedNodes.includes(node) && runningNodes.includes(node),
+  );
 
   const isPossible = affectedHosts.length > 0 && PROCESS_FAULTS[action].unsupportedReason === null;
   return isPossible ? [{ action, nodes: affectedHosts, fields }] : [];

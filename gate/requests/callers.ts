@@ -42,9 +42,15 @@ export function callersOf({ apiToken, bank }: Pick<LatticeCluster, 'apiToken' | 
     ...validTokens.map(({ token, roles }) => ({ name: roles.join(' and '), token, roles })),
     { name: 'a stranger', token: null, headers: REMOTE_CLIENT_HEADERS, roles: publicRoles },
     { name: 'a wrong token', token: wrongToken, headers: REMOTE_CLIENT_HEADERS, roles: publicRoles },
-    { name: 'a foreign web page', token: null, headers: { origin: 'https://evil.example' }, roles: publicRoles },
+    {
+      name: 'a foreign web page',
+      token: null,
+      headers: { origin: 'https://evil.example' },
+      roles: publicRoles,
+    },
   ];
-  if (apiToken !== null) callers.push({ name: 'a local client without a token', token: null, roles: publicRoles });
+  if (apiToken !== null)
+    callers.push({ name: 'a local client without a token', token: null, roles: publicRoles });
   return callers;
 }
 

@@ -117,14 +117,19 @@ class RouteRequestGenerator {
     const { name, schema } = parameter;
     const needsListing = schema.description?.includes('Only with `entries=1`') === true;
     const otherValues = needsListing ? LISTING_PARAMETERS : {};
-    const formatPathWithValue = (value: unknown): string => this.#formatPathWith({ ...otherValues, [name]: value });
+    const formatPathWithValue = (value: unknown): string =>
+      this.#formatPathWith({ ...otherValues, [name]: value });
 
-    // `wait` delays the response while the ETag matches the node's state. This ETag never matches, so there is no delay.
+    // `wait` delays the response while the ETag matches the node's state. This ETag never matches, so there is no
+    // delay.
     const headers = name === 'wait' ? { 'if-none-match': `"${'0'.repeat(64)}"` } : {};
     for (const [description, value, isValid] of variantsOf(schema, name)) {
       // A URL can carry only strings, so variants of other types do not apply.
       if (typeof value !== 'string') continue;
-      yield this.#createRequest(`${name} ${description}`, isValid, { path: formatPathWithValue(value), headers });
+      yield this.#createRequest(`${name} ${description}`, isValid, {
+        path: formatPathWithValue(value),
+        headers,
+      });
     }
 
     // Only query parameters can be repeated or left out.

@@ -166,7 +166,7 @@ async function runTestCase(testCase: TestCase, http: HttpCalls, fixture: Fixture
   const hasProblemType = response.type.startsWith('application/problem+json');
   const isProblem = hasProblemType && (method === 'HEAD' || Problem.safeParse(data).success);
 
-  // A valid request also counts as served if its key has no value (404), or if it waits in vain for other nodes (2xx).
+  // A valid request also counts as served if its key has no value (404).
   const isServed = status < 400 || (isProblem && status === 404);
   if (expectedOutcome === SERVED_OUTCOME && isServed) return SERVED_OUTCOME;
 
@@ -210,7 +210,7 @@ async function fetchEntriesJson(http: HttpCalls, fixtureId: string): Promise<str
   if (status !== 200) throw new NodeUnreachableError(`no listing: ${status}`);
 
   // `Object` turns a body that is not an object into an object without entries.
-  const { entries } = Object(data) as { readonly entries?: unknown };
+  const entries: unknown = Reflect.get(Object(data), 'entries');
   return JSON.stringify(entries);
 }
 
@@ -223,7 +223,12 @@ function insertFixtureId(text: string, fixtureId: string): string {
 function toProbe({ request, caller, expectedOutcome }: TestCase, outcome: string | null): Probe {
   const accessCheckerName = isRead(request) ? 'read-access' : 'write-access';
   const checkerName = request.isValid ? accessCheckerName : 'bad-input';
-  return { check: checkerName, what: `${request.what}, by ${caller.name}`, wanted: [expectedOutcome], found: outcome };
+  return {
+    check: checkerName,
+    what: `${request.what}, by ${caller.name}`,
+    wanted: [expectedOutcome],
+    found: outcome,
+  };
 }
 
 function isRead({ method }: Generated): boolean {

@@ -28,7 +28,8 @@ interface EventStream {
 export async function revokeToken(context: GateContext, member: Member): Promise<void> {
   const { cluster, history } = context;
   const recordProbe = recorder(context, member, 'read-access');
-  const runTokenCommand = (...args: string[]): Promise<string> => (cluster as OwnCluster).runAdminCommand('token', ...args);
+  const runTokenCommand = (...args: string[]): Promise<string> =>
+    (cluster as OwnCluster).runAdminCommand('token', ...args);
 
   const tokenName = `revoked-${Math.round(history.now())}`;
   const commandOutput = await runTokenCommand('add', tokenName, 'read', 'operate');
@@ -45,10 +46,18 @@ export async function revokeToken(context: GateContext, member: Member): Promise
     const actualStatus = await fetchHttpStatus();
     recordProbe({ what: description, wanted: [expectedStatus], found: actualStatus });
   };
-  const recordStreamStates = (streams: readonly EventStream[], phase: string, expectedState: string): void => {
+  const recordStreamStates = (
+    streams: readonly EventStream[],
+    phase: string,
+    expectedState: string,
+  ): void => {
     for (const { description, response } of streams) {
       const isOpen = response?.statusCode === 200 && !response.closed;
-      recordProbe({ what: `${description}, ${phase}`, wanted: [expectedState], found: isOpen ? 'open' : 'closed' });
+      recordProbe({
+        what: `${description}, ${phase}`,
+        wanted: [expectedState],
+        found: isOpen ? 'open' : 'closed',
+      });
     }
   };
 

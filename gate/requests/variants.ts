@@ -1,6 +1,7 @@
 /**
- * Generates test values from a JSON Schema, for the API requests of ./request-generator.ts. A *sample* is a valid value.
- * A *variant* differs from the sample in one place, typically by lying just inside or just outside one of its limits.
+ * Generates test values from a JSON Schema, for the API requests of ./request-generator.ts. A *sample* is a valid
+ * value. A *variant* differs from the sample in one place, typically by lying just inside or just outside one of its
+ * limits.
  *
  * @see https://schemathesis.readthedocs.io, whose "coverage phase" works in the same way
  */
@@ -63,7 +64,9 @@ const KEY_VARIANTS: readonly Variant[] = [
   ['is no UTF-8', `${KEY}\uD800`, false],
 ];
 
-/** A number is valid only if a 64-bit float can hold it. The invalid numbers are too large, too small or too precise. */
+/**
+ * A number is valid only if a 64-bit float can hold it. The invalid numbers are too large, too small or too precise.
+ */
 const NUMBER_VARIANTS: readonly Variant[] = [
   ...createNumberSpellings('1e2', true),
   ...createNumberSpellings('1e400', false),
@@ -143,10 +146,14 @@ function* generateUnionVariants(alternatives: readonly Schema[], fieldName: stri
   }
 }
 
-function* generateObjectVariants({ properties = {}, required = [] }: Schema, sample: object): Generator<Variant> {
+function* generateObjectVariants(
+  { properties = {}, required = [] }: Schema,
+  sample: object,
+): Generator<Variant> {
   yield ['is the sample', sample, true];
   yield ['has an unknown field', { ...sample, unknown: 1 }, false];
-  for (const fieldName of required) yield [`lacks ${fieldName}`, { ...sample, [fieldName]: undefined }, false];
+  for (const fieldName of required)
+    yield [`lacks ${fieldName}`, { ...sample, [fieldName]: undefined }, false];
 
   for (const [fieldName, fieldSchema] of Object.entries(properties)) {
     for (const [description, value, isValid] of variantsOf(fieldSchema, fieldName)) {
@@ -160,7 +167,8 @@ function* generateObjectVariants({ properties = {}, required = [] }: Schema, sam
   }
   if ('key' in properties) {
     const forbiddenKeys = ['.', '..', `\0aethel/${KEY}`];
-    for (const key of forbiddenKeys) yield [`key is ${JSON.stringify(key.slice(0, 8))}`, { ...sample, key }, false];
+    for (const key of forbiddenKeys)
+      yield [`key is ${JSON.stringify(key.slice(0, 8))}`, { ...sample, key }, false];
   }
 }
 
@@ -197,7 +205,9 @@ function* generateStringVariants(schema: Schema, fieldName: string): Generator<V
   for (const value of schema.enum ?? []) yield [`is ${String(value)}`, value, true];
 
   // Only invalid lengths are used, because an arbitrary string of a valid length may be invalid for other reasons.
-  const lengthVariants = createBoundaryVariants(minLength, maxLength, 'has length', (length) => 'A'.repeat(length));
+  const lengthVariants = createBoundaryVariants(minLength, maxLength, 'has length', (length) =>
+    'A'.repeat(length),
+  );
   yield* lengthVariants.filter(([_description, _value, isValid]) => !isValid);
 
   const enumPattern = schema.enum === undefined ? undefined : `^(${schema.enum.join('|')})$`;
@@ -209,7 +219,8 @@ function* generateStringVariants(schema: Schema, fieldName: string): Generator<V
 
   // A numeric query parameter has the type string, so only its description states its range, as in "1–1000".
   const rangeMatch = /(\d+)–(\d+)/.exec(description);
-  if (rangeMatch !== null) yield* createBoundaryVariants(Number(rangeMatch[1]), Number(rangeMatch[2]), 'is', String);
+  if (rangeMatch !== null)
+    yield* createBoundaryVariants(Number(rangeMatch[1]), Number(rangeMatch[2]), 'is', String);
 }
 
 function createNumberRangeVariants({ minimum, maximum }: Schema, fieldName: string): readonly Variant[] {
@@ -222,7 +233,8 @@ function createNumberRangeVariants({ minimum, maximum }: Schema, fieldName: stri
 }
 
 /**
- * Creates two variants for each limit that is defined: a valid variant at the limit, and an invalid variant just beyond.
+ * Creates two variants for each limit that is defined: a valid variant at the limit, and an invalid variant just
+ * beyond.
  *
  * @param descriptionPrefix The words that precede the number in each description, such as "has length".
  * @param createValue Turns the number into the variant's value, for example into a string of that length.

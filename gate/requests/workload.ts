@@ -49,7 +49,9 @@ function createClients(context: GateContext): WorkloadClients {
 
   const sendRequests = async ({ node, client }: Member, maxCount: number): Promise<void> => {
     if (node.state !== 'running' || client.http === null || recorder.isPaused) return;
-    await requestPass.send(client.http, maxCount, (probe) => history.add(LATTICE_EVENTS.probe.createOp(probe, node.name)));
+    await requestPass.send(client.http, maxCount, (probe) =>
+      history.add(LATTICE_EVENTS.probe.createOp(probe, node.name)),
+    );
   };
 
   /** Returns true if no request remains, and otherwise null, which makes `poll` try again. */

@@ -56,7 +56,11 @@ export const GATE: readonly GateEntry[] = [
   // Real nodes do not need this scenario, because the pairs of faults at the end of this list include a clock jump.
   { scenario: readShippedScenario('clock-jump'), backend: 'simulated' },
   ...Object.entries(SCENARIO_NAMES_BY_CLUSTER).flatMap(([cluster, scenarioNames]) =>
-    scenarioNames.map((name) => ({ scenario: readShippedScenario(name), cluster, isInQuickGate: QUICK_GATE_NAMES.has(name) })),
+    scenarioNames.map((name) => ({
+      scenario: readShippedScenario(name),
+      cluster,
+      isInQuickGate: QUICK_GATE_NAMES.has(name),
+    })),
   ),
   // The payment scenarios get new clusters. They keep two cores so busy that no CPU time remains for what earlier
   // scenarios leave running, such as the process of a revoked member.

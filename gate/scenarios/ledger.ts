@@ -5,7 +5,12 @@
  * payments. One witness is shared by both sites. Each ledger process runs on the machine of one node, which is called
  * its home.
  */
-import { generateRandomSteps, ScenarioUnsupportedError, defineScenario, splitNodes } from 'aethel-chaos/plugin';
+import {
+  generateRandomSteps,
+  ScenarioUnsupportedError,
+  defineScenario,
+  splitNodes,
+} from 'aethel-chaos/plugin';
 import type { PlanContext, PlannedStep, StepBody } from 'aethel-chaos/plugin';
 import { pickOne, shuffle } from '../util/random.ts';
 import { toPortSelection } from '../cluster/lungs.ts';
@@ -31,7 +36,8 @@ export const LEDGER_SETTINGS = {
 
 export const ledgerFailures = defineScenario({
   name: 'ledger-failures',
-  description: 'each single failure of a node, a lung, a ledger process or the link between the sites: both sites pay',
+  description:
+    'each single failure of a node, a lung, a ledger process or the link between the sites: both sites pay',
   claims: { ledger: true },
   settings: LEDGER_SETTINGS,
   planSteps(context) {
@@ -43,7 +49,8 @@ export const ledgerFailures = defineScenario({
 /** The gate runs this scenario for every change. It injects one random failure from each category. */
 export const ledger = defineScenario({
   name: 'ledger',
-  description: 'payers overspend and repeat ids under a sample of the single failures: both sites go on paying',
+  description:
+    'payers overspend and repeat ids under a sample of the single failures: both sites go on paying',
   claims: { ledger: true },
   settings: { setup: 'bank', limits: 'small', ...LEDGER_SETTINGS },
   planSteps(context) {
@@ -160,7 +167,13 @@ function createIsolation(
   const connectedNodes = nodes.filter((node) => !isolatedNodes.includes(node));
   const dropRules = splitNodes(nodes, [connectedNodes]);
   return toFailure({
-    spec: { kind: 'partition', grudges: dropRules, isolated: isolatedNodes, ...toPortSelection(lung), how: 'drop' },
+    spec: {
+      kind: 'partition',
+      grudges: dropRules,
+      isolated: isolatedNodes,
+      ...toPortSelection(lung),
+      how: 'drop',
+    },
   });
 }
 

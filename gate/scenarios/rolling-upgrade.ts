@@ -17,7 +17,8 @@ const UPGRADE_INTERVAL_MS = 6_000;
 export function rollingUpgrade(oldImage: string | null): Scenario {
   const scenario = defineScenario({
     name: 'rolling-upgrade',
-    description: 'starts another image (--var from=IMAGE) and upgrades node by node while clients write: nothing is lost',
+    description:
+      'starts another image (--var from=IMAGE) and upgrades node by node while clients write: nothing is lost',
     planSteps: ({ nodes, rounds }) => {
       if (oldImage === null) throw new ScenarioUnsupportedError('an upgrade needs --var from=IMAGE');
       if (rounds > 1) throw new ScenarioUnsupportedError('a cluster can be upgraded only once');
@@ -34,7 +35,8 @@ export function rollingUpgrade(oldImage: string | null): Scenario {
 
 function createScenarioFromVariables(variables: Readonly<Record<string, string>>): Scenario {
   const { from: oldImage = null, ...unknownVariables } = variables;
-  if (Object.keys(unknownVariables).length > 0) throw new UsageError('the only variable of rolling-upgrade is from');
+  if (Object.keys(unknownVariables).length > 0)
+    throw new UsageError('the only variable of rolling-upgrade is from');
 
   return rollingUpgrade(oldImage);
 }

@@ -1,80 +1,147 @@
-/** The calls of the store's clients, as a history has them. A label stands for a value; a delete has null instead. */
+/**
+ * Defines how the calls of the key-value store's test clients appear in a run's history. Histories are stored in files,
+ * so the field names must not change.
+ *
+ * The history contains no real values. It has a short, unique *label* for each written value instead (see ../keys.ts).
+ */
 import { z } from 'zod';
 import { defineCall } from 'aethel-chaos/plugin';
 import { ShortText, Timestamp } from '../history-fields.ts';
 
 export const key = z.string().max(512);
+/** The label of a value, or null for a delete. */
 export const label = ShortText.nullable();
-/** The entries of one batch, or of one page of a final read. */
-export const listOf = <T extends z.ZodType>(item: T) => z.array(item).max(1_000).readonly();
-const pairsOf = <T extends z.ZodType>(item: T) => listOf(z.tuple([key, item]).readonly());
 
-/** `values`: the winner and its siblings; empty: the key has no value. `expires`: the winner has a time of expiry */
+/** What a node returned for one key. */
 export const Found = z.strictObject({
+  /**
+   * The key's current values, or an empty list if the key has no value. Concurrent writes leave several values, and the
+   * winner of that conflict comes first.
+   */
   values: listOf(label),
+  /** Whether the node reported a conflict. */
   conflict: z.boolean(),
+  /** Whether the first value has an expiry time. */
   expires: z.boolean().optional(),
 });
 export type Found = z.infer<typeof Found>;
 
-/** In every completion. `retried`: a try had no answer, or a 5xx. `refused`: when the first and last of several came */
+/** Describes the failed attempts of a call. The outcome of every call may include these fields. */
 const Tries = z.strictObject({
+  /** This is set if an attempt got no response or a 5xx response. */
   retried: z.literal(true).optional(),
+  /** The times of the first and the last 5xx response. This is set only if there were several such responses. */
   refused: z.tuple([Timestamp, Timestamp]).readonly().optional(),
 });
 export type Tries = z.infer<typeof Tries>;
 
-/** `status`: of the HTTP answer; 0: there was none */
-const failure = Tries.extend({ status: z.int().min(0).max(999).optional() });
+const CallFailure = Tries.extend({
+  /** The HTTP status of the response, or 0 if there was no response. */
+  status: z.int().min(0).max(999).optional(),
+});
+
+/** The option `w` of a write: how many nodes must have stored the write before the client gets a response. */
 const Acks = z.union([z.enum(['majority', 'all']), z.int().min(1).max(1_000)]);
 export type Acks = z.infer<typeof Acks>;
-const w = Acks.optional();
-const ttlMs = z.int().positive().optional();
+
+const TimeToLiveMs = z.int().positive();
 
 export const STORE = {
-  write: storeCall(
-    'write',
-    {
+  /** A put or a delete of one key. */
+  write: defineStoreCall('write', {
+    input: {
       key,
       value: label,
-      ttlMs,
-      w,
-      /** a condition: the key has the version of this write; null: it has no value */
+      ttlMs: TimeToLiveMs.optional(),
+      w: Acks.optional(),
+      /**
+       * Makes the write conditional. A label requires that the key still has the version that was written with that
+       * label. Null requires that the key has no value.
+       */
       expects: label.optional(),
     },
-    { acks: z.number() },
-  ),
-  /** `prefix`: the client deletes by this prefix, and `entries` are all keys that it may have written there */
-  batch: storeCall(
-    'batch',
-    { entries: pairsOf(label), prefix: key.optional(), ttlMs, w },
-    { acks: z.number().optional() },
-  ),
-  read: storeCall('read', { key }, { found: Found }),
-  /** `signer`: the node's id */
-  prove: storeCall('prove', { key }, { found: Found, proof: z.unknown(), signer: ShortText }),
-  /** `keys`: all that may have been written in the range, in the order of the listing */
-  list: storeCall('list', { keys: listOf(key) }, { listed: pairsOf(Found) }),
+    output: {
+      /** The number of nodes that have stored the write, according to the response. */
+      acks: z.number(),
+    },
+  }),
+
+  /** An atomic write of several keys. */
+  batch: defineStoreCall('batch', {
+    input: {
+      entries: createKeyedListSchema(label),
+      /** This is set for a delete by prefix. `entries` then lists all keys that may exist under the prefix. */
+      prefix: key.optional(),
+      ttlMs: TimeToLiveMs.optional(),
+      w: Acks.optional(),
+    },
+    output: { acks: z.number().optional() },
+  }),
+
+  read: defineStoreCall('read', { input: { key }, output: { found: Found } }),
+
+  /** A read that also returns a Merkle proof of its result. */
+  prove: defineStoreCall('prove', {
+    input: { key },
+    output: {
+      found: Found,
+      proof: z.unknown(),
+      /** The id of the node, which must have signed the proof. */
+      signer: ShortText,
+    },
+  }),
+
+  /** A listing of a range of keys. */
+  list: defineStoreCall('list', {
+    input: {
+      /** All keys that may have been written in the range, in the order in which the listing must return them. */
+      keys: listOf(key),
+    },
+    output: { listed: createKeyedListSchema(Found) },
+  }),
+
   /**
-   * Begins with the write of a marker, and ends with the event of that write. `events`: the changes since `liveAt`, and
-   * then what the watch's copy has of each of the `keys`. `isResumed`: it has connected again and got no snapshot
+   * One round of the client that watches keys for changes (./watch.ts). The call begins when that client writes a
+   * marker key, and ends when the client receives the event for the marker.
    */
-  watch: storeCall(
-    'watch',
-    { keys: listOf(key), openedAt: Timestamp },
-    { events: pairsOf(label), liveAt: Timestamp, isResumed: z.boolean().optional() },
-  ),
+  watch: defineStoreCall('watch', {
+    input: {
+      /** The keys that this round covers. */
+      keys: listOf(key),
+      /** The time at which the client connected to the node. */
+      openedAt: Timestamp,
+    },
+    output: {
+      /** The changes since `liveAt`, followed by the value of each of the `keys` in the client's local copy. */
+      events: createKeyedListSchema(label),
+      /** The time from which `events` includes every change. */
+      liveAt: Timestamp,
+      /** Whether the client continued from its previous position, without receiving a new snapshot. */
+      isResumed: z.boolean().optional(),
+    },
+  }),
 };
 
-function storeCall<In extends z.ZodRawShape, Out extends z.ZodRawShape>(
+/** Creates the schema of a list that is long enough for one batch, or for one page of a node's final state. */
+export function listOf<T extends z.ZodType>(itemSchema: T) {
+  return z.array(itemSchema).max(1_000).readonly();
+}
+
+/** Creates the schema of a list of `[key, item]` pairs. */
+function createKeyedListSchema<T extends z.ZodType>(itemSchema: T) {
+  const pairSchema = z.tuple([key, itemSchema]).readonly();
+  return listOf(pairSchema);
+}
+
+/** Defines a type of call, and adds the fields that all calls of the store have. */
+function defineStoreCall<Input extends z.ZodRawShape, Output extends z.ZodRawShape>(
   name: string,
-  input: In,
-  output: Out,
+  { input, output }: { readonly input: Input; readonly output: Output },
 ) {
   return defineCall(`store.${name}`, {
-    // `caller`: who made the call, unless it has the lab's own token.
+    // `caller` names the client if it used other credentials than the gate's main token.
     input: z.strictObject({ ...input, caller: ShortText.optional() }),
     output: z.strictObject({ ...Tries.shape, ...output }),
-    failure,
+    failure: CallFailure,
   });
 }

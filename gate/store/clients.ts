@@ -1,119 +1,157 @@
 /**
- * The lattice's clients: the set workload on every node, generated operations, a watch of their keys, and the scripts
- * in turn. They run from the steady state to the end, whatever faults do. A script that hangs holds up no other. It
- * misses its own turns, so the load falls when the machine is slow.
+ * Starts and stops all test clients of the key-value store. There are four kinds:
+ *
+ * - Clients that write each key only once, and look for the key on the other nodes (./unique-facts.ts).
+ * - A generator of random operations (./generator.ts).
+ * - A client that watches the generator's keys for changes (./watch.ts).
+ * - Scripted sequences of calls (./scripts.ts), which are started in rotation.
+ *
+ * The clients run from the time the cluster is stable until the end of the run, regardless of faults. A script that
+ * hangs does not block the other scripts. It only skips its own turns, so the load drops when the machine is slow.
  */
 import { waitForAll } from '../util/errors.ts';
 import { Generator } from './generator.ts';
 import { Abandoned, Session } from './session.ts';
 import { SCRIPTS } from './scripts.ts';
+import type { Script } from './scripts.ts';
 import type { UniqueFacts } from './unique-facts.ts';
 import { WATCH_PREFIX, Watcher } from './watch.ts';
-
 import { LoopGroup } from '../loops.ts';
 import type { ClientDependencies } from '../loops.ts';
 
-/** The least time between two turns of the watch. */
-const WATCH_EVERY_MS = 500;
-const WARM_UP = { tries: 50, budgetMs: 20_000, pauseMs: 50 };
+/** The minimum time between the starts of two rounds of the watch client. */
+const WATCH_INTERVAL_MS = 500;
+
+/** During the warm-up, each script is retried within these limits until it has completed once. */
+const MAX_WARM_UP_ATTEMPTS = 50;
+const WARM_UP_LIMIT_MS = 20_000;
+const WARM_UP_RETRY_DELAY_MS = 50;
 
 export class StoreClients {
-  readonly #modules: ClientDependencies;
+  readonly #dependencies: ClientDependencies;
   readonly #facts: UniqueFacts;
   readonly #loops: LoopGroup;
-  readonly #stopping = new AbortController();
-  /** by script */
-  readonly #running = new Map<string, Promise<unknown>>();
+  readonly #stopController = new AbortController();
+  /** The scripts that are running, by name. */
+  readonly #runningScripts = new Map<string, Promise<unknown>>();
   readonly #generator: Generator;
   readonly #watcher: Watcher;
-  #runs = 0;
+  /** Each execution of a script and each bulk write takes the next number, which makes its keys unique. */
+  #lastPrefixNumber = 0;
 
-  constructor(modules: ClientDependencies, facts: UniqueFacts) {
-    this.#modules = modules;
+  constructor(dependencies: ClientDependencies, facts: UniqueFacts) {
+    this.#dependencies = dependencies;
     this.#facts = facts;
-    this.#loops = new LoopGroup(modules.time);
-    this.#generator = new Generator(modules);
-    this.#watcher = new Watcher(modules, this.#generator);
+    this.#loops = new LoopGroup(dependencies.time);
+    this.#generator = new Generator(dependencies);
+    this.#watcher = new Watcher(dependencies, this.#generator);
   }
 
   /**
-   * Resolves when every script has run to its end once, so that each checker has something to judge in any scenario.
-   * If a script never does, the run goes on, and its checker says what is missing.
+   * Starts all clients. Resolves after a warm-up in which every script has completed once, so that every checker has
+   * something to evaluate in any scenario. If a script never completes, the run continues anyway, and the script's
+   * checker reports what was not tested.
    */
   async start(): Promise<void> {
-    const { members, pacer } = this.#modules;
-    const { bulk } = pacer.pace;
-    const scripts = Object.entries(SCRIPTS);
+    const { pacer } = this.#dependencies;
+    const bulkSettings = pacer.pace.bulk;
+
     this.#facts.start();
-    this.#loops.startLoop(
-      pacer.createIntervalGetter((pace) => pace.operationEveryMs),
-      0,
-      async () => this.#generator.step(),
-    );
-    const watch = (run: Session): Promise<void> => this.#watcher.turn(run);
-    await Promise.all([
-      ...scripts.map(([prefix, script]) => this.#warmUp(prefix, script)),
-      this.#warmUp(WATCH_PREFIX, watch),
-    ]);
+    const getOperationIntervalMs = pacer.createIntervalGetter((pace) => pace.operationEveryMs);
+    this.#loops.startLoop(getOperationIntervalMs, 0, async () => this.#generator.step());
 
-    this.#loops.startLoop(WATCH_EVERY_MS, 0, async () => void (await this.#run(WATCH_PREFIX, watch, false)));
-    let turn = 0;
-    this.#loops.startLoop(
-      pacer.createIntervalGetter((pace) => pace.scriptEveryMs),
-      0,
-      async () => {
-        const next = scripts[turn++ % scripts.length];
-        if (next === undefined || this.#running.has(next[0])) return;
-        const running = this.#run(...next, false);
-        this.#running.set(next[0], running);
-        // A run that has met a bug of the lab stays, so that `stop` throws its error.
-        running.then(() => this.#running.delete(next[0])).catch(() => undefined);
-      },
-    );
-    if (bulk === undefined) return;
-    this.#loops.startLoopPerMember(
-      members,
-      pacer.createIntervalGetter(() => bulk.everyMs),
-      (member) => {
-        const batch = (this.#runs += 1);
-        const keys = Array.from({ length: bulk.size }, (_, i) => `bulk/${batch}/${i}`);
-        return this.#modules.recorder.batch(member, keys);
-      },
-    );
+    const watchScript: Script = (session) => this.#watcher.turn(session);
+    const scriptWarmUps = Object.entries(SCRIPTS).map(([name, script]) => this.#warmUp(name, script));
+    const watchWarmUp = this.#warmUp(WATCH_PREFIX, watchScript);
+    await Promise.all([...scriptWarmUps, watchWarmUp]);
+
+    this.#loops.startLoop(WATCH_INTERVAL_MS, 0, async () => {
+      await this.#runScript(WATCH_PREFIX, watchScript, { isWarmUp: false });
+    });
+    this.#startScriptRotation();
+    if (bulkSettings !== undefined) this.#startBulkWrites(bulkSettings.everyMs, bulkSettings.size);
   }
 
-  /** Resolves when every operation has its outcome. */
+  /** Stops all clients, and resolves when every operation has finished. */
   async stop(): Promise<void> {
-    this.#stopping.abort();
+    this.#stopController.abort();
     await Promise.all([this.#loops.stop(), this.#facts.stopWriting()]);
-    await waitForAll([...this.#running.values(), this.#generator.stop()]);
+    await waitForAll([...this.#runningScripts.values(), this.#generator.stop()]);
   }
 
-  /** Call it when the state no longer changes. */
+  /** Checks that the watch client catches up with the final state. Call this after the state has stopped changing. */
   readFinal(): Promise<void> {
     return this.#watcher.finish();
   }
 
-  async #warmUp(prefix: string, script: (run: Session) => Promise<void>): Promise<void> {
-    const { time, signal } = this.#modules;
-    const endAt = time.now() + WARM_UP.budgetMs;
-    for (let left = WARM_UP.tries; left > 0 && time.now() < endAt; left -= 1) {
+  #startScriptRotation(): void {
+    const scripts = Object.entries(SCRIPTS);
+    const getIntervalMs = this.#dependencies.pacer.createIntervalGetter((pace) => pace.scriptEveryMs);
+    let turnCount = 0;
+
+    this.#loops.startLoop(getIntervalMs, 0, async () => {
+      const nextEntry = scripts[turnCount % scripts.length];
+      turnCount += 1;
+      if (nextEntry === undefined) return;
+
+      const [name, script] = nextEntry;
+      if (this.#runningScripts.has(name)) return;
+
+      const execution = this.#runScript(name, script, { isWarmUp: false });
+      this.#runningScripts.set(name, execution);
+      // A rejection indicates a bug in the test code. Such a script stays in the map, so that `stop` throws its error.
+      execution.then(() => this.#runningScripts.delete(name)).catch(() => undefined);
+    });
+  }
+
+  /** Periodically writes a batch of new keys to every node, which makes the state large. */
+  #startBulkWrites(intervalMs: number, batchSize: number): void {
+    const { members, pacer, recorder } = this.#dependencies;
+    const getIntervalMs = pacer.createIntervalGetter(() => intervalMs);
+
+    this.#loops.startLoopPerMember(members, getIntervalMs, (member) => {
+      const batchNumber = this.#takePrefixNumber();
+      const keys = Array.from({ length: batchSize }, (_, i) => `bulk/${batchNumber}/${i}`);
+      return recorder.batch(member, keys);
+    });
+  }
+
+  async #warmUp(name: string, script: Script): Promise<void> {
+    const { time, signal } = this.#dependencies;
+    const deadline = time.now() + WARM_UP_LIMIT_MS;
+
+    for (let attempt = 1; attempt <= MAX_WARM_UP_ATTEMPTS && time.now() < deadline; attempt += 1) {
       signal.throwIfAborted();
-      if (await this.#run(prefix, script, true)) return;
-      await time.wait(WARM_UP.pauseMs, signal);
+      const isCompleted = await this.#runScript(name, script, { isWarmUp: true });
+      if (isCompleted) return;
+      await time.wait(WARM_UP_RETRY_DELAY_MS, signal);
     }
   }
 
-  /** @returns whether it has run to its end */
-  async #run(name: string, script: (run: Session) => Promise<void>, isHurried: boolean): Promise<boolean> {
-    const prefix = `${name}${(this.#runs += 1)}/`;
-    const signal = AbortSignal.any([this.#stopping.signal, this.#modules.signal]);
+  /**
+   * Runs a script once, on keys that no other execution uses.
+   *
+   * @param name The name of the script, with which its keys begin.
+   * @returns Whether the script ran to its end.
+   */
+  async #runScript(
+    name: string,
+    script: Script,
+    { isWarmUp }: { readonly isWarmUp: boolean },
+  ): Promise<boolean> {
+    const prefix = `${name}${this.#takePrefixNumber()}/`;
+    const signal = AbortSignal.any([this.#stopController.signal, this.#dependencies.signal]);
     try {
-      await script(new Session(this.#modules, { prefix, isHurried, signal }));
+      await script(new Session(this.#dependencies, { prefix, isHurried: isWarmUp, signal }));
       return true;
     } catch (error) {
       if (error instanceof Abandoned) return false;
       throw error;
     }
+  }
+
+  #takePrefixNumber(): number {
+    this.#lastPrefixNumber += 1;
+    return this.#lastPrefixNumber;
   }
 }

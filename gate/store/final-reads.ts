@@ -1,6 +1,9 @@
 /**
- * Reads the whole state of every node, after the clients have stopped. A listing leaves out tombstones, which the root
- * covers. So each node is also asked for a backup, which has all live records.
+ * Reads the complete state of a node after the clients have stopped, and records it in the run's history for the
+ * checkers.
+ *
+ * The checkers recompute the node's Merkle root, which also covers tombstones (the records of deletes). A listing omits
+ * tombstones, so this file also downloads a backup, which contains all current records.
  */
 import { LatticeError } from '../../client/index.ts';
 import { greatestFirst } from '../../node/protocol/state/merge.ts';
@@ -17,83 +20,139 @@ import type { ClientDependencies } from '../loops.ts';
 import { LATTICE_EVENTS } from '../observations.ts';
 import type { FinalEntry } from '../observations.ts';
 
-const PAGE = 1_000;
-/** Longer than the model lets a value outlive its time. */
-const EXPIRY_WAIT = { everyMs: 400, budgetMs: 15_000 };
-/** A value with a longer time-to-live is meant to outlive the run. */
-const SOON_MS = 60_000;
-/** The purge of tombstones changes the root every ten seconds. */
-const TRIES = 5;
+/** The number of entries on a page, both in a node's listing and in the history. */
+const ENTRIES_PER_PAGE = 1_000;
+/** The time limit is longer than the time by which the checkers (./model/key.ts) allow an expiry to be late. */
+const EXPIRY_POLL_TIMING = { everyMs: 400, budgetMs: 15_000 };
+/** A value with at least this time-to-live is meant to outlive the run. */
+const MIN_LONG_TTL_MS = 60_000;
+/** A read is repeated if the root changes meanwhile. That happens every ten seconds, when a node purges tombstones. */
+const MAX_READ_ATTEMPTS = 5;
 
-/**
- * Waits until the values with a short time-to-live are gone on one node. If they stay, the model reports them. A
- * listing would miss those that have lost a conflict.
- */
-export async function untilExpired({ members: [member], time, signal }: ClientDependencies): Promise<void> {
-  const areGone = async (): Promise<true | null> => {
-    const { records = [] } = (await member?.client.fetchBackup()) ?? {};
-    return records.every(({ expiresAt = Infinity, stamp }) => expiresAt - stamp.wallMs >= SOON_MS) || null;
-  };
-  await poll(() => areGone().catch(unanswered), { ...EXPIRY_WAIT, time, signal });
+/** The results of a node's listings and of its other summaries of the state. */
+interface Listing {
+  /** The listed entries by key. A key has two entries if the listing wrongly repeated it. */
+  readonly entriesByKey: ReadonlyMap<string, FinalEntry['listed']>;
+  /** The number of keys according to the listing of keys, and according to the node's own count. */
+  readonly keyCounts: readonly number[];
+  /** The Merkle roots that the node's endpoints reported after the listing. */
+  readonly reportedRoots: readonly string[];
+  /** Whether the node reported the same roots before the listing. */
+  readonly isSteady: boolean;
 }
 
-/** @returns false if the node does not answer */
+/**
+ * Waits until all values with a short time-to-live have expired on the first node. A timeout is not an error here,
+ * because the checkers report values that expire too late.
+ */
+export async function untilExpired({ members, time, signal }: ClientDependencies): Promise<void> {
+  const [member] = members;
+
+  // This uses a backup because a listing would miss the values that have lost a conflict.
+  const checkExpiry = async (): Promise<true | null> => {
+    const backup = await member?.client.fetchBackup();
+    const records = backup?.records ?? [];
+    return records.some(hasShortTtl) ? null : true;
+  };
+  await poll(() => checkExpiry().catch(unanswered), { ...EXPIRY_POLL_TIMING, time, signal });
+}
+
+/**
+ * Reads a node's complete state, and records it in the history.
+ *
+ * @returns False if the node does not respond.
+ */
 export async function readFinal({ history }: ClientDependencies, { node, client }: Member): Promise<boolean> {
-  const state = await stateOf(client).catch(unanswered);
+  const state = await fetchState(client).catch(unanswered);
   if (state === null) return false;
-  const { records, listed, ...final } = state;
-  const byKey = Map.groupBy(records, ({ key }) => key);
-  const keys = [...new Set([...byKey.keys(), ...listed.keys()])];
-  for (let from = 0; from < keys.length; from += PAGE) {
-    const entries = keys.slice(from, from + PAGE).map((key) => ({
-      key,
-      records: (byKey.get(key) ?? []).toSorted(greatestFirst).map(recordOf),
-      listed: listed.get(key) ?? [],
-    }));
+
+  const { backup, listing } = state;
+  const recordsByKey = Map.groupBy(backup.records, ({ key }) => key);
+  const toFinalEntry = (key: string): FinalEntry => {
+    const records = recordsByKey.get(key) ?? [];
+    const winnerFirst = records.toSorted(greatestFirst);
+    return { key, records: winnerFirst.map(summarizeRecord), listed: listing.entriesByKey.get(key) ?? [] };
+  };
+
+  const keys = [...new Set([...recordsByKey.keys(), ...listing.entriesByKey.keys()])];
+  for (let offset = 0; offset < keys.length; offset += ENTRIES_PER_PAGE) {
+    const entries = keys.slice(offset, offset + ENTRIES_PER_PAGE).map(toFinalEntry);
     history.add(LATTICE_EVENTS.entries.createOp(entries, node.name));
   }
-  history.add(LATTICE_EVENTS.final.createOp({ ...final }, node.name));
+
+  const summary = {
+    root: backup.root,
+    size: backup.size,
+    counts: listing.keyCounts,
+    told: listing.reportedRoots,
+    isSteady: listing.isSteady,
+  };
+  history.add(LATTICE_EVENTS.final.createOp(summary, node.name));
   return true;
 }
 
-/** A backup changes the root, because the node logs it. So it has the state of the listing before it, or after it. */
-async function stateOf(client: NodeClient) {
-  let listing = await listingOf(client);
-  for (let left = TRIES; ; left -= 1) {
-    const { root, size, records } = await client.fetchBackup();
-    const fits = (): boolean => listing.isSteady && listing.told.every((told) => told === root);
-    if (!fits()) listing = await listingOf(client);
-    if (fits() || left === 1) return { root, size, records, ...listing };
-  }
-}
-
-async function listingOf(client: NodeClient) {
-  const store = client.createKeyValueClient({ pageSize: PAGE });
-  for (let left = TRIES; ; left -= 1) {
-    const before = await client.fetchRoots();
-    const listed = new Map<string, FinalEntry['listed']>();
-    for await (const entry of store.list()) {
-      const earlier = listed.get(entry.key) ?? [];
-      listed.set(entry.key, [...earlier, { ...foundOf(entry), version: entry.version }]);
-      // The listing is wrong, and may never end.
-      if (earlier.length > 0) break;
-    }
-    const keys = new Set<string>();
-    for await (const key of store.keys()) if (keys.size === keys.add(key).size) break;
-    const counts = [keys.size, await store.count()];
-    const told = await client.fetchRoots();
-    const isSteady = before.join() === told.join();
-    if (isSteady || left === 1) return { listed, counts, told, isSteady };
-  }
-}
-
-function recordOf(record: SignedRecord): FinalEntry['records'][number] {
-  const { id, value, expiresAt } = record;
-  const label = value === null ? null : extractLabel(parseJsonOrText(value));
-  return { id, value: label, ...((expiresAt !== undefined || isExpiry(record)) && { expiry: true }) };
-}
-
+/** A handler for `catch` that returns null if a request to a node has failed, and rethrows all other errors. */
 export function unanswered(error: unknown): null {
   if (error instanceof LatticeError || error instanceof NodeUnreachableError) return null;
   throw error;
+}
+
+function hasShortTtl({ expiresAt = Infinity, stamp: timestamp }: SignedRecord): boolean {
+  return expiresAt - timestamp.wallMs < MIN_LONG_TTL_MS;
+}
+
+/**
+ * Fetches a backup and a listing that show the same state, if possible. Taking a backup changes the state, because the
+ * node stores a log entry about it. The backup therefore matches either the listing before it or the listing after it.
+ */
+async function fetchState(client: NodeClient) {
+  let listing = await fetchListing(client);
+
+  for (let attempt = 1; ; attempt += 1) {
+    const backup = await client.fetchBackup();
+    if (!matchesRoot(listing, backup.root)) listing = await fetchListing(client);
+    if (matchesRoot(listing, backup.root) || attempt === MAX_READ_ATTEMPTS) return { backup, listing };
+  }
+}
+
+function matchesRoot(listing: Listing, root: string): boolean {
+  return listing.isSteady && listing.reportedRoots.every((reportedRoot) => reportedRoot === root);
+}
+
+/** Lists all entries and keys of a node, and starts again if the node's state changes meanwhile. */
+async function fetchListing(client: NodeClient): Promise<Listing> {
+  const store = client.createKeyValueClient({ pageSize: ENTRIES_PER_PAGE });
+
+  for (let attempt = 1; ; attempt += 1) {
+    const rootsBefore = await client.fetchRoots();
+
+    // A listing that repeats a key is wrong and may never end, so both loops stop at the first repetition.
+    const entriesByKey = new Map<string, FinalEntry['listed']>();
+    for await (const entry of store.list()) {
+      const earlierEntries = entriesByKey.get(entry.key) ?? [];
+      entriesByKey.set(entry.key, [...earlierEntries, { ...foundOf(entry), version: entry.version }]);
+      if (earlierEntries.length > 0) break;
+    }
+
+    const keys = new Set<string>();
+    for await (const key of store.keys()) {
+      if (keys.has(key)) break;
+      keys.add(key);
+    }
+
+    const reportedCount = await store.count();
+    const rootsAfter = await client.fetchRoots();
+    const isSteady = rootsBefore.join() === rootsAfter.join();
+    if (isSteady || attempt === MAX_READ_ATTEMPTS) {
+      return { entriesByKey, keyCounts: [keys.size, reportedCount], reportedRoots: rootsAfter, isSteady };
+    }
+  }
+}
+
+/** Converts a record to its form in the history, in which a short label stands for the value. */
+function summarizeRecord(record: SignedRecord): FinalEntry['records'][number] {
+  const { id, value, expiresAt } = record;
+  const label = value === null ? null : extractLabel(parseJsonOrText(value));
+  const involvesExpiry = expiresAt !== undefined || isExpiry(record);
+  return involvesExpiry ? { id, value: label, expiry: true } : { id, value: label };
 }

@@ -1,10 +1,13 @@
 /**
- * Random operations on a few hot keys. The kind, the nodes, `w`, the condition, the time-to-live, the size and the
- * credentials are drawn independently, so every combination occurs. The generator waits for no answer and expects
- * nothing: the model judges. Keys, numbers and times-to-live are generated (sim/generated-values.ts).
+ * Generates random operations on a few frequently used ("hot") keys of the store under test.
  *
- * Keys come in pairs, which a batch and a delete by prefix write together. After some writes a pair is retired, and
- * only read from then on. So the model's bounds stay sharp, and the final state has keys whose last write met a fault.
+ * The kind of operation, the node, the number of required acknowledgements (`w`), the condition, the time-to-live, the
+ * value and the credentials are picked independently, so that every combination occurs. The generator neither waits for
+ * responses nor checks them. The checkers in ./model/ evaluate the recorded calls afterwards.
+ *
+ * Keys come in pairs, which a batch or a delete by prefix writes together. After a few writes, a pair is retired and is
+ * only read from then on. With few writes per key, the checkers can tell more precisely which reads are wrong. Retiring
+ * also leaves keys in the final state whose last write happened during a fault.
  *
  * @see https://github.com/etcd-io/etcd/tree/main/tests/robustness/traffic
  */
@@ -18,209 +21,273 @@ import type { Member, OtherCaller } from '../member.ts';
 import { LATTICE_EVENTS } from '../observations.ts';
 import { hasRight } from '../requests/callers.ts';
 import type { Acks } from './calls.ts';
-import type { Written } from './recorder.ts';
+import type { WriteOptions, Written } from './recorder.ts';
 
-/** It outlives every run. */
+/** A time-to-live of 30 days, which outlives every run. */
 export const LONG_TTL_MS = 30 * 86_400_000;
 
-/** A value either expires within seconds or outlives the run, because the final reads need a state that is at rest. */
+/** A value either expires within seconds or outlives the run, so that the final state is stable while it is read. */
 const TTL_RANGES_MS = { short: { min: 1, max: 2_000 }, long: { min: LONG_TTL_MS, max: TTL_MAX_MS } };
 
-const HOT_PAIRS = 3;
-/** The life of a pair is drawn between one write and this many. */
-const WRITES_MAX = 40;
-/** Open calls of one node with the same `w`. Those that wait for members hold up no others. */
-const OPEN_MAX = 2;
+const HOT_PAIR_COUNT = 3;
+/** A pair is retired after a random number of writes, between one and this number. */
+const MAX_WRITES_PER_PAIR = 40;
+/**
+ * The limit for pending calls with the same node and the same `w`. Counting each `w` separately keeps writes that wait
+ * for unreachable nodes from blocking the other calls.
+ */
+const MAX_PENDING_CALLS_PER_QUEUE = 2;
+/** The probability that a batch deletes a key instead of writing it. */
+const BATCH_DELETE_PROBABILITY = 0.2;
 
-type Weighted<T> = readonly (readonly [weight: number, choice: T])[];
+type WeightedChoices<T> = readonly (readonly [weight: number, choice: T])[];
 
+/** The choices for each property of a call, with their probabilities in percent. */
 // prettier-ignore
 const CHOICES = {
   kind: [[30, 'put'], [7, 'delete'], [6, 'batch'], [2, 'delete-prefix'], [38, 'get'], [12, 'list'], [5, 'prove']],
-  /** how many calls go to the key at once, each with its own node, kind and options */
-  calls: [[80, 1], [14, 2], [6, 5]],
+  /** How many calls go to the same key at once. Each call has its own node, kind and options. */
+  concurrentCalls: [[80, 1], [14, 2], [6, 5]],
   w: [[60, 'none'], [18, 'majority'], [14, 'all'], [8, 'number']],
+  /** A conditional write expects the key's latest known put, any of its known puts, or that the key has no value. */
   condition: [[70, 'none'], [17, 'latest'], [5, 'any'], [8, 'absent']],
   ttl: [[78, null], [12, 'short'], [10, 'long']],
-  value: [[60, ''], [30, NUMBER_SEPARATOR], [9, LARGE_VALUE_SUFFIX], [1, MAX_SIZE_VALUE_SUFFIX]],
-  /** whether the call has any caller's token, and not the lab's own */
-  isOtherCaller: [[90, false], [10, true]],
-  /** whether a read goes to a pair of any age */
-  isOld: [[85, false], [15, true]],
-} as const satisfies Record<string, Weighted<unknown>>;
+  /** The history records a short label instead of each value. The label's suffix selects the kind of value. */
+  labelSuffix: [[60, ''], [30, NUMBER_SEPARATOR], [9, LARGE_VALUE_SUFFIX], [1, MAX_SIZE_VALUE_SUFFIX]],
+  /** Whether the call uses other credentials than the gate's main token. Those may lack the right to make the call. */
+  usesOtherCaller: [[90, false], [10, true]],
+  /** Whether a read goes to a random pair, which may be retired, instead of the chosen hot pair. */
+  readsAnyPair: [[85, false], [15, true]],
+} as const satisfies Record<string, WeightedChoices<unknown>>;
 
-/** Two different keys, in the order of a listing. */
+/** Two different keys, in the order in which a listing returns them. */
 type KeyPair = readonly [string, string];
+type KeyIndex = 0 | 1;
 
-interface Pair {
+/** A pair of keys that is still being written. */
+interface HotPair {
+  /** Pairs are numbered in the order of their creation. */
   readonly number: number;
-  writesLeft: number;
-  /** the acknowledged puts, which conditions name */
-  readonly puts: (Written & { readonly key: string })[];
+  remainingWrites: number;
+  /** Conditional writes refer to these puts. */
+  readonly acknowledgedPuts: (Written & { readonly key: string })[];
 }
 
 export class Generator {
-  readonly #modules: ClientDependencies;
-  readonly #hot: Pair[];
-  /** with their node and `w` */
-  readonly #open = new Map<Promise<unknown>, string>();
-  /** by the number of the pair */
-  readonly #keys = new Map<number, KeyPair>();
-  #pairs = 0;
+  readonly #dependencies: ClientDependencies;
+  readonly #hotPairs: HotPair[];
+  /** Maps each pending call to the name of its queue, which consists of the call's node and its `w`. */
+  readonly #pendingCalls = new Map<Promise<unknown>, string>();
+  readonly #keysByPairNumber = new Map<number, KeyPair>();
+  #pairCount = 0;
 
-  constructor(modules: ClientDependencies) {
-    this.#modules = modules;
-    this.#hot = Array.from({ length: HOT_PAIRS }, () => this.#newPair());
+  constructor(dependencies: ClientDependencies) {
+    this.#dependencies = dependencies;
+    this.#hotPairs = Array.from({ length: HOT_PAIR_COUNT }, () => this.#createPair());
   }
 
   get hotKeys(): readonly string[] {
-    return this.#hot.flatMap(({ number }) => this.#getKeys(number));
+    return this.#hotPairs.flatMap((pair) => this.#getOrCreateKeys(pair.number));
   }
 
-  /** Starts the next calls. */
+  /** Picks a hot key, and starts one or more concurrent calls for it. */
   step(): void {
-    const { members, otherCallers, random } = this.#modules;
-    const running = members.filter(({ node }) => node.state === 'running');
-    const pair = pickOne(this.#hot, random);
-    const side = random() < 0.5 ? 0 : 1;
-    for (let left = running.length === 0 ? 0 : this.#draw(CHOICES.calls); left > 0; left -= 1) {
-      const own = pickOne(running, random);
-      const others = otherCallers.filter(({ node }) => node === own.node);
-      const other = others.length > 0 && this.#draw(CHOICES.isOtherCaller) ? pickOne(others, random) : null;
-      const member = other ?? own;
-      const kind = this.#draw(CHOICES.kind);
-      const w = kind === 'put' || kind === 'delete' || kind === 'batch' ? this.#drawAcks() : undefined;
-      const queue = `${member.node.name} ${w}`;
-      if ([...this.#open.values()].filter((one) => one === queue).length >= OPEN_MAX) continue;
-      const isRead = kind === 'get' || kind === 'list' || kind === 'prove';
-      const begun = isRead ? this.#read(kind, member, pair, side) : this.#write(kind, member, pair, side, w);
-      const call = begun.then(
-        (result) => other && this.#noteAccess(other, isRead ? 'read' : 'write', result),
-      );
-      this.#open.set(call, queue);
-      // A call that has met a bug of the lab stays, so that `stop` throws its error.
-      call.then(() => this.#open.delete(call)).catch(() => undefined);
+    const { members, random } = this.#dependencies;
+    const runningMembers = members.filter(({ node }) => node.state === 'running');
+    const pair = pickOne(this.#hotPairs, random);
+    const keyIndex = random() < 0.5 ? 0 : 1;
+
+    const callCount = runningMembers.length === 0 ? 0 : this.#pickWeighted(CHOICES.concurrentCalls);
+    for (let i = 0; i < callCount; i += 1) this.#startCall(pickOne(runningMembers, random), pair, keyIndex);
+
+    if (pair.remainingWrites <= 0) {
+      const pairIndex = this.#hotPairs.indexOf(pair);
+      this.#hotPairs[pairIndex] = this.#createPair();
     }
-    if (pair.writesLeft <= 0) this.#hot[this.#hot.indexOf(pair)] = this.#newPair();
   }
 
-  /** Resolves when every call has its outcome. */
+  /** Resolves when every pending call has finished. */
   async stop(): Promise<void> {
-    await waitForAll([...this.#open.keys()]);
+    await waitForAll([...this.#pendingCalls.keys()]);
   }
 
-  /** The model judges every call that was served. This tells whether it should have been. */
-  #noteAccess({ node, caller }: OtherCaller, verb: 'read' | 'write', result: unknown): void {
-    if (hasRight(caller, `${verb}:${HOT_PREFIX}`) || result === 'info') return;
-    const found = result === 'fail' ? 'refused' : 'served';
+  /** Starts a random call on the member's node, unless too many similar calls are pending. */
+  #startCall(member: Member, pair: HotPair, keyIndex: KeyIndex): void {
+    const otherCaller = this.#pickOtherCaller(member);
+    const sender = otherCaller ?? member;
+    const kind = this.#pickWeighted(CHOICES.kind);
+    const supportsAcks = kind === 'put' || kind === 'delete' || kind === 'batch';
+    const requiredAcks = supportsAcks ? this.#pickRequiredAcks() : undefined;
+
+    const queueName = `${sender.node.name} ${requiredAcks}`;
+    const queueLength = [...this.#pendingCalls.values()].filter((name) => name === queueName).length;
+    if (queueLength >= MAX_PENDING_CALLS_PER_QUEUE) return;
+
+    const isRead = kind === 'get' || kind === 'list' || kind === 'prove';
+    const pendingResult = isRead
+      ? this.#read(kind, sender, pair, keyIndex)
+      : this.#write(kind, sender, pair, keyIndex, requiredAcks);
+    const call = pendingResult.then((result) => {
+      if (otherCaller !== null) this.#recordUnauthorisedCall(otherCaller, isRead ? 'read' : 'write', result);
+    });
+
+    this.#pendingCalls.set(call, queueName);
+    // A rejection indicates a bug in the test code. Such a call stays in the map, so that `stop` throws its error.
+    call.then(() => this.#pendingCalls.delete(call)).catch(() => undefined);
+  }
+
+  /** Occasionally returns a client for the same node that has other credentials, and otherwise null. */
+  #pickOtherCaller(member: Member): OtherCaller | null {
+    const { otherCallers, random } = this.#dependencies;
+    const candidates = otherCallers.filter(({ node }) => node === member.node);
+    if (candidates.length === 0) return null;
+
+    return this.#pickWeighted(CHOICES.usesOtherCaller) ? pickOne(candidates, random) : null;
+  }
+
+  /** If the caller lacks the right for its call, records whether the node refused the call, as the node must. */
+  #recordUnauthorisedCall({ node, caller }: OtherCaller, action: 'read' | 'write', result: unknown): void {
+    const isOutcomeUnknown = result === 'info';
+    if (hasRight(caller, `${action}:${HOT_PREFIX}`) || isOutcomeUnknown) return;
+
     const probe = {
-      check: `${verb}-access`,
-      what: `a ${verb} by ${caller.name}`,
+      check: `${action}-access`,
+      what: `a ${action} by ${caller.name}`,
       wanted: ['refused'],
-      found,
+      found: result === 'fail' ? 'refused' : 'served',
     };
-    this.#modules.history.add(LATTICE_EVENTS.probe.createOp(probe, node.name));
+    this.#dependencies.history.add(LATTICE_EVENTS.probe.createOp(probe, node.name));
   }
 
-  #read(kind: 'get' | 'list' | 'prove', member: Member, pair: Pair, side: 0 | 1): Promise<unknown> {
-    const { recorder, random } = this.#modules;
-    const number = this.#draw(CHOICES.isOld) ? Math.floor(random() * this.#pairs) : pair.number;
-    if (kind !== 'list') return recorder[kind](member, this.#getKeys(number)[side]);
-    const keys = [...this.#getKeys(number), ...this.#getKeys(number + 1)];
-    const range = { start: prefixOf(number), end: prefixOf(number + 2), reverse: random() < 0.5 };
-    return recorder.list(member, range, range.reverse ? keys.toReversed() : keys);
+  #read(kind: 'get' | 'list' | 'prove', member: Member, pair: HotPair, keyIndex: KeyIndex): Promise<unknown> {
+    const { recorder, random } = this.#dependencies;
+    const readsAnyPair = this.#pickWeighted(CHOICES.readsAnyPair);
+    const pairNumber = readsAnyPair ? Math.floor(random() * this.#pairCount) : pair.number;
+    const pairKeys = this.#getOrCreateKeys(pairNumber);
+
+    if (kind === 'get') return recorder.get(member, pairKeys[keyIndex]);
+    if (kind === 'prove') return recorder.prove(member, pairKeys[keyIndex]);
+
+    // A listing covers this pair and the next pair.
+    const keys = [...pairKeys, ...this.#getOrCreateKeys(pairNumber + 1)];
+    const reverse = random() < 0.5;
+    const range = { start: formatPairPrefix(pairNumber), end: formatPairPrefix(pairNumber + 2), reverse };
+    return recorder.list(member, range, reverse ? keys.toReversed() : keys);
   }
 
   async #write(
     kind: 'put' | 'delete' | 'batch' | 'delete-prefix',
     member: Member,
-    pair: Pair,
-    side: 0 | 1,
-    w: Acks | undefined,
+    pair: HotPair,
+    keyIndex: KeyIndex,
+    requiredAcks: Acks | undefined,
   ): Promise<unknown> {
-    const { recorder, random } = this.#modules;
-    const keys = this.#getKeys(pair.number);
-    const key = keys[side];
-    const ending = this.#drawLabelEnding();
-    const acks = w === undefined ? {} : { w };
-    const ttlRange = this.#draw(CHOICES.ttl);
-    const ttl = ttlRange === null ? {} : { ttlMs: drawTtlMs(random, TTL_RANGES_MS[ttlRange]) };
-    const condition = this.#drawCondition(pair.puts.filter((one) => one.key === key));
-    pair.writesLeft -= 1;
+    const { recorder, random } = this.#dependencies;
+    const keys = this.#getOrCreateKeys(pair.number);
+    const key = keys[keyIndex];
+
+    const labelSuffix = this.#pickLabelSuffix();
+    const ackOption = requiredAcks === undefined ? {} : { w: requiredAcks };
+    const ttlRange = this.#pickWeighted(CHOICES.ttl);
+    const ttlOption = ttlRange === null ? {} : { ttlMs: drawTtlMs(random, TTL_RANGES_MS[ttlRange]) };
+    const earlierPuts = pair.acknowledgedPuts.filter((put) => put.key === key);
+    const conditionOption = this.#pickCondition(earlierPuts);
+    pair.remainingWrites -= 1;
+
     switch (kind) {
       case 'put': {
-        const written = await recorder.put(
+        const label = recorder.label() + labelSuffix;
+        const result = await recorder.put(
           member,
           key,
-          { ...acks, ...ttl, ...condition },
-          recorder.label() + ending,
+          { ...ackOption, ...ttlOption, ...conditionOption },
+          label,
         );
-        if (typeof written !== 'string') pair.puts.push({ ...written, key });
-        return written;
+        const isAcknowledged = typeof result !== 'string';
+        if (isAcknowledged) pair.acknowledgedPuts.push({ ...result, key });
+        return result;
       }
       case 'delete':
-        return recorder.delete(member, key, { ...acks, ...condition });
+        return recorder.delete(member, key, { ...ackOption, ...conditionOption });
       case 'batch': {
-        const deleted = keys.filter(() => random() < 0.2);
-        const kept = keys.filter((one) => !deleted.includes(one));
-        return recorder.batch(member, kept, { ...acks, ...ttl, deleted, ending });
+        const keysToDelete = keys.filter(() => random() < BATCH_DELETE_PROBABILITY);
+        const keysToPut = keys.filter((pairKey) => !keysToDelete.includes(pairKey));
+        return recorder.batch(member, keysToPut, {
+          ...ackOption,
+          ...ttlOption,
+          deleted: keysToDelete,
+          ending: labelSuffix,
+        });
       }
       case 'delete-prefix':
-        return recorder.deletePrefix(member, prefixOf(pair.number), keys);
+        return recorder.deletePrefix(member, formatPairPrefix(pair.number), keys);
     }
   }
 
-  /** The ending of a label selects the value that the label stands for. */
-  #drawLabelEnding(): string {
-    const ending = this.#draw(CHOICES.value);
-    return ending === NUMBER_SEPARATOR ? ending + drawNumberText(this.#modules.random) : ending;
+  /** The suffix of a label selects the kind of value that is written (see ../keys.ts). */
+  #pickLabelSuffix(): string {
+    const suffix = this.#pickWeighted(CHOICES.labelSuffix);
+    return suffix === NUMBER_SEPARATOR ? suffix + drawNumberText(this.#dependencies.random) : suffix;
   }
 
-  /** The keys are drawn at their first use, which may be a listing that comes before the pair's first write. */
-  #getKeys(pair: number): KeyPair {
-    const keys = this.#keys.get(pair) ?? drawKeys(prefixOf(pair), this.#modules.random);
-    this.#keys.set(pair, keys);
+  /** A pair's keys are generated at their first use, which may be a listing that precedes the pair's creation. */
+  #getOrCreateKeys(pairNumber: number): KeyPair {
+    const existingKeys = this.#keysByPairNumber.get(pairNumber);
+    if (existingKeys !== undefined) return existingKeys;
+
+    const keys = generateKeyPair(formatPairPrefix(pairNumber), this.#dependencies.random);
+    this.#keysByPairNumber.set(pairNumber, keys);
     return keys;
   }
 
-  #drawAcks(): Acks | undefined {
-    const { members, random } = this.#modules;
-    const w = this.#draw(CHOICES.w);
-    return w === 'none' ? undefined : w === 'number' ? 1 + Math.floor(random() * members.length) : w;
+  /** Returns a value for the option `w`, or undefined to leave the option out. */
+  #pickRequiredAcks(): Acks | undefined {
+    const { members, random } = this.#dependencies;
+    const choice = this.#pickWeighted(CHOICES.w);
+    if (choice === 'none') return undefined;
+    if (choice === 'number') return 1 + Math.floor(random() * members.length);
+    return choice;
   }
 
-  #drawCondition(puts: readonly Written[]): { readonly over?: Written | null } {
-    const condition = this.#draw(CHOICES.condition);
+  /** Returns the option that makes a write conditional, or no option for an unconditional write. */
+  #pickCondition(earlierPuts: readonly Written[]): WriteOptions {
+    const condition = this.#pickWeighted(CHOICES.condition);
     if (condition === 'none') return {};
-    if (condition === 'absent' || puts.length === 0) return { over: null };
-    return { over: pickOne(condition === 'latest' ? puts.slice(-1) : puts, this.#modules.random) };
+    if (condition === 'absent' || earlierPuts.length === 0) return { over: null };
+
+    const candidates = condition === 'latest' ? earlierPuts.slice(-1) : earlierPuts;
+    return { over: pickOne(candidates, this.#dependencies.random) };
   }
 
-  #draw<Choices extends Weighted<unknown>>(choices: Choices): Choices[number][1] {
-    const lots = choices.flatMap(([weight, choice]) => Array.from({ length: weight }, () => ({ choice })));
-    return pickOne(lots, this.#modules.random).choice;
+  #pickWeighted<Choices extends WeightedChoices<unknown>>(choices: Choices): Choices[number][1] {
+    // Each choice is repeated as often as its weight, so that a uniform pick has the right probabilities.
+    const repeatedChoices = choices.flatMap(([weight, choice]) =>
+      Array.from({ length: weight }, () => ({ choice })),
+    );
+    return pickOne(repeatedChoices, this.#dependencies.random).choice;
   }
 
-  #newPair(): Pair {
-    return {
-      number: this.#pairs++,
-      writesLeft: 1 + Math.floor(this.#modules.random() * WRITES_MAX),
-      puts: [],
-    };
+  #createPair(): HotPair {
+    const number = this.#pairCount;
+    this.#pairCount += 1;
+
+    const remainingWrites = 1 + Math.floor(this.#dependencies.random() * MAX_WRITES_PER_PAIR);
+    return { number, remainingWrites, acknowledgedPuts: [] };
   }
 }
 
-/** Sorts by number, and before the watch's own keys. */
-function prefixOf(pair: number): string {
-  return `${HOT_PREFIX}${String(pair).padStart(7, '0')}/`;
+/** The zero padding makes the prefixes sort by number. They also sort before the watch client's keys (./watch.ts). */
+function formatPairPrefix(pairNumber: number): string {
+  return `${HOT_PREFIX}${String(pairNumber).padStart(7, '0')}/`;
 }
 
-function drawKeys(prefix: string, random: () => number): KeyPair {
-  const drawKey = (): string => prefix + drawText(random, KEY_BYTES_MAX - prefix.length);
-  const first = drawKey();
-  const second = drawKey();
-
+function generateKeyPair(prefix: string, random: () => number): KeyPair {
+  const generateKey = (): string => prefix + drawText(random, KEY_BYTES_MAX - prefix.length);
+  const first = generateKey();
+  const second = generateKey();
   if (first === second) return [`${prefix}a`, `${prefix}b`];
+
+  // Nodes sort keys by their UTF-8 bytes, which differs from the order of JavaScript strings.
   const isInOrder = Buffer.compare(Buffer.from(first), Buffer.from(second)) < 0;
   return isInOrder ? [first, second] : [second, first];
 }

@@ -1,4 +1,10 @@
-/** Performs operations with the public client, and records each one when it starts and when its outcome is known. */
+/**
+ * Performs the test clients' reads and writes through the public client library, and records each call in the run's
+ * history, once when the call starts and once when it ends. The checkers later evaluate that history.
+ *
+ * Each written value is generated from a short, unique *label*, and the history contains only the label (see
+ * ../keys.ts).
+ */
 import type { CallType, History } from 'aethel-chaos/plugin';
 import { LatticeError, UnknownOutcomeError } from '../../client/index.ts';
 import type { PutOptions, Range } from '../../client/index.ts';
@@ -11,19 +17,23 @@ import type { Acks, Found, Tries } from './calls.ts';
 
 export interface WriteOptions {
   readonly ttlMs?: number;
+  /** How many nodes must have stored the write before the node responds. */
   readonly w?: Acks;
-  /** write only over this earlier write; null: only if the key has no value */
+  /**
+   * Makes the write conditional. The node must accept the write only if the key still has the version of this earlier
+   * write. With null, the node must accept the write only if the key has no value.
+   */
   readonly over?: Written | null;
 }
 
 export interface BatchOptions extends Pick<WriteOptions, 'ttlMs' | 'w'> {
-  /** the ending of its labels, which selects the values (keys.ts) */
+  /** A suffix for the labels of the batch, which selects the kind of value that is written. */
   readonly ending?: string;
-  /** keys that it deletes too */
+  /** Further keys, which the same batch deletes. */
   readonly deleted?: readonly string[];
 }
 
-/** An acknowledged write. Times are on the history's clock. */
+/** A put that the node has acknowledged. The times are milliseconds on the history's clock. */
 export interface Written {
   readonly label: string;
   readonly version: string;
@@ -31,100 +41,115 @@ export interface Written {
   readonly endedAt: number;
 }
 
-/** Why there is no result: `fail` is certainly not done, `info` is unknown. */
+/**
+ * The outcome of a call that did not succeed, in the terms of Jepsen. `fail` means that the call certainly had no
+ * effect. `info` means that it is unknown whether the call had an effect.
+ */
 export type NotDone = 'fail' | 'info';
 
-/** The longest wait for the members of `w`. */
-const ACKS_MS = 3_000;
+/** How long a node may wait for the acknowledgements that the option `w` requires. */
+const ACK_TIMEOUT_MS = 3_000;
+const MAX_ERROR_MESSAGE_LENGTH = 300;
 
-/** One of a node's clients. It makes one call at a time. */
-export interface Client {
-  readonly store: KeyValueClient;
-  /** the tries of this call that had no answer (status 0), or a 5xx */
-  readonly failures: { readonly at: number; readonly status: number }[];
+/** An attempt that got a 5xx response, or no response at all, in which case `status` is 0. */
+interface FailedAttempt {
+  readonly time: number;
+  readonly status: number;
 }
 
+/** A client for one node. It makes one call at a time, so that each failed attempt can be attributed to its call. */
+export interface Client {
+  readonly store: KeyValueClient;
+  /** The failed attempts of the current call. */
+  readonly failures: FailedAttempt[];
+}
+
+/** The methods for reads and writes do not throw if a request fails. They return `fail` or `info` instead. */
 export class Recorder {
   readonly #history: History;
-  readonly #idle = new Map<Member, Client[]>();
-  #labels = 0;
-  #pause: Promise<unknown> | null = null;
+  readonly #idleClients = new Map<Member, Client[]>();
+  #labelCount = 0;
+  /** Resolves when the current pause ends. It is null while calls are not paused. */
+  #pauseEnded: Promise<unknown> | null = null;
 
   constructor(history: History) {
     this.#history = history;
   }
 
-  /** No call begins before this has ended. */
+  /** Delays all new calls until `work` has settled, and returns the result of `work`. */
   async pausedFor<T>(work: Promise<T>): Promise<T> {
-    this.#pause = work.catch(() => undefined);
-    return work.finally(() => (this.#pause = null));
+    this.#pauseEnded = work.catch(() => undefined);
+    return work.finally(() => {
+      this.#pauseEnded = null;
+    });
   }
 
   get isPaused(): boolean {
-    return this.#pause !== null;
+    return this.#pauseEnded !== null;
   }
 
-  /** A label that no other write has. */
+  /** Returns a label that no other write has. */
   label(): string {
-    this.#labels += 1;
-    return `v${this.#labels}`;
+    this.#labelCount += 1;
+    return `v${this.#labelCount}`;
   }
 
-  async put(member: Member, key: string, options: WriteOptions = {}, label = this.label()) {
-    const invokedAt = this.#history.now();
-    let version = '';
-    const done = await this.call(
-      member,
-      STORE.write,
-      { key, value: label, ...recorded(options) },
-      async ({ store }) => {
-        const written = await store.put(key, createValueFromLabel(label), sent(options));
-        ({ version } = written);
-        return { acks: written.acks };
-      },
-    );
-    if (typeof done === 'string') return done;
-    return { label, version, invokedAt, endedAt: this.#history.now() } satisfies Written;
-  }
-
-  delete(member: Member, key: string, options: WriteOptions = {}) {
-    return this.call(
-      member,
-      STORE.write,
-      { key, value: null, ...recorded(options) },
-      async ({ store, failures }) => {
-        const written = await store.delete(key, sent(options));
-        if (written !== null) return { acks: written.acks };
-        // An earlier try may have deleted it.
-        throw new (failures.length > 0 ? UnknownOutcomeError : LatticeError)('The key has no value.', 404);
-      },
-    );
-  }
-
-  batch(
+  async put(
     member: Member,
-    keys: readonly string[],
-    { deleted = [], ending = '', ...options }: BatchOptions = {},
-  ) {
-    const entries = [
-      ...keys.map((key) => [key, this.label() + ending] as const),
-      ...deleted.map((key) => [key, null] as const),
-    ];
-    const ttl = options.ttlMs === undefined ? {} : { ttl_ms: options.ttlMs };
-    return this.call(member, STORE.batch, { entries, ...options }, async ({ store }) => {
+    key: string,
+    options: WriteOptions = {},
+    label = this.label(),
+  ): Promise<Written | NotDone> {
+    const invokedAt = this.#history.now();
+    const input = { key, value: label, ...toHistoryFields(options) };
+
+    // The history does not need the version, so the version is not part of the call's recorded output.
+    let version = '';
+    const result = await this.call(member, STORE.write, input, async ({ store }) => {
+      const response = await store.put(key, createValueFromLabel(label), toClientOptions(options));
+      version = response.version;
+      return { acks: response.acks };
+    });
+
+    if (result === 'fail' || result === 'info') return result;
+    return { label, version, invokedAt, endedAt: this.#history.now() };
+  }
+
+  /** Deletes a key. The call counts as failed, with status 404, if the key has no value. */
+  delete(member: Member, key: string, options: WriteOptions = {}) {
+    const input = { key, value: null, ...toHistoryFields(options) };
+    return this.call(member, STORE.write, input, async ({ store, failures: failedAttempts }) => {
+      const response = await store.delete(key, toClientOptions(options));
+      if (response !== null) return { acks: response.acks };
+
+      // If an earlier attempt has failed, that attempt may have deleted the value, so the outcome is unknown.
+      const ErrorClass = failedAttempts.length > 0 ? UnknownOutcomeError : LatticeError;
+      throw new ErrorClass('The key has no value.', 404);
+    });
+  }
+
+  /** Atomically writes a new value to each of the keys. */
+  batch(member: Member, keys: readonly string[], options: BatchOptions = {}) {
+    const { deleted: keysToDelete = [], ending: labelSuffix = '', ...writeOptions } = options;
+    const puts = keys.map((key) => [key, this.label() + labelSuffix] as const);
+    const deletes = keysToDelete.map((key) => [key, null] as const);
+    const entries = [...puts, ...deletes];
+    const ttlField = writeOptions.ttlMs === undefined ? {} : { ttl_ms: writeOptions.ttlMs };
+
+    return this.call(member, STORE.batch, { entries, ...writeOptions }, async ({ store }) => {
       const { acks } = await store.batch(
         entries.map(([key, label]) =>
-          label === null ? { key, delete: true } : { key, value: createValueFromLabel(label), ...ttl },
+          label === null ? { key, delete: true } : { key, value: createValueFromLabel(label), ...ttlField },
         ),
-        sent(options),
+        toClientOptions(writeOptions),
       );
       return { acks };
     });
   }
 
-  /** @param keys all that may have been written under the prefix */
-  deletePrefix(member: Member, prefix: string, keys: readonly string[]) {
-    const entries = keys.map((key) => [key, null] as const);
+  /** @param possibleKeys All keys that may have been written under the prefix. The history records them as deleted. */
+  deletePrefix(member: Member, prefix: string, possibleKeys: readonly string[]) {
+    const entries = possibleKeys.map((key) => [key, null] as const);
     return this.call(member, STORE.batch, { entries, prefix }, async ({ store }) => {
       await store.deletePrefix(prefix);
       return {};
@@ -132,89 +157,133 @@ export class Recorder {
   }
 
   get(member: Member, key: string) {
-    return this.call(member, STORE.read, { key }, async ({ store }) => ({
-      found: foundOf(await store.get(key)),
-    }));
+    return this.call(member, STORE.read, { key }, async ({ store }) => {
+      const entry = await store.get(key);
+      return { found: foundOf(entry) };
+    });
   }
 
-  /** @param keys all that may have been written in the range, in the order in which it lists them */
-  list(member: Member, range: Range, keys: readonly string[]) {
-    return this.call(member, STORE.list, { keys }, async ({ store }) => {
+  /** @param possibleKeys All keys that may have been written in the range, in the order of the listing. */
+  list(member: Member, range: Range, possibleKeys: readonly string[]) {
+    return this.call(member, STORE.list, { keys: possibleKeys }, async ({ store }) => {
       const listed: [string, Found][] = [];
-      // One entry too many shows the fault, and a listing that never ends must not hang the lab.
-      for await (const entry of store.list(range))
-        if (listed.push([entry.key, foundOf(entry)]) > keys.length) break;
+      for await (const entry of store.list(range)) {
+        listed.push([entry.key, foundOf(entry)]);
+        // One surplus entry is enough to show a bug. Stopping here keeps an endless listing from hanging the test.
+        if (listed.length > possibleKeys.length) break;
+      }
       return { listed };
     });
   }
 
+  /** Reads a key together with a Merkle proof of the result. */
   prove(member: Member, key: string) {
     return this.call(member, STORE.prove, { key }, async () => {
       const { entry, proof } = await member.client.fetchProof(key);
-      const { peer_id: signer } = await member.client.fetchStatus();
-      return { found: foundOf(entry), proof, signer };
+      const status = await member.client.fetchStatus();
+      return { found: foundOf(entry), proof, signer: status.peer_id };
     });
   }
 
-  /** Records one call of any type. @param act makes it, and returns its output */
+  /**
+   * Performs and records one call of any type.
+   *
+   * @param perform Sends the requests, and returns the output to record.
+   */
   async call<Input, Output extends object>(
     member: Member | OtherCaller,
-    { f }: CallType<Input, Output, unknown>,
-    value: NoInfer<Input>,
-    act: (client: Client) => Promise<NoInfer<Output>>,
+    callType: CallType<Input, Output, unknown>,
+    input: NoInfer<Input>,
+    perform: (client: Client) => Promise<NoInfer<Output>>,
   ): Promise<Output | NotDone> {
-    if (this.#pause !== null) await this.#pause;
-    const idle = this.#idle.get(member) ?? [];
-    this.#idle.set(member, idle);
-    const client = idle.pop() ?? this.#connect(member);
-    const caller = 'caller' in member && { caller: member.caller.name };
-    const call = this.#history.invoke({ f, value: { ...value, ...caller }, node: member.node.name });
+    if (this.#pauseEnded !== null) await this.#pauseEnded;
+
+    const idleClients = this.#idleClients.get(member) ?? [];
+    this.#idleClients.set(member, idleClients);
+    const client = idleClients.pop() ?? this.#createClient(member);
+
+    // As in Jepsen's histories, `f` is the name of the called function and `value` is its input.
+    const callerField = 'caller' in member ? { caller: member.caller.name } : {};
+    const call = this.#history.invoke({
+      f: callType.f,
+      value: { ...input, ...callerField },
+      node: member.node.name,
+    });
     try {
-      const ok = await act(client);
-      call.complete('ok', { ...ok, ...triesOf(client) });
-      return ok;
+      const output = await perform(client);
+      call.complete('ok', { ...output, ...summarizeFailedAttempts(client.failures) });
+      return output;
     } catch (error) {
-      if (!(error instanceof LatticeError || error instanceof NodeUnreachableError)) throw error;
-      const { status, problem } = error instanceof LatticeError ? error : { status: 0, problem: {} };
-      const type =
-        error instanceof UnknownOutcomeError || Reflect.get(problem, 'accepted') === true ? 'info' : 'fail';
-      call.complete(type, { status, ...triesOf(client) }, error.message.slice(0, 300));
-      return type;
+      const isFailedRequest = error instanceof LatticeError || error instanceof NodeUnreachableError;
+      if (!isFailedRequest) throw error;
+
+      const { outcome, status } = classifyError(error);
+      const message = error.message.slice(0, MAX_ERROR_MESSAGE_LENGTH);
+      call.complete(outcome, { status, ...summarizeFailedAttempts(client.failures) }, message);
+      return outcome;
     } finally {
       client.failures.length = 0;
-      idle.push(client);
+      idleClients.push(client);
     }
   }
 
-  #connect({ client }: Member): Client {
-    const failures: Client['failures'] = [];
-    const onFailedAttempt = (status: number): void => void failures.push({ at: this.#history.now(), status });
-    return { store: client.createKeyValueClient({ pageSize: PAGE_SIZE, onFailedAttempt }), failures };
+  #createClient({ client }: Member): Client {
+    const failedAttempts: FailedAttempt[] = [];
+    const store = client.createKeyValueClient({
+      pageSize: PAGE_SIZE,
+      onFailedAttempt: (status) => {
+        failedAttempts.push({ time: this.#history.now(), status });
+      },
+    });
+    return { store, failures: failedAttempts };
   }
 }
 
+/**
+ * Converts an entry that a node has returned to its form in the history.
+ *
+ * @param entry The entry, or null if the key has no value.
+ */
 export function foundOf(entry: FoundEntry | null): Found {
   if (entry === null) return { values: [], conflict: false };
+
+  // The siblings are the concurrent writes that have lost a conflict.
   const records = [entry, ...(entry.siblings ?? [])];
-  return {
-    values: records.map(({ deleted, value }) => (deleted ? null : extractLabel(value))),
-    conflict: entry.conflict,
-    ...(entry.deleted !== true && { expires: entry.expires_at !== undefined }),
-  };
+  const values = records.map(({ deleted, value }) => (deleted ? null : extractLabel(value)));
+  if (entry.deleted === true) return { values, conflict: entry.conflict };
+  return { values, conflict: entry.conflict, expires: entry.expires_at !== undefined };
 }
 
-function recorded({ over, ...plain }: WriteOptions) {
-  return { ...plain, ...(over !== undefined && { expects: over?.label ?? null }) };
+function classifyError(error: LatticeError | NodeUnreachableError): { outcome: NotDone; status: number } {
+  if (!(error instanceof LatticeError)) return { outcome: 'fail', status: 0 };
+
+  // The node reports `accepted` if it has made the write despite the error, for example without enough
+  // acknowledgements.
+  const wasAccepted = Reflect.get(error.problem, 'accepted') === true;
+  const mayHaveTakenEffect = error instanceof UnknownOutcomeError || wasAccepted;
+  return { outcome: mayHaveTakenEffect ? 'info' : 'fail', status: error.status };
 }
 
-function sent({ over, ...plain }: WriteOptions): PutOptions {
-  const condition =
-    over === undefined ? {} : over === null ? { ifNoneMatch: '*' } : { ifMatch: over.version };
-  return { ...plain, ...condition, ...(plain.w !== undefined && { timeoutMs: ACKS_MS }) };
+function toHistoryFields({ over: expectedWrite, ...otherOptions }: WriteOptions) {
+  const conditionField = expectedWrite === undefined ? {} : { expects: expectedWrite?.label ?? null };
+  return { ...otherOptions, ...conditionField };
 }
 
-function triesOf({ failures }: Client): Tries {
-  if (failures.length === 0) return {};
-  const times = failures.filter(({ status }) => status > 0).map(({ at }) => at);
-  return { retried: true, ...(times.length > 1 && { refused: [Math.min(...times), Math.max(...times)] }) };
+function toClientOptions({ over: expectedWrite, ...otherOptions }: WriteOptions): PutOptions {
+  const timeoutOption = otherOptions.w === undefined ? {} : { timeoutMs: ACK_TIMEOUT_MS };
+  return { ...otherOptions, ...toConditionOption(expectedWrite), ...timeoutOption };
+}
+
+function toConditionOption(expectedWrite: Written | null | undefined): PutOptions {
+  if (expectedWrite === undefined) return {};
+  if (expectedWrite === null) return { ifNoneMatch: '*' };
+  return { ifMatch: expectedWrite.version };
+}
+
+function summarizeFailedAttempts(failedAttempts: readonly FailedAttempt[]): Tries {
+  if (failedAttempts.length === 0) return {};
+
+  const refusalTimes = failedAttempts.filter(({ status }) => status > 0).map(({ time }) => time);
+  if (refusalTimes.length < 2) return { retried: true };
+  return { retried: true, refused: [Math.min(...refusalTimes), Math.max(...refusalTimes)] };
 }

@@ -1,6 +1,11 @@
 /**
- * P9: an operator makes a backup and rolls the cluster back to it, with the node's own commands. Between the two, one
- * key takes each way from one state to another. The clients wait meanwhile, and the model sees if their keys change.
+ * Implements a scenario action that tests a rollback, in which an operator takes a backup and later restores the whole
+ * cluster to that backup. The action uses the real `aethel` command line. It tests part of the guarantee that stored
+ * data stays (P9 in docs/DESIGN.md).
+ *
+ * A key can be absent, or have a value with or without an expiry time. For every pair of such states, one test key has
+ * the first state at the time of the backup and the second state at the time of the restore. The other test clients are
+ * paused meanwhile, so their checkers notice if the rollback changes one of their keys.
  */
 import { execFile } from 'node:child_process';
 import { mkdtempSync, rmSync, writeFileSync } from 'node:fs';
@@ -16,72 +21,124 @@ import type { Member } from '../member.ts';
 import { waitForEqualRoots } from '../steps.ts';
 import { untilExpired } from './final-reads.ts';
 
-type State = { readonly value: number; readonly expires_at: number | undefined } | null;
+/** The value and the expiry time of a key, or null if the key has no value. */
+type KeyState = { readonly value: number; readonly expires_at: number | undefined } | null;
 
-/** null: the key has no value. The times lie in the year 2109 and later. */
-const STATES: readonly State[] = [
+/** One test key, with its state at the time of the backup and its later state. */
+interface Transition {
+  readonly key: string;
+  readonly oldState: KeyState;
+  readonly newState: KeyState;
+}
+
+/** Undefined means no expiry. The other times lie in the year 2109 or later, so nothing expires during the test. */
+const EXPIRY_TIMES = [undefined, 2 ** 42, 2 ** 43];
+const VALUES = [1, 2];
+const KEY_STATES: readonly KeyState[] = [
   null,
-  ...[1, 2].flatMap((value) => [undefined, 2 ** 42, 2 ** 43].map((time) => ({ value, expires_at: time }))),
+  ...VALUES.flatMap((value) => EXPIRY_TIMES.map((expiryTime) => ({ value, expires_at: expiryTime }))),
 ];
 
+/** The name of the checker that evaluates the results that this file records. */
+const CHECKER_NAME = 'rolled-back';
+const CA_FILE_NAME = 'ca.pem';
+const BACKUP_FILE_NAME = 'backup.aethel';
+const MAX_ERROR_LENGTH = 300;
+
+/** Runs the test. The writes and the commands go to the node of `member`. */
 export function rollBack(context: GateContext, member: Member): Promise<void> {
   const directory = mkdtempSync(path.join(tmpdir(), 'aethel-rollback-'));
+  const rollback = backUpAndRollBack(context, member, directory);
   return context.recorder
-    .pausedFor(rollBackIn(directory, context, member))
+    .pausedFor(rollback)
     .finally(() => rmSync(directory, { recursive: true, force: true }));
 }
 
-async function rollBackIn(cwd: string, context: GateContext, member: Member): Promise<void> {
-  const { cluster, history, members, signal } = context;
-  const record = (at: Member) => recorder(context, at, 'rolled-back');
+async function backUpAndRollBack(context: GateContext, member: Member, directory: string): Promise<void> {
+  const { cluster, history, members } = context;
   const prefix = `${TRIAL_KEY_PREFIX}rollback/${Math.round(history.now())}/`;
-  const ways = STATES.flatMap((before, i) =>
-    STATES.map((after, j) => ({ key: `${prefix}${i}${j}`, before, after })),
+  const transitions = KEY_STATES.flatMap((oldState, i) =>
+    KEY_STATES.map((newState, j): Transition => ({ key: `${prefix}${i}${j}`, oldState, newState })),
   );
-  const write = async (what: string, entries: readonly object[]): Promise<void> => {
-    const request = { method: 'POST', body: JSON.stringify({ entries }) };
-    const { status: found } = await ask(context, member, '/api/lattice/state', request);
-    record(member)({ what, wanted: ['200'], found, isControl: true });
-    await waitForEqualRoots(context);
-  };
-  const aethel = async (...words: readonly string[]): Promise<void> => {
-    const env = {
-      ...(cluster.apiToken !== null && { AETHEL_API_TOKEN: cluster.apiToken }),
-      ...(cluster.bank && { AETHEL_CLI_CA_FILE: 'ca.pem' }),
-    };
-    const command = [(cluster as OwnCluster).programPath, ...words, '--at', member.node.url];
-    const found = await promisify(execFile)(process.execPath, command, { cwd, env, signal }).then(
-      () => 'done',
-      (error: unknown) => context.secrets.redact(getErrorMessage(error)).slice(-300),
-    );
-    record(member)({ what: `aethel ${words.join(' ')}`, wanted: ['done'], found });
-  };
 
-  writeFileSync(path.join(cwd, 'ca.pem'), cluster.bank?.caCertificate ?? '');
+  // `bank` is set if the cluster has the hardened configuration, whose TLS certificate the command line must trust.
+  writeFileSync(path.join(directory, CA_FILE_NAME), cluster.bank?.caCertificate ?? '');
   await untilExpired(context);
-  await write(
-    'the old states',
-    ways.flatMap(({ key, before }) => (before ? { key, ...before } : [])),
+
+  const oldEntries = transitions.flatMap(({ key, oldState }) =>
+    oldState === null ? [] : [{ key, ...oldState }],
   );
-  await aethel('backup', 'backup.aethel');
-  const changed = ways.filter(({ before, after }) => before !== after);
-  await write(
-    'the new states',
-    changed.map(({ key, after }) => ({ key, ...(after ?? { delete: true }) })),
+  await writeEntries(context, member, 'the old states', oldEntries);
+  await runCommand(context, member, directory, ['backup', BACKUP_FILE_NAME]);
+
+  const changes = transitions.filter(({ oldState, newState }) => oldState !== newState);
+  const newEntries = changes.map(({ key, newState }) =>
+    newState === null ? { key, delete: true } : { key, ...newState },
   );
-  await aethel('restore', 'backup.aethel', '--cluster', '--delete-others');
+  await writeEntries(context, member, 'the new states', newEntries);
+  await runCommand(context, member, directory, ['restore', BACKUP_FILE_NAME, '--cluster', '--delete-others']);
+
   await waitForEqualRoots(context);
-  for (const reader of members) {
-    const shown = new Map<string, State>();
-    for await (const { key, value, expires_at } of reader.client.createKeyValueClient().list({ prefix }))
-      shown.set(key, { value: Number(value), expires_at });
-    for (const { key, before, after } of ways) {
-      const found = JSON.stringify(shown.get(key) ?? null);
-      record(reader)({
-        what: `a key that became ${JSON.stringify(after)}`,
-        wanted: [JSON.stringify(before)],
-        found,
-      });
-    }
+  for (const reader of members) await recordRestoredStates(context, reader, prefix, transitions);
+}
+
+/** Writes a batch, and waits until all nodes have the same state. */
+async function writeEntries(
+  context: GateContext,
+  member: Member,
+  description: string,
+  entries: readonly object[],
+): Promise<void> {
+  const request = { method: 'POST', body: JSON.stringify({ entries }) };
+  const { status } = await ask(context, member, '/api/lattice/state', request);
+
+  // The write is only a preparation. If such a "control" fails, the test is inconclusive instead of failed.
+  const recordProbe = recorder(context, member, CHECKER_NAME);
+  recordProbe({ what: description, wanted: ['200'], found: status, isControl: true });
+
+  await waitForEqualRoots(context);
+}
+
+/** Runs an `aethel` command against the member's node, and records whether the command succeeded. */
+async function runCommand(
+  context: GateContext,
+  member: Member,
+  directory: string,
+  args: readonly string[],
+): Promise<void> {
+  const { cluster, secrets, signal } = context;
+  const env: NodeJS.ProcessEnv = {};
+  if (cluster.apiToken !== null) env.AETHEL_API_TOKEN = cluster.apiToken;
+  if (cluster.bank) env.AETHEL_CLI_CA_FILE = CA_FILE_NAME;
+
+  const command = [(cluster as OwnCluster).programPath, ...args, '--at', member.node.url];
+  const outcome = await promisify(execFile)(process.execPath, command, { cwd: directory, env, signal }).then(
+    () => 'done',
+    (error: unknown) => secrets.redact(getErrorMessage(error)).slice(-MAX_ERROR_LENGTH),
+  );
+
+  const recordProbe = recorder(context, member, CHECKER_NAME);
+  recordProbe({ what: `aethel ${args.join(' ')}`, wanted: ['done'], found: outcome });
+}
+
+/** Records the state of each test key on one node. Every key must be back in its old state. */
+async function recordRestoredStates(
+  context: GateContext,
+  reader: Member,
+  prefix: string,
+  transitions: readonly Transition[],
+): Promise<void> {
+  const actualStates = new Map<string, KeyState>();
+  for await (const { key, value, expires_at } of reader.client.createKeyValueClient().list({ prefix })) {
+    actualStates.set(key, { value: Number(value), expires_at });
+  }
+
+  const recordProbe = recorder(context, reader, CHECKER_NAME);
+  for (const { key, oldState, newState } of transitions) {
+    recordProbe({
+      what: `a key that became ${JSON.stringify(newState)}`,
+      wanted: [JSON.stringify(oldState)],
+      found: JSON.stringify(actualStates.get(key) ?? null),
+    });
   }
 }

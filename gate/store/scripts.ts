@@ -1,72 +1,119 @@
 /**
- * Short sequences of calls for what generated operations (generator.ts) do too rarely. Each run of a script has keys of
- * its own, and leaves them alone afterwards, so the final state shows the result of every run. Scripts expect nothing:
- * the model judges.
+ * Defines scripts, which are short sequences of calls to the store. They create situations that the random operations
+ * of ./generator.ts create too rarely.
+ *
+ * Each execution of a script has keys of its own, which nothing changes afterwards, so the final state shows the result
+ * of every execution. Scripts do not check their responses. The checkers in ./model/ evaluate the recorded calls.
  */
 import { LONG_TTL_MS } from './generator.ts';
 import { Abandoned } from './session.ts';
 import type { Session } from './session.ts';
 
+/** A script throws `Abandoned` if it could not create the situation that its checker needs. */
+export type Script = (session: Session) => Promise<void>;
+
 const SHORT_TTL_MS = 1_000;
 
-/** By the prefix of their keys. A script throws Abandoned unless it has done what its checker needs. */
-export const SCRIPTS: Readonly<Record<string, (run: Session) => Promise<void>>> = {
-  /** One key from its first write to its delete. Two swaps race on one node, so one of them has a stale version. */
-  async 'life/'(run) {
-    const [{ here, there }, key] = [run, run.key()];
-    const over = await run.put(here, key, { w: 'majority' });
-    await run.together([run.tryPut(here, key, { over }), run.tryPut(here, key, { over })]);
-    await run.prove(here, key);
-    await run.pause();
-    if ((await run.delete(here, key, { w: 'all' })) === 'fail') throw new Abandoned();
-    await run.prove(there, key);
-  },
-
-  /** The second is refused: it deletes a key that has no value. Three keys fit on one page, which shows one moment. */
-  async 'batch/'(run) {
-    const { here, prefix } = run;
-    const keys = ['a', 'b', 'c'].map((name) => run.key(name));
-    const [first] = await run.together<unknown>([run.batch(here, keys), run.list(here, { prefix }, keys)]);
-    await run.batch(here, [run.key('d')], { deleted: [run.key('e')] });
-    await run.pause();
-    await run.list(here, { prefix, end: run.key('d') }, keys);
-    await run.get(here, run.key('d'));
-    if (first === 'fail') throw new Abandoned();
-  },
-
-  /** One value expires, one outlives the run, and one is replaced in time by a value that never expires. */
-  async 'expiry/'(run) {
-    const { here } = run;
-    await run.put(here, run.key('long'), { ttlMs: LONG_TTL_MS });
-    await run.put(here, run.key('renewed'), { ttlMs: SHORT_TTL_MS });
-    await run.put(here, run.key('renewed'));
-    await run.put(here, run.key(), { ttlMs: SHORT_TTL_MS });
-    await run.pause(0.8 * SHORT_TTL_MS);
-    await run.get(here, run.key());
-  },
-
-  /**
-   * If two nodes both find a key without a value, or with the same old one, neither write knew the other: a conflict
-   * without a partition.
-   */
-  async 'claim/'(run) {
-    const over = await run.put(run.here, run.key('old'));
-    const claims = await run.together(run.nodes.map((node) => run.tryPut(node, run.key(), { over: null })));
-    await run.pause();
-    await run.together(run.nodes.map((node) => run.tryPut(node, run.key('old'), { over })));
-    await run.prove(run.here, run.key());
-    if (claims.filter((claim) => claim !== 'fail').length < 2) throw new Abandoned();
-  },
-
-  /** `b` is no key under the prefix `b/`, and the last two keys have the opposite order in UTF-16. */
-  async 'list/'(run) {
-    const { here, there, prefix } = run;
-    const keys = ['a', 'b', 'b/1', 'b/2', 'c d', '\uFFFD', '😀'].map((name) => run.key(name));
-    if ((await run.batch(here, keys)) === 'fail') throw new Abandoned();
-    await run.list(here, { prefix }, keys);
-    await run.pause();
-    await run.list(there, { start: run.key('b'), end: run.key('😀') }, keys.slice(1, -1));
-    await run.deletePrefix(here, run.key('b/'), keys.slice(2, 4));
-    await run.list(here, { prefix, reverse: true }, keys.toReversed());
-  },
+/** The scripts by name. The name is also the start of the script's keys. */
+export const SCRIPTS: Readonly<Record<string, Script>> = {
+  'life/': exerciseKeyLifecycle,
+  'batch/': exerciseBatches,
+  'expiry/': exerciseExpiry,
+  'claim/': provokeConflicts,
+  'list/': exerciseListings,
 };
+
+/** Takes one key from its first write to its delete. */
+async function exerciseKeyLifecycle(session: Session): Promise<void> {
+  const { here, there } = session;
+  const key = session.key();
+  const firstWrite = await session.put(here, key, { w: 'majority' });
+
+  // Two conditional writes race on the same node, so one of them expects an outdated version.
+  await session.together([
+    session.tryPut(here, key, { over: firstWrite }),
+    session.tryPut(here, key, { over: firstWrite }),
+  ]);
+  await session.prove(here, key);
+  await session.pause();
+
+  const deleteResult = await session.delete(here, key, { w: 'all' });
+  if (deleteResult === 'fail') throw new Abandoned();
+  await session.prove(there, key);
+}
+
+/** Writes one valid and one invalid batch, and reads in ways that would reveal a partly applied batch. */
+async function exerciseBatches(session: Session): Promise<void> {
+  const { here, prefix } = session;
+
+  // Three keys fit on one page of a listing. A page is a consistent snapshot, so it must have all three keys or none.
+  const keys = ['a', 'b', 'c'].map((name) => session.key(name));
+  const [validBatchResult] = await session.together<unknown>([
+    session.batch(here, keys),
+    session.list(here, { prefix }, keys),
+  ]);
+
+  // The node must refuse this whole batch, because the batch deletes a key that has no value.
+  await session.batch(here, [session.key('d')], { deleted: [session.key('e')] });
+  await session.pause();
+
+  await session.list(here, { prefix, end: session.key('d') }, keys);
+  await session.get(here, session.key('d'));
+  if (validBatchResult === 'fail') throw new Abandoned();
+}
+
+/** Writes a value that outlives the run, a value that is replaced before it expires, and a value that expires. */
+async function exerciseExpiry(session: Session): Promise<void> {
+  const { here } = session;
+  await session.put(here, session.key('long'), { ttlMs: LONG_TTL_MS });
+
+  await session.put(here, session.key('renewed'), { ttlMs: SHORT_TTL_MS });
+  await session.put(here, session.key('renewed'));
+
+  // This value is read shortly before it expires.
+  await session.put(here, session.key(), { ttlMs: SHORT_TTL_MS });
+  await session.pause(0.8 * SHORT_TTL_MS);
+  await session.get(here, session.key());
+}
+
+/**
+ * Sends the same conditional write to several nodes at once. If two nodes accept that write, neither node had seen the
+ * other's write. This creates a provable conflict without a network partition.
+ */
+async function provokeConflicts(session: Session): Promise<void> {
+  const { here, nodes } = session;
+  const newKey = session.key();
+  const existingKey = session.key('old');
+  const firstWrite = await session.put(here, existingKey);
+
+  const createResults = await session.together(
+    nodes.map((member) => session.tryPut(member, newKey, { over: null })),
+  );
+  await session.pause();
+  await session.together(nodes.map((member) => session.tryPut(member, existingKey, { over: firstWrite })));
+  await session.prove(here, newKey);
+
+  const acceptedCount = createResults.filter((result) => result !== 'fail').length;
+  if (acceptedCount < 2) throw new Abandoned();
+}
+
+/** Lists keys by prefix, by range and in reverse, and deletes keys by prefix. */
+async function exerciseListings(session: Session): Promise<void> {
+  const { here, there, prefix } = session;
+
+  // `b` must not be treated as a key under the prefix `b/`. The last two keys are in UTF-8 order, which is the opposite
+  // of their order in UTF-16.
+  const keys = ['a', 'b', 'b/1', 'b/2', 'c d', '\uFFFD', '😀'].map((name) => session.key(name));
+  const batchResult = await session.batch(here, keys);
+  if (batchResult === 'fail') throw new Abandoned();
+
+  await session.list(here, { prefix }, keys);
+  await session.pause();
+
+  const keysInRange = keys.slice(1, -1);
+  await session.list(there, { start: session.key('b'), end: session.key('😀') }, keysInRange);
+
+  const keysUnderSubprefix = keys.slice(2, 4);
+  await session.deletePrefix(here, session.key('b/'), keysUnderSubprefix);
+  await session.list(here, { prefix, reverse: true }, keys.toReversed());
+}

@@ -1,6 +1,9 @@
 /**
- * What one run of a script can do. It has keys of its own, and each step waits until its node runs. So a step may come
- * right after a restart. The run ends at the first write with an unknown outcome, which may still take effect later.
+ * Provides the operations for one execution of a script (./scripts.ts), which is called a session. A session has keys
+ * of its own, and all of its calls are recorded in the history of the chaos run.
+ *
+ * Each operation first waits until its node is running, so an operation may come right after a restart. A session ends
+ * at the first write with an unknown outcome, because that write may still take effect at any later time.
  */
 import { waitForAll } from '../util/errors.ts';
 import { shuffle } from '../util/random.ts';
@@ -9,58 +12,65 @@ import type { Member } from '../member.ts';
 import type { BatchOptions, NotDone, WriteOptions, Written } from './recorder.ts';
 import type { ClientDependencies } from '../loops.ts';
 
-/** Ends a run early. The checkers judge what it has done so far. */
+/** This error ends a session early. The checkers still evaluate the calls that the session has made. */
 export class Abandoned extends Error {}
 
 export interface SessionOptions {
-  /** of its keys; ends with a slash */
+  /** The prefix of the session's keys, which ends with a slash. */
   readonly prefix: string;
-  /** leaves out all pauses */
+  /** Whether the session belongs to the warm-up before the first fault. Such a session skips all pauses. */
   readonly isHurried: boolean;
-  /** aborted when the clients stop */
+  /** This signal is aborted when the test clients stop. */
   readonly signal: AbortSignal;
 }
 
-/** Clusters may be larger, but a node keeps only so many siblings of a key. */
-const NODES_MAX = 5;
-const LOOK_MS = 50;
+/** A script may write one key on all of its nodes at once, and a node keeps only a limited number of such conflicts. */
+const MAX_SESSION_MEMBERS = 5;
+const NODE_STATE_POLL_INTERVAL_MS = 50;
+/** A pause is split into waits of at most this length, because an abort does not end a wait in the simulator. */
+const MAX_SINGLE_WAIT_MS = 250;
 
 export class Session {
   readonly modules: ClientDependencies;
   readonly prefix: string;
   readonly signal: AbortSignal;
   readonly isHurried: boolean;
-  /** running nodes in a random order */
+  /** A random selection of the nodes that were running when the session began, each with its client. */
   readonly nodes: readonly Member[];
-  /** two of them; the same if only one runs */
+  /** The member that receives most of a script's calls. */
   readonly here: Member;
+  /** A second member. It is the same as the first member if only one node is running. */
   readonly there: Member;
 
-  /** @throws Abandoned if no node runs */
-  constructor(modules: ClientDependencies, options: SessionOptions) {
-    this.modules = modules;
+  /** @throws Abandoned if no node is running. */
+  constructor(dependencies: ClientDependencies, options: SessionOptions) {
+    this.modules = dependencies;
     this.isHurried = options.isHurried;
     this.prefix = options.prefix;
     this.signal = options.signal;
-    const running = modules.members.filter(({ node }) => node.state === 'running');
-    this.nodes = shuffle(running, modules.random).slice(0, NODES_MAX);
-    const [here, there = here] = this.nodes;
-    if (here === undefined || there === undefined) throw new Abandoned();
-    this.here = here;
-    this.there = there;
+
+    const runningMembers = dependencies.members.filter(({ node }) => node.state === 'running');
+    this.nodes = shuffle(runningMembers, dependencies.random).slice(0, MAX_SESSION_MEMBERS);
+
+    const [firstMember, secondMember] = this.nodes;
+    if (firstMember === undefined) throw new Abandoned();
+    this.here = firstMember;
+    this.there = secondMember ?? firstMember;
   }
 
+  /** Returns the full key for a name, by adding the session's prefix. */
   key(name = 'key'): string {
     return this.prefix + name;
   }
 
-  /** A write that the run cannot do without. */
+  /** Writes a value, and abandons the session if the write fails. */
   async put(member: Member, key: string, options?: WriteOptions): Promise<Written> {
-    const written = await this.tryPut(member, key, options);
-    if (written === 'fail') throw new Abandoned();
-    return written;
+    const result = await this.tryPut(member, key, options);
+    if (result === 'fail') throw new Abandoned();
+    return result;
   }
 
+  /** Writes a value. Like the other writes below, this returns `fail` if the write certainly had no effect. */
   tryPut(member: Member, key: string, options?: WriteOptions): Promise<Written | 'fail'> {
     return this.#write(member, () => this.modules.recorder.put(member, key, options));
   }
@@ -73,52 +83,67 @@ export class Session {
     return this.#write(member, () => this.modules.recorder.batch(member, keys, options));
   }
 
-  deletePrefix(member: Member, prefix: string, keys: readonly string[]) {
-    return this.#write(member, () => this.modules.recorder.deletePrefix(member, prefix, keys));
+  /** @param possibleKeys All keys that may have been written under the prefix. */
+  deletePrefix(member: Member, prefix: string, possibleKeys: readonly string[]) {
+    return this.#write(member, () => this.modules.recorder.deletePrefix(member, prefix, possibleKeys));
   }
 
   get(member: Member, key: string) {
     return this.#read(member, () => this.modules.recorder.get(member, key));
   }
 
-  list(member: Member, range: Range, keys: readonly string[]) {
-    return this.#read(member, () => this.modules.recorder.list(member, range, keys));
+  /** @param possibleKeys All keys that may have been written in the range, in the order of the listing. */
+  list(member: Member, range: Range, possibleKeys: readonly string[]) {
+    return this.#read(member, () => this.modules.recorder.list(member, range, possibleKeys));
   }
 
+  /** Reads a key together with a Merkle proof of the result. */
   prove(member: Member, key: string) {
     return this.#read(member, () => this.modules.recorder.prove(member, key));
   }
 
-  /** @param ms default: up to a second, so that faults come between the steps of a run */
-  async pause(ms = 1_000 * this.modules.random()): Promise<void> {
-    const { time } = this.modules;
-    // Virtual time does not end a wait early.
-    for (let left = this.isHurried ? 0 : ms; left > 0 && !this.signal.aborted; left -= 250)
-      await time.wait(Math.min(left, 250), this.signal);
+  /**
+   * Waits, so that faults can occur between the steps of a script.
+   *
+   * @param durationMs The default is a random time of up to one second.
+   */
+  async pause(durationMs = 1_000 * this.modules.random()): Promise<void> {
+    if (this.isHurried) return;
+
+    let remainingMs = durationMs;
+    while (remainingMs > 0 && !this.signal.aborted) {
+      await this.modules.time.wait(Math.min(remainingMs, MAX_SINGLE_WAIT_MS), this.signal);
+      remainingMs -= MAX_SINGLE_WAIT_MS;
+    }
   }
 
-  /** Does all at the same time, and waits for all of them in any case. */
-  async together<T>(steps: readonly Promise<T>[]): Promise<readonly T[]> {
-    return waitForAll(steps);
+  /**
+   * Waits for concurrent operations. If an operation throws, this method still waits for the others before it throws.
+   */
+  async together<T>(operations: readonly Promise<T>[]): Promise<readonly T[]> {
+    return waitForAll(operations);
   }
 
-  /** Waits until the node runs. */
+  /** @throws Abandoned if the test clients are stopping. */
   async reach({ node }: Member): Promise<void> {
-    while (node.state !== 'running' && !this.signal.aborted)
-      await this.modules.time.wait(LOOK_MS, this.signal);
+    while (node.state !== 'running' && !this.signal.aborted) {
+      await this.modules.time.wait(NODE_STATE_POLL_INTERVAL_MS, this.signal);
+    }
     if (this.signal.aborted) throw new Abandoned();
   }
 
-  async #write<T>(member: Member, act: () => Promise<T | NotDone>): Promise<T | 'fail'> {
+  /** Performs a write, and abandons the session if the write's outcome is unknown (`info`). */
+  async #write<T>(member: Member, performWrite: () => Promise<T | NotDone>): Promise<T | 'fail'> {
     await this.reach(member);
-    const result = await act();
+    const result = await performWrite();
     if (result === 'info') throw new Abandoned();
     return result;
   }
 
-  async #read<T>(member: Member, act: () => Promise<T | NotDone>): Promise<T> {
+  /** Performs a read, and abandons the session unless the read succeeds. */
+  async #read<T>(member: Member, performRead: () => Promise<T | NotDone>): Promise<T> {
     await this.reach(member);
-    const result = await act();
+    const result = await performRead();
     if (result === 'info' || result === 'fail') throw new Abandoned();
     return result;
   }

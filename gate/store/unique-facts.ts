@@ -1,9 +1,9 @@
 /**
- * The simplest workload that shows a lost write: clients write keys that are never overwritten, and look for each
- * acknowledged one on every other node until it is readable there.
+ * Implements the simplest workload that reveals a lost write. Clients write *facts*, which are keys that are never
+ * overwritten. After a fact is acknowledged, every other node is polled until the fact is readable there.
  *
- * The lab shares its machine with the nodes, so it reads no more than it must. It looks less often for writes that a
- * cut holds back, and finds all that arrive together with one listing.
+ * The test shares its machine with the nodes, so it sends as few reads as possible. It polls less often for a fact that
+ * has been missing for long, as during a partition, and it uses a single listing to find facts that arrive together.
  */
 import { FAULT_EVENT } from 'aethel-chaos/plugin';
 import { FACT_PREFIX } from '../keys.ts';
@@ -14,203 +14,289 @@ import type { WriteOptions } from './recorder.ts';
 import type { ClientDependencies } from '../loops.ts';
 import { LATTICE_EVENTS } from '../observations.ts';
 
-/** An acknowledged write, and when it first became readable on each node. */
+/** An acknowledged write of a unique key. All times are milliseconds on the history's clock. */
 export interface Fact {
   readonly key: string;
+  /** The name of the writer, which is the node that acknowledged the write. */
   readonly node: string;
   readonly invokedAt: number;
   readonly ackedAt: number;
+  /** The time at which the key was first read on each other node, by the name of that node. */
   readonly seenAt: ReadonlyMap<string, number>;
 }
 
-interface GrowingFact extends Fact {
+interface TrackedFact extends Fact {
   readonly seenAt: Map<string, number>;
-  /** only its own node is known to have had it */
-  readonly isLocal: boolean;
+  /** Whether the write was acknowledged without waiting for other nodes, so that only the writer certainly had it. */
+  readonly isOnlyOnWriter: boolean;
 }
 
-/** The classes of `LATTICE_EVENTS.behind`. */
+/** The history records an event whenever a node's replication lag crosses one of these thresholds. */
 export const BEHIND_MS = [250, 1_000] as const;
-/** A write that is unseen for this long has missed every budget, so its exact time matters less. */
-const OVERDUE_MS = 2_000;
-/** The pause between two reads of a write grows with its age, up to a twentieth of the limit of a recovery. */
-const BACKOFF = { shareOfAge: 0.1, maxMs: 300 };
-/** Fewer unseen writes are read one by one: a listing costs a node as much as several reads. */
-const LISTED_MIN = 12;
+/** A fact that has been missing for this long is overdue. It has exceeded all time limits for replication. */
+const OVERDUE_AGE_MS = 2_000;
+/** The delay between two polls for a missing fact is this fraction of the fact's age. */
+const BACKOFF_FRACTION_OF_AGE = 0.1;
+/** This is a twentieth of the time limit for a recovery, so the delay adds little error to measured recovery times. */
+const MAX_BACKOFF_MS = 300;
+/** If fewer facts are missing, they are read one by one, because a listing costs a node as much as several reads. */
+const MIN_FACTS_FOR_LISTING = 12;
 
+/** In this class, a *writer* is the node that acknowledged a fact, and a *reader* is a node that is polled for it. */
 export class UniqueFacts {
-  readonly #modules: ClientDependencies;
-  readonly #factsByWriter = new Map<string, GrowingFact[]>();
+  readonly #dependencies: ClientDependencies;
+  readonly #factsByWriter = new Map<string, TrackedFact[]>();
   readonly #loops: LoopGroup;
-  /** by node: when a fault last destroyed its state */
-  readonly #destroyedAt = new Map<string, number>();
-  /** by reader: its class of `BEHIND_MS` */
-  readonly #behindMs = new Map<string, number>();
-  /** by reader and writer: the oldest fact that the reader has not shown, and must */
-  readonly #awaited = new Map<string, () => Fact | undefined>();
-  #count = 0;
-  #isWatching = false;
-  #watchers: readonly Promise<void>[] = [];
+  /** The last time at which a fault destroyed each node's state. */
+  readonly #stateLossTimeByNode = new Map<string, number>();
+  /** The lag threshold that was last recorded for each reader. */
+  readonly #recordedLagMsByReader = new Map<string, number>();
+  /** For each pair of reader and writer, a function that returns the oldest fact that the reader must still receive. */
+  readonly #oldestMissingFactGetters = new Map<string, () => Fact | undefined>();
+  #writeCount = 0;
+  #isPolling = false;
+  #pollingLoops: readonly Promise<void>[] = [];
 
-  constructor(modules: ClientDependencies) {
-    this.#modules = modules;
-    this.#loops = new LoopGroup(modules.time);
-    for (const { node } of modules.members) this.#factsByWriter.set(node.name, []);
-    modules.history.addListener((op) => {
-      if (FAULT_EVENT.is(op) && op.value.phase === 'begun' && op.value.destroysState)
-        for (const node of op.value.nodes) this.#destroyedAt.set(node, modules.history.now());
+  constructor(dependencies: ClientDependencies) {
+    const { members, history, time } = dependencies;
+    this.#dependencies = dependencies;
+    this.#loops = new LoopGroup(time);
+    for (const { node } of members) this.#factsByWriter.set(node.name, []);
+
+    history.addListener((op) => {
+      const isStateLoss = FAULT_EVENT.is(op) && op.value.phase === 'begun' && op.value.destroysState;
+      if (!isStateLoss) return;
+      for (const node of op.value.nodes) this.#stateLossTimeByNode.set(node, history.now());
     });
   }
 
-  /** all acknowledged so far, in the order of acknowledgement per writer */
+  /** All facts so far. The facts of each writer are in the order of their acknowledgement. */
   get facts(): readonly Fact[] {
     return [...this.#factsByWriter.values()].flat();
   }
 
-  factsOf(writer: string): readonly Fact[] {
-    return this.#factsByWriter.get(writer) ?? [];
+  factsOf(writerName: string): readonly Fact[] {
+    return this.#factsByWriter.get(writerName) ?? [];
   }
 
+  /** Starts writing and polling. This method may be called again after `stopWriting`. */
   start(): void {
-    const { members, pacer } = this.#modules;
-    const writeEveryMs = pacer.createIntervalGetter((pace) => pace.facts.writeEveryMs);
-    this.#loops.startLoopPerMember(members, writeEveryMs, (member) => this.writeOne(member));
-    this.#loops.startLoopPerMember(members, writeEveryMs, (member) => this.#readAgain(member));
-    if (this.#isWatching) return;
-    this.#isWatching = true;
-    this.#watchers = members.flatMap((reader) =>
-      members.filter((writer) => writer !== reader).map((writer) => this.#watch(reader, writer.node.name)),
-    );
+    const { members, pacer } = this.#dependencies;
+    const getIntervalMs = pacer.createIntervalGetter((pace) => pace.facts.writeEveryMs);
+    this.#loops.startLoopPerMember(members, getIntervalMs, (member) => this.writeOne(member));
+    this.#loops.startLoopPerMember(members, getIntervalMs, (member) => this.#rereadLatestFact(member));
+
+    if (this.#isPolling) return;
+    this.#isPolling = true;
+    this.#pollingLoops = members.flatMap((reader) => {
+      const writers = members.filter((member) => member !== reader);
+      return writers.map((writer) => this.#pollForFacts(reader, writer.node.name));
+    });
   }
 
-  /** Ends the writes and recorded reads, but goes on looking for the facts. */
+  /** Stops writing and rereading facts, but continues to poll for the facts that some nodes still lack. */
   stopWriting(): Promise<void> {
     return this.#loops.stop();
   }
 
   async stop(): Promise<void> {
-    this.#isWatching = false;
-    await Promise.all([this.#loops.stop(), ...this.#watchers]);
+    this.#isPolling = false;
+    await Promise.all([this.#loops.stop(), ...this.#pollingLoops]);
   }
 
-  /** Writes once, outside the regular pace. @returns null when it was not acknowledged */
+  /**
+   * Writes one new fact now.
+   *
+   * @param options `w` is the number of nodes that must have stored the write before it is acknowledged.
+   * @param label The label that determines the value (see ../keys.ts). The default is a new label for a small value.
+   * @returns The fact, or null if the write was not acknowledged.
+   */
   async writeOne(
     member: Member,
     options: Pick<WriteOptions, 'w'> = {},
     label?: string,
   ): Promise<Fact | null> {
-    const { name: node } = member.node;
-    this.#count += 1;
-    const key = `${prefixOf(node)}${String(this.#count).padStart(8, '0')}`;
-    const written = await this.#modules.recorder.put(member, key, options, label);
-    if (typeof written === 'string') return null;
-    const { invokedAt, endedAt: ackedAt } = written;
-    const fact = { key, node, invokedAt, ackedAt, seenAt: new Map(), isLocal: options.w === undefined };
-    this.#factsByWriter.get(node)?.push(fact);
+    const writerName = member.node.name;
+    this.#writeCount += 1;
+    const key = `${formatWriterPrefix(writerName)}${String(this.#writeCount).padStart(8, '0')}`;
+
+    const result = await this.#dependencies.recorder.put(member, key, options, label);
+    if (result === 'fail' || result === 'info') return null;
+
+    const fact: TrackedFact = {
+      key,
+      node: writerName,
+      invokedAt: result.invokedAt,
+      ackedAt: result.endedAt,
+      seenAt: new Map(),
+      isOnlyOnWriter: options.w === undefined,
+    };
+    this.#factsByWriter.get(writerName)?.push(fact);
     return fact;
   }
 
-  /** Reads the latest fact of some node that this node has shown. A crash would lose such a fact first. */
-  async #readAgain(member: Member): Promise<void> {
-    const { members, random, recorder } = this.#modules;
-    const { name } = member.node;
-    const writer = random() < 0.5 ? name : pickOne(members, random).node.name;
-    const fact = this.factsOf(writer).findLast(({ seenAt }) => writer === name || seenAt.has(name));
-    // A node that has lost its state may refuse to answer about a key until it has it again.
-    const shownAt = fact?.seenAt.get(name) ?? fact?.ackedAt ?? -Infinity;
-    if (fact !== undefined && shownAt > (this.#destroyedAt.get(name) ?? -Infinity))
-      await recorder.get(member, fact.key);
+  /** Returns whether these facts, and all earlier facts of their writers, are readable on all other running nodes. */
+  areSeen(facts: readonly Fact[]): boolean {
+    return facts.every((fact) => {
+      const nodes = this.#dependencies.members.map((member) => member.node);
+      const readers = nodes.filter((node) => node.name !== fact.node && node.state === 'running');
+      return readers.every((reader) => this.#hasSeenUpTo(reader.name, fact));
+    });
+  }
+
+  #hasSeenUpTo(readerName: string, fact: Fact): boolean {
+    return (
+      fact.seenAt.has(readerName) && this.#getOldestMissingAckTime(readerName, fact.node) >= fact.ackedAt
+    );
   }
 
   /**
-   * Polls one node for the facts of one writer, oldest first. An overdue fact must not hide later ones, so then it also
-   * reads the newest: a node refuses a record with a stamp from the future, but takes the next one.
+   * Picks a writer, and reads the latest fact of that writer that the member's node is known to have. A crash would
+   * lose the latest facts first. Unlike the polls, this read is recorded in the history, so the checkers evaluate it.
    */
-  async #watch({ node, client }: Member, writer: string): Promise<void> {
-    const facts = this.#factsByWriter.get(writer) ?? [];
-    const { history, time } = this.#modules;
-    let next = 0;
-    this.#awaited.set(`${node.name} ${writer}`, () => facts[next]);
-    while (this.#isWatching) {
-      const unseen = facts.slice(next).filter(({ seenAt }) => !seenAt.has(node.name));
-      const [oldest] = unseen;
-      const ageMs = oldest === undefined ? 0 : history.now() - oldest.ackedAt;
-      const readable = node.state === 'running' ? await readableOf(client, unseen, ageMs > OVERDUE_MS) : [];
-      const backoffMs = Math.min(ageMs * BACKOFF.shareOfAge, BACKOFF.maxMs);
-      for (const { seenAt, key } of readable)
-        seenAt.set(node.name, history.add(LATTICE_EVENTS.seen.createOp(key, node.name)));
-      while (facts[next]?.seenAt.has(node.name) === true) next += 1;
-      if (readable.length > 0) continue;
-      this.#noteLag(node.name);
-      if (node.state === 'running' && this.#mayBeLost(facts[next])) next += 1;
-      else await time.wait(Math.max(this.#modules.pacer.pace.facts.readEveryMs, backoffMs));
+  async #rereadLatestFact(member: Member): Promise<void> {
+    const { members, random, recorder } = this.#dependencies;
+    const readerName = member.node.name;
+    const writerName = random() < 0.5 ? readerName : pickOne(members, random).node.name;
+    const fact = this.factsOf(writerName).findLast(
+      ({ seenAt }) => writerName === readerName || seenAt.has(readerName),
+    );
+    if (fact === undefined) return;
+
+    // A node that has lost its state may refuse to read a key until the node has received that key again.
+    const presentAt = fact.seenAt.get(readerName) ?? fact.ackedAt;
+    if (presentAt > this.#getStateLossTime(readerName)) await recorder.get(member, fact.key);
+  }
+
+  /** Polls one reader for the facts of one writer, oldest first, until `stop` is called. */
+  async #pollForFacts({ node: reader, client }: Member, writerName: string): Promise<void> {
+    const { history, pacer, time } = this.#dependencies;
+    const facts = this.#factsByWriter.get(writerName) ?? [];
+    let oldestMissingIndex = 0;
+    this.#oldestMissingFactGetters.set(toPairKey(reader.name, writerName), () => facts[oldestMissingIndex]);
+
+    while (this.#isPolling) {
+      const missingFacts = facts.slice(oldestMissingIndex).filter(({ seenAt }) => !seenAt.has(reader.name));
+      const [oldestMissingFact] = missingFacts;
+      const ageMs = oldestMissingFact === undefined ? 0 : history.now() - oldestMissingFact.ackedAt;
+      const isOverdue = ageMs > OVERDUE_AGE_MS;
+      const arrivedFacts =
+        reader.state === 'running' ? await findArrivedFacts(client, missingFacts, isOverdue) : [];
+
+      for (const fact of arrivedFacts) {
+        const eventTime = history.add(LATTICE_EVENTS.seen.createOp(fact.key, reader.name));
+        fact.seenAt.set(reader.name, eventTime);
+      }
+      while (facts[oldestMissingIndex]?.seenAt.has(reader.name) === true) oldestMissingIndex += 1;
+
+      // Further facts may have arrived too, so the next poll follows without a delay.
+      if (arrivedFacts.length > 0) continue;
+
+      this.#recordLag(reader.name);
+      if (reader.state === 'running' && this.#mayBeLost(facts[oldestMissingIndex])) {
+        // The fact may never arrive, so the loop stops waiting for it.
+        oldestMissingIndex += 1;
+      } else {
+        const backoffMs = Math.min(ageMs * BACKOFF_FRACTION_OF_AGE, MAX_BACKOFF_MS);
+        await time.wait(Math.max(pacer.pace.facts.readEveryMs, backoffMs));
+      }
     }
   }
 
-  #noteLag(reader: string): void {
-    const { history, members } = this.#modules;
-    const ms = history.now() - Math.min(...members.map(({ node }) => this.#lacksSince(reader, node.name)));
-    const behindMs = BEHIND_MS.findLast((least) => ms > least) ?? 0;
-    if (behindMs !== this.#behindMs.get(reader))
-      history.add(LATTICE_EVENTS.behind.createOp(behindMs, reader));
-    this.#behindMs.set(reader, behindMs);
+  /** Records an event in the history if the reader's replication lag has crossed a threshold. */
+  #recordLag(readerName: string): void {
+    const { history, members } = this.#dependencies;
+    const ackTimes = members.map(({ node }) => this.#getOldestMissingAckTime(readerName, node.name));
+    const lagMs = history.now() - Math.min(...ackTimes);
+    const exceededThresholdMs = BEHIND_MS.findLast((thresholdMs) => lagMs > thresholdMs) ?? 0;
+
+    if (exceededThresholdMs === this.#recordedLagMsByReader.get(readerName)) return;
+    history.add(LATTICE_EVENTS.behind.createOp(exceededThresholdMs, readerName));
+    this.#recordedLagMsByReader.set(readerName, exceededThresholdMs);
   }
 
-  /** When the oldest fact was acknowledged that the reader lacks of this writer; Infinity: it has all. */
-  #lacksSince(reader: string, writer: string): number {
-    return this.#awaited.get(`${reader} ${writer}`)?.()?.ackedAt ?? Infinity;
+  /**
+   * Returns when the writer acknowledged the oldest fact that the reader lacks, or Infinity if the reader lacks none.
+   */
+  #getOldestMissingAckTime(readerName: string, writerName: string): number {
+    const getOldestMissingFact = this.#oldestMissingFactGetters.get(toPairKey(readerName, writerName));
+    return getOldestMissingFact?.()?.ackedAt ?? Infinity;
   }
 
-  #mayBeLost(fact: GrowingFact | undefined): boolean {
-    return fact?.isLocal === true && fact.invokedAt < (this.#destroyedAt.get(fact.node) ?? -Infinity);
+  /** A fact may legitimately be lost if only its writer had the fact, and a fault then destroyed the writer's state. */
+  #mayBeLost(fact: TrackedFact | undefined): boolean {
+    return fact !== undefined && fact.isOnlyOnWriter && fact.invokedAt < this.#getStateLossTime(fact.node);
   }
 
-  /** Whether these, and all earlier facts of their writers, are readable on all other running nodes. */
-  areSeen(facts: readonly Fact[]): boolean {
-    return facts.every((fact) => this.#unseenBy(fact).length === 0);
+  /** Returns -Infinity if the node has never lost its state. */
+  #getStateLossTime(nodeName: string): number {
+    return this.#stateLossTimeByNode.get(nodeName) ?? -Infinity;
   }
-
-  #unseenBy(fact: Fact): readonly string[] {
-    const lacks = (name: string): boolean =>
-      !fact.seenAt.has(name) || this.#lacksSince(name, fact.node) < fact.ackedAt;
-    return this.#modules.members
-      .filter(({ node }) => node.name !== fact.node && node.state === 'running' && lacks(node.name))
-      .map(({ node }) => node.name);
-  }
-}
-
-/** The longest time until one of these writes became readable on a reader, and when it was acknowledged. */
-export function longestUnseen(
-  facts: readonly Fact[],
-  readers: readonly string[],
-  now: number,
-): { readonly from: number; readonly ms: number } | undefined {
-  const times = facts.flatMap(({ node, ackedAt: from, seenAt }) =>
-    readers.filter((one) => one !== node).map((one) => ({ from, ms: (seenAt.get(one) ?? now) - from })),
-  );
-  return times.toSorted((a, b) => a.ms - b.ms).at(-1);
-}
-
-function prefixOf(writer: string): string {
-  return `${FACT_PREFIX}${writer}/`;
 }
 
 /**
- * @param facts of one writer, oldest first
- * @returns those that the node shows; none if it lacks the oldest and, with `readsNewest`, the newest
+ * Finds the longest time that one of the facts took to become readable on one of the readers. A fact that is still
+ * missing counts as delayed until `now`.
+ *
+ * @returns The delay (`ms`) and the time of the fact's acknowledgement (`from`), or undefined if there is no delay to
+ *   measure.
  */
-async function readableOf<F extends Fact>(
+export function longestUnseen(
+  facts: readonly Fact[],
+  readerNames: readonly string[],
+  now: number,
+): { readonly from: number; readonly ms: number } | undefined {
+  const delays = facts.flatMap((fact) => {
+    const otherNodeNames = readerNames.filter((name) => name !== fact.node);
+    return otherNodeNames.map((name) => {
+      const readableAt = fact.seenAt.get(name) ?? now;
+      return { from: fact.ackedAt, ms: readableAt - fact.ackedAt };
+    });
+  });
+  return delays.toSorted((a, b) => a.ms - b.ms).at(-1);
+}
+
+function formatWriterPrefix(writerName: string): string {
+  return `${FACT_PREFIX}${writerName}/`;
+}
+
+function toPairKey(readerName: string, writerName: string): string {
+  return `${readerName} ${writerName}`;
+}
+
+/**
+ * Finds facts that have become readable on a node, with as few requests as possible. The result may be incomplete.
+ *
+ * @param missingFacts The facts of one writer that the node lacked so far, oldest first.
+ * @param isOldestOverdue Whether the oldest fact has been missing for long. In that case the newest fact is read too,
+ *   because later facts may overtake it. For example, a node refuses a record with a timestamp in the future, but
+ *   accepts the next record.
+ */
+async function findArrivedFacts<F extends Fact>(
   client: Member['client'],
-  facts: readonly F[],
-  readsNewest: boolean,
+  missingFacts: readonly F[],
+  isOldestOverdue: boolean,
 ): Promise<readonly F[]> {
-  const [first] = facts;
-  if (first === undefined) return [];
-  const isShown = async ({ key }: Fact) => (await client.get(key).catch(() => null)) !== null;
-  const hasFirst = await isShown(first);
-  if (hasFirst && facts.length < LISTED_MIN) return [first];
-  const newest = readsNewest && facts.length > 1 ? facts.at(-1) : undefined;
-  if (!hasFirst && (newest === undefined || !(await isShown(newest)))) return [];
-  const shown = new Set(await client.listKeys(prefixOf(first.node), first.key).catch(() => []));
-  return facts.filter((fact) => (fact === first ? hasFirst : shown.has(fact.key)));
+  const [oldest] = missingFacts;
+  if (oldest === undefined) return [];
+
+  const isReadable = async ({ key }: Fact): Promise<boolean> => {
+    const entry = await client.get(key).catch(() => null);
+    return entry !== null;
+  };
+
+  const hasOldest = await isReadable(oldest);
+  if (hasOldest && missingFacts.length < MIN_FACTS_FOR_LISTING) return [oldest];
+
+  if (!hasOldest) {
+    const newest = missingFacts.at(-1) ?? oldest;
+    if (!isOldestOverdue || newest === oldest) return [];
+
+    const hasNewest = await isReadable(newest);
+    if (!hasNewest) return [];
+  }
+
+  const keysAfterOldest = await client.listKeys(formatWriterPrefix(oldest.node), oldest.key).catch(() => []);
+  const listedKeys = new Set(keysAfterOldest);
+  return missingFacts.filter((fact) => (fact === oldest ? hasOldest : listedKeys.has(fact.key)));
 }

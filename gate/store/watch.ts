@@ -1,10 +1,14 @@
 /**
- * One watch of the hot keys that lasts for the whole run, and the copy of them that its events add up to. In each turn
- * it resumes from its cursor, at the same node or at another one, whatever faults are in force.
+ * Implements the test client that watches keys for changes. It watches the "hot" keys, which the random operations of
+ * ./generator.ts use, and applies the events to a local copy of those keys. The checkers compare the events and the
+ * copy with the recorded writes.
  *
- * A turn ends with the write of a marker at that node. A watch has the changes in the order of the node's commits, so
- * with the marker the copy must have all that the node had shown before. The next turn deletes the marker before it
- * connects, so every watch that resumes has missed something.
+ * The client works in rounds. In each round it connects to the same node as before or to another node, regardless of
+ * faults, and resumes the stream from its cursor (its position in the stream).
+ *
+ * A round ends with the write of a marker key on that node. Events arrive in the order of the node's commits. So once
+ * the marker's event has arrived, the copy must include everything that the node had returned to readers before. The
+ * next round deletes the marker before it connects, so that every resumed stream has to deliver a missed change.
  */
 import { LatticeError } from '../../client/index.ts';
 import type { Change } from '../../client/index.ts';
@@ -18,139 +22,218 @@ import type { Generator } from './generator.ts';
 import { Abandoned } from './session.ts';
 import type { Session } from './session.ts';
 
-/** of the keys that its turns write */
+/** The prefix of the keys that this client writes itself. */
 export const WATCH_PREFIX = `${HOT_PREFIX}watch/`;
 
-const WAIT = { everyMs: 20, budgetMs: 10_000 };
-/** the share of the turns that stay at the node, and so need no snapshot */
-const STAY_SHARE = 0.6;
-/** A call in the history holds twice as many. */
-const EVENTS_MAX = 500;
+const MARKER_POLL_TIMING = { everyMs: 20, budgetMs: 10_000 };
+const FINAL_STATE_POLL_TIMING = { ...MARKER_POLL_TIMING, everyMs: 100 };
+/** The probability that a round uses the same node as the round before. Only then can it resume without a snapshot. */
+const SAME_NODE_PROBABILITY = 0.6;
+/**
+ * The limit for both the events and the keys of a round. Together they must fit into a list of 1,000 in the history.
+ */
+const MAX_EVENTS = 500;
+
+/** The new value of a key. A short label stands for the value (see ../keys.ts), and null for a delete. */
+type WatchEvent = readonly [key: string, label: string | null];
+
+interface RoundSummary {
+  /** The time at which the client connected. */
+  readonly openedAt: number;
+  /** The time at which the write of the marker began. */
+  readonly markerInvokedAt: number;
+  /** Whether the stream continued from the cursor, without a new snapshot. */
+  readonly isResumed: boolean;
+}
 
 export class Watcher {
-  readonly #modules: ClientDependencies;
+  readonly #dependencies: ClientDependencies;
   readonly #generator: Pick<Generator, 'hotKeys'>;
-  #member: Member | null = null;
+  /** The member that the client connected to last, or null before the first round. */
+  #lastMember: Member | null = null;
   #cursor = '';
-  /** those that no turn has deleted yet */
-  readonly #markers: string[] = [];
-  /** labels by key: now, and as the last recorded turn left them */
+  /** The markers that no round has deleted yet. */
+  readonly #existingMarkers: string[] = [];
+  /** The local copy, which maps each key to the label of its value. */
   readonly #copy = new Map<string, string>();
-  #recorded: ReadonlyMap<string, string> = new Map();
-  /** all changes since `#liveAt`, which is Infinity during a snapshot */
-  #events: (readonly [key: string, label: string | null])[] = [];
-  #liveAt = Infinity;
+  /** The local copy as it was at the end of the last recorded round. */
+  #lastRecordedCopy: ReadonlyMap<string, string> = new Map();
+  #events: WatchEvent[] = [];
+  /** The time from which `#events` includes every change. It is Infinity until a snapshot has arrived completely. */
+  #eventsCompleteSince = Infinity;
 
-  constructor(modules: ClientDependencies, generator: Pick<Generator, 'hotKeys'>) {
-    this.#modules = modules;
+  constructor(dependencies: ClientDependencies, generator: Pick<Generator, 'hotKeys'>) {
+    this.#dependencies = dependencies;
     this.#generator = generator;
   }
 
-  /** @throws Abandoned also if a hurried turn has not resumed, so that the warm-up goes on until one has */
-  async turn(run: Session): Promise<void> {
-    const { history, random } = this.#modules;
-    const member = (run.isHurried || random() < STAY_SHARE ? this.#member : null) ?? run.here;
+  /**
+   * Runs one round, and records it in the history.
+   *
+   * @throws Abandoned if the round could not be completed. During the warm-up, this error is also thrown if the stream
+   *   started with a snapshot, so that the warm-up continues until a stream has been resumed.
+   */
+  async turn(session: Session): Promise<void> {
+    const { history, random } = this.#dependencies;
+    const keepsNode = session.isHurried || random() < SAME_NODE_PROBABILITY;
+    const member = keepsNode && this.#lastMember !== null ? this.#lastMember : session.here;
+    // Simulated nodes have no HTTP API, and so cannot be watched.
     if (member.client.http === null) return;
-    const marker = run.key('marker');
-    // The watch misses what happens meanwhile. A large copy makes snapshots costly, and so rarer.
-    await run.pause(1_000 * random() + this.#copy.size);
-    if (run.isHurried) await run.put(member, run.key('missed'));
-    const old = this.#markers.splice(0);
-    for (const key of old) await run.delete(member, key);
-    await run.reach(member);
+
+    // The client is disconnected during this pause, and misses changes. The pause grows by a millisecond for each key,
+    // because the snapshots of a large copy are expensive and should be rarer.
+    await session.pause(1_000 * random() + this.#copy.size);
+    // The warm-up skips pauses, so it makes a change that the client misses.
+    if (session.isHurried) await session.put(member, session.key('missed'));
+
+    const oldMarkers = this.#existingMarkers.splice(0);
+    for (const oldMarker of oldMarkers) await session.delete(member, oldMarker);
+
+    await session.reach(member);
     const openedAt = history.now();
-    await this.#follow(member, async () => {
-      await run.pause();
-      const keys = this.#generator.hotKeys;
-      // Then the model knows what the node has.
-      await run.together(keys.filter(() => random() < 0.5).map((key) => run.get(member, key)));
-      const { invokedAt } = await run.put(member, marker);
-      this.#markers.push(marker);
-      const hasMarker = (): boolean => this.#liveAt < Infinity && this.#copy.has(marker);
-      const isOver = (): boolean => run.signal.aborted || member.node.state === 'stopped';
-      await poll(async () => hasMarker() || isOver() || null, WAIT);
-      if (!hasMarker() && isOver()) throw new Abandoned();
-      const isResumed = this.#liveAt <= openedAt;
-      if (hasMarker()) this.#record(member, [...keys, ...old], { openedAt, invokedAt, isResumed });
-      else this.#fail(member, openedAt, `never had the write of ${marker}`);
-      if (run.isHurried && !isResumed) throw new Abandoned();
-    });
+    await this.#watchDuring(member, () => this.#writeAndAwaitMarker(session, member, oldMarkers, openedAt));
   }
 
-  /** Resumes once more. The copy must become equal to the node's final state. */
+  /** Connects once more, and records a failure unless the local copy becomes equal to the node's final state. */
   async finish(): Promise<void> {
-    const [member, openedAt] = [this.#member, this.#modules.history.now()];
+    const member = this.#lastMember;
+    const openedAt = this.#dependencies.history.now();
     if (member === null) return;
-    let wrong: string | undefined = 'any key';
-    const isEqual = async (): Promise<true | null> => {
-      const state = new Map<string, string>();
-      for await (const { key, value } of member.client.createKeyValueClient().list({ prefix: HOT_PREFIX }))
-        state.set(key, extractLabel(value));
-      [wrong] = differences(state, this.#copy);
-      return wrong === undefined || null;
+
+    // This text goes into the failure message if no listing succeeds.
+    let differingKey: string | undefined = 'any key';
+    const compareWithNode = async (): Promise<true | null> => {
+      const nodeState = new Map<string, string>();
+      for await (const { key, value } of member.client.createKeyValueClient().list({ prefix: HOT_PREFIX })) {
+        nodeState.set(key, extractLabel(value));
+      }
+      differingKey = listDifferingKeys(nodeState, this.#copy)[0];
+      return differingKey === undefined ? true : null;
     };
-    await this.#follow(member, async () => {
-      if ((await poll(() => isEqual().catch(unanswered), { ...WAIT, everyMs: 100 })) === null)
-        this.#fail(member, openedAt, `never had the final state of ${wrong}`);
+
+    await this.#watchDuring(member, async () => {
+      const result = await poll(() => compareWithNode().catch(unanswered), FINAL_STATE_POLL_TIMING);
+      if (result === null)
+        this.#recordFailure(member, openedAt, `never had the final state of ${differingKey}`);
     });
   }
 
-  /** Stays connected to this node during `act`. */
-  async #follow(member: Member, act: () => Promise<void>): Promise<void> {
-    this.#member = member;
-    const end = new AbortController();
-    const following = (async () => {
-      for await (const change of member.client.http?.watch(HOT_PREFIX, this.#cursor, end.signal) ?? [])
-        this.#apply(change);
-    })().catch((error: unknown) => {
-      // The copy stays behind, which is judged.
+  /** Performs the part of a round during which the client is connected. */
+  async #writeAndAwaitMarker(
+    session: Session,
+    member: Member,
+    oldMarkers: readonly string[],
+    openedAt: number,
+  ): Promise<void> {
+    await session.pause();
+
+    // These reads show the checkers which values the node has, and therefore which values the copy must have.
+    const { hotKeys } = this.#generator;
+    const keysToRead = hotKeys.filter(() => this.#dependencies.random() < 0.5);
+    await session.together(keysToRead.map((key) => session.get(member, key)));
+
+    const marker = session.key('marker');
+    const markerWrite = await session.put(member, marker);
+    this.#existingMarkers.push(marker);
+
+    const hasMarkerArrived = (): boolean => this.#hasCompleteSnapshot() && this.#copy.has(marker);
+    const isInterrupted = (): boolean => session.signal.aborted || member.node.state === 'stopped';
+    await poll(async () => (hasMarkerArrived() || isInterrupted() ? true : null), MARKER_POLL_TIMING);
+    if (!hasMarkerArrived() && isInterrupted()) throw new Abandoned();
+
+    const isResumed = this.#eventsCompleteSince <= openedAt;
+    if (hasMarkerArrived()) {
+      const summary = { openedAt, markerInvokedAt: markerWrite.invokedAt, isResumed };
+      this.#recordRound(member, [...hotKeys, ...oldMarkers], summary);
+    } else {
+      this.#recordFailure(member, openedAt, `never had the write of ${marker}`);
+    }
+    if (session.isHurried && !isResumed) throw new Abandoned();
+  }
+
+  /** Receives changes from the member's node for as long as `action` runs. */
+  async #watchDuring(member: Member, action: () => Promise<void>): Promise<void> {
+    this.#lastMember = member;
+    const abortController = new AbortController();
+    const streamEnded = this.#receiveChanges(member, abortController.signal).catch((error: unknown) => {
+      // If the stream fails, the copy falls behind, and the checkers notice that.
       if (!(error instanceof LatticeError)) throw error;
     });
-    following.catch(() => undefined);
+    // This prevents an unhandled rejection while `action` runs. The `await` below still throws the error.
+    streamEnded.catch(() => undefined);
+
     try {
-      await act();
+      await action();
     } finally {
-      end.abort();
-      await following;
+      abortController.abort();
+      await streamEnded;
     }
   }
 
-  #apply(change: Change): void {
+  async #receiveChanges({ client }: Member, signal: AbortSignal): Promise<void> {
+    const changes = client.http?.watch(HOT_PREFIX, this.#cursor, signal) ?? [];
+    for await (const change of changes) this.#applyChange(change);
+  }
+
+  /**
+   * A change of type `snapshot` announces a new snapshot, and a change of type `live` marks the end of that snapshot.
+   */
+  #applyChange(change: Change): void {
     this.#cursor = change.cursor;
-    if (change.type === 'snapshot') this.#copy.clear();
+    if (change.type === 'snapshot') {
+      this.#copy.clear();
+      this.#eventsCompleteSince = Infinity;
+    }
     if (change.type === 'put') this.#copy.set(change.key, extractLabel(change.value));
     if (change.type === 'delete') this.#copy.delete(change.key);
     if ('key' in change) this.#events.push([change.key, this.#copy.get(change.key) ?? null]);
-    if (change.type === 'snapshot') this.#liveAt = Infinity;
-    const isTooLong = this.#liveAt < Infinity && this.#events.length > EVENTS_MAX;
-    if (change.type === 'live' || isTooLong) [this.#events, this.#liveAt] = [[], this.#modules.history.now()];
+
+    const hasTooManyEvents = this.#hasCompleteSnapshot() && this.#events.length > MAX_EVENTS;
+    if (change.type === 'live' || hasTooManyEvents) {
+      this.#events = [];
+      this.#eventsCompleteSince = this.#dependencies.history.now();
+    }
   }
 
-  /** Leaves out keys that are neither hot nor changed: the copy has what an earlier turn recorded. */
-  #record(
-    { node }: Member,
-    hot: readonly string[],
-    { openedAt, invokedAt, isResumed }: { openedAt: number; invokedAt: number; isResumed: boolean },
-  ): void {
-    const { history } = this.#modules;
-    const changed = [...this.#events.map(([key]) => key), ...differences(this.#recorded, this.#copy)];
-    const keys = [...new Set([...hot, ...changed])].slice(0, EVENTS_MAX);
-    const events = [
-      ...this.#events.filter(([key]) => keys.includes(key)),
-      ...keys.map((key) => [key, this.#copy.get(key) ?? null]),
-    ];
-    const call = history.invoke({ f: STORE.watch.f, value: { keys, openedAt }, node: node.name }, invokedAt);
-    this.#liveAt = call.complete('ok', { events, liveAt: this.#liveAt, isResumed });
-    [this.#events, this.#recorded] = [[], new Map(this.#copy)];
+  #hasCompleteSnapshot(): boolean {
+    return this.#eventsCompleteSince < Infinity;
   }
 
-  #fail({ node }: Member, openedAt: number, what: string): void {
-    const value = { keys: [], openedAt };
-    this.#modules.history.invoke({ f: STORE.watch.f, value, node: node.name }).complete('fail', null, what);
+  /**
+   * Records the events and the copy's values, for the given keys and for all keys that have changed. The other keys
+   * still have the values that an earlier round has recorded.
+   */
+  #recordRound({ node }: Member, requiredKeys: readonly string[], summary: RoundSummary): void {
+    const { openedAt, markerInvokedAt, isResumed } = summary;
+    const keysWithEvents = this.#events.map(([key]) => key);
+    const changedKeys = listDifferingKeys(this.#lastRecordedCopy, this.#copy);
+    const uniqueKeys = new Set([...requiredKeys, ...keysWithEvents, ...changedKeys]);
+    const keys = [...uniqueKeys].slice(0, MAX_EVENTS);
+
+    const receivedEvents = this.#events.filter(([key]) => keys.includes(key));
+    const currentValues = keys.map((key) => [key, this.#copy.get(key) ?? null]);
+    const events = [...receivedEvents, ...currentValues];
+
+    const invocation = { f: STORE.watch.f, value: { keys, openedAt }, node: node.name };
+    const call = this.#dependencies.history.invoke(invocation, markerInvokedAt);
+    const completedAt = call.complete('ok', { events, liveAt: this.#eventsCompleteSince, isResumed });
+
+    this.#eventsCompleteSince = completedAt;
+    this.#events = [];
+    this.#lastRecordedCopy = new Map(this.#copy);
+  }
+
+  #recordFailure({ node }: Member, openedAt: number, message: string): void {
+    const invocation = { f: STORE.watch.f, value: { keys: [], openedAt }, node: node.name };
+    const call = this.#dependencies.history.invoke(invocation);
+    call.complete('fail', null, message);
   }
 }
 
-/** The keys in which they differ. */
-function differences(a: ReadonlyMap<string, string>, b: ReadonlyMap<string, string>): readonly string[] {
-  return [...new Set([...a.keys(), ...b.keys()])].filter((key) => a.get(key) !== b.get(key));
+function listDifferingKeys(
+  a: ReadonlyMap<string, string>,
+  b: ReadonlyMap<string, string>,
+): readonly string[] {
+  const allKeys = new Set([...a.keys(), ...b.keys()]);
+  return [...allKeys].filter((key) => a.get(key) !== b.get(key));
 }

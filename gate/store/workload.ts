@@ -1,6 +1,10 @@
 /**
- * The workload `store`: clients use the whole API of every node, and a model judges the answers. The roots are
- * compared after each chapter, and the whole states at the end.
+ * Defines the workload `store`, in which test clients use the whole key-value API of every node while faults are
+ * injected. Every call is recorded, and checkers evaluate the responses afterwards. The nodes' Merkle roots are
+ * compared after each scenario, and their complete states at the end of the run.
+ *
+ * This is the main file of the folder. Read ./clients.ts next for the clients, ./calls.ts for what they record, and
+ * ./model/store.ts and ./checkers/ for how the responses are evaluated.
  */
 import type { TargetWorkload } from 'aethel-chaos/plugin';
 import { closeContext, getOrCreateContext } from '../context.ts';
@@ -26,6 +30,7 @@ import { MODEL_CHECKERS } from './model/checkers.ts';
 
 export const storeWorkload: TargetWorkload = {
   name: 'store',
+  // A scenario can switch on this optional checker.
   claims: { [noFailedWrites.name]: OptInClaim },
   createCheckers: (claims) => [
     ...MODEL_CHECKERS,
@@ -35,6 +40,7 @@ export const storeWorkload: TargetWorkload = {
     availability,
     ...(noFailedWrites.name in claims ? [noFailedWrites] : []),
   ],
+  // The report's timeline has one such lane for each node, coloured by the node's replication lag.
   lanes: [
     {
       name: 'behind',
@@ -48,6 +54,7 @@ export const storeWorkload: TargetWorkload = {
     },
   ],
   findMark: (op) => (LATTICE_EVENTS.rootsMet.is(op) ? 'equal roots' : null),
+  // The report shows how long each write took to become readable on the other nodes.
   visibility: {
     budgetMs: BUDGETS_MS.gossip,
     findWrittenKey: (call) =>
@@ -62,19 +69,23 @@ export const storeWorkload: TargetWorkload = {
         await waitForSteadyState(context);
         await clients.start();
       },
-      async fetchStatus(name) {
-        const member = context.members.find(({ node }) => node.name === name);
-        return (await member?.client.fetchStatus().catch(() => null)) ?? null;
+      async fetchStatus(nodeName) {
+        const member = context.members.find(({ node }) => node.name === nodeName);
+        const status = await member?.client.fetchStatus().catch(() => null);
+        return status ?? null;
       },
-      beginChapter: ({ settings }) => void (context.pacer.pace = ScenarioSettings.parse(settings).clients),
+      // Several scenarios may share one cluster. Each is a "chapter" of the run, and sets its own pace for the clients.
+      beginChapter({ settings }) {
+        context.pacer.pace = ScenarioSettings.parse(settings).clients;
+      },
       endChapter: () => pauseUntilRootsAreEqual(context),
       stop: () => clients.stop(),
-      async readFinal(isWhole) {
-        if (!isWhole) return readStatesAfterEarlyEnd(context);
+      async readFinal(isRunComplete) {
+        if (!isRunComplete) return readStatesAfterEarlyEnd(context);
         await readAllFinalStates(context);
         await clients.readFinal();
       },
-      // It is the first workload, and so the last to be closed.
+      // All workloads share the context. This workload closes it, because it is opened first and so is closed last.
       close: () => closeContext(context),
     };
   },

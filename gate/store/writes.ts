@@ -1,36 +1,54 @@
-/** The writes of single keys that a call of the store makes. */
+/** Splits the recorded calls of the store's test clients into writes of single keys, which the checkers evaluate. */
 import type { Call } from 'aethel-chaos/plugin';
 import { STORE } from './calls.ts';
 import type { Acks } from './calls.ts';
 
-/** One key of a put, a delete or a batch. */
+/** The write of one key by a put, a delete or a batch. */
 export interface Write extends Pick<Call, 'node' | 'invokedAt' | 'outcome'> {
   readonly key: string;
-  /** its label, which no other write has; null: a delete */
+  /** The label of the value, which no other write has, or null for a delete. */
   readonly value: string | null;
-  /** Infinity: it may take effect at any later time */
+  /** This is Infinity if the outcome is unknown, because the write may then take effect at any later time. */
   readonly endedAt: number;
-  /** the two values of its call; the same for all writes of a batch */
+  /** The input and the output of the call, as ./calls.ts defines them. All writes of a batch share this object. */
   readonly call: {
     readonly isBatch: boolean;
+    /** The name of the caller, if it used other credentials than the gate's main token. */
     readonly caller?: string | undefined;
+    /** This is set for a delete by prefix. */
     readonly prefix?: string | undefined;
     readonly ttlMs?: number | undefined;
+    /** How many nodes had to store the write before the response. */
     readonly w?: Acks | undefined;
+    /** For a conditional write, the label of the value that the key must have, or null if it must have no value. */
     readonly expects?: string | null | undefined;
+    /** How many nodes have stored the write, according to the response. */
     readonly acks?: number | undefined;
+    /** The HTTP status of a failed call. */
     readonly status?: number | undefined;
-    /** an earlier try may have written too */
+    /** This is set if an attempt has failed. That attempt may have written the value too. */
     readonly retried?: true | undefined;
   };
 }
 
-/** @returns one, all of a batch, or none for other calls */
-export function writesOf(made: Call | null): readonly Write[] {
-  if (!STORE.write.is(made) && !STORE.batch.is(made)) return [];
-  const { node, input, output, outcome, invokedAt } = made;
-  const endedAt = outcome === 'info' ? Infinity : made.endedAt;
-  const call = { ...input, ...output, isBatch: 'entries' in input };
-  const entries = 'entries' in input ? input.entries : [[input.key, input.value] as const];
-  return entries.map(([key, value]) => ({ key, value, node, invokedAt, endedAt, outcome, call }));
+/** Returns one write for a put or a delete, one write for each key of a batch, and no write for any other call. */
+export function writesOf(call: Call | null): readonly Write[] {
+  if (!STORE.write.is(call) && !STORE.batch.is(call)) return [];
+
+  const { node, input, output, outcome, invokedAt } = call;
+  const isOutcomeUnknown = outcome === 'info';
+  const endedAt = isOutcomeUnknown ? Infinity : call.endedAt;
+
+  const isBatch = 'entries' in input;
+  const callDetails = { ...input, ...output, isBatch };
+  const entries = isBatch ? input.entries : [[input.key, input.value] as const];
+  return entries.map(([key, value]) => ({
+    key,
+    value,
+    node,
+    invokedAt,
+    endedAt,
+    outcome,
+    call: callDetails,
+  }));
 }

@@ -84,7 +84,7 @@ export const MUTANTS: readonly Mutant[] = [
       {
         point: 'store-group',
         code: (it) =>
-          `${it} for (const effect of group.held) if (effect.type === 'reply') this.#modules.perform(effect);`,
+          `${it} for (const effect of group.heldEffects) if (effect.type === 'reply') this.#dependencies.perform(effect);`,
       },
     ],
     scenario: 'failpoints',
@@ -131,7 +131,7 @@ export const MUTANTS: readonly Mutant[] = [
   {
     name: 'never falls back to HTTP',
     promise: 'P3',
-    edits: [{ point: 'choose-lung', code: () => "return p2pReached > 0 ? 'P2P' : 'NONE';" }],
+    edits: [{ point: 'choose-lung', code: () => "return 'NONE';" }],
     scenario: 'p2p-cut',
     caughtBy: 'mode-honesty',
   },
@@ -148,11 +148,11 @@ export const MUTANTS: readonly Mutant[] = [
     edits: [
       {
         point: 'carried-since',
-        code: () => "const carriedSince = state.carriedSince ?? (mode === 'P2P' ? now : null);",
+        code: () => "const carriedSince = state.carriedSince ?? (mode === 'P2P' ? nowMs : null);",
       },
       {
         point: 'wait-before-return',
-        code: () => "if (isReturning && state.carriedSince !== null) return 'HTTP';",
+        code: () => "if (isFailback && state.carriedSince !== null) return 'HTTP';",
       },
     ],
     scenario: 'p2p-cut',
@@ -226,7 +226,7 @@ export const MUTANTS: readonly Mutant[] = [
   {
     name: 'replaces the writes that it forgot in a restore',
     promise: 'P5',
-    edits: [{ point: 'join-ranges', code: () => 'const joins = last?.author === author;' }],
+    edits: [{ point: 'join-ranges', code: () => 'const canJoin = hasSameAuthor;' }],
     scenario: 'lost-disk',
     caughtBy: 'restored-copy',
   },
@@ -247,7 +247,7 @@ export const MUTANTS: readonly Mutant[] = [
   {
     name: 'takes writes without the API token',
     promise: 'P6',
-    edits: [{ point: 'check-writer', code: () => 'return WITHOUT_TOKENS;' }],
+    edits: [{ point: 'check-writer', code: () => 'return RIGHTS_WITHOUT_TOKENS;' }],
     scenario: 'intruder',
     caughtBy: 'write-access',
   },
@@ -269,7 +269,7 @@ export const MUTANTS: readonly Mutant[] = [
     name: 'forgets the revocations with its store',
     promise: 'P6',
     edits: [
-      { point: 'saved-certificates', code: () => 'const refused = 0;' },
+      { point: 'saved-certificates', code: () => 'const refusedCount = 0;' },
       { point: 'newcomer-member-list', code: () => ';' },
     ],
     scenario: 'pairs-damage',
@@ -444,7 +444,7 @@ export const MUTANTS: readonly Mutant[] = [
       {
         point: 'dismiss-members',
         code: (it) => `
-          this.forgotten = (this.forgotten ?? 0) + [...this.#list].filter((id) => !list.has(id)).length;
+          this.forgotten = (this.forgotten ?? 0) + [...this.#memberList].filter((id) => !newList.has(id)).length;
           ${it}`,
       },
       {
@@ -479,7 +479,9 @@ export const MUTANTS: readonly Mutant[] = [
   {
     name: 'ends a time-to-live early',
     promise: null,
-    edits: [{ point: 'time-of-expiry', code: () => 'const nowMs = Math.min(step.wallMs, agreed) + 900;' }],
+    edits: [
+      { point: 'time-of-expiry', code: () => 'const nowMs = Math.min(step.wallMs, clusterTimeMs) + 900;' },
+    ],
     scenario: 'p2p-cut',
     caughtBy: 'expiry',
   },
@@ -527,7 +529,7 @@ export const MUTANTS: readonly Mutant[] = [
     edits: [
       {
         point: 'is-unchanged',
-        code: () => 'if (seen.version === versionOf(before) || seen.version === null) return;',
+        code: () => 'if (snapshot.version === previousVersion || snapshot.version === null) return;',
       },
     ],
     scenario: 'p2p-cut',
@@ -536,7 +538,7 @@ export const MUTANTS: readonly Mutant[] = [
   {
     name: 'skips the changes that a resumed watch has missed',
     promise: null,
-    edits: [{ point: 'resume-watch', code: () => 'this.#begin(changes.end, known.last);' }],
+    edits: [{ point: 'resume-watch', code: () => 'this.#moveTo(endOfLog, resumePoint.lastSnapshotKey);' }],
     scenario: 'p2p-cut',
     caughtBy: 'watch',
   },

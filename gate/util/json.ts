@@ -1,4 +1,8 @@
-/** For responses that a schema checks next. Text that is not JSON stays text, and the schema then refuses it. */
+/** Parses response bodies and stored values that should be JSON, but may not be if the node under test is faulty. */
+
+/**
+ * Returns the parsed JSON, or the text itself if it is not valid JSON. The caller's validation then rejects that text.
+ */
 export function parseJsonOrText(text: string): unknown {
   try {
     return JSON.parse(text);

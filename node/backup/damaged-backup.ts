@@ -1,5 +1,8 @@
-/** Reads a backup for `aethel salvage`: all of an intact file, and what still verifies of a damaged one. */
-import { setImmediate as turn } from 'node:timers/promises';
+/**
+ * Opens a backup file for `aethel salvage`, the command that rescues data from damaged files. An intact backup yields
+ * all of its records. A damaged backup is scanned byte by byte, and yields the records whose signatures still verify.
+ */
+import { setImmediate as yieldToEventLoop } from 'node:timers/promises';
 import { codeOf } from '../errors.ts';
 import { BackupContent } from '../protocol/backup/content.ts';
 import { BackupFormatError, type BackupPart } from '../protocol/backup/format.ts';
@@ -10,41 +13,56 @@ import { trustStored, type VerifiedRecord } from '../protocol/state/record.ts';
 import { partsOf, verifyBackup } from './file.ts';
 import type { StoreFile } from './store-file.ts';
 
-/** What is wrong with a backup. */
+/** Describes what is wrong with a damaged backup. */
 interface BackupDamage {
-  /** Why `aethel verify` refuses the file. */
+  /** The reason why `aethel verify` rejects the file. */
   readonly reason: string;
-  /** The recovered records have the signed root, so none is missing. */
+  /** True if the recovered records match the Merkle root that the node signed, which proves that none is missing. */
   readonly isComplete: boolean;
 }
 
 /** A backup whose signatures have been checked. */
 export interface OpenedBackup {
-  /** Null if the note is damaged or cut off. */
+  /**
+   * The signed summary at the end of the backup, with the Merkle root and the time. It is null if the end of the file
+   * is damaged or missing.
+   */
   readonly note: StateNote | null;
-  /** Null if the file is intact. */
+  /** What is wrong with the file, or null if the file is intact. */
   readonly damage: BackupDamage | null;
   readonly hasRecords: boolean;
-  /** The records that count. They can be read once. */
+  /** The records that no later part of the backup has replaced. They can be iterated only once. */
   readonly records: AsyncIterable<VerifiedRecord>;
 }
 
-const WINDOW_BYTES = 4_194_304;
+/** A damaged file is scanned in windows of this size, so that the whole file is never in memory. */
+const SCAN_WINDOW_BYTES = 4_194_304;
 
-/** @throws BackupFormatError if the file has another format, and no record that this version can read */
+/**
+ * Verifies a backup. If that fails, scans the file for the records that are still intact.
+ *
+ * @throws BackupFormatError if the header names another format, and the file has no record that this version can read.
+ */
 export async function openBackup(file: StoreFile): Promise<OpenedBackup> {
   try {
     const content = await verifyBackup(file.path);
     const records = readLiveRecords(partsOf(file.path), content);
     return { note: content.note, damage: null, hasRecords: content.keyCount > 0, records };
   } catch (error) {
-    if (!(error instanceof CodecError) && codeOf(error) !== 'EIO') throw error;
-    const isOtherFormat = error instanceof BackupFormatError;
-    const reason = error instanceof CodecError ? error.reason : 'the disk cannot read all of it';
-    const backup = await openDamagedBackup(file, isOtherFormat ? 'its header names another format' : reason);
-    if (isOtherFormat && !backup.hasRecords) throw error;
+    const isDamaged = error instanceof CodecError || codeOf(error) === 'EIO';
+    if (!isDamaged) throw error;
+
+    // A header that names another format may itself be damaged, so the file is scanned in that case too.
+    const backup = await openDamagedBackup(file, describeDamage(error));
+    if (error instanceof BackupFormatError && !backup.hasRecords) throw error;
     return backup;
   }
+}
+
+function describeDamage(error: unknown): string {
+  if (error instanceof BackupFormatError) return 'its header names another format';
+  if (error instanceof CodecError) return error.reason;
+  return 'the disk cannot read all of it';
 }
 
 async function openDamagedBackup(file: StoreFile, reason: string): Promise<OpenedBackup> {
@@ -64,22 +82,36 @@ async function openDamagedBackup(file: StoreFile, reason: string): Promise<Opene
   };
 }
 
-/** `content` has verified each record that it holds. */
+/**
+ * Makes a second pass over a backup, and yields each record of its final state once.
+ *
+ * @param content The result of the first pass. That pass verified the signatures, so they are not checked again.
+ */
 async function* readLiveRecords(
   parts: AsyncIterable<BackupPart>,
   content: BackupContent,
 ): AsyncIterable<VerifiedRecord> {
   for await (const part of parts) {
     if (part.type !== 'records') continue;
-    for (const record of part.records) if (content.remove(record)) yield trustStored(record);
+
+    for (const record of part.records) {
+      // `remove` returns false for a record that was replaced later, and for a second copy of a record.
+      const isLive = content.remove(record);
+      if (isLive) yield trustStored(record);
+    }
   }
 }
 
+/** Yields the intact parts of a damaged backup. */
 async function* scanFile(file: StoreFile): AsyncIterable<BackupPart> {
-  let start = 0;
-  while (start < file.bytes) {
-    const window = file.read(start, Math.min(WINDOW_BYTES + SCAN_LOOKAHEAD_BYTES, file.bytes - start));
-    start += yield* scanBackup(window, WINDOW_BYTES);
-    await turn();
+  let offset = 0;
+  while (offset < file.bytes) {
+    // The lookahead lets the scan finish a part that starts near the end of the window.
+    const readBytes = Math.min(SCAN_WINDOW_BYTES + SCAN_LOOKAHEAD_BYTES, file.bytes - offset);
+    const window = file.read(offset, readBytes);
+    const scannedBytes = yield* scanBackup(window, SCAN_WINDOW_BYTES);
+    offset += scannedBytes;
+
+    await yieldToEventLoop();
   }
 }

@@ -1,9 +1,10 @@
 /**
- * A partly downloaded backup. It can be resumed after a broken connection or an interrupted command (ADR 46).
+ * Keeps a partly downloaded backup on disk, so that `aethel backup` can resume the download after a broken connection
+ * or an interrupted command (ADR 46).
  *
- * The directory `FILE.part` holds what each attempt received, in the files 0, 1, 2 and so on. A later attempt tells the
- * node how far the earlier ones got. The node then sends only the ids of those records, and `finish` fills in the
- * records.
+ * For a backup named FILE, the directory `FILE.part` holds the bytes that each attempt received, in files named 0, 1, 2
+ * and so on. A later attempt reports to the node which records have already arrived. The node then sends only the ids
+ * of those records, and `finish` copies the records themselves from the files of the earlier attempts.
  */
 import { createWriteStream, lstatSync, mkdirSync, readdirSync, renameSync, rmSync } from 'node:fs';
 import { dirname, join } from 'node:path';
@@ -16,66 +17,90 @@ import type { NodeId, RecordId } from '../protocol/ids.ts';
 import type { SignedRecord } from '../protocol/state/record.ts';
 import { partsOf, verifyBackup } from './file.ts';
 
-/** A backup contains all data in plain text. */
-const PRIVATE = { mode: 0o600, flush: true } as const;
+/** Only the owner may read the files, because a backup contains all data in plain text. */
+const PRIVATE_FILE_OPTIONS = { mode: 0o600, flush: true } as const;
 
-/** The parts of one backup that have arrived so far, kept in `FILE.part`. */
+/** The name of the file in which the attempts are assembled into one backup. */
+const ASSEMBLED_FILE_NAME = 'joined';
+
+/** How much has arrived of the records of one author. An author is a node, and numbers its records in sequence. */
+interface AuthorProgress {
+  readonly highestSequence: number;
+  readonly recordCount: number;
+}
+
+/** The parts of one backup that have arrived so far, kept in the directory `FILE.part`. */
 export class BackupDraft {
-  readonly #file: string;
+  readonly #backupPath: string;
   readonly directory: string;
 
-  constructor(file: string) {
-    this.#file = file;
-    this.directory = `${file}.part`;
+  constructor(backupPath: string) {
+    this.#backupPath = backupPath;
+    this.directory = `${backupPath}.part`;
   }
 
   get isEmpty(): boolean {
-    return this.#tries().length === 0;
-  }
-
-  /** The highest sequence received so far, for the authors with the most records. */
-  async held(): Promise<Held> {
-    const authors = new Map<NodeId, { readonly last: number; readonly count: number }>();
-    for await (const records of walked(this.#tries()))
-      for (const { dot } of records) {
-        const { last, count } = authors.get(dot.author) ?? { last: 0, count: 0 };
-        authors.set(dot.author, { last: Math.max(last, dot.sequence), count: count + 1 });
-      }
-    const most = [...authors].toSorted(([, a], [, b]) => b.count - a.count).slice(0, HELD_AUTHORS_MAX);
-    return new Map(most.map(([author, { last }]) => [author, last]));
-  }
-
-  /** Where the next try writes what it receives. */
-  next(): Writable {
-    mkdirSync(this.directory, { recursive: true, mode: 0o700 });
-    return createWriteStream(join(this.directory, String(this.#tries().length)), PRIVATE);
+    return this.#listAttemptFiles().length === 0;
   }
 
   /**
-   * Assembles and verifies the backup file once the last try is complete. The draft is empty afterwards.
-   *
-   * @param isRemainder the last try asked only for what earlier tries lacked. Another command may have deleted them
-   *   since
-   * @param file another name for the result, in the same directory
-   * @returns why the result is no valid backup; null: it is valid, and has replaced the file
+   * Returns the highest sequence number that has arrived from each author. The result must fit into a URL, so it is
+   * limited to the authors with the most records.
    */
-  async finish(isRemainder: boolean, file = this.#file): Promise<CodecError | null> {
-    const earlier = this.#tries();
-    let whole = earlier.pop() ?? '';
-    try {
-      if (isRemainder) {
-        const last = whole;
-        whole = join(this.directory, 'joined');
-        await pipeline(joined(earlier, last), createWriteStream(whole, PRIVATE));
+  async held(): Promise<Held> {
+    const progressByAuthor = new Map<NodeId, AuthorProgress>();
+    for await (const records of readResumableRecords(this.#listAttemptFiles())) {
+      for (const record of records) {
+        const { author, sequence } = record.dot;
+        const progress = progressByAuthor.get(author) ?? { highestSequence: 0, recordCount: 0 };
+        progressByAuthor.set(author, {
+          highestSequence: Math.max(progress.highestSequence, sequence),
+          recordCount: progress.recordCount + 1,
+        });
       }
-      await verifyBackup(whole);
+    }
+
+    const mostRecordsFirst = [...progressByAuthor].toSorted(([, a], [, b]) => b.recordCount - a.recordCount);
+    const topAuthors = mostRecordsFirst.slice(0, HELD_AUTHORS_MAX);
+    return new Map(topAuthors.map(([author, progress]) => [author, progress.highestSequence]));
+  }
+
+  /** Creates the file for the next attempt, and returns a stream that writes to it. */
+  next(): Writable {
+    mkdirSync(this.directory, { recursive: true, mode: 0o700 });
+    const attemptNumber = this.#listAttemptFiles().length;
+    return createWriteStream(join(this.directory, String(attemptNumber)), PRIVATE_FILE_OPTIONS);
+  }
+
+  /**
+   * Assembles and verifies the backup after an attempt has completed, and moves it to its destination. The directory of
+   * attempts is removed, whether or not the backup is valid.
+   *
+   * @param isResumed True if the last attempt requested only the records that earlier attempts lacked. The number of
+   *   files does not show this, because another command may have deleted the earlier files in the meantime.
+   * @param destination The path of the finished backup. It must be in the same directory as the default path.
+   * @returns The error that makes the backup invalid, or null if the backup is valid and has been moved.
+   */
+  async finish(isResumed: boolean, destination = this.#backupPath): Promise<CodecError | null> {
+    const attemptFiles = this.#listAttemptFiles();
+    const earlierAttempts = attemptFiles.slice(0, -1);
+    const lastAttempt = attemptFiles.at(-1) ?? '';
+    const completeFile = isResumed ? join(this.directory, ASSEMBLED_FILE_NAME) : lastAttempt;
+
+    try {
+      if (isResumed) {
+        const chunks = assembleBackup(earlierAttempts, lastAttempt);
+        await pipeline(chunks, createWriteStream(completeFile, PRIVATE_FILE_OPTIONS));
+      }
+      await verifyBackup(completeFile);
     } catch (error) {
       if (!(error instanceof CodecError)) throw error;
       this.clear();
       return error;
     }
-    renameSync(whole, file);
-    flushDirectory(dirname(this.#file));
+
+    renameSync(completeFile, destination);
+    flushDirectory(dirname(this.#backupPath));
     this.clear();
     return null;
   }
@@ -84,27 +109,38 @@ export class BackupDraft {
     rmSync(this.directory, { recursive: true, force: true });
   }
 
-  /** Oldest first. */
-  #tries(): string[] {
-    if (lstatSync(this.directory, { throwIfNoEntry: false }) === undefined) return [];
-    const names = readdirSync(this.directory).filter((name) => name !== 'joined');
-    if (!names.every((name) => /^\d+$/.test(name)))
-      throw new Error(`${this.directory} has files that are not part of a backup`);
-    return names.toSorted((a, b) => Number(a) - Number(b)).map((name) => join(this.directory, name));
+  /** Returns the paths of the attempts' files, oldest first. */
+  #listAttemptFiles(): string[] {
+    const hasDirectory = lstatSync(this.directory, { throwIfNoEntry: false }) !== undefined;
+    if (!hasDirectory) return [];
+
+    const names = readdirSync(this.directory).filter((name) => name !== ASSEMBLED_FILE_NAME);
+    const areAllNumbered = names.every((name) => /^\d+$/.test(name));
+    if (!areAllNumbered) throw new Error(`${this.directory} has files that are not part of a backup`);
+
+    const sortedNames = names.toSorted((a, b) => Number(a) - Number(b));
+    return sortedNames.map((name) => join(this.directory, name));
   }
 }
 
-/** The records that the node sent in dot order: everything before the first key that it sent again. */
-async function* walked(tries: readonly string[]): AsyncGenerator<readonly SignedRecord[], void, undefined> {
-  for (const file of tries)
-    for await (const part of intactPartsOf(file)) {
+/**
+ * Yields the records that a later attempt can build on. A node first sends its records in the order of their authors
+ * and sequence numbers. That order ends at the first `anew` part, with which the node starts to resend keys that
+ * changed during the backup, so the rest of each file is ignored.
+ */
+async function* readResumableRecords(
+  attemptFiles: readonly string[],
+): AsyncGenerator<readonly SignedRecord[], void, undefined> {
+  for (const file of attemptFiles) {
+    for await (const part of readIntactParts(file)) {
       if (part.type === 'anew') break;
       if (part.type === 'records') yield part.records;
     }
+  }
 }
 
-/** A try may be cut off in the middle of a part. */
-async function* intactPartsOf(file: string): AsyncGenerator<BackupPart, void, undefined> {
+/** Yields the parts of a file up to the first decoding error, because an attempt may end in the middle of a part. */
+async function* readIntactParts(file: string): AsyncGenerator<BackupPart, void, undefined> {
   try {
     yield* partsOf(file);
   } catch (error) {
@@ -112,18 +148,30 @@ async function* intactPartsOf(file: string): AsyncGenerator<BackupPart, void, un
   }
 }
 
-/** Builds a full backup from the last try: first the records that it lists only by id, then its other parts. */
-async function* joined(
-  earlier: readonly string[],
-  last: string,
+/**
+ * Yields the bytes of a complete backup. The records that the last attempt lists only by id, in its `held` parts, come
+ * first and are taken from the earlier attempts. The other parts of the last attempt follow.
+ */
+async function* assembleBackup(
+  earlierAttempts: readonly string[],
+  lastAttempt: string,
 ): AsyncGenerator<Uint8Array, void, undefined> {
-  const named = new Set<RecordId>();
-  for await (const part of partsOf(last)) if (part.type === 'held') for (const id of part.ids) named.add(id);
+  const missingIds = new Set<RecordId>();
+  for await (const part of partsOf(lastAttempt)) {
+    if (part.type !== 'held') continue;
+    for (const id of part.ids) missingIds.add(id);
+  }
+
   const writer = new BackupWriter();
   yield writer.begin();
-  for await (const records of walked(earlier))
-    yield writer.records(records.filter(({ id }) => named.delete(id)));
-  for await (const part of partsOf(last)) {
+
+  for await (const records of readResumableRecords(earlierAttempts)) {
+    // `delete` returns true only the first time, so a record that two attempts received is copied once.
+    const missingRecords = records.filter((record) => missingIds.delete(record.id));
+    yield writer.records(missingRecords);
+  }
+
+  for await (const part of partsOf(lastAttempt)) {
     if (part.type === 'anew') yield writer.anew(part.paths);
     if (part.type === 'records') yield writer.records(part.records);
     if (part.type === 'omitted') yield writer.omitted(part.keys);

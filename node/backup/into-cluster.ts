@@ -1,11 +1,14 @@
 /**
- * Rolls a running cluster back to a backup. What was overwritten or deleted since comes back as new writes with the old
- * values, because members remember what was replaced and would refuse the old records. Keys that the backup does not
- * have are deleted only when that is asked for. A value keeps its expiry time; one that has already expired is treated
- * as absent from the backup.
+ * Rolls a running cluster back to a backup, for `aethel restore --cluster`.
  *
- * Takes about 200 bytes of memory per key, and more for a key in conflict. Clients should not write meanwhile: what
- * they write to a key after it was compared stays, and what they wrote before is replaced.
+ * Values that were overwritten or deleted since the backup are restored as new writes. Sending the old records would
+ * not work, because the nodes remember which records were replaced and refuse them. Keys that are not in the backup are
+ * deleted only on request. A restored value keeps its expiry time, and a value that has already expired is treated as
+ * absent from the backup.
+ *
+ * A rollback takes about 200 bytes of memory per key, and more for a key with conflicting values. Clients should not
+ * write during a rollback: a write is undone if it happens before the rollback has read its key, and survives if it
+ * happens later.
  */
 import { hash } from 'node:crypto';
 import type { BackupContent } from '../protocol/backup/content.ts';
@@ -15,38 +18,46 @@ import type { StateNote } from '../protocol/state/proof/state-note.ts';
 import { isReserved } from '../protocol/state/reserved.ts';
 import { partsOf, verifyBackup, type BackupFile } from './file.ts';
 
-/** What a rollback compares and writes of a record. */
+/** A key with its value as JSON text and its expiry time. Writing an entry whose value is null deletes the key. */
 export type Entry = Pick<SignedRecord, 'key' | 'value' | 'expiresAt'>;
 
-/** The running cluster, reached through one of its nodes. */
+/** The operations that a rollback needs from the running cluster, which it reaches through one node. */
 export interface Cluster {
-  /** Records the operator's action before anything is written. */
+  /** Records in the node's audit log that an operator restores this backup. It is called before any write. */
   announce(backup: StateNote): Promise<void>;
-  /** every key that has a value, with its JSON text */
+  /** Lists every key that has a value. */
   entries(): AsyncIterable<Entry>;
   /**
-   * Applies these writes and deletes. Deleting a key that is already gone is not an error.
+   * Writes or deletes the given keys. Deleting a key that is already gone is not an error.
    *
-   * @returns the keys that the API does not accept, or whose values it does not accept
+   * @returns The keys for which the HTTP API refused the key or the value.
    */
   write(entries: readonly Entry[]): Promise<readonly string[]>;
 }
 
-/** What a rollback changed. */
+/** What a rollback changed. `aethel restore --cluster --json` prints this object as it is. */
 export interface ClusterRestored {
   readonly written: number;
   readonly deleted: number;
   readonly unchanged: number;
-  /** keys that the backup does not have, and that were left alone */
+  /** The number of keys that are not in the backup and were not deleted. */
   readonly others: number;
-  /** keys that could not be written or deleted. Only a member that bypasses the API can create them */
+  /** The keys that could not be written or deleted. Only a node that bypasses the HTTP API can create such keys. */
   readonly refused: readonly string[];
 }
 
-const BATCH_ENTRIES = 500;
-const BATCH_BYTES = 400_000;
+/** A batch is sent as soon as it reaches one of these two limits. */
+const MAX_BATCH_ENTRIES = 500;
+const MAX_BATCH_BYTES = 400_000;
 
-/** @throws CodecError before anything is written when the backup is not genuine */
+/** The number of base64 characters that a fingerprint keeps of a SHA-256 hash. */
+const FINGERPRINT_LENGTH = 24;
+
+/**
+ * Writes each value of the backup that differs from the current value in the cluster.
+ *
+ * @throws CodecError if the backup fails verification. Nothing has been written in that case.
+ */
 export async function restoreCluster(
   file: BackupFile,
   cluster: Cluster,
@@ -54,55 +65,91 @@ export async function restoreCluster(
 ): Promise<ClusterRestored> {
   const content = await verifyBackup(file);
   await cluster.announce(content.note);
-  const now = new Map<string, string>();
-  for await (const entry of cluster.entries()) now.set(entry.key, printOf(entry));
-  const batch = new Batch(cluster);
+
+  // Each key is removed from this map when it turns up in the backup, so only the other keys remain at the end.
+  const currentFingerprints = new Map<string, string>();
+  for await (const entry of cluster.entries()) currentFingerprints.set(entry.key, computeFingerprint(entry));
+
+  const writer = new Batch(cluster);
   let unchanged = 0;
-  const bringBack = async ({ key, value, expiresAt }: SignedRecord): Promise<void> => {
-    if (value === null || (expiresAt ?? Infinity) <= Date.now()) return;
-    if (now.get(key) === printOf({ value, expiresAt })) unchanged += 1;
-    else await batch.add({ key, value, expiresAt });
-    now.delete(key);
+  const restoreRecord = async ({ key, value, expiresAt }: SignedRecord): Promise<void> => {
+    const isDeletedOrExpired = value === null || (expiresAt ?? Infinity) <= Date.now();
+    if (isDeletedOrExpired) return;
+
+    const isUnchanged = currentFingerprints.get(key) === computeFingerprint({ value, expiresAt });
+    if (isUnchanged) unchanged += 1;
+    else await writer.add({ key, value, expiresAt });
+    currentFingerprints.delete(key);
   };
-  for await (const winner of winnersIn(file, content)) await bringBack(winner);
-  await batch.flush();
-  const written = batch.count;
-  for (const key of content.omitted) now.delete(key);
-  if (options.deletesOthers) for (const key of now.keys()) await batch.add({ key, value: null });
-  await batch.flush();
-  const deleted = batch.count - written;
-  return { written, deleted, unchanged, others: now.size - deleted, refused: batch.refused };
+  for await (const record of readWinningRecords(file, content)) await restoreRecord(record);
+  await writer.flush();
+  const written = writer.count;
+
+  // These keys existed at the time of the backup, but the node could not read their values. They must not be deleted.
+  for (const key of content.omitted) currentFingerprints.delete(key);
+
+  if (options.deletesOthers) {
+    for (const key of currentFingerprints.keys()) await writer.add({ key, value: null });
+  }
+  await writer.flush();
+  const deleted = writer.count - written;
+
+  return { written, deleted, unchanged, others: currentFingerprints.size - deleted, refused: writer.refused };
 }
 
-/** The winner of each client key. Conflicts take a second pass, because their values may not fit in memory. */
-async function* winnersIn(
+/**
+ * Yields one record for each key that clients wrote, and skips the keys that are reserved for the cluster itself. If a
+ * key has several conflicting records, the record that wins the conflict is yielded. Those winners are fetched in a
+ * second pass over the file, because their values may not fit in memory.
+ */
+async function* readWinningRecords(
   file: BackupFile,
   content: BackupContent,
 ): AsyncGenerator<SignedRecord, void, undefined> {
-  const leaders = new Map<string, Ranked>();
-  for await (const record of recordsIn(file)) {
-    const { key, value, dot, stamp, id } = record;
-    const leader = leaders.get(key);
-    const isAlone = leader === undefined && content.countOf(key) === 1;
-    if (!content.remove(record) || isReserved(key)) continue;
-    if (isAlone) yield record;
-    else if (leader === undefined || compareRecords(record, leader) > 0)
-      leaders.set(key, { value: value === null ? null : '', dot, stamp, id });
+  // For each key with a conflict, this map holds the best record so far.
+  const conflictWinners = new Map<string, Ranked>();
+  for await (const record of readRecords(file)) {
+    const winnerSoFar = conflictWinners.get(record.key);
+    const isOnlyRecordOfKey = winnerSoFar === undefined && content.countOf(record.key) === 1;
+
+    // `remove` returns false for a record that was replaced later, and for a second copy of a record.
+    const isLive = content.remove(record);
+    if (!isLive || isReserved(record.key)) continue;
+
+    if (isOnlyRecordOfKey) {
+      yield record;
+    } else if (winnerSoFar === undefined || compareRecords(record, winnerSoFar) > 0) {
+      conflictWinners.set(record.key, toRankingFields(record));
+    }
   }
-  if (leaders.size === 0) return;
-  for await (const record of recordsIn(file))
-    if (leaders.get(record.key)?.id === record.id && leaders.delete(record.key)) yield record;
+  if (conflictWinners.size === 0) return;
+
+  for await (const record of readRecords(file)) {
+    const isWinner = conflictWinners.get(record.key)?.id === record.id;
+    if (!isWinner) continue;
+
+    conflictWinners.delete(record.key);
+    yield record;
+  }
 }
 
-async function* recordsIn(file: BackupFile): AsyncGenerator<SignedRecord, void, undefined> {
-  for await (const part of partsOf(file)) if (part.type === 'records') yield* part.records;
+/** Keeps only what decides a conflict. The value is dropped to save memory, as it only matters whether there is one. */
+function toRankingFields({ value, dot, stamp, id }: SignedRecord): Ranked {
+  return { value: value === null ? null : '', dot, stamp, id };
 }
 
-/** Collects entries, and writes them in requests of a bounded size. */
+async function* readRecords(file: BackupFile): AsyncGenerator<SignedRecord, void, undefined> {
+  for await (const part of partsOf(file)) {
+    if (part.type === 'records') yield* part.records;
+  }
+}
+
+/** Collects entries, and writes them to the cluster in requests of a limited size. */
 export class Batch {
   readonly #cluster: Pick<Cluster, 'write'>;
-  #entries: Entry[] = [];
-  #bytes = 0;
+  #pendingEntries: Entry[] = [];
+  #pendingBytes = 0;
+  /** The number of writes and deletes that the cluster has accepted so far. */
   count = 0;
   readonly refused: string[] = [];
 
@@ -110,23 +157,29 @@ export class Batch {
     this.#cluster = cluster;
   }
 
+  /** Queues an entry, and sends the batch if it is full. Call `flush` after the last entry. */
   async add(entry: Entry): Promise<void> {
-    this.#entries.push(entry);
-    this.#bytes += Buffer.byteLength(JSON.stringify(entry.key)) + Buffer.byteLength(entry.value ?? '');
-    if (this.#entries.length >= BATCH_ENTRIES || this.#bytes >= BATCH_BYTES) await this.flush();
+    this.#pendingEntries.push(entry);
+    this.#pendingBytes += Buffer.byteLength(JSON.stringify(entry.key)) + Buffer.byteLength(entry.value ?? '');
+
+    const isFull = this.#pendingEntries.length >= MAX_BATCH_ENTRIES || this.#pendingBytes >= MAX_BATCH_BYTES;
+    if (isFull) await this.flush();
   }
 
+  /** Sends the queued entries. */
   async flush(): Promise<void> {
-    const entries = this.#entries;
+    const entries = this.#pendingEntries;
     if (entries.length === 0) return;
-    this.#entries = [];
-    this.#bytes = 0;
-    const refused = await this.#cluster.write(entries);
-    this.refused.push(...refused);
-    this.count += entries.length - refused.length;
+    this.#pendingEntries = [];
+    this.#pendingBytes = 0;
+
+    const refusedKeys = await this.#cluster.write(entries);
+    this.refused.push(...refusedKeys);
+    this.count += entries.length - refusedKeys.length;
   }
 }
 
-function printOf({ value, expiresAt }: Omit<Entry, 'key'>): string {
-  return hash('sha256', `${expiresAt} ${value}`, 'base64').slice(0, 24);
+/** Returns a short hash of a value and its expiry time, so that values can be compared without being kept in memory. */
+function computeFingerprint({ value, expiresAt }: Omit<Entry, 'key'>): string {
+  return hash('sha256', `${expiresAt} ${value}`, 'base64').slice(0, FINGERPRINT_LENGTH);
 }

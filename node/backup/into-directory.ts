@@ -1,10 +1,13 @@
 /**
- * Restores a backup into an empty state directory. The records keep their authors, versions and signatures; the node
- * itself is a new member, because a backup has no private key. A backup can also replace the store of a stopped node.
- * That node keeps its identity and serves again, but it counts for no quorum until it has recovered (ADR 90).
+ * Restores a backup into the state directory of a node that is not running, for `aethel restore`. The records keep
+ * their authors, versions and signatures.
  *
- * The store is built under a temporary name and renamed when complete, so a crash leaves no partial store. The
- * audit log gets its line before that rename, so no restore goes unrecorded.
+ * If the directory is empty, the restored node is a new member of the cluster, because a backup contains no private
+ * key. A backup can also replace the store (the database) of a stopped node. That node keeps its identity and serves
+ * clients again, but it does not count towards any quorum until it has recovered its missing records (ADR 90).
+ *
+ * The new store is built under a temporary name and renamed when it is complete, so a crash leaves no partial store.
+ * The restore is written to the audit log before that rename, so no restore goes unrecorded.
  */
 import { existsSync, mkdirSync, readdirSync, renameSync, rmSync } from 'node:fs';
 import { join } from 'node:path';
@@ -34,119 +37,179 @@ import {
 } from '../storage/state-directory.ts';
 import { partsOf, verifyBackup, type BackupFile } from './file.ts';
 
-/** The new node has written nothing. It learns the greatest stamp from the records. */
-const META: StoreMeta = { sequence: 0, wallMs: 0, counter: 0, metadata: null };
+/**
+ * The sequence number and the clock of a restored store start at zero, as for a node that has written nothing. The node
+ * learns the latest timestamp from the records when it starts.
+ */
+const INITIAL_STORE_META: StoreMeta = { sequence: 0, wallMs: 0, counter: 0, metadata: null };
 
-/** Each transaction is flushed, so it collects the records of many parts. */
+/** Every transaction is flushed to disk, so records are collected up to this size before they are written. */
 const TRANSACTION_BYTES = 1_048_576;
 
-/** A store that is complete, but still has its temporary name. */
-interface Draft {
+interface DirectoryRestoreOptions {
+  /** Allows the restore to replace an existing store. Otherwise the directory must be empty. */
+  readonly replaces: boolean;
+}
+
+interface DirectoryRestoreResult {
   readonly records: number;
+  /** The path to which the old store was moved, or null if there was no old store. */
+  readonly replaced: string | null;
+}
+
+/** Describes a restored store that is complete, but still has its temporary name. */
+interface TemporaryStore {
+  readonly recordCount: number;
+  /** The signed summary at the end of the backup. */
   readonly note: StateNote;
-  /** The records in which nodes have published the ends of their audit logs. */
-  readonly auditEnds: readonly SignedRecord[];
+  /** The records in which the nodes published the last lines of their audit logs. */
+  readonly auditEndRecords: readonly SignedRecord[];
 }
 
 /**
- * @returns how many records there are, and the new name of the store that was replaced
- * @throws BackupError, CodecError and errors of the store
+ * Verifies a backup, and makes it the store of the state directory.
+ *
+ * @throws BackupError if the directory is not empty or the audit log cannot be written, and CodecError if the backup is
+ *   damaged. Errors of the store are passed on.
  */
 export async function restoreInto(
   stateDir: string,
   file: BackupFile,
-  { replaces } = { replaces: false },
-): Promise<{ readonly records: number; readonly replaced: string | null }> {
-  if (!replaces && hasState(stateDir))
+  options: DirectoryRestoreOptions = { replaces: false },
+): Promise<DirectoryRestoreResult> {
+  if (!options.replaces && hasState(stateDir))
     throw new BackupError(`${stateDir} is not empty; restore into an empty directory, or use --replace`);
-  const store = join(stateDir, STORE_DIR);
-  const replaced = existsSync(store)
-    ? join(stateDir, `replaced-${new Date().toISOString().replaceAll(':', '-')}`)
-    : null;
-  // It fails while a node runs here, and keeps one from starting.
-  const unlock = replaced === null ? null : lockDirectory(store);
-  let draft: Draft;
+
+  const storePath = join(stateDir, STORE_DIR);
+  const oldStorePath = existsSync(storePath) ? createOldStorePath(stateDir) : null;
+
+  // Taking the lock fails while a node runs in this directory, and holding the lock keeps a node from starting.
+  const unlock = oldStorePath === null ? null : lockDirectory(storePath);
+  let newStore: TemporaryStore;
   try {
-    draft = await writeDraft(stateDir, file);
-    await recordRestore(stateDir, draft, { replaces, replaced });
+    newStore = await writeTemporaryStore(stateDir, file);
+    await appendToAuditLog(stateDir, newStore, options, oldStorePath);
   } finally {
     unlock?.();
   }
 
+  // The backup may lack records that this node has confirmed before. A node that keeps its identity must therefore
+  // recover those records from the other members.
   renewIncarnation(stateDir);
   if (inspectStateDirectory(stateDir).hadIdentity) beginRecovery(stateDir, readSavedMembers(stateDir));
-  if (replaced !== null) renameSync(store, replaced);
-  renameSync(join(stateDir, RESTORE_DRAFT), store);
+
+  if (oldStorePath !== null) renameSync(storePath, oldStorePath);
+  renameSync(join(stateDir, RESTORE_DRAFT), storePath);
   flushDirectory(stateDir);
+
+  // Note that the directory has a store now, and remove any report that the earlier store was lost.
   markStore(stateDir);
   removeLoss(stateDir);
-  return { records: draft.records, replaced };
+  return { records: newStore.recordCount, replaced: oldStorePath };
 }
 
-/** Ignores the lost+found of a new file system, and whatever an interrupted restore has left. */
+/** Returns the path under which a replaced store is kept. The name contains the current time. */
+function createOldStorePath(stateDir: string): string {
+  const timestamp = new Date().toISOString().replaceAll(':', '-');
+  return join(stateDir, `replaced-${timestamp}`);
+}
+
+/**
+ * Returns whether the directory holds the files of a node. The `lost+found` of a new file system and the leftovers of
+ * an interrupted restore are ignored.
+ */
 function hasState(stateDir: string): boolean {
   const names = existsSync(stateDir) ? readdirSync(stateDir) : [];
-  const ignored = ['lost+found', RESTORE_DRAFT, INCARNATION_FILE];
-  if (names.includes(RESTORE_DRAFT)) ignored.push(IDENTITY_FILE, AUDIT_FILE);
-  return names.some((name) => !ignored.some((prefix) => name.startsWith(prefix)));
+
+  const ignoredPrefixes = ['lost+found', RESTORE_DRAFT, INCARNATION_FILE];
+  const wasRestoreInterrupted = names.includes(RESTORE_DRAFT);
+  if (wasRestoreInterrupted) ignoredPrefixes.push(IDENTITY_FILE, AUDIT_FILE);
+
+  const isIgnored = (name: string): boolean => ignoredPrefixes.some((prefix) => name.startsWith(prefix));
+  return !names.every(isIgnored);
 }
 
-/** Signs a line of the audit log with the node's identity, which it creates if there is none. */
-async function recordRestore(
+/** Records the restore in the audit log. The line is signed with the node's identity, which is created if necessary. */
+async function appendToAuditLog(
   stateDir: string,
-  { records, note, auditEnds }: Draft,
-  { replaces, replaced }: { readonly replaces: boolean; readonly replaced: string | null },
+  newStore: TemporaryStore,
+  options: DirectoryRestoreOptions,
+  oldStorePath: string | null,
 ): Promise<void> {
   const identity = await loadOrCreateIdentity(stateDir);
-  const ownEnd = winnerOf(auditEnds.filter(({ key }) => key === auditEndKey(identity.id)));
-  const file = join(stateDir, AUDIT_FILE);
-  const log = new AuditLog(file, {
+  const recordsOfThisNode = newStore.auditEndRecords.filter(({ key }) => key === auditEndKey(identity.id));
+  const publishedEndRecord = winnerOf(recordsOfThisNode);
+
+  const auditFile = join(stateDir, AUDIT_FILE);
+  const auditLog = new AuditLog(auditFile, {
     identity,
-    published: auditEndIn(ownEnd?.value),
-    // A failure is thrown below, and only a running node can publish the end of its log.
+    published: auditEndIn(publishedEndRecord?.value),
+    // A failure needs no logging, because it is thrown below.
     logger: { error: () => undefined },
+    // Only a running node can publish the new end of its log.
     ends: () => undefined,
   });
 
-  const { root, peerId, timestamp } = note;
-  const mode = replaces ? 'replace' : 'new';
-  const detail = { mode, merkle_root: root, peer_id: peerId, timestamp, records, replaced };
-  log.append({ action: 'restore', by: 'the command line', from: null, detail });
-  await log.close();
-  if (log.failure !== null)
-    throw new BackupError(`nothing was restored: ${file} cannot be written (${log.failure})`);
+  const { root, peerId, timestamp } = newStore.note;
+  const detail = {
+    mode: options.replaces ? 'replace' : 'new',
+    merkle_root: root,
+    peer_id: peerId,
+    timestamp,
+    records: newStore.recordCount,
+    replaced: oldStorePath,
+  };
+  auditLog.append({ action: 'restore', by: 'the command line', from: null, detail });
+  await auditLog.close();
+
+  if (auditLog.failure !== null)
+    throw new BackupError(`nothing was restored: ${auditFile} cannot be written (${auditLog.failure})`);
 }
 
-async function writeDraft(stateDir: string, file: BackupFile): Promise<Draft> {
+/** Verifies the backup in a first pass, and copies its records into a new store in a second pass. */
+async function writeTemporaryStore(stateDir: string, file: BackupFile): Promise<TemporaryStore> {
   const content = await verifyBackup(file);
+
   mkdirSync(stateDir, { recursive: true, mode: 0o700 });
-  const draft = join(stateDir, RESTORE_DRAFT);
-  rmSync(draft, { recursive: true, force: true });
-  const storage = await LmdbStorage.open(draft);
-  const auditEnds: SignedRecord[] = [];
-  let serial = 0;
-  let put: { readonly serial: number; readonly bytes: Uint8Array }[] = [];
-  let putBytes = 0;
+  const temporaryPath = join(stateDir, RESTORE_DRAFT);
+  rmSync(temporaryPath, { recursive: true, force: true });
+  const storage = await LmdbStorage.open(temporaryPath);
+
+  const auditEndRecords: SignedRecord[] = [];
+  // A store keys its records by serial numbers, which start at 1.
+  let lastSerial = 0;
+  let pendingRecords: { readonly serial: number; readonly bytes: Uint8Array }[] = [];
+  let pendingBytes = 0;
   try {
     for await (const part of partsOf(file)) {
       if (part.type !== 'records') continue;
-      const living = part.records.filter((record) => content.remove(record));
-      auditEnds.push(...living.filter(({ key, dot }) => isReserved(key) && key === auditEndKey(dot.author)));
-      for (const record of living) {
-        serial += 1;
-        put.push({ serial, bytes: keptForm(record) });
-        putBytes += record.bytes.length;
+
+      // `remove` returns false for a record that was replaced later, and for a second copy of a record.
+      const liveRecords = part.records.filter((record) => content.remove(record));
+      auditEndRecords.push(...liveRecords.filter(isAuditEndRecord));
+      for (const record of liveRecords) {
+        lastSerial += 1;
+        pendingRecords.push({ serial: lastSerial, bytes: keptForm(record) });
+        pendingBytes += record.bytes.length;
       }
 
-      if (putBytes < TRANSACTION_BYTES) continue;
-      await storage.write({ put, remove: [], meta: META });
-      put = [];
-      putBytes = 0;
+      if (pendingBytes >= TRANSACTION_BYTES) {
+        await storage.write({ put: pendingRecords, remove: [], meta: INITIAL_STORE_META });
+        pendingRecords = [];
+        pendingBytes = 0;
+      }
     }
-    await storage.write({ put, remove: [], meta: META });
+    await storage.write({ put: pendingRecords, remove: [], meta: INITIAL_STORE_META });
   } finally {
     await storage.close();
   }
+
+  // The second pass removes every record that the first pass found, unless the file changed in between.
   if (content.keyCount > 0) throw new BackupError('the backup was changed while it was read');
-  return { records: serial, note: content.note, auditEnds };
+  return { recordCount: lastSerial, note: content.note, auditEndRecords };
+}
+
+/** Returns whether the author of this record uses it to publish the last line of its own audit log. */
+function isAuditEndRecord({ key, dot }: SignedRecord): boolean {
+  return isReserved(key) && key === auditEndKey(dot.author);
 }

@@ -1,6 +1,10 @@
 /**
- * Remembers which sources of a salvage hold which records. That shows which salvaged values may be out of date, and
- * whether all sources belong to one cluster. It takes about 200 bytes of memory for each value.
+ * Tracks which source files hold which records while `aethel salvage` merges damaged stores and backups into one state.
+ * This shows which salvaged values may be out of date, and whether all sources belong to the same cluster. Tracking
+ * takes about 200 bytes of memory for each value.
+ *
+ * Besides the values of clients, the records include *certificates*. A certificate is a record under a reserved key
+ * that admits a node to the cluster as a member.
  */
 import type { NodeId, RecordId } from '../protocol/ids.ts';
 import { CERTIFICATE, partiesOf } from '../protocol/members/certificate.ts';
@@ -9,38 +13,44 @@ import type { SignedRecord } from '../protocol/state/record.ts';
 import type { Replica } from '../protocol/state/replica.ts';
 import { isReserved } from '../protocol/state/reserved.ts';
 
-/** One file of a salvage. */
+/** A store or a backup that is being salvaged. */
 export interface SalvageSource {
   readonly path: string;
   readonly kind: 'store' | 'backup';
-  /** The bit that stands for this source in a set of sources. */
+  /** The bit that stands for this source in a bit mask of sources. */
   readonly bit: bigint;
   /** The nodes that the source mentions. */
   readonly nodes: Set<NodeId>;
-  /** The source has a client's record or a certificate, so merging it into another cluster would do harm. */
+  /** True if the source has a client's record or a certificate, so that merging it into another cluster does harm. */
   hasContent: boolean;
-  /** The source holds nothing newer than this time, in ms since the epoch. Infinity means that this is unknown. */
+  /** The source holds nothing newer than this time, in ms since the epoch. Infinity means that the time is unknown. */
   untilMs: number;
 }
 
-/** The sorted keys of the salvaged values that may have been overwritten or deleted. */
+/** The salvaged data that may have been overwritten or deleted before the damage. Each list is sorted. */
 export interface UncertainValues {
-  /** Only free or damaged pages have these values. */
+  /** The keys whose values were found only on free or damaged database pages. */
   readonly doubtful: readonly string[];
-  /** A backup has these values, but the intact part of no store. */
+  /** The keys whose values are in a backup, but not in the intact part of any store. */
   readonly fromBackup: readonly string[];
-  /** These values are missing in a source that is late enough to have replaced them. */
+  /** The keys whose values are missing from a source that is recent enough to have replaced them. */
   readonly fromOlderSource: readonly string[];
-  /** The members whose admission has one of those origins. They may have been revoked. */
+  /** The members whose certificates are uncertain for one of the reasons above. They may have been revoked. */
   readonly members: readonly NodeId[];
 }
 
-type Origin = Exclude<keyof UncertainValues, 'members'>;
+type UncertaintyReason = Exclude<keyof UncertainValues, 'members'>;
+
+/** A client's value or a certificate, with the sources in which it was found. */
+interface TrackedRecord {
+  readonly key: string;
+  /** The bit mask of the sources that certainly held the record. */
+  holderMask: bigint;
+}
 
 export class Provenance {
   readonly #sources: SalvageSource[] = [];
-  /** For each value and admission, the set of sources that certainly held it. */
-  readonly #holdings = new Map<RecordId, { readonly key: string; holders: bigint }>();
+  readonly #trackedRecords = new Map<RecordId, TrackedRecord>();
 
   addSource(path: string, kind: SalvageSource['kind']): SalvageSource {
     const bit = 1n << BigInt(this.#sources.length);
@@ -49,88 +59,129 @@ export class Provenance {
     return source;
   }
 
-  /** @param place a stray lies on a free or damaged page, so the source may have removed it */
-  addRecord(source: SalvageSource, record: SignedRecord, place: 'intact' | 'stray'): void {
-    const { id, key, value, dot, context, stamp } = record;
-    source.untilMs = Math.max(source.untilMs, stamp.wallMs);
+  /**
+   * Notes that a record was found in a source.
+   *
+   * @param location `stray` means that the record was on a free or damaged database page, so the source may have
+   *   deleted it. `intact` means that the source certainly held the record.
+   */
+  addRecord(source: SalvageSource, record: SignedRecord, location: 'intact' | 'stray'): void {
+    const { id, key, value } = record;
+    source.untilMs = Math.max(source.untilMs, record.stamp.wallMs);
 
-    // One operator may sign for several clusters, so only the subject of a certificate identifies a cluster.
-    const member = isReserved(key) ? partiesOf(key)?.member : undefined;
-    if (member !== undefined) source.nodes.add(member);
-    else for (const { author } of [dot, ...context]) if (author !== ANYBODY) source.nodes.add(author);
-    source.hasContent ||= member !== undefined || !isReserved(key);
+    // One operator may sign certificates for several clusters. So only the member that a certificate admits identifies
+    // a cluster, and the certificate's author does not.
+    const certifiedMember = findCertifiedMember(key);
+    const isCertificateKey = certifiedMember !== undefined;
+    if (isCertificateKey) source.nodes.add(certifiedMember);
+    else addMentionedAuthors(source, record);
 
-    const isTracked = isReserved(key) ? member !== undefined && value === CERTIFICATE : value !== null;
-    if (!isTracked) return;
-    const holding = this.#holdings.get(id) ?? { key, holders: 0n };
-    if (place === 'intact') holding.holders |= source.bit;
-    this.#holdings.set(id, holding);
+    const isClientKey = !isReserved(key);
+    if (isCertificateKey || isClientKey) source.hasContent = true;
+
+    const isClientValue = isClientKey && value !== null;
+    const isAdmission = isCertificateKey && value === CERTIFICATE;
+    if (!isClientValue && !isAdmission) return;
+
+    const trackedRecord = this.#trackedRecords.get(id) ?? { key, holderMask: 0n };
+    if (location === 'intact') trackedRecord.holderMask |= source.bit;
+    this.#trackedRecords.set(id, trackedRecord);
   }
 
   /**
-   * Groups the paths of the sources by cluster. No file names its cluster, so two sources belong together if they
-   * mention the same node, directly or through further sources.
+   * Groups the paths of the sources by cluster, and leaves out groups without content. No file names its cluster, so
+   * two sources belong together if they mention the same node, or are connected through other sources that do.
    */
   groupByCluster(): readonly (readonly string[])[] {
     let groups: (readonly SalvageSource[])[] = [];
     for (const source of this.#sources) {
-      const sharesNode = ({ nodes }: SalvageSource): boolean =>
-        [...nodes].some((node) => source.nodes.has(node));
-      const related = groups.filter((group) => group.some(sharesNode));
-      groups = [...groups.filter((group) => !related.includes(group)), [...related.flat(), source]];
+      const relatedGroups = groups.filter((group) => group.some((other) => hasCommonNode(other, source)));
+      const unrelatedGroups = groups.filter((group) => !relatedGroups.includes(group));
+      const mergedGroup = [...relatedGroups.flat(), source];
+      groups = [...unrelatedGroups, mergedGroup];
     }
 
-    const withContent = groups.filter((group) => group.some(({ hasContent }) => hasContent));
-    return withContent.map((group) => group.map(({ path }) => path));
+    const groupsWithContent = groups.filter((group) => group.some((source) => source.hasContent));
+    return groupsWithContent.map((group) => group.map((source) => source.path));
   }
 
-  /** @param state the merge of all sources. A stale sibling of a conflict counts too, because readers see it */
+  /**
+   * Finds the salvaged values and members that may be out of date. A value that loses a conflict is checked too,
+   * because readers see it next to the winning value.
+   *
+   * @param state The result of merging all sources.
+   */
   findUncertainValues(state: Pick<Replica, 'live' | 'hasValue'>): UncertainValues {
-    const keys = {
+    const keysByReason = {
       doubtful: new Set<string>(),
       fromBackup: new Set<string>(),
       fromOlderSource: new Set<string>(),
     };
     const members = new Set<NodeId>();
-    for (const [id, { key, holders }] of this.#holdings) {
-      const record = state.live(key, 'stub').find((live) => live.id === id);
+
+    for (const [id, { key, holderMask }] of this.#trackedRecords) {
+      // The form `stub` avoids loading large values from disk.
+      const record = state.live(key, 'stub').find((liveRecord) => liveRecord.id === id);
       if (record === undefined || !state.hasValue(key)) continue;
 
-      const member = isReserved(key) ? partiesOf(key)?.member : undefined;
-      for (const origin of this.#findOrigins(holders, record.stamp.wallMs)) {
-        if (member === undefined) keys[origin].add(key);
-        else members.add(member);
+      const certifiedMember = findCertifiedMember(key);
+      for (const reason of this.#listUncertaintyReasons(holderMask, record.stamp.wallMs)) {
+        if (certifiedMember === undefined) keysByReason[reason].add(key);
+        else members.add(certifiedMember);
       }
     }
 
     return {
-      doubtful: [...keys.doubtful].toSorted(),
-      fromBackup: [...keys.fromBackup].toSorted(),
-      fromOlderSource: [...keys.fromOlderSource].toSorted(),
+      doubtful: [...keysByReason.doubtful].toSorted(),
+      fromBackup: [...keysByReason.fromBackup].toSorted(),
+      fromOlderSource: [...keysByReason.fromOlderSource].toSorted(),
       members: [...members].toSorted(),
     };
   }
 
-  #findOrigins(holderBits: bigint, writtenAtMs: number): readonly Origin[] {
-    const holders = this.#sources.filter(({ bit }) => (holderBits & bit) !== 0n);
+  /** Returns the reasons why a record may be out of date. The list is empty if there is no reason to doubt it. */
+  #listUncertaintyReasons(holderMask: bigint, writtenAtMs: number): readonly UncertaintyReason[] {
+    const holders = this.#sources.filter((source) => (holderMask & source.bit) !== 0n);
     if (holders.length === 0) return ['doubtful'];
+
     const isInStore = holders.some(isStore);
     if (!isInStore && this.#sources.some(isStore)) return ['fromBackup'];
 
-    // Any store that ran after the write may have replaced the value, even if a holder ran longer: that holder may have
-    // been cut off. A backup counts only if it is the newest source, because holes in an old backup mean nothing.
-    const heldUntilMs = Math.max(...holders.map(({ untilMs }) => untilMs));
-    const mayBeReplaced = this.#sources.some(
-      (source) =>
-        !holders.includes(source) && source.untilMs >= (isStore(source) ? writtenAtMs : heldUntilMs),
-    );
+    const newestHolderTimeMs = Math.max(...holders.map((holder) => holder.untilMs));
+    const mayHaveReplacedRecord = (source: SalvageSource): boolean => {
+      if (holders.includes(source)) return false;
+      // Any store that was in use after the write may have replaced the record. That is so even if a holder was in use
+      // for longer, because the holder's node may have been cut off from the cluster.
+      if (isStore(source)) return source.untilMs >= writtenAtMs;
+      // A record that is missing from an older backup means nothing, so the backup must be as new as all holders.
+      return source.untilMs >= newestHolderTimeMs;
+    };
 
-    const origins: Origin[] = isInStore ? [] : ['fromBackup'];
-    if (mayBeReplaced) origins.push('fromOlderSource');
-    return origins;
+    const reasons: UncertaintyReason[] = isInStore ? [] : ['fromBackup'];
+    if (this.#sources.some(mayHaveReplacedRecord)) reasons.push('fromOlderSource');
+    return reasons;
   }
 }
 
-function isStore({ kind }: SalvageSource): boolean {
-  return kind === 'store';
+/** Returns the member that the certificate under this key is about, or undefined for any other key. */
+function findCertifiedMember(key: string): NodeId | undefined {
+  return isReserved(key) ? partiesOf(key)?.member : undefined;
+}
+
+/**
+ * Adds the author of a record, and the authors of the records that it replaces, to the nodes that a source mentions.
+ */
+function addMentionedAuthors(source: SalvageSource, record: SignedRecord): void {
+  for (const { author } of [record.dot, ...record.context]) {
+    const isWildcard = author === ANYBODY;
+    if (!isWildcard) source.nodes.add(author);
+  }
+}
+
+function hasCommonNode(first: SalvageSource, second: SalvageSource): boolean {
+  return [...first.nodes].some((node) => second.nodes.has(node));
+}
+
+function isStore(source: SalvageSource): boolean {
+  return source.kind === 'store';
 }

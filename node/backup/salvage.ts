@@ -1,9 +1,10 @@
 /**
- * Merges what is left of damaged stores, and any backups, into one state (ADR 19). The records merge as in a node, so a
- * tombstone or a newer version from any source wins. Large values of a store stay on its disk until they are written.
+ * Merges what is left of damaged stores (the nodes' databases), and any backups, into one state, for `aethel salvage`
+ * (ADR 19). The records are merged by the same rules as in a running node, so a delete or a newer version from any
+ * source wins. To save memory, the large values of a store stay in its file until the result is written.
  */
 import { randomBytes } from 'node:crypto';
-import { setImmediate as turn } from 'node:timers/promises';
+import { setImmediate as yieldToEventLoop } from 'node:timers/promises';
 import { RECORD_AT } from '../protocol/state/kept-record.ts';
 import { Bodies } from '../protocol/state/memory/bodies.ts';
 import type { VerifiedRecord } from '../protocol/state/record.ts';
@@ -14,24 +15,34 @@ import type { OpenedBackup } from './damaged-backup.ts';
 import { Provenance, type SalvageSource, type UncertainValues } from './provenance.ts';
 import type { Found, StoreFile } from './store-file.ts';
 
-/** No stamp is too far ahead of this clock: a node has accepted each record before. */
-const NEVER_MS = 2 ** 47;
-/** Records between two turns of the event loop, in which Ctrl-C is noticed. */
-const PIECE_RECORDS = 1_000;
+/**
+ * The current time that the merge assumes. A merge refuses records whose timestamps are too far ahead. No timestamp is
+ * ahead of this time, which is intended, because a node has accepted each of the records before.
+ */
+const FAR_FUTURE_MS = 2 ** 47;
 
-/** The merged state. Add all sources, and only then the strays of the stores. */
+/** The merge yields to the event loop after this many records, so that the command notices Ctrl-C. */
+const RECORDS_BETWEEN_YIELDS = 1_000;
+
+/** The place in a store file where a record with a large value can be read again. */
+interface RecordLocation {
+  readonly file: StoreFile;
+  readonly offset: number;
+  readonly sizeBytes: number;
+}
+
+/** Builds the merged state. Add all stores and backups first, and then call `addStrayRecords`. */
 export class Salvage {
-  /** A key that exists only for this run signs the root. */
+  /** A key pair that exists only for this run. It signs the Merkle root of the resulting backup. */
   readonly #identity = identityFromSeed(randomBytes(SEED_BYTES));
-  /** by serial of the replica */
-  readonly #large = new Map<
-    number,
-    { readonly file: StoreFile; readonly at: number; readonly bytes: number }
-  >();
+  /** The locations of the large records, by the serial number that each record has in `state`. */
+  readonly #largeRecordLocations = new Map<number, RecordLocation>();
+  /** Loads a large record from its store file when `state` needs the value. */
   readonly #bodies = new Bodies({
     read: (serial) => {
-      const place = this.#large.get(serial);
-      return place?.file.read(place.at, place.bytes) ?? null;
+      const location = this.#largeRecordLocations.get(serial);
+      if (location === undefined) return null;
+      return location.file.read(location.offset, location.sizeBytes);
     },
   });
   readonly state = new Replica(
@@ -39,11 +50,12 @@ export class Salvage {
     REPLICA_DEFAULTS,
   );
   readonly #provenance = new Provenance();
-  readonly #stores = new Map<StoreFile, SalvageSource>();
-  #merged = 0;
+  readonly #sourcesByStore = new Map<StoreFile, SalvageSource>();
+  #mergedRecordCount = 0;
 
   async addBackup(path: string, { records, note }: OpenedBackup): Promise<void> {
     const source = this.#provenance.addSource(path, 'backup');
+    // The signed note at the end of a backup states which node made the backup, and when.
     if (note !== null) {
       source.nodes.add(note.peerId);
       source.untilMs = note.timestamp;
@@ -51,29 +63,31 @@ export class Salvage {
 
     for await (const record of records) {
       this.#provenance.addRecord(source, record, 'intact');
-      await this.#merge(record);
+      await this.#mergeRecord(record);
     }
   }
 
+  /** Merges the records in the intact part of a store. */
   async addStore(file: StoreFile): Promise<void> {
     const source = this.#provenance.addSource(file.path, 'store');
-    this.#stores.set(file, source);
-    for (const found of file.reachable()) {
-      this.#provenance.addRecord(source, found.record, 'intact');
-      await this.#mergeFrom(file, found);
+    this.#sourcesByStore.set(file, source);
+
+    for (const storedRecord of file.reachable()) {
+      this.#provenance.addRecord(source, storedRecord.record, 'intact');
+      await this.#mergeStoredRecord(file, storedRecord);
     }
     source.untilMs = Math.max(source.untilMs, file.untilMs);
   }
 
-  /** Searches the free and damaged pages of all stores. */
+  /** Searches the free and damaged pages of all stores for further records, and merges them. */
   async addStrays(): Promise<void> {
-    for (const [file, source] of this.#stores) {
-      for (const window of file.strays()) {
-        for (const found of window) {
-          this.#provenance.addRecord(source, found.record, 'stray');
-          await this.#mergeFrom(file, found);
+    for (const [file, source] of this.#sourcesByStore) {
+      for (const batch of file.strays()) {
+        for (const storedRecord of batch) {
+          this.#provenance.addRecord(source, storedRecord.record, 'stray');
+          await this.#mergeStoredRecord(file, storedRecord);
         }
-        await turn();
+        await yieldToEventLoop();
       }
     }
   }
@@ -83,34 +97,58 @@ export class Salvage {
     return this.#provenance.groupByCluster();
   }
 
+  /** Finds the salvaged values and members that may be out of date. */
   findUncertainValues(): UncertainValues {
     return this.#provenance.findUncertainValues(this.state);
   }
 
-  /** The bytes of the backup. */
+  /** Yields the bytes of a backup of the merged state. */
   backup(): AsyncGenerator<Uint8Array, void, undefined> {
-    const now = () => ({ wallMs: Date.now(), monotonicMs: 0 });
-    const driver = { failure: null, now, onChange: () => () => undefined, flushed: () => true };
-    const after = (_ms: number, run: () => void): (() => void) => {
-      setImmediate(run);
-      return () => undefined;
+    // `writeBackup` is made for a running node. This stub stands for a node whose state is on disk and never changes.
+    const driver = {
+      failure: null,
+      now: () => ({ wallMs: Date.now(), monotonicMs: 0 }),
+      onChange: () => doNothing,
+      flushed: () => true,
     };
-    return writeBackup({ driver, state: this.state, identity: this.#identity, clock: { after } }, new Map());
+    // A running node pauses during a backup to serve its clients. This clock ends each pause at once.
+    const clock = {
+      after: (_delayMs: number, callback: () => void): (() => void) => {
+        setImmediate(callback);
+        return doNothing;
+      },
+    };
+
+    const noReceivedRecords = new Map();
+    return writeBackup({ driver, state: this.state, identity: this.#identity, clock }, noReceivedRecords);
   }
 
-  async #mergeFrom(file: StoreFile, { record, at }: Found): Promise<void> {
-    const isFresh = await this.#merge(record);
-    if (isFresh && this.#bodies.belongsOnDisk(record.bytes, 0))
-      this.#large.set(this.state.lastSerial, { file, at, bytes: RECORD_AT + record.bytes.length });
-  }
-
-  /** @returns whether the record is live now, and was not before */
-  async #merge(record: VerifiedRecord): Promise<boolean> {
-    this.#merged += 1;
-    if (this.#merged % PIECE_RECORDS === 0) {
-      for (const serial of this.state.drainChanges()?.remove ?? []) this.#large.delete(serial);
-      await turn();
+  /** Merges a record of a store. If its value is too large to stay in memory, remembers where to read it again. */
+  async #mergeStoredRecord(file: StoreFile, storedRecord: Found): Promise<void> {
+    const { record } = storedRecord;
+    const isNew = await this.#mergeRecord(record);
+    if (isNew && this.#bodies.belongsOnDisk(record.bytes, 0)) {
+      const location = { file, offset: storedRecord.at, sizeBytes: RECORD_AT + record.bytes.length };
+      this.#largeRecordLocations.set(this.state.lastSerial, location);
     }
-    return this.state.merge(record, NEVER_MS) === 'fresh';
+  }
+
+  /** Merges a record, and returns whether the record is part of the state now and was not before. */
+  async #mergeRecord(record: VerifiedRecord): Promise<boolean> {
+    this.#mergedRecordCount += 1;
+    if (this.#mergedRecordCount % RECORDS_BETWEEN_YIELDS === 0) {
+      this.#forgetReplacedRecords();
+      await yieldToEventLoop();
+    }
+    return this.state.merge(record, FAR_FUTURE_MS) === 'fresh';
+  }
+
+  /** Empties the state's list of changes, and drops the locations of the records that have been replaced. */
+  #forgetReplacedRecords(): void {
+    const removedSerials = this.state.drainChanges()?.remove ?? [];
+    for (const serial of removedSerials) this.#largeRecordLocations.delete(serial);
   }
 }
+
+/** Serves as the function that cancels a timer or a subscription where there is nothing to cancel. */
+function doNothing(): void {}

@@ -1,11 +1,16 @@
 /**
- * Reads the records of a damaged `data.mdb` without LMDB, for `aethel salvage`. It never writes to the file.
+ * Reads the records of a damaged LMDB database file (`data.mdb`) without LMDB, for `aethel salvage`. The file is never
+ * written.
  *
- * It first follows the tree as far as that is intact, which gives records that were certainly in the store. Each bad
- * page leaves a gap in the serials. If there is a gap, it searches all bytes of the file for records. Those *strays*
- * may be stale, because LMDB does not erase free pages. The search depends on nothing of LMDB's format.
+ * The database is a B+ tree whose keys are *serial numbers*, the positions of the records in this store. Reading has
+ * two phases:
  *
- * @see mdb.c: MDB_page, MDB_node and MDB_meta
+ * 1. Follow the tree as far as it is intact. The records that this finds were certainly in the store. Each unreadable
+ *    page leaves a *gap*, a range of serial numbers about which nothing is known.
+ * 2. If there is a gap, search every byte of the file for records. These *stray* records may be out of date, because
+ *    LMDB does not erase the pages that it frees. Recognising a record does not depend on LMDB's format.
+ *
+ * @see MDB_page, MDB_node and MDB_meta in LMDB's mdb.c
  */
 import { fstatSync, openSync, readSync } from 'node:fs';
 import { bufferToKeyValue } from 'lmdb';
@@ -29,56 +34,100 @@ import { META_KEY } from '../storage/lmdb-environment.ts';
 import { decodeHeader } from '../storage/store-meta.ts';
 import { META } from '../storage/store-check.ts';
 
-/** A record with its author's signature. */
+/** A record whose signature has been verified, and its position in the file. */
 export interface Found {
   readonly record: VerifiedRecord;
-  /** where its `keptForm` begins in the file */
+  /** The offset at which the stored form of the record begins. protocol/state/kept-record.ts defines that form. */
   readonly at: number;
 }
 
-/** What a file lacks. */
+/** Describes what cannot be read of a store file. `aethel salvage --json` prints this object as it is. */
 export interface Damage {
-  /** the numbers of the tree's pages that cannot be read; 0 and 1 are the meta pages */
+  /** The numbers of the tree's pages that cannot be read. Pages 0 and 1 are LMDB's meta pages. */
   readonly pages: number[];
-  /** the keys of damaged records, as far as they can be read */
+  /** The keys of the damaged records, as far as the keys are still readable. */
   readonly keys: string[];
-  /** how many entries of the tree are unreadable; null: unknown */
+  /** The number of the tree's entries that cannot be read, or null if that number is unknown. */
   entries: number | null;
 }
 
-/** An entry of a leaf, or a child of a branch. */
-interface PageNode {
-  readonly key: number;
-  /** of a branch: the child's page number. Of a leaf: where the value is in the file */
-  readonly target: number;
-  readonly bytes: number;
+/** The fields of a meta page. LMDB has two, and writes them in turn, so they describe the last two transactions. */
+interface MetaPage {
+  readonly pageBytes: number;
+  readonly transactionId: number;
+  readonly rootPageNumber: number;
+  readonly entryCount: number;
 }
 
-const PAGE = { flagsAt: 18, lowerAt: 20, headBytes: 24, branch: 1, leaf: 2 } as const;
-const NODE = { flagsAt: 4, keyBytesAt: 6, headBytes: 8, overflow: 1 } as const;
-const PAGE_SIZES = [4_096, 8_192, 16_384, 32_768, 65_536];
-/** A garbled tree may have cycles. */
-const DEPTH_MAX = 32;
-/** More than any stored record. */
-const RECORD_BYTES_MAX = 131_072;
-const WINDOW_BYTES = 4_194_304;
-/** What a disk refuses at once. */
-const BLOCK_BYTES = 4_096;
+/** A leaf or a branch of the tree. */
+interface TreePage {
+  readonly isLeaf: boolean;
+  readonly entries: readonly PageEntry[];
+}
 
-/** One store file, open for reading until the process ends. Call `reachable` to its end before `strays`. */
+/** A value in a leaf page, or a pointer to a child in a branch page. LMDB calls this a node. */
+interface PageEntry {
+  /** The key of the entry. In a branch, it is the lowest serial number that the child may hold. */
+  readonly serial: number;
+  /** In a leaf, this is the offset of the value in the file. In a branch, it is the page number of the child. */
+  readonly target: number;
+  /** The size of the value. It has no meaning in a branch. */
+  readonly valueBytes: number;
+}
+
+/** The serial numbers from `start` up to, but not including, `end`. */
+interface SerialRange {
+  readonly start: number;
+  readonly end: number;
+}
+
+/** The layout of a page header (MDB_page). The header is followed by an index with the offset of each entry. */
+const PAGE_LAYOUT = {
+  flagsOffset: 18,
+  indexSizeOffset: 20,
+  headerBytes: 24,
+  indexSlotBytes: 2,
+  branchFlag: 1,
+  leafFlag: 2,
+} as const;
+
+/** The layout of an entry (MDB_node). It starts with the value's size in a leaf, or with a page number in a branch. */
+const ENTRY_LAYOUT = {
+  childPageNumberBytes: 6,
+  flagsOffset: 4,
+  keySizeOffset: 6,
+  headerBytes: 8,
+  overflowFlag: 1,
+} as const;
+
+const POSSIBLE_PAGE_SIZES = [4_096, 8_192, 16_384, 32_768, 65_536];
+/** The walk stops at this depth, because a damaged tree may have cycles. */
+const MAX_TREE_DEPTH = 32;
+/** No stored record is as large as this. */
+const MAX_RECORD_BYTES = 131_072;
+/** The search for stray records reads the file in windows of this size. */
+const SCAN_WINDOW_BYTES = 4_194_304;
+/** A disk with a bad sector fails to read a whole block of this size. */
+const DISK_BLOCK_BYTES = 4_096;
+
+/**
+ * A store file that stays open for reading until the process ends. Iterate `readReachableRecords` to its end before
+ * calling `scanForStrayRecords`, because the first phase finds the gaps that the second phase needs.
+ */
 export class StoreFile {
   readonly path: string;
   readonly bytes: number;
   readonly damage: Damage = { pages: [], keys: [], entries: null };
   readonly #descriptor: number;
-  #pageBytes = BLOCK_BYTES;
-  /** ascending ranges of serials, without their ends, about which the tree says nothing */
-  readonly #gaps: (readonly [from: number, to: number])[] = [];
-  /** nor does it say anything from this serial on */
-  #knownUntil = Infinity;
-  #entries = 0;
-  #serialMax = -1;
-  #clockMs: number | null = null;
+  #pageBytes = DISK_BLOCK_BYTES;
+  /** The ranges of serial numbers that the damage hides, in ascending order. */
+  readonly #gaps: SerialRange[] = [];
+  /** The damage also hides this serial number and all higher ones. Infinity means that there is no such final gap. */
+  #finalGapStart = Infinity;
+  #readableEntryCount = 0;
+  #highestSerial = -1;
+  /** The node's clock, from the store's header. It is null until the header is found, and Infinity if it is damaged. */
+  #storedClockMs: number | null = null;
 
   constructor(path: string) {
     this.path = path;
@@ -86,204 +135,330 @@ export class StoreFile {
     this.bytes = fstatSync(this.#descriptor).size;
   }
 
-  /** Whether the file begins as an LMDB database. If not, it is a backup, or both meta pages are damaged. */
+  /** True if the file begins like an LMDB database. Otherwise it is a backup, or both meta pages are damaged. */
   get hasMetaPage(): boolean {
-    return [0, ...PAGE_SIZES].some((at) => this.#meta(at) !== null);
+    // The second meta page follows the first, so its offset is the page size.
+    const possibleOffsets = [0, ...POSSIBLE_PAGE_SIZES];
+    return possibleOffsets.some((offset) => this.#readMetaPage(offset) !== null);
   }
 
   /**
-   * The store has held no record with a later timestamp, in ms since the epoch. Infinity means that damage hides this
-   * time. Call `reachable` to its end first.
+   * An upper bound on the timestamps of all records that the store has held, in ms since the epoch. Infinity means that
+   * the damage hides this time. Iterate `readReachableRecords` to its end first.
    */
   get untilMs(): number {
-    if (this.#knownUntil !== Infinity) return Infinity;
-    return this.#clockMs ?? (this.#gaps.length === 0 ? 0 : Infinity);
+    if (this.#finalGapStart !== Infinity) return Infinity;
+    if (this.#storedClockMs !== null) return this.#storedClockMs;
+    // An intact store without a header has never been written to.
+    return this.#gaps.length === 0 ? 0 : Infinity;
   }
 
-  /** The records that the tree leads to. */
+  /** Phase 1: yields the records that can be reached from the root of the tree, and notes the damage. */
   *reachable(): Generator<Found, void, undefined> {
-    const metas = [
-      this.#meta(0),
-      PAGE_SIZES.map((at) => this.#meta(at)).find((meta) => meta !== null) ?? null,
-    ];
-    for (const [number, meta] of metas.entries()) if (meta === null) this.damage.pages.push(number);
-    const [newest, older] = metas
-      .filter((meta) => meta !== null)
-      .toSorted((a, b) => b.transaction - a.transaction);
-    if (newest === undefined) return void (this.#knownUntil = 0);
-    this.#pageBytes = newest.pageBytes;
-    yield* this.#walk(newest.root, -Infinity, Infinity, 0);
-    this.damage.entries = newest.entries >= this.#entries ? newest.entries - this.#entries : null;
-    // This tree may be the one before the last transaction.
-    if (older?.transaction !== newest.transaction - 1) this.#knownUntil = this.#serialMax + 1;
-    if (this.damage.entries !== 0 && this.#gaps.length === 0) this.#knownUntil = 0;
+    const [newestMeta, olderMeta] = this.#readMetaPagesNewestFirst();
+    if (newestMeta === undefined) {
+      this.#finalGapStart = 0;
+      return;
+    }
+
+    this.#pageBytes = newestMeta.pageBytes;
+    yield* this.#walkTree(newestMeta.rootPageNumber, -Infinity, Infinity, 0);
+
+    const missingEntryCount = newestMeta.entryCount - this.#readableEntryCount;
+    this.damage.entries = missingEntryCount >= 0 ? missingEntryCount : null;
+
+    // Unless the other meta page has the preceding transaction, it may have held a later one that added records.
+    const isLatestTransaction = olderMeta?.transactionId === newestMeta.transactionId - 1;
+    if (!isLatestTransaction) this.#finalGapStart = this.#highestSerial + 1;
+
+    // If the count is wrong although no gap was found, any record may be missing.
+    const hasUnexplainedDamage = this.damage.entries !== 0 && this.#gaps.length === 0;
+    if (hasUnexplainedDamage) this.#finalGapStart = 0;
   }
 
-  /** The records anywhere in the file that may belong into a gap, a window of the file at a time. */
+  /** Phase 2: searches the whole file for records that may belong in a gap, and yields one batch for each window. */
   *strays(): Generator<readonly Found[], void, undefined> {
-    if (this.#gaps.length === 0 && this.#knownUntil === Infinity) return;
-    const outside = this.#outsideGaps();
-    for (let start = 0; start < this.bytes; start += WINDOW_BYTES) {
-      const window = this.read(start, WINDOW_BYTES + RECORD_BYTES_MAX);
-      const found: Found[] = [];
-      for (let at = 0; at < WINDOW_BYTES; at += 1) {
-        const record = window[at + RECORD_AT] === RECORD_VERSION ? recordAt(window.subarray(at)) : null;
-        if (record === null) continue;
-        // A stale tombstone does no harm, and may cover a stale value.
-        if (record.value === null || !outside.has(start + at)) found.push({ record, at: start + at });
-        at += RECORD_AT + record.bytes.length - 1;
-      }
-      yield found;
+    const hasGap = this.#gaps.length > 0 || this.#finalGapStart !== Infinity;
+    if (!hasGap) return;
+
+    const offsetsOutsideGaps = this.#findRecordOffsetsOutsideGaps();
+    for (let windowStart = 0; windowStart < this.bytes; windowStart += SCAN_WINDOW_BYTES) {
+      yield this.#scanWindow(windowStart, offsetsOutsideGaps);
     }
   }
 
-  /** Has zeros where the file has ended, or the disk refuses. */
-  read(at: number, length: number): Buffer {
-    const bytes = Buffer.alloc(length);
-    for (let done = 0; done < length && at + done < this.bytes;) {
-      const toBlockEnd = BLOCK_BYTES - ((at + done) % BLOCK_BYTES);
+  /** Reads a range of the file. Bytes beyond the end of the file, and bytes that the disk cannot read, are zero. */
+  read(offset: number, length: number): Buffer {
+    const buffer = Buffer.alloc(length);
+    let filledBytes = 0;
+    while (filledBytes < length && offset + filledBytes < this.bytes) {
+      // Each read stays within one disk block, so that a bad block does not take its neighbours with it.
+      const position = offset + filledBytes;
+      const bytesToBlockEnd = DISK_BLOCK_BYTES - (position % DISK_BLOCK_BYTES);
+      const bytesToRead = Math.min(bytesToBlockEnd, length - filledBytes);
       try {
-        done +=
-          readSync(this.#descriptor, bytes, done, Math.min(toBlockEnd, length - done), at + done) || length;
+        const bytesRead = readSync(this.#descriptor, buffer, filledBytes, bytesToRead, position);
+        if (bytesRead === 0) break;
+        filledBytes += bytesRead;
       } catch (error) {
         if (codeOf(error) !== 'EIO') throw error;
-        done += toBlockEnd;
+        filledBytes += bytesToBlockEnd;
       }
     }
-    return bytes;
+    return buffer;
   }
 
-  #meta(at: number): Readonly<Record<'pageBytes' | 'transaction' | 'root' | 'entries', number>> | null {
-    const page = this.read(at, META.bytes);
+  /** Returns the stray records that begin in one window of the file. */
+  #scanWindow(windowStart: number, offsetsOutsideGaps: ReadonlySet<number>): readonly Found[] {
+    // The extra bytes hold the rest of a record that begins near the end of the window.
+    const window = this.read(windowStart, SCAN_WINDOW_BYTES + MAX_RECORD_BYTES);
+    const strayRecords: Found[] = [];
+
+    let position = 0;
+    while (position < SCAN_WINDOW_BYTES) {
+      const hasVersionByte = window[position + RECORD_AT] === RECORD_VERSION;
+      const record = hasVersionByte ? parseStoredRecord(window.subarray(position)) : null;
+      if (record === null) {
+        position += 1;
+        continue;
+      }
+
+      // A tombstone (the record of a delete) is always kept. An outdated one does no harm, and may replace an outdated
+      // value that the scan also finds.
+      const offset = windowStart + position;
+      const isTombstone = record.value === null;
+      if (isTombstone || !offsetsOutsideGaps.has(offset)) strayRecords.push({ record, at: offset });
+      position += RECORD_AT + record.bytes.length;
+    }
+    return strayRecords;
+  }
+
+  /** Returns the readable meta pages, and notes the others as damaged. */
+  #readMetaPagesNewestFirst(): readonly MetaPage[] {
+    const firstMeta = this.#readMetaPage(0);
+    // The offset of the second meta page is the page size, which is not known yet.
+    const candidates = POSSIBLE_PAGE_SIZES.map((offset) => this.#readMetaPage(offset));
+    const secondMeta = candidates.find((meta) => meta !== null) ?? null;
+
+    if (firstMeta === null) this.damage.pages.push(0);
+    if (secondMeta === null) this.damage.pages.push(1);
+
+    const readableMetas = [firstMeta, secondMeta].filter((meta) => meta !== null);
+    return readableMetas.toSorted((a, b) => b.transactionId - a.transactionId);
+  }
+
+  /** Returns null if there is no valid meta page at this offset. */
+  #readMetaPage(offset: number): MetaPage | null {
+    const page = this.read(offset, META.bytes);
     const pageBytes = page.readUInt32LE(META.pageBytesAt);
-    if (page.readUInt32LE(META.magicAt) !== META.magic || !PAGE_SIZES.includes(pageBytes)) return null;
-    const [transaction, root, entries] = [
-      u64(page, META.transactionAt),
-      u64(page, META.rootAt),
-      u64(page, META.entriesAt),
-    ];
-    return { pageBytes, transaction, root, entries };
+    const hasMagicNumber = page.readUInt32LE(META.magicAt) === META.magic;
+    if (!hasMagicNumber || !POSSIBLE_PAGE_SIZES.includes(pageBytes)) return null;
+
+    return {
+      pageBytes,
+      transactionId: readUint64(page, META.transactionAt),
+      rootPageNumber: readUint64(page, META.rootAt),
+      entryCount: readUint64(page, META.entriesAt),
+    };
   }
 
-  *#walk(number: number, from: number, to: number, depth: number): Generator<Found, void, undefined> {
-    const page = depth < DEPTH_MAX ? this.#page(number, from, to) : null;
+  /** Yields the records of a subtree, which covers the serial numbers from `startSerial` up to `endSerial`. */
+  *#walkTree(
+    pageNumber: number,
+    startSerial: number,
+    endSerial: number,
+    depth: number,
+  ): Generator<Found, void, undefined> {
+    const page = depth < MAX_TREE_DEPTH ? this.#readTreePage(pageNumber, startSerial, endSerial) : null;
     if (page === null) {
-      this.damage.pages.push(number);
-      return void this.#gaps.push([from, to]);
+      this.damage.pages.push(pageNumber);
+      this.#gaps.push({ start: startSerial, end: endSerial });
+      return;
     }
-    for (const [i, node] of page.nodes.entries()) {
-      const { key, target } = node;
-      if (page.isLeaf) yield* this.#entry(node);
-      else yield* this.#walk(target, key, page.nodes[i + 1]?.key ?? to, depth + 1);
-    }
-  }
 
-  *#entry({ key: serial, target, bytes }: PageNode): Generator<Found, void, undefined> {
-    if (serial === META_KEY) {
-      const header = checkedContent(META_KEY, this.read(target, bytes));
-      this.#clockMs = header === null ? Infinity : decodeHeader(header).meta.wallMs;
-    }
-    // Negative keys describe the store.
-    if (serial < 0) return void (this.#entries += 1);
-    const kept = contentOf(this.read(target, bytes));
-    const record = recordAt(kept);
-    if (record === null) {
-      this.#gaps.push([serial, serial + 1]);
-      const key = keyHint(canonicalOf(kept));
-      return void (key === null || this.damage.keys.push(key));
-    }
-    this.#entries += 1;
-    this.#serialMax = serial;
-    yield { record, at: target + CHECKSUM_BYTES };
-  }
-
-  /** Where records begin whose serials are in no gap: the tree has led to them already, or they were removed. */
-  #outsideGaps(): ReadonlySet<number> {
-    const places = new Set<number>();
-    for (let number = 0; number * this.#pageBytes < this.bytes; number += 1) {
-      const page = this.#page(number, -Infinity, Infinity);
-      for (const { key, target, bytes } of page?.isLeaf === true ? page.nodes : []) {
-        if (this.#isInGap(key)) continue;
-        // A stale leaf may point to a page that has been used again.
-        if (checkedContent(key, this.read(target, bytes)) !== null) places.add(target + CHECKSUM_BYTES);
+    for (const [index, entry] of page.entries.entries()) {
+      if (page.isLeaf) {
+        yield* this.#readLeafEntry(entry);
+      } else {
+        const childEndSerial = page.entries[index + 1]?.serial ?? endSerial;
+        yield* this.#walkTree(entry.target, entry.serial, childEndSerial, depth + 1);
       }
     }
-    return places;
   }
 
+  /** Yields the record in an entry of a leaf. Yields nothing if the entry is damaged or is not a record. */
+  *#readLeafEntry(entry: PageEntry): Generator<Found, void, undefined> {
+    const { serial, target: valueOffset, valueBytes } = entry;
+    if (serial === META_KEY) {
+      const header = checkedContent(META_KEY, this.read(valueOffset, valueBytes));
+      this.#storedClockMs = header === null ? Infinity : decodeHeader(header).meta.wallMs;
+    }
+
+    // Entries with negative keys, such as the header, describe the store and are not records.
+    if (serial < 0) {
+      this.#readableEntryCount += 1;
+      return;
+    }
+
+    const storedBytes = contentOf(this.read(valueOffset, valueBytes));
+    const record = parseStoredRecord(storedBytes);
+    if (record === null) {
+      this.#gaps.push({ start: serial, end: serial + 1 });
+      const damagedKey = keyHint(canonicalOf(storedBytes));
+      if (damagedKey !== null) this.damage.keys.push(damagedKey);
+      return;
+    }
+
+    this.#readableEntryCount += 1;
+    this.#highestSerial = serial;
+    yield { record, at: valueOffset + CHECKSUM_BYTES };
+  }
+
+  /**
+   * Looks at every leaf page in the file, including freed pages, and returns the offsets of the records whose serial
+   * numbers are in no gap. Such a record is not lost: either phase 1 has found it, or the store has deleted it.
+   */
+  #findRecordOffsetsOutsideGaps(): ReadonlySet<number> {
+    const offsets = new Set<number>();
+    for (let pageNumber = 0; pageNumber * this.#pageBytes < this.bytes; pageNumber += 1) {
+      const page = this.#readTreePage(pageNumber, -Infinity, Infinity);
+      if (page === null || !page.isLeaf) continue;
+
+      for (const { serial, target: valueOffset, valueBytes } of page.entries) {
+        if (this.#isInGap(serial)) continue;
+        // A freed leaf may point to a page that has been reused, and the checksum reveals that.
+        const hasValidChecksum = checkedContent(serial, this.read(valueOffset, valueBytes)) !== null;
+        if (hasValidChecksum) offsets.add(valueOffset + CHECKSUM_BYTES);
+      }
+    }
+    return offsets;
+  }
+
+  /** Returns whether the damage hides this serial number. Uses a binary search, because the gaps are sorted. */
   #isInGap(serial: number): boolean {
-    let [low, high] = [0, this.#gaps.length];
+    let low = 0;
+    let high = this.#gaps.length;
     while (low < high) {
       const middle = (low + high) >>> 1;
-      const [from = 0, to = 0] = this.#gaps[middle] ?? [];
-      if (serial < from) high = middle;
-      else if (serial >= to) low = middle + 1;
+      const gap = this.#gaps[middle];
+      if (gap === undefined) break;
+
+      if (serial < gap.start) high = middle;
+      else if (serial >= gap.end) low = middle + 1;
       else return true;
     }
-    return serial >= this.#knownUntil;
+    return serial >= this.#finalGapStart;
   }
 
-  /** @returns null unless it is a page of a tree whose keys ascend within this range */
-  #page(number: number, from: number, to: number): { isLeaf: boolean; nodes: readonly PageNode[] } | null {
-    const start = number * this.#pageBytes;
-    const page = this.read(start, this.#pageBytes);
-    const kind = page[PAGE.flagsAt];
-    if (u64(page, 0) !== number || (kind !== PAGE.leaf && kind !== PAGE.branch)) return null;
-    const isLeaf = kind === PAGE.leaf;
-    const nodes: PageNode[] = [];
+  /**
+   * Reads a leaf or a branch of the tree.
+   *
+   * @returns The page, or null unless it is a tree page whose keys ascend and lie between `startSerial` (inclusive) and
+   *   `endSerial` (exclusive).
+   */
+  #readTreePage(pageNumber: number, startSerial: number, endSerial: number): TreePage | null {
+    const pageOffset = pageNumber * this.#pageBytes;
+    const page = this.read(pageOffset, this.#pageBytes);
+
+    const flags = page[PAGE_LAYOUT.flagsOffset];
+    const isLeaf = flags === PAGE_LAYOUT.leafFlag;
+    const isBranch = flags === PAGE_LAYOUT.branchFlag;
+    const storedPageNumber = readUint64(page, 0);
+    if (storedPageNumber !== pageNumber || (!isLeaf && !isBranch)) return null;
+
+    const entries: PageEntry[] = [];
     try {
-      for (let slot = 0; slot < page.readUInt16LE(PAGE.lowerAt); slot += 2) {
-        const at = PAGE.headBytes + page.readUInt16LE(PAGE.headBytes + slot);
-        const dataAt = at + NODE.headBytes + page.readUInt16LE(at + NODE.keyBytesAt);
-        const key =
-          !isLeaf && slot === 0
-            ? from
-            : bufferToKeyValue(Buffer.from(page.subarray(at + NODE.headBytes, dataAt)));
-        if (typeof key !== 'number' || !(key >= from && key < to) || key <= (nodes.at(-1)?.key ?? NaN))
-          return null;
-        const isOverflow = isLeaf && page.readUInt16LE(at + NODE.flagsAt) === NODE.overflow;
-        const valueAt = isOverflow ? u64(page, dataAt) * this.#pageBytes + PAGE.headBytes : start + dataAt;
-        const bytes = Math.min(page.readUInt32LE(at), RECORD_BYTES_MAX);
-        nodes.push({ key, target: isLeaf ? valueAt : page.readUIntLE(at, 6), bytes });
+      const indexBytes = page.readUInt16LE(PAGE_LAYOUT.indexSizeOffset);
+      for (let slotOffset = 0; slotOffset < indexBytes; slotOffset += PAGE_LAYOUT.indexSlotBytes) {
+        const entryOffset = PAGE_LAYOUT.headerBytes + page.readUInt16LE(PAGE_LAYOUT.headerBytes + slotOffset);
+        const keyOffset = entryOffset + ENTRY_LAYOUT.headerBytes;
+        const dataOffset = keyOffset + page.readUInt16LE(entryOffset + ENTRY_LAYOUT.keySizeOffset);
+
+        // LMDB stores no key for the first child of a branch. That child begins where the branch begins.
+        const hasKey = isLeaf || slotOffset > 0;
+        const serial = hasKey
+          ? bufferToKeyValue(Buffer.from(page.subarray(keyOffset, dataOffset)))
+          : startSerial;
+        if (typeof serial !== 'number') return null;
+
+        const previousEntry = entries.at(-1);
+        const isInRange = serial >= startSerial && serial < endSerial;
+        const isAscending = previousEntry === undefined || serial > previousEntry.serial;
+        if (!isInRange || !isAscending) return null;
+
+        const target = isLeaf
+          ? this.#findValueOffset(page, pageOffset, entryOffset, dataOffset)
+          : page.readUIntLE(entryOffset, ENTRY_LAYOUT.childPageNumberBytes);
+        const valueBytes = Math.min(page.readUInt32LE(entryOffset), MAX_RECORD_BYTES);
+        entries.push({ serial, target, valueBytes });
       }
     } catch {
-      // An offset leads out of the page, or a key is no key.
+      // An offset points outside the page, or a key cannot be decoded.
       return null;
     }
-    return nodes.length === 0 ? null : { isLeaf, nodes };
+    return entries.length === 0 ? null : { isLeaf, entries };
+  }
+
+  /**
+   * Returns the offset in the file of the value of a leaf entry. A small value follows its key. A large value is on a
+   * separate overflow page, and the number of that page follows the key.
+   *
+   * @param entryOffset The offset of the entry within the page.
+   * @param dataOffset The offset within the page of the data that follows the entry's key.
+   */
+  #findValueOffset(page: Buffer, pageOffset: number, entryOffset: number, dataOffset: number): number {
+    const isOnOverflowPage =
+      page.readUInt16LE(entryOffset + ENTRY_LAYOUT.flagsOffset) === ENTRY_LAYOUT.overflowFlag;
+    if (!isOnOverflowPage) return pageOffset + dataOffset;
+
+    const overflowPageNumber = readUint64(page, dataOffset);
+    return overflowPageNumber * this.#pageBytes + PAGE_LAYOUT.headerBytes;
   }
 }
 
-/** The record whose `keptForm` these bytes begin with; null: there is none. A collected tombstone counts too. */
-function recordAt(bytes: Uint8Array): VerifiedRecord | null {
-  const canonical = canonicalOf(bytes);
-  const key = keyHint(canonical);
-  const all = bufferOf(bytes);
-  if (key === null || pathOf(key) !== all.toString('hex', 0, ID_AT)) return null;
+/**
+ * Parses and verifies the record at the start of these bytes. The stored form of a record is the hash of its key, its
+ * id, its body, and its seal (the signature, and the hashes that link the record to that signature). A tombstone that
+ * the node has marked as garbage-collected is accepted too.
+ *
+ * @returns The record, or null if the bytes do not begin with a valid record.
+ */
+function parseStoredRecord(bytes: Uint8Array): VerifiedRecord | null {
+  const recordBytes = canonicalOf(bytes);
+  const key = keyHint(recordBytes);
+  const buffer = bufferOf(bytes);
+  const startsWithKeyHash = key !== null && pathOf(key) === buffer.toString('hex', 0, ID_AT);
+  if (!startsWithKeyHash) return null;
+
   try {
-    const sealAt = RECORD_AT + bodyBytesOf(canonical);
-    const kept = new KeptRecord(
-      all.subarray(0, sealAt + sealBytes(all.readUInt16BE(sealAt), all.readUInt16BE(sealAt + 2))),
-    );
-    const record = kept.collectedForm ?? decodeRecord(canonicalOf(kept.bytes));
-    return record.id === kept.id && verifies(record) ? record : null;
+    // The length of the seal follows from its first two fields, which locate the record among those signed with it.
+    const sealOffset = RECORD_AT + bodyBytesOf(recordBytes);
+    const leafCount = buffer.readUInt16BE(sealOffset);
+    const leafIndex = buffer.readUInt16BE(sealOffset + 2);
+    const endOffset = sealOffset + sealBytes(leafCount, leafIndex);
+
+    const storedForm = new KeptRecord(buffer.subarray(0, endOffset));
+    const record = storedForm.collectedForm ?? decodeRecord(canonicalOf(storedForm.bytes));
+    return record.id === storedForm.id && hasValidSignature(record) ? record : null;
   } catch (error) {
-    if (error instanceof CodecError || codeOf(error).startsWith('ERR_')) return null;
+    // Node's own errors, such as ERR_OUT_OF_RANGE, mean that a damaged length points outside the buffer.
+    const isMalformed = error instanceof CodecError || codeOf(error).startsWith('ERR_');
+    if (isMalformed) return null;
     throw error;
   }
 }
 
-/** The signature that was verified last. The records of a commit share one. */
-let verified: Buffer = Buffer.alloc(0);
+/** The message and the signature that were verified last. Records that were signed together share both. */
+let lastVerifiedBytes: Buffer = Buffer.alloc(0);
 
-function verifies(record: SignedRecord): record is VerifiedRecord {
-  const signed = signedOf(record);
-  const bytes = Buffer.concat([signed.message, signed.signature]);
-  if (!bytes.equals(verified) && !verifySigned(signed)) return false;
-  verified = bytes;
-  return true;
+function hasValidSignature(record: SignedRecord): record is VerifiedRecord {
+  const signedMessage = signedOf(record);
+  const bytes = Buffer.concat([signedMessage.message, signedMessage.signature]);
+  const isValid = bytes.equals(lastVerifiedBytes) || verifySigned(signedMessage);
+  if (isValid) lastVerifiedBytes = bytes;
+  return isValid;
 }
 
-function u64(bytes: Buffer, at: number): number {
-  return Number(bytes.readBigUInt64LE(at));
+function readUint64(bytes: Buffer, offset: number): number {
+  return Number(bytes.readBigUInt64LE(offset));
 }

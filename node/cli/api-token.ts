@@ -1,6 +1,7 @@
 /**
- * `keygen --api-token FILE`: writes the file for AETHEL_API_TOKEN_FILE, which the compose replicas share. If
- * AETHEL_API_TOKEN is set, the file gets that token. Otherwise a random token is generated once and then kept.
+ * Implements `aethel keygen --api-token FILE`, which writes the token file that the replicas of a Docker Compose
+ * service share through AETHEL_API_TOKEN_FILE. If AETHEL_API_TOKEN is set, the file gets that token. Otherwise a random
+ * token is generated on the first run and kept on later runs.
  */
 import { readFileSync, realpathSync } from 'node:fs';
 import { disk } from '../config/exposure.ts';
@@ -10,26 +11,42 @@ import { KeygenError } from '../errors.ts';
 import { makeKeyFile, reasonOf, type KeygenOutcome } from './keygen.ts';
 import { replaceFile } from '../system/files.ts';
 
-/** @throws KeygenError */
+/**
+ * Creates the token file if it is missing, and updates it if AETHEL_API_TOKEN holds another token.
+ *
+ * @throws KeygenError if the token is invalid or the file cannot be written.
+ */
 export function makeTokenFile(file: string, env: Env): KeygenOutcome | 'changed' {
-  const wanted = wantedToken(env);
+  const configuredToken = readConfiguredToken(env);
+  // A random token has the same form as a cluster key.
   const outcome = makeKeyFile(file);
-  if (wanted === null) return outcome;
+  if (configuredToken === null) return outcome;
+
   try {
-    if (readFileSync(file, 'utf8').trim() === wanted) return outcome;
-    replaceFile(realpathSync(file), `${wanted}\n`);
+    const storedToken = readFileSync(file, 'utf8').trim();
+    if (storedToken === configuredToken) return outcome;
+
+    replaceFile(realpathSync(file), `${configuredToken}\n`);
     return 'changed';
   } catch (error) {
     throw new KeygenError(`cannot write ${file}: ${reasonOf(error)}`);
   }
 }
 
-/** Compose passes an unset variable as an empty string. */
-function wantedToken({ AETHEL_API_TOKEN: given = '' }: Env): string | null {
-  if (given.trim() === '') return null;
-  const refuse = (name: string, problem: string): never => {
+/** Returns the validated value of AETHEL_API_TOKEN, or null if the variable is not set. */
+function readConfiguredToken(env: Env): string | null {
+  const value = env['AETHEL_API_TOKEN'] ?? '';
+  // Docker Compose passes an unset variable as an empty string.
+  if (value.trim() === '') return null;
+
+  const throwProblem = (name: string, problem: string): never => {
     throw new KeygenError(`${name} ${problem}`);
   };
-  const context = { given: { AETHEL_API_TOKEN: given }, files: disk, complain: refuse, warn: refuse };
-  return readSecret('AETHEL_API_TOKEN', context) === null ? null : given.trim();
+  const secret = readSecret('AETHEL_API_TOKEN', {
+    given: { AETHEL_API_TOKEN: value },
+    files: disk,
+    complain: throwProblem,
+    warn: throwProblem,
+  });
+  return secret === null ? null : value.trim();
 }

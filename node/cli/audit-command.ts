@@ -1,9 +1,21 @@
-/** `audit`: prints what operators did with a node, and checks that nothing was changed or removed. */
+/**
+ * Implements `aethel audit`, which prints a node's audit log (the actions of its operators) and checks that no line was
+ * changed or removed.
+ *
+ * Each line is signed, and contains the hash of the line before it. That chain cannot reveal that lines were cut off at
+ * the end, so the node also publishes the hash of its last line to the cluster. A place where lines are missing or
+ * changed is called a *gap*.
+ */
 import { join } from 'node:path';
 import { readFileSync } from 'node:fs';
 import { codeOf, CommandError, EXIT } from '../errors.ts';
 import type { EntriesResponse } from '../http/schemas.ts';
-import { checkAuditLog, describeProblem, type AuditProblem } from '../observe/audit-check.ts';
+import {
+  checkAuditLog,
+  describeProblem,
+  type AuditProblem,
+  type AuditReport,
+} from '../observe/audit-check.ts';
 import { AUDIT_FILE } from '../observe/audit-log.ts';
 import type { NodeId } from '../protocol/ids.ts';
 import { auditEndKey } from '../protocol/members/audit-end.ts';
@@ -11,6 +23,9 @@ import type { Call, Command } from './command.ts';
 import { visible } from './entries.ts';
 import { statusOf } from './node-commands.ts';
 import { settingOf } from './settings.ts';
+
+/** The hash that the cluster knows may lag behind the log by up to this many lines. */
+const MAX_UNPUBLISHED_LINES = 20;
 
 export const AUDIT_COMMAND: Command = {
   name: 'audit',
@@ -32,87 +47,132 @@ export const AUDIT_COMMAND: Command = {
     'aethel audit copy-of-audit.jsonl',
     'aethel audit --acknowledge GAP --reason "new disk"',
   ],
-  run: audit,
+  run: runAudit,
 };
 
-async function audit(call: Call): Promise<number> {
-  const { args, isJson, write, warn } = call;
-  const [given] = args;
-  const status = given === undefined ? await statusOf(call.node()) : null;
-  const file = given ?? fileOf(status?.slot ?? null);
-  const text = readFile(file, given === undefined);
-  const { problems, acknowledged, last, lines, signers, gapUpTo } = checkAuditLog(file);
-  const remembered = status === null ? null : await endOf(call, status.peer_id);
-  const found = [...problems];
-  if (remembered !== null && remembered !== last && !isBehind(text, remembered))
-    found.push({
-      text: 'the last lines are missing: the cluster recorded a different last line',
-      gap: gapUpTo(remembered),
-    });
-  // The last line covers all others by their hashes.
-  if (remembered !== null && lines > 0 && signers.at(-1) !== status?.peer_id)
-    found.push({ text: 'the last line is not signed by this node', gap: null });
-  if (call.value('acknowledge') !== undefined) return acknowledge(call, found);
-  // Terminal escapes in a changed file could hide lines, or the verdict.
-  await write(text.split('\n').map(visible).join('\n'));
-  const signed = lines === 0 ? '' : `, signed by ${signers.join(' and ')}`;
+async function runAudit(context: Call): Promise<number> {
+  // Without a file argument, the command checks the log of the running node.
+  const [fileArgument] = context.args;
+  const isNodeLog = fileArgument === undefined;
+  const status = isNodeLog ? await statusOf(context.node()) : null;
+  const file = fileArgument ?? getAuditLogPath(status?.slot ?? null);
+
+  const logText = readAuditLog(file, { mayBeAbsent: isNodeLog });
+  const report = checkAuditLog(file);
+  const problems = [...report.problems];
+  if (status !== null) {
+    const publishedHash = await fetchPublishedHash(context, status.peer_id);
+    if (publishedHash !== null)
+      problems.push(...checkEndOfLog(report, logText, publishedHash, status.peer_id));
+  }
+
+  if (context.value('acknowledge') !== undefined) return acknowledgeGap(context, problems);
+
+  // A tampered file could use terminal escape sequences to hide lines or the result of the check.
+  const escapedLines = logText.split('\n').map(visible);
+  await context.write(escapedLines.join('\n'));
+
   // The exit code does not show acknowledged gaps, so they are printed with `--json` too.
-  for (const gap of acknowledged) warn(visible(gap));
-  const verdict = acknowledged.length === 0 ? 'all genuine' : 'genuine apart from the acknowledged gaps';
-  if (!isJson)
-    warn(found.length === 0 ? `${lines} lines, ${verdict}${signed}` : found.map(describeProblem).join('\n'));
-  return found.length === 0 ? EXIT.ok : EXIT.no;
+  for (const gap of report.acknowledged) context.warn(visible(gap));
+  if (!context.isJson) context.warn(describeResult(report, problems));
+  return problems.length === 0 ? EXIT.ok : EXIT.no;
 }
 
-/** The operator names the gap, so a gap that appeared after they looked is not acknowledged by accident. */
-async function acknowledge(
-  { args, value, node, say }: Call,
-  found: readonly AuditProblem[],
-): Promise<number> {
-  const [gap, reason] = [value('acknowledge'), value('reason')];
-  if (args.length > 0)
+/** Compares the end of a node's log with the hash that the node published, and returns the problems. */
+function checkEndOfLog(
+  report: AuditReport,
+  logText: string,
+  publishedHash: string,
+  peerId: string,
+): readonly AuditProblem[] {
+  const problems: AuditProblem[] = [];
+
+  const hasPublishedLine = publishedHash === report.last || hasRecentLineAfter(logText, publishedHash);
+  if (!hasPublishedLine) {
+    problems.push({
+      text: 'the last lines are missing: the cluster recorded a different last line',
+      gap: report.gapUpTo(publishedHash),
+    });
+  }
+
+  // Checking the signer of the last line is enough, because the chain of hashes ties all earlier lines to that line.
+  if (report.lines > 0 && report.signers.at(-1) !== peerId)
+    problems.push({ text: 'the last line is not signed by this node', gap: null });
+  return problems;
+}
+
+/**
+ * Returns whether one of the last lines follows the line with the given hash. That is normal while the latest actions
+ * have not reached the cluster yet.
+ */
+function hasRecentLineAfter(logText: string, lineHash: string): boolean {
+  const recentLines = logText.trimEnd().split('\n').slice(-MAX_UNPUBLISHED_LINES);
+  return recentLines.some((line) => line.includes(`"previous":"${lineHash}"`));
+}
+
+function describeResult(report: AuditReport, problems: readonly AuditProblem[]): string {
+  if (problems.length > 0) return problems.map(describeProblem).join('\n');
+
+  const verdict =
+    report.acknowledged.length === 0 ? 'all genuine' : 'genuine apart from the acknowledged gaps';
+  const signedBy = report.lines === 0 ? '' : `, signed by ${report.signers.join(' and ')}`;
+  return `${report.lines} lines, ${verdict}${signedBy}`;
+}
+
+/**
+ * Makes the node record that an operator knows about a gap. The operator must give the id of the gap, so a gap that
+ * appeared after they looked at the log is not acknowledged by accident.
+ */
+async function acknowledgeGap(context: Call, problems: readonly AuditProblem[]): Promise<number> {
+  const gap = context.value('acknowledge');
+  const reason = context.value('reason');
+  if (context.args.length > 0)
     throw new CommandError('--acknowledge works on the log of a running node, not on a file');
   if (reason === undefined) throw new CommandError('--acknowledge needs --reason TEXT');
-  const problem = found.find((one) => one.gap === gap);
+
+  const problem = problems.find((candidate) => candidate.gap === gap);
   if (problem === undefined)
     throw new CommandError(
       'the log has no such gap, or it is acknowledged already; `aethel audit` lists the gaps',
     );
+
   const body = JSON.stringify({ gap, reason });
-  const { text } = await node().ask('/api/lattice/audit/gaps', { method: 'POST', body });
-  say(`acknowledged: ${describeProblem(problem)}`, JSON.parse(text));
+  const response = await context.node().ask('/api/lattice/audit/gaps', { method: 'POST', body });
+  context.say(`acknowledged: ${describeProblem(problem)}`, JSON.parse(response.text));
   return EXIT.ok;
 }
 
-/** The last action may not have reached the cluster yet. */
-function isBehind(text: string, remembered: string): boolean {
-  const previous = text.trimEnd().split('\n').slice(-20);
-  return previous.some((line) => line.includes(`"previous":"${remembered}"`));
-}
-
-/** @returns the hash of the last line, as the node published it to the cluster; null: none was published */
-async function endOf({ node }: Call, peerId: string): Promise<string | null> {
+/** Fetches the hash that the node last published for the end of its log. Returns null if it has published none. */
+async function fetchPublishedHash(context: Call, peerId: string): Promise<string | null> {
   const prefix = encodeURIComponent(auditEndKey(peerId as NodeId));
-  const { text } = await node().ask(`/api/lattice/state?entries=1&reserved=1&prefix=${prefix}`);
-  const [entry] = (JSON.parse(text) as EntriesResponse).entries;
-  const value = entry?.value as { readonly last?: unknown } | undefined;
+  const response = await context.node().ask(`/api/lattice/state?entries=1&reserved=1&prefix=${prefix}`);
+
+  const { entries } = JSON.parse(response.text) as EntriesResponse;
+  const value = entries[0]?.value as { readonly last?: unknown } | undefined;
   return typeof value?.last === 'string' ? value.last : null;
 }
 
-function fileOf(slot: number | null): string {
-  const dir =
+/**
+ * Returns the path of the audit log of the node on this machine.
+ *
+ * @param slot The number of the node's directory on a volume that replicas share, or null if it uses no such volume.
+ */
+function getAuditLogPath(slot: number | null): string {
+  const stateDir =
     slot === null
       ? settingOf('AETHEL_STATE_DIR')
       : join(settingOf('AETHEL_STATE_SLOTS') ?? '', `slot-${slot}`);
-  return join(dir ?? '', AUDIT_FILE);
+  return join(stateDir ?? '', AUDIT_FILE);
 }
 
-/** @param mayBeAbsent a node has no log before the first action */
-function readFile(file: string, mayBeAbsent: boolean): string {
+/**
+ * Reads a log. With `mayBeAbsent`, a missing file counts as empty, because a node has no log before the first action.
+ */
+function readAuditLog(file: string, options: { readonly mayBeAbsent: boolean }): string {
   try {
     return readFileSync(file, 'utf8');
   } catch (error) {
-    if (mayBeAbsent && codeOf(error) === 'ENOENT') return '';
+    if (options.mayBeAbsent && codeOf(error) === 'ENOENT') return '';
     throw new CommandError(`${file} cannot be read (${codeOf(error)})`, EXIT.store);
   }
 }

@@ -1,4 +1,7 @@
-/** `backup`, `verify`, `restore`, `import`: the whole state of a cluster as one file (ADR 46). */
+/**
+ * Defines the commands `backup`, `verify`, `restore` and `import`, which save the whole state of a cluster to one file
+ * and load it again (ADR 46). The logic behind them is in node/backup.
+ */
 import { createReadStream, existsSync, mkdtempSync, readdirSync, statSync } from 'node:fs';
 import { open, rm, writeFile } from 'node:fs/promises';
 import { tmpdir } from 'node:os';
@@ -19,9 +22,11 @@ import { SALVAGE_COMMAND } from './salvage-command.ts';
 import { dateOf } from './node-commands.ts';
 import { checkSettings, settingOf } from './settings.ts';
 
-const REFUSED_SHOWN_MAX = 10;
+/** An error message lists at most this many of the keys that the node refused. */
+const MAX_REFUSED_KEYS_SHOWN = 10;
 const SALVAGE_ADVICE = '"aethel salvage FILE --out NEW" recovers its intact records';
-const CLUSTER_OPTIONS = ['delete-others', 'at', 'token-file', 'ca-file', 'cert-file'];
+/** The options of `restore` that are valid only together with `--cluster`. */
+const CLUSTER_ONLY_OPTIONS = ['delete-others', 'at', 'token-file', 'ca-file', 'cert-file'];
 
 export const BACKUP_COMMANDS: readonly Command[] = [
   {
@@ -42,7 +47,7 @@ export const BACKUP_COMMANDS: readonly Command[] = [
       'aethel backup monday.aethel',
       'docker compose exec -T node aethel backup - > new.aethel && mv new.aethel monday.aethel',
     ],
-    run: backup,
+    run: runBackup,
   },
   {
     name: 'verify',
@@ -50,7 +55,7 @@ export const BACKUP_COMMANDS: readonly Command[] = [
     args: '<file>',
     help: 'Exits with 7 if the backup is damaged. Make sure that you trust the node that signed it.',
     examples: ['aethel verify monday.aethel'],
-    run: verify,
+    run: runVerify,
   },
   {
     name: 'restore',
@@ -70,7 +75,7 @@ export const BACKUP_COMMANDS: readonly Command[] = [
       'docker compose run --rm -T node restore - < monday.aethel',
       'aethel restore monday.aethel --cluster --delete-others',
     ],
-    run: restore,
+    run: runRestore,
   },
   SALVAGE_COMMAND,
   {
@@ -82,142 +87,199 @@ export const BACKUP_COMMANDS: readonly Command[] = [
       '"-" reads standard input. Every line is checked first. Values keep their expiry times, and replace those ' +
       'that the cluster has. Of a conflict, only the winner is written. After an interruption, run it again.',
     examples: ['aethel import entries.jsonl', 'docker compose exec -T node aethel import - < entries.jsonl'],
-    run: importEntries,
+    run: runImport,
   },
 ];
 
-async function backup(call: Call): Promise<number> {
-  const { args, warn, say } = call;
-  const [given = '-'] = args;
-  const download = await (given === '-' ? printBackup(call) : saveBackup(call, given));
-  const { file, bytes, omitted } = download;
-  if (file === '-') warn(`${bytes} bytes written`);
-  else say(`${file}: ${bytes} bytes`, download);
-  warnUnreadable(call, omitted);
-  return omitted.length === 0 ? EXIT.ok : EXIT.no;
+async function runBackup(context: Call): Promise<number> {
+  const [destination = '-'] = context.args;
+  const download = destination === '-' ? await printBackup(context) : await saveBackup(context, destination);
+
+  // If the backup went to standard output, the summary must go to standard error.
+  const { file, bytes, omitted: omittedKeys } = download;
+  if (file === '-') context.warn(`${bytes} bytes written`);
+  else context.say(`${file}: ${bytes} bytes`, download);
+
+  warnUnreadable(context, omittedKeys);
+  return omittedKeys.length === 0 ? EXIT.ok : EXIT.no;
 }
 
-async function verify({ args: [file = ''], say }: Call): Promise<number> {
+async function runVerify(context: Call): Promise<number> {
+  const [file = ''] = context.args;
   try {
-    const { note, keyCount, omitted } = await verifyBackup(() => bytesOf(file));
-    const { size, root, timestamp, peerId } = note;
-    const text = [
+    const content = await verifyBackup(() => openInput(file));
+    const { size, root, timestamp, peerId } = content.note;
+
+    const lines = [
       `valid: ${size} keys with a value, as of ${dateOf(timestamp)}`,
-      ...omitted.map((key) => `omitted, because the node could not read it: ${shown(key)}`),
+      ...content.omitted.map((key) => `omitted, because the node could not read it: ${shown(key)}`),
       `root: ${root}`,
       `signed by ${peerId} (make sure that you trust this node)`,
     ];
-    say(text.join('\n'), {
+    context.say(lines.join('\n'), {
       valid: true,
       keys: size,
-      paths: keyCount,
+      // Unlike `keys`, this count includes deleted keys and the keys that the cluster uses internally.
+      paths: content.keyCount,
       root,
       timestamp,
       peer_id: peerId,
-      omitted,
+      omitted: content.omitted,
     });
     return EXIT.ok;
   } catch (error) {
     if (!(error instanceof CodecError)) throw error;
-    say(`invalid: ${error.reason}`, { valid: false, reason: error.reason });
+    context.say(`invalid: ${error.reason}`, { valid: false, reason: error.reason });
     return EXIT.no;
   }
 }
 
-async function restore(call: Call): Promise<undefined> {
-  const { args, has, value, say } = call;
-  const isCluster = has('cluster');
-  const stray = CLUSTER_OPTIONS.find((option) => has(option) || value(option) !== undefined);
-  if (!isCluster && stray !== undefined) throw new CommandError(`--${stray} works only with --cluster`);
-  if (isCluster && has('replace')) throw new CommandError('--replace and --cluster exclude each other');
-  const run = async (file: BackupFile): Promise<void> => {
-    if (isCluster) {
-      const done = await restoreCluster(file, clusterOf(call), { deletesOthers: has('delete-others') });
-      const { written, deleted, unchanged, others, refused } = done;
-      const left = others === 0 ? '' : `; ${others} keys that the backup does not have were left alone`;
-      say(`${written} keys written, ${deleted} deleted, ${unchanged} unchanged${left}`, done);
-      return assertNoneRefused(refused);
-    }
-    const dir = stateDirectory(has('replace'));
-    const { records, replaced } = await restoreInto(dir, file, { replaces: has('replace') });
-    const kept = replaced === null ? '' : `; the old store is now ${replaced}`;
-    say(`${records} records restored into ${dir}${kept}`, { directory: dir, records, replaced });
-  };
-  await withFile(args[0] ?? '', run).catch((error: unknown): never => {
+async function runRestore(context: Call): Promise<undefined> {
+  const isClusterRestore = context.has('cluster');
+  const clusterOnlyOption = CLUSTER_ONLY_OPTIONS.find(
+    (option) => context.has(option) || context.value(option) !== undefined,
+  );
+  if (!isClusterRestore && clusterOnlyOption !== undefined)
+    throw new CommandError(`--${clusterOnlyOption} works only with --cluster`);
+  if (isClusterRestore && context.has('replace'))
+    throw new CommandError('--replace and --cluster exclude each other');
+
+  const restore = isClusterRestore ? restoreIntoCluster : restoreIntoStateDirectory;
+  try {
+    await runWithRereadableInput(context.args[0] ?? '', (file) => restore(context, file));
+  } catch (error) {
     if (!(error instanceof CodecError)) throw error;
     if (error instanceof BackupFormatError) throw new CommandError(error.reason, EXIT.store);
     throw new CommandError(`the backup is damaged: ${error.reason}; ${SALVAGE_ADVICE}`, EXIT.store);
-  });
-}
-
-async function importEntries(call: Call): Promise<undefined> {
-  const batch = new Batch(clusterOf(call));
-  let expired = 0;
-  await withFile(call.args[0] ?? '', async (file) => {
-    const read = typeof file === 'string' ? () => bytesOf(file) : file;
-    // The first pass finds a bad line before anything is written.
-    for await (const entry of entriesIn(read())) void entry;
-    for await (const entry of entriesIn(read()))
-      if ((entry.expiresAt ?? Infinity) <= Date.now()) expired += 1;
-      else await batch.add(entry);
-  });
-  await batch.flush();
-  const { count: written, refused } = batch;
-  call.say(`${written} keys written, ${expired} expired`, { written, expired, refused });
-  assertNoneRefused(refused);
-}
-
-function assertNoneRefused(refused: readonly string[]): void {
-  if (refused.length === 0) return;
-  const some = refused.slice(0, REFUSED_SHOWN_MAX).map(shown).join(', ');
-  throw new CommandError(`the node refused ${refused.length} keys, for example ${some}`, EXIT.refused);
-}
-
-function clusterOf({ node, has }: Call): Cluster {
-  return {
-    announce: async ({ root, peerId, timestamp }) => {
-      const facts = { merkle_root: root, peer_id: peerId, timestamp, delete_others: has('delete-others') };
-      await node().ask('/api/lattice/restores', { method: 'POST', body: JSON.stringify(facts) });
-    },
-    entries: () => entriesOf(node()),
-    write: (entries) => writeEntries(node(), entries),
-  };
-}
-
-/** On a shared volume, the backup goes into the first slot. The other replicas fetch the data from that one. */
-function stateDirectory(replaces: boolean): string {
-  checkSettings('AETHEL_STATE_SLOTS', 'AETHEL_STATE_DIR');
-  const slots = settingOf('AETHEL_STATE_SLOTS');
-  if (slots === null) return settingOf('AETHEL_STATE_DIR') ?? '';
-  const taken = existsSync(slots) ? readdirSync(slots).find((name) => /^slot-[1-9]/.test(name)) : undefined;
-  if (taken === undefined || replaces) return join(slots, RESTORED_SLOT);
-  throw new CommandError(
-    `${slots} already holds the slots of a cluster; use --replace after damage, or --cluster to roll one back`,
-    EXIT.store,
-  );
-}
-
-/** A restore or an import reads its input twice, so one from a pipe is kept in a file meanwhile. */
-async function withFile<T>(file: string, run: (file: BackupFile) => Promise<T>): Promise<T> {
-  if (file !== '-' && existsSync(file) && statSync(file).isFile()) return run(file);
-  // A container has little disk space outside its volume.
-  const volume = settingOf('AETHEL_STATE_SLOTS') ?? settingOf('AETHEL_STATE_DIR') ?? '';
-  const directory = mkdtempSync(join(existsSync(volume) ? volume : tmpdir(), `${RESTORE_DRAFT}-`));
-  const remove = (): Promise<void> => rm(directory, { recursive: true, force: true });
-  const copy = await open(join(directory, 'backup'), 'wx+', 0o600);
-  try {
-    // The open file stays readable, and a killed command leaves no data behind. NFS refuses until the file is closed.
-    await remove().catch(() => undefined);
-    await writeFile(copy, bytesOf(file));
-    return await run(() => copy.createReadStream({ start: 0, autoClose: false }));
-  } finally {
-    await copy.close();
-    await remove();
   }
 }
 
-function bytesOf(file: string): AsyncIterable<Buffer> {
-  if (file === '-') return process.stdin;
-  if (!existsSync(file)) throw new CommandError(`${file} does not exist`, EXIT.store);
-  return createReadStream(file);
+async function restoreIntoCluster(context: Call, file: BackupFile): Promise<void> {
+  const cluster = createClusterClient(context);
+  const result = await restoreCluster(file, cluster, { deletesOthers: context.has('delete-others') });
+
+  const { written, deleted, unchanged, others: otherKeyCount } = result;
+  const otherKeysNote =
+    otherKeyCount === 0 ? '' : `; ${otherKeyCount} keys that the backup does not have were left alone`;
+  context.say(`${written} keys written, ${deleted} deleted, ${unchanged} unchanged${otherKeysNote}`, result);
+  assertNoneRefused(result.refused);
+}
+
+async function restoreIntoStateDirectory(context: Call, file: BackupFile): Promise<void> {
+  const shouldReplaceStore = context.has('replace');
+  const directory = chooseStateDirectory(shouldReplaceStore);
+  const result = await restoreInto(directory, file, { replaces: shouldReplaceStore });
+
+  const oldStoreNote = result.replaced === null ? '' : `; the old store is now ${result.replaced}`;
+  const json = { directory, records: result.records, replaced: result.replaced };
+  context.say(`${result.records} records restored into ${directory}${oldStoreNote}`, json);
+}
+
+async function runImport(context: Call): Promise<undefined> {
+  const writer = new Batch(createClusterClient(context));
+  let expired = 0;
+
+  await runWithRereadableInput(context.args[0] ?? '', async (file) => {
+    const openListing = typeof file === 'string' ? () => openInput(file) : file;
+
+    for await (const _entry of entriesIn(openListing())) {
+      // This first pass only parses the lines, so that an invalid line is reported before anything is written.
+    }
+
+    for await (const entry of entriesIn(openListing())) {
+      const hasExpired = (entry.expiresAt ?? Infinity) <= Date.now();
+      if (hasExpired) expired += 1;
+      else await writer.add(entry);
+    }
+  });
+  await writer.flush();
+
+  const written = writer.count;
+  context.say(`${written} keys written, ${expired} expired`, { written, expired, refused: writer.refused });
+  assertNoneRefused(writer.refused);
+}
+
+function assertNoneRefused(refusedKeys: readonly string[]): void {
+  if (refusedKeys.length === 0) return;
+
+  const examples = refusedKeys.slice(0, MAX_REFUSED_KEYS_SHOWN).map(shown).join(', ');
+  throw new CommandError(
+    `the node refused ${refusedKeys.length} keys, for example ${examples}`,
+    EXIT.refused,
+  );
+}
+
+/** Implements the operations of a restore or an import with the HTTP API of the node that the command addresses. */
+function createClusterClient(context: Call): Cluster {
+  return {
+    announce: async ({ root, peerId, timestamp }) => {
+      const body = JSON.stringify({
+        merkle_root: root,
+        peer_id: peerId,
+        timestamp,
+        delete_others: context.has('delete-others'),
+      });
+      await context.node().ask('/api/lattice/restores', { method: 'POST', body });
+    },
+    entries: () => entriesOf(context.node()),
+    write: (entries) => writeEntries(context.node(), entries),
+  };
+}
+
+/**
+ * Returns the directory into which the backup is restored. Replicas that share a volume each have a *slot*, a
+ * subdirectory of AETHEL_STATE_SLOTS. The backup then goes into the first slot, and the other replicas fetch the data
+ * from the replica that takes this slot.
+ */
+function chooseStateDirectory(shouldReplaceStore: boolean): string {
+  checkSettings('AETHEL_STATE_SLOTS', 'AETHEL_STATE_DIR');
+  const slotsDir = settingOf('AETHEL_STATE_SLOTS');
+  if (slotsDir === null) return settingOf('AETHEL_STATE_DIR') ?? '';
+
+  const names = existsSync(slotsDir) ? readdirSync(slotsDir) : [];
+  const hasOtherSlots = names.some((name) => /^slot-[1-9]/.test(name));
+  if (hasOtherSlots && !shouldReplaceStore) {
+    throw new CommandError(
+      `${slotsDir} already holds the slots of a cluster; use --replace after damage, or --cluster to roll one back`,
+      EXIT.store,
+    );
+  }
+  return join(slotsDir, RESTORED_SLOT);
+}
+
+/**
+ * Calls `action` with an input that can be read more than once, as a restore and an import require. An input that is
+ * not a regular file, such as a pipe, is first copied to a temporary file.
+ *
+ * @param path The path of the input, or "-" for standard input.
+ */
+async function runWithRereadableInput<T>(path: string, action: (file: BackupFile) => Promise<T>): Promise<T> {
+  const isRegularFile = path !== '-' && existsSync(path) && statSync(path).isFile();
+  if (isRegularFile) return action(path);
+
+  // The copy goes to the state volume if there is one, because a container has little disk space elsewhere.
+  const stateVolume = settingOf('AETHEL_STATE_SLOTS') ?? settingOf('AETHEL_STATE_DIR') ?? '';
+  const parentDirectory = existsSync(stateVolume) ? stateVolume : tmpdir();
+  const directory = mkdtempSync(join(parentDirectory, `${RESTORE_DRAFT}-`));
+  const removeDirectory = (): Promise<void> => rm(directory, { recursive: true, force: true });
+
+  const copy = await open(join(directory, 'backup'), 'wx+', 0o600);
+  try {
+    // Deleting the file at once means that a killed command leaves no data behind, and the open file stays usable. NFS
+    // refuses to remove the directory while the file is open, so the removal is repeated below.
+    await removeDirectory().catch(() => undefined);
+
+    await writeFile(copy, openInput(path));
+    return await action(() => copy.createReadStream({ start: 0, autoClose: false }));
+  } finally {
+    await copy.close();
+    await removeDirectory();
+  }
+}
+
+/** Returns a stream of the file's bytes. The path "-" stands for standard input. */
+function openInput(path: string): AsyncIterable<Buffer> {
+  if (path === '-') return process.stdin;
+  if (!existsSync(path)) throw new CommandError(`${path} does not exist`, EXIT.store);
+  return createReadStream(path);
 }

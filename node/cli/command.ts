@@ -1,53 +1,60 @@
 /**
- * The shape of an `aethel` command. Each command module exports its commands, and commands.ts combines them. The
- * argument parser, `--help` and shell completion are generated from that list.
+ * Defines what a command of the `aethel` command line looks like. Each command module exports such definitions, and
+ * commands.ts collects them into one list. The argument parser, `--help` and shell completion are generated from that
+ * list.
  *
- * A command reads its arguments from a `Call`, prints its result with `say`, and returns its exit code. It throws a
- * CommandError, or a StartError, when it cannot do its work.
+ * A command reads its arguments from a `CommandContext`, prints its result with `printResult`, and returns its exit
+ * code. It throws a CommandError or a StartError when it cannot do its work.
  */
 import type { NodeClient } from './node-client.ts';
 
-/** One command, from which the parser, `--help` and the completion are generated. */
+/** The definition of one command. */
 export interface Command {
-  /** its words, for example `key add` */
+  /** The words that select the command, for example `key add`. */
   readonly name: string;
-  /** a few words without a full stop */
+  /** A short description for `--help`, without a full stop. */
   readonly summary: string;
-  /** the words after it: `<key> [value]`, `<id...>` */
+  /** The positional arguments in the syntax of the commander package, for example `<key> [value]` or `<id...>`. */
   readonly args?: string;
-  /** flags (`--file <file>`) and description. Read an option that takes a value with `value`, a switch with `has` */
-  readonly options?: readonly (readonly [flags: string, text: string])[];
-  /** sentences for `--help` */
+  /** The flags of each option, for example `--file <file>`, and its description for `--help`. */
+  readonly options?: readonly (readonly [flags: string, description: string])[];
+  /** Further sentences for `--help`. */
   readonly help?: string;
-  /** whole command lines for `--help` */
+  /** Complete command lines that `--help` shows as examples. */
   readonly examples?: readonly string[];
-  /** it asks a running node, so it takes `--at` and the options for credentials */
+  /** True if the command sends requests to a running node. It then accepts `--at` and the options for credentials. */
   readonly asksNode?: boolean;
-  /** `--json` has no meaning for it */
+  /** True if the command has no JSON output, and therefore does not accept `--json`. */
   readonly isPlain?: boolean;
   /**
-   * What it does if the reader closes the pipe. By default it finishes, and keeps its exit code. `stop`: it exits with
-   * 0 at once, as in `aethel list | head`. `fail`: its output must not be lost.
+   * What happens if the program that reads standard output closes the pipe. By default, the command finishes its work
+   * and keeps its exit code.
+   *
+   * - `stop`: The command exits with 0 at once, as in `aethel list | head`.
+   * - `fail`: The command exits with an error, because its output must not be lost.
    */
   readonly onClosedPipe?: 'stop' | 'fail';
-  /** Ctrl-C is its normal end, so it then exits with 0 */
+  /** True if Ctrl-C is the normal way to end the command, which then exits with 0. */
   readonly runsUntilStopped?: boolean;
-  /** resolves with the exit code when the command is done; undefined: 0 */
-  readonly run: (call: Call) => Promise<number | undefined>;
+  /** Runs the command, and resolves with the exit code. Undefined means 0. */
+  readonly run: (context: Call) => Promise<number | undefined>;
 }
 
-/** One run of a command: its arguments and options, and its output. */
+/** Gives a running command its arguments and options, and the functions with which it prints. */
 export interface Call {
+  /** The positional arguments. */
   readonly args: readonly string[];
+  /** True if `--json` was given. */
   readonly isJson: boolean;
-  /** the value of `--option <value>`, by its long name; undefined: not given */
+  /** Returns the value of an option such as `--file <file>`, by its long name, or undefined if it was not given. */
   readonly value: (option: string) => string | undefined;
+  /** Returns whether an option without a value, such as `--replace`, was given. */
   readonly has: (option: string) => boolean;
-  /** the node that the options and the settings name; only for commands with `asksNode` */
+  /** Creates a client for the node that the options or the settings select. It requires `needsNode` in the command. */
   readonly node: () => NodeClient;
-  /** Prints the text for people, or the JSON if `--json` is given, followed by a newline. */
+  /** Prints `json` if `--json` was given, and `text` otherwise, followed by a newline. */
   readonly say: (text: string, json: unknown) => void;
-  /** Writes exactly these bytes to standard output, and waits while its reader is slow. */
+  /** Writes exactly these bytes to standard output, and resolves when they have been written. */
   readonly write: (bytes: string | Uint8Array) => Promise<void>;
   /** Writes a line to standard error. */
   readonly warn: (line: string) => void;

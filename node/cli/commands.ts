@@ -1,6 +1,6 @@
 /**
- * All commands of `aethel`, in the order of `--help`. To add one, describe it in a list like those imported here
- * (command.ts says how), and add the list.
+ * Lists all commands of `aethel`, in the order in which `--help` shows them. To add a command, define it as command.ts
+ * describes, and add it here or to one of the imported lists.
  */
 import { BACKUP_COMMANDS } from './backup-commands.ts';
 import { AUDIT_COMMAND } from './audit-command.ts';
@@ -12,8 +12,12 @@ import { NODE_COMMANDS } from './node-commands.ts';
 import { SET_UP_COMMANDS } from './set-up-commands.ts';
 import { WATCH_COMMAND } from './watch-command.ts';
 
-/** @param start runs a node until it stops */
-export function commandsWith(start: () => Promise<void>): readonly Command[] {
+/**
+ * Returns the definitions of all commands.
+ *
+ * @param runNode Starts a node, and resolves when the node has stopped.
+ */
+export function commandsWith(runNode: () => Promise<void>): readonly Command[] {
   const commands: readonly Command[] = [
     {
       name: 'start',
@@ -21,7 +25,7 @@ export function commandsWith(start: () => Promise<void>): readonly Command[] {
       help: 'The node is configured by AETHEL_… in the environment and the .env file, see docs/reference/settings.md.',
       isPlain: true,
       run: async () => {
-        await start();
+        await runNode();
         return undefined;
       },
     },

@@ -1,6 +1,6 @@
 /**
- * `completion`: a script that lets the shell complete commands and options. The script lists all words itself, because
- * starting `aethel` on every Tab press would be noticeably slow.
+ * Implements `aethel completion`, which prints a script that lets bash or zsh complete commands and options. The script
+ * contains all the words itself, because starting `aethel` on every press of Tab would be noticeably slow.
  */
 import { CommandError, EXIT } from '../errors.ts';
 import type { Command } from './command.ts';
@@ -8,7 +8,8 @@ import { optionsOf } from './program.ts';
 
 const SHELLS = ['bash', 'zsh'];
 
-export function completionCommand(others: readonly Command[]): Command {
+/** Creates the `completion` command. Its script covers the given commands and `completion` itself. */
+export function completionCommand(otherCommands: readonly Command[]): Command {
   const command: Command = {
     name: 'completion',
     summary: 'print a script that completes commands and options in a shell',
@@ -16,42 +17,64 @@ export function completionCommand(others: readonly Command[]): Command {
     help: `Shells: ${SHELLS.join(', ')}.`,
     examples: ['aethel completion bash > /etc/bash_completion.d/aethel', 'source <(aethel completion zsh)'],
     isPlain: true,
-    run: async ({ args: [shell = ''], write }) => {
+    run: async (context) => {
+      const [shell = ''] = context.args;
       if (!SHELLS.includes(shell)) throw new CommandError(`completion knows ${SHELLS.join(' and ')} only`);
-      await write(scriptFor([...others, command], shell === 'zsh'));
+
+      await context.write(createScript([...otherCommands, command], shell));
       return EXIT.ok;
     },
   };
   return command;
 }
 
-function scriptFor(commands: readonly Command[], isZsh: boolean): string {
-  const next = new Map<string, Set<string>>([['', new Set(['--help'])]]);
-  for (const command of commands) {
-    const words = command.name.split(' ');
-    for (const [i, word] of words.entries()) {
-      const before = words.slice(0, i).join(' ');
-      next.set(before, (next.get(before) ?? new Set()).add(word));
-    }
-    const long = optionsOf(command).flatMap(([flags]) => /--[a-z-]+/.exec(flags) ?? []);
-    next.set(command.name, new Set([...long, '--help']));
-  }
-  // The longest first, because a command's arguments follow its words.
-  const cases = [...next]
-    .toSorted(([a], [b]) => b.length - a.length)
-    .map(
-      ([before, words]) => `    "${before === '' ? '' : `${before} `}"*) words="${[...words].join(' ')}" ;;`,
-    );
+function createScript(commands: readonly Command[], shell: string): string {
+  // The shell takes the first pattern that matches, so `key add` must come before `key`.
+  const suggestions = [...collectSuggestions(commands)];
+  const longestFirst = suggestions.toSorted(([a], [b]) => b.length - a.length);
+  const caseBranches = longestFirst.map(([typedWords, nextWords]) => formatCaseBranch(typedWords, nextWords));
+
+  // zsh runs the same script as bash, through its compatibility layer.
+  const setUpLines = shell === 'zsh' ? ['autoload -U +X bashcompinit && bashcompinit'] : [];
   return [
-    ...(isZsh ? ['autoload -U +X bashcompinit && bashcompinit'] : []),
+    ...setUpLines,
     '_aethel() {',
     '  local words before="${COMP_WORDS[*]:1:COMP_CWORD-1} "',
     '  case "${before# }" in',
-    ...cases,
+    ...caseBranches,
     '  esac',
     '  COMPREPLY=($(compgen -W "$words" -- "${COMP_WORDS[COMP_CWORD]}"))',
     '}',
     'complete -o default -F _aethel aethel',
     '',
   ].join('\n');
+}
+
+/**
+ * Maps the words that have been typed to the words that may follow. For example, `key` maps to its subcommands, and
+ * `key add` maps to its options.
+ */
+function collectSuggestions(commands: readonly Command[]): ReadonlyMap<string, ReadonlySet<string>> {
+  const suggestions = new Map<string, Set<string>>();
+  suggestions.set('', new Set(['--help']));
+
+  for (const command of commands) {
+    const words = command.name.split(' ');
+    for (const [index, word] of words.entries()) {
+      const typedWords = words.slice(0, index).join(' ');
+      const nextWords = suggestions.get(typedWords) ?? new Set();
+      nextWords.add(word);
+      suggestions.set(typedWords, nextWords);
+    }
+
+    const longOptions = optionsOf(command).flatMap(([flags]) => /--[a-z-]+/.exec(flags) ?? []);
+    suggestions.set(command.name, new Set([...longOptions, '--help']));
+  }
+  return suggestions;
+}
+
+/** Formats a branch of the script's `case` statement, which offers `nextWords` if the line starts with `typedWords`. */
+function formatCaseBranch(typedWords: string, nextWords: ReadonlySet<string>): string {
+  const prefix = typedWords === '' ? '' : `${typedWords} `;
+  return `    "${prefix}"*) words="${[...nextWords].join(' ')}" ;;`;
 }

@@ -1,11 +1,12 @@
 /**
- * `doctor`: what an operator looks at first when something is wrong: the settings, the node, its members over both
- * lungs, their clocks and versions, and free space. Each problem says what to do.
+ * Implements `aethel doctor`, which runs the checks that an operator makes first when something is wrong. It checks the
+ * settings, the node, the node's connections to the other members over both transports (P2P and HTTP), the clocks and
+ * versions of the members, and the free disk space. Each problem comes with advice.
  */
 import { existsSync, statfsSync } from 'node:fs';
 import { disk } from '../config/exposure.ts';
 import { inspectConfig } from '../config/config.ts';
-import { EXIT, lineOf, messageOf } from '../errors.ts';
+import { EXIT, lineOf, messageOf, type ConfigProblem } from '../errors.ts';
 import type { StatusResponse } from '../http/schemas.ts';
 import { VERSION } from '../version.ts';
 import type { Command } from './command.ts';
@@ -13,27 +14,40 @@ import type { NodeClient } from './node-client.ts';
 import { statusOf } from './node-commands.ts';
 import { settingOf } from './settings.ts';
 
+/** The result of one check. `aethel doctor --json` prints these objects as they are. */
 export interface Finding {
+  /** The subject of the check. `room` is the free disk space. */
   readonly about: 'settings' | 'node' | 'members' | 'clocks' | 'versions' | 'room';
+  /** False if the check found a problem. */
   readonly isFine: boolean;
   readonly text: string;
-  /** what to do; null: nothing */
+  /** What the operator should do, or null if there is nothing to do. */
   readonly advice: string | null;
 }
 
-/** What doctor learns about a node from its `/metrics` response. */
+/** What the command learns about a node from its response to `/metrics`. */
 export interface Seen {
   readonly url: string;
   readonly version: string;
-  /** its clock minus ours, ms */
+  /** The node's clock minus the clock of this machine. */
   readonly aheadMs: number;
 }
 
-/** The Date header has a resolution of one second. Members refuse records that are 60 s ahead. */
-const CLOCK_MAX_MS = 5_000;
-const DISK_FREE_MIN = 0.15;
-const PATIENCE_MS = 5_000;
-const PEERS_ASKED_MAX = 32;
+type PeerStatus = StatusResponse['peers'][number];
+
+/**
+ * A larger difference between two clocks is a problem. The limit lies between the resolution of the HTTP Date header,
+ * which is 1 s, and the 60 s of skew at which members start to refuse records.
+ */
+const MAX_CLOCK_SKEW_MS = 5_000;
+const MIN_FREE_DISK_FRACTION = 0.15;
+const PROBE_TIMEOUT_MS = 5_000;
+const MAX_PROBED_PEERS = 32;
+
+/** Matches the names of the settings that point to TLS certificates. */
+const CERTIFICATE_SETTING_PATTERN = /^AETHEL_TLS_(CERT|CLIENT_CA)_/;
+/** Captures the node's version in the text of its metrics. */
+const VERSION_METRIC_PATTERN = /^aethel_build_info\{[^}]*version="([^"]*)"/m;
 
 export const DOCTOR: Command = {
   name: 'doctor',
@@ -43,147 +57,217 @@ export const DOCTOR: Command = {
     'Checks settings, the node, its members over both lungs, clocks, versions and room. Exits with 7 if it finds a ' +
     'problem.',
   examples: ['docker compose exec node aethel doctor'],
-  run: async ({ node, value, say }) => {
-    const findings = await examine(node, ofSettings(value('at') !== undefined));
-    const lines = findings.map(
-      ({ isFine, about, text, advice }) =>
-        `${isFine ? 'ok     ' : 'PROBLEM'}  ${about}: ${text}${advice === null ? '' : `\n         -> ${advice}`}`,
-    );
-    const isFine = findings.every((finding) => finding.isFine);
-    say(lines.join('\n'), { ok: isFine, findings });
-    return isFine ? EXIT.ok : EXIT.no;
+  run: async (context) => {
+    const isRemoteNode = context.value('at') !== undefined;
+    const settingsFindings = checkLocalSettings(isRemoteNode);
+    const nodeFindings = await checkRunningNode(context.node);
+    const findings = [...settingsFindings, ...nodeFindings];
+
+    const areAllFine = findings.every((finding) => finding.isFine);
+    context.say(findings.map(formatFinding).join('\n'), { ok: areAllFine, findings });
+    return areAllFine ? EXIT.ok : EXIT.no;
   },
 };
 
-async function examine(nodeOf: () => NodeClient, settings: readonly Finding[]): Promise<readonly Finding[]> {
-  let node: NodeClient;
+function formatFinding({ isFine, about, text, advice }: Finding): string {
+  const label = isFine ? 'ok     ' : 'PROBLEM';
+  const adviceLine = advice === null ? '' : `\n         -> ${advice}`;
+  return `${label}  ${about}: ${text}${adviceLine}`;
+}
+
+/** Runs all checks apart from the settings. If the node cannot be reached, that is the only finding. */
+async function checkRunningNode(createClient: () => NodeClient): Promise<readonly Finding[]> {
+  let client: NodeClient;
   let status: StatusResponse;
   try {
-    node = nodeOf();
-    status = await statusOf(node);
+    client = createClient();
+    status = await statusOf(client);
   } catch (error) {
     const advice = 'Start the node, or read the end of its log. Is --at right, and the token?';
-    return [...settings, { about: 'node', isFine: false, text: messageOf(error), advice }];
+    return [{ about: 'node', isFine: false, text: messageOf(error), advice }];
   }
-  const others = status.peers
-    .flatMap(({ url }) => (url === null ? [] : node.at(url)))
-    .slice(0, PEERS_ASKED_MAX);
-  const seen = await Promise.all([node, ...others].map(look));
-  const answering = seen.filter((one) => one !== null);
-  return [...settings, ...ofNode(status), ...ofMembers(status), ...ofOthers(answering), ...ofDisk()];
+
+  const peerUrls = status.peers.map((peer) => peer.url).filter((url) => url !== null);
+  const peerClients = peerUrls.slice(0, MAX_PROBED_PEERS).map((url) => client.at(url));
+  const probes = await Promise.all([client, ...peerClients].map(probeNode));
+  const successfulProbes = probes.filter((probe) => probe !== null);
+
+  return [...ofNode(status), ...ofMembers(status), ...ofOthers(successfulProbes), ...checkDiskSpace()];
 }
 
-function ofSettings(isRemote: boolean): readonly Finding[] {
+function checkLocalSettings(isRemoteNode: boolean): readonly Finding[] {
   const { problems, warnings, secrets, clusterKeyFile } = inspectConfig(process.env, disk);
-  // An operator's own machine has no cluster key, and runs no node.
-  if (isRemote && clusterKeyFile === null && !secrets.has('AETHEL_CLUSTER_KEY')) return [];
-  const toFinding =
-    (isFine: boolean) =>
-    (problem: (typeof problems)[number]): Finding => ({
-      about: 'settings',
-      isFine,
-      text: lineOf(problem),
-      advice: 'Change it in the environment or in .env. `aethel config check` shows all settings.',
-    });
-  if (problems.length + warnings.length === 0) return [fine('settings', 'no problems')];
-  // The only warnings about certificates are about their dates, and those end in an outage.
-  const noted = warnings.map((one) => toFinding(!/^AETHEL_TLS_(CERT|CLIENT_CA)_/.test(one.name))(one));
-  return [...problems.map(toFinding(false)), ...noted];
+
+  // Without a cluster key, this is probably the operator's own machine. It runs no node, so its settings do not matter.
+  const hasClusterKey = clusterKeyFile !== null || secrets.has('AETHEL_CLUSTER_KEY');
+  if (isRemoteNode && !hasClusterKey) return [];
+
+  if (problems.length === 0 && warnings.length === 0) return [createOkFinding('settings', 'no problems')];
+
+  const problemFindings = problems.map((problem) => createSettingsFinding(problem, { isFine: false }));
+  const warningFindings = warnings.map((warning) => {
+    // Every warning about a certificate concerns its period of validity. That leads to an outage, so it is a problem.
+    const isAboutCertificate = CERTIFICATE_SETTING_PATTERN.test(warning.name);
+    return createSettingsFinding(warning, { isFine: !isAboutCertificate });
+  });
+  return [...problemFindings, ...warningFindings];
 }
 
-export function ofNode({ conditions = [] }: StatusResponse): readonly Finding[] {
-  return [
-    ...(conditions.some((one) => one.blocks_readiness) ? [] : [fine('node', 'it is ready')]),
-    ...conditions.map(({ text, remedy }): Finding => ({
-      about: 'node',
-      isFine: false,
-      text,
-      advice: remedy,
-    })),
-  ];
+function createSettingsFinding(problem: ConfigProblem, { isFine }: Pick<Finding, 'isFine'>): Finding {
+  return {
+    about: 'settings',
+    isFine,
+    text: lineOf(problem),
+    advice: 'Change it in the environment or in .env. `aethel config check` shows all settings.',
+  };
+}
+
+/** Reports whether the node is ready, and each problem that the node has detected itself (its *conditions*). */
+export function ofNode(status: StatusResponse): readonly Finding[] {
+  const { conditions = [] } = status;
+  const findings: Finding[] = [];
+
+  const isReady = !conditions.some((condition) => condition.blocks_readiness);
+  if (isReady) findings.push(createOkFinding('node', 'it is ready'));
+
+  for (const { text, remedy } of conditions)
+    findings.push({ about: 'node', isFine: false, text, advice: remedy });
+  return findings;
 }
 
 /**
- * A node of a large cluster has links with its active view only. For other members it only knows who is absent. A
- * member that has left, or no longer counts, is not expected to answer.
+ * Reports the members that the node reaches over only one transport, or not at all.
+ *
+ * In a large cluster, a node has connections to only a few members, which are called its *active view*. Of the other
+ * members, it knows only which are absent.
  */
-export function ofMembers({ peers: all, members, merkle_root, enabled }: StatusResponse): readonly Finding[] {
-  const isActive = ({ peer_id: id }: { readonly peer_id: string }): boolean =>
-    members?.active_view?.includes(id) ?? true;
-  const counting = (members?.absent ?? []).filter(({ counts_until }) => counts_until !== null);
-  const absent = counting.map(({ peer_id }) => {
-    const url = all.find((peer) => peer.peer_id === peer_id)?.url ?? null;
-    return notReached(url === null ? peer_id : `${peer_id} (${url})`);
+export function ofMembers(status: StatusResponse): readonly Finding[] {
+  const reachedPeers = status.peers.filter((peer) => {
+    const isInActiveView = status.members?.active_view?.includes(peer.peer_id) ?? true;
+    return isInActiveView && (peer.p2p.state === 'alive' || peer.http.state === 'alive');
   });
-  const peers = all.filter(
-    (peer) => isActive(peer) && (peer.p2p.state === 'alive' || peer.http.state === 'alive'),
+
+  const isP2pEnabled = status.enabled;
+  const transportProblems = reachedPeers.flatMap((peer) => checkTransports(peer, isP2pEnabled));
+  const problems = [...transportProblems, ...checkAbsentMembers(status)];
+  if (problems.length > 0) return problems;
+
+  // The Merkle root is a hash of a node's whole state, so a peer with another root has different data.
+  const divergedPeers = reachedPeers.filter(
+    (peer) => peer.merkle_root !== null && peer.merkle_root !== status.merkle_root,
   );
-  const unlinked = peers.flatMap(({ peer_id, url, p2p, http }): readonly Finding[] => {
-    const who = `${peer_id} (${url ?? 'URL unknown'})`;
-    const [overP2p, overHttp] = [p2p.state === 'alive' || !enabled, http.state === 'alive'];
-    // While P2P works, a member may not have been heard over HTTP yet.
-    if (overP2p && (overHttp || http.state === 'unknown')) return [];
-    const text = `${who} is reached over ${overHttp ? 'HTTP' : 'P2P'} only`;
-    const port = overHttp ? 'P2P port (9000 by default)' : 'HTTP port (8000 by default)';
-    const advice = `Allow TCP to its ${port}, in both directions.`;
-    return [{ about: 'members', isFine: false, text, advice }];
+  const rootsNote =
+    divergedPeers.length === 0
+      ? ''
+      : `; ${divergedPeers.length} have another root, which is normal while clients write`;
+  return [createOkFinding('members', `${reachedPeers.length} others are reached${rootsNote}`)];
+}
+
+/** Returns a finding if one of the two transports to a reachable peer does not work, and an empty list otherwise. */
+function checkTransports(peer: PeerStatus, isP2pEnabled: boolean): readonly Finding[] {
+  const isP2pOk = peer.p2p.state === 'alive' || !isP2pEnabled;
+  const isHttpAlive = peer.http.state === 'alive';
+  // While P2P works, the node may not have contacted the peer over HTTP yet.
+  const isHttpOk = isHttpAlive || peer.http.state === 'unknown';
+  if (isP2pOk && isHttpOk) return [];
+
+  const peerName = `${peer.peer_id} (${peer.url ?? 'URL unknown'})`;
+  const workingTransport = isHttpAlive ? 'HTTP' : 'P2P';
+  const blockedPort = isHttpAlive ? 'P2P port (9000 by default)' : 'HTTP port (8000 by default)';
+  const text = `${peerName} is reached over ${workingTransport} only`;
+  const advice = `Allow TCP to its ${blockedPort}, in both directions.`;
+  return [{ about: 'members', isFine: false, text, advice }];
+}
+
+/** Reports each absent member that still counts towards quorums. Nobody expects the other absent members to respond. */
+function checkAbsentMembers(status: StatusResponse): readonly Finding[] {
+  const absentMembers = status.members?.absent ?? [];
+  const expectedMembers = absentMembers.filter((member) => member.counts_until !== null);
+
+  return expectedMembers.map(({ peer_id: peerId }): Finding => {
+    const url = status.peers.find((peer) => peer.peer_id === peerId)?.url ?? null;
+    const memberName = url === null ? peerId : `${peerId} (${url})`;
+    const advice = 'Start it, or check the network. If it is gone for good: aethel member forget.';
+    return { about: 'members', isFine: false, text: `${memberName} is not reached`, advice };
   });
-  const findings = [...unlinked, ...absent];
-  const unlike = peers.filter((peer) => peer.merkle_root !== null && peer.merkle_root !== merkle_root).length;
-  const roots = unlike === 0 ? '' : `; ${unlike} have another root, which is normal while clients write`;
-  return findings.length > 0 ? findings : [fine('members', `${peers.length} others are reached${roots}`)];
 }
 
-function notReached(who: string): Finding {
-  const advice = 'Start it, or check the network. If it is gone for good: aethel member forget.';
-  return { about: 'members', isFine: false, text: `${who} is not reached`, advice };
+/**
+ * Compares the clocks and the versions of the nodes.
+ *
+ * @param probes The results for the nodes that responded. The first node is the reference for the others.
+ */
+export function ofOthers(probes: readonly Seen[]): readonly Finding[] {
+  const [reference, ...peers] = probes;
+  if (reference === undefined) return [];
+  return [...checkClocks(reference, peers), ...checkVersions(reference, peers)];
 }
 
-export function ofOthers([own, ...others]: readonly Seen[]): readonly Finding[] {
-  if (own === undefined) return [];
-  const late = others.filter(({ aheadMs }) => Math.abs(aheadMs - own.aheadMs) > CLOCK_MAX_MS);
-  const clocks = late.map(({ url, aheadMs }): Finding => {
-    const seconds = Math.round((aheadMs - own.aheadMs) / 1_000);
-    const text = `the clock of ${url} is ${Math.abs(seconds)} s ${seconds > 0 ? 'ahead' : 'behind'}`;
+function checkClocks(reference: Seen, peers: readonly Seen[]): readonly Finding[] {
+  const skewedPeers = peers.filter((peer) => Math.abs(peer.aheadMs - reference.aheadMs) > MAX_CLOCK_SKEW_MS);
+  if (skewedPeers.length === 0) return [createOkFinding('clocks', `${peers.length + 1} agree`)];
+
+  return skewedPeers.map((peer): Finding => {
+    const skewSeconds = Math.round((peer.aheadMs - reference.aheadMs) / 1_000);
+    const direction = skewSeconds > 0 ? 'ahead' : 'behind';
+    const text = `the clock of ${peer.url} is ${Math.abs(skewSeconds)} s ${direction}`;
     return { about: 'clocks', isFine: false, text, advice: 'Correct the clocks, for example with NTP.' };
   });
-  const versions = [...new Set([own, ...others].map(({ version }) => version))];
-  const text = versions.length === 1 ? `all have ${versions[0]}` : `there are ${versions.join(', ')}`;
-  const advice = versions.length === 1 ? null : 'Finish the upgrade: run one version on all nodes.';
-  return [
-    ...(clocks.length > 0 ? clocks : [fine('clocks', `${others.length + 1} agree`)]),
-    { about: 'versions', isFine: true, text, advice },
-    ...(own.version === VERSION ? [] : [fine('versions', `this command has ${VERSION}`)]),
-  ];
 }
 
-/** Finds nothing when the state is not on this machine. */
-function ofDisk(): readonly Finding[] {
-  const dirs = [settingOf('AETHEL_STATE_SLOTS'), settingOf('AETHEL_STATE_DIR')];
-  const dir = dirs.find((one) => one !== null && existsSync(one)) ?? null;
-  if (dir === null) return [];
-  const { bavail, blocks } = statfsSync(dir);
-  const text = `the disk with the state directory has ${Math.round((100 * bavail) / blocks)} % left`;
-  if (bavail >= DISK_FREE_MIN * blocks) return [fine('room', text)];
+/**
+ * Reports the versions in use. Mixed versions get advice, but are not a problem, as they are normal during upgrades.
+ */
+function checkVersions(reference: Seen, peers: readonly Seen[]): readonly Finding[] {
+  const allVersions = [reference, ...peers].map((probe) => probe.version);
+  const versions = [...new Set(allVersions)];
+  const hasOneVersion = versions.length === 1;
+  const text = hasOneVersion ? `all have ${versions[0]}` : `there are ${versions.join(', ')}`;
+  const advice = hasOneVersion ? null : 'Finish the upgrade: run one version on all nodes.';
+
+  const findings: Finding[] = [{ about: 'versions', isFine: true, text, advice }];
+  if (reference.version !== VERSION)
+    findings.push(createOkFinding('versions', `this command has ${VERSION}`));
+  return findings;
+}
+
+/** Checks the disk that holds the state directory. Returns an empty list if that directory is not on this machine. */
+function checkDiskSpace(): readonly Finding[] {
+  const candidates = [settingOf('AETHEL_STATE_SLOTS'), settingOf('AETHEL_STATE_DIR')];
+  const directory = candidates.find((path) => path !== null && existsSync(path)) ?? null;
+  if (directory === null) return [];
+
+  const { bavail: freeBlocks, blocks: totalBlocks } = statfsSync(directory);
+  const freePercent = Math.round((100 * freeBlocks) / totalBlocks);
+  const text = `the disk with the state directory has ${freePercent} % left`;
+  if (freeBlocks >= MIN_FREE_DISK_FRACTION * totalBlocks) return [createOkFinding('room', text)];
   return [{ about: 'room', isFine: false, text, advice: 'Free some space, or move to a larger disk.' }];
 }
 
-/** Null when the node does not answer. The check of the members already reports that. */
-async function look(node: NodeClient): Promise<Seen | null> {
+/**
+ * Fetches a node's version and the offset of its clock. Returns null if the node does not respond, because
+ * `checkMembers` already reports unreachable members.
+ */
+async function probeNode(client: NodeClient): Promise<Seen | null> {
   try {
-    const askedAt = Date.now();
-    const response = await node.open('/metrics', { silenceMaxMs: PATIENCE_MS });
-    const aheadMs = Date.parse(response.headers.date ?? '') - (askedAt + Date.now()) / 2;
+    const requestedAtMs = Date.now();
+    const response = await client.open('/metrics', { silenceMaxMs: PROBE_TIMEOUT_MS });
+
+    // The node is assumed to have read its clock halfway between the request and the response.
+    const midpointMs = (requestedAtMs + Date.now()) / 2;
+    const nodeTimeMs = Date.parse(response.headers.date ?? '');
+
     const chunks: Buffer[] = [];
     for await (const chunk of response) chunks.push(chunk as Buffer);
-    const [, version = 'unknown'] =
-      /^aethel_build_info\{[^}]*version="([^"]*)"/m.exec(Buffer.concat(chunks).toString('utf8')) ?? [];
-    return { url: node.url, version, aheadMs };
+    const metricsText = Buffer.concat(chunks).toString('utf8');
+    const version = VERSION_METRIC_PATTERN.exec(metricsText)?.[1] ?? 'unknown';
+
+    return { url: client.url, version, aheadMs: nodeTimeMs - midpointMs };
   } catch {
     return null;
   }
 }
 
-function fine(about: Finding['about'], text: string): Finding {
+function createOkFinding(about: Finding['about'], text: string): Finding {
   return { about, isFine: true, text, advice: null };
 }

@@ -1,4 +1,7 @@
-/** Fetches a backup from a node: to standard output in one try, or into a file in as many tries as it takes. */
+/**
+ * Downloads a backup from a running node, for `aethel backup`. A download to standard output gets a single attempt. A
+ * download to a file is resumed if the connection breaks.
+ */
 import { existsSync, lstatSync, statSync } from 'node:fs';
 import type { IncomingMessage } from 'node:http';
 import { pipeline } from 'node:stream/promises';
@@ -8,94 +11,140 @@ import { codeOf, CommandError, DamagedBackupError, EXIT, messageOf, RefusedError
 import { BackupReader } from '../protocol/backup/format.ts';
 import type { Call } from './command.ts';
 
-const BACKUP = '/api/lattice/backup';
-/** The pauses between tries are 1, 2, … 7 s. Together that is long enough for a node to start again. */
-const TRIES_MAX = 8;
-const PAUSE_MS = 1_000;
+const BACKUP_PATH = '/api/lattice/backup';
+/** The pauses between the attempts are 1, 2, … 7 s. Together they are long enough for a node to restart. */
+const MAX_ATTEMPTS = 8;
+const RETRY_DELAY_STEP_MS = 1_000;
 const STATUS_SERVER_ERROR = 500;
-const NO_ROOM: ReadonlySet<string> = new Set(['ENOSPC', 'EDQUOT', 'EFBIG']);
+const OUT_OF_SPACE_CODES: ReadonlySet<string> = new Set(['ENOSPC', 'EDQUOT', 'EFBIG']);
 
-/** A backup that has arrived. */
+/** The result of a completed download. `aethel backup --json` prints this object as it is. */
 export interface Download {
-  /** "-": standard output */
+  /** The path of the backup, or "-" if it was written to standard output. */
   readonly file: string;
   readonly bytes: number;
-  /** keys whose values the node could not read */
+  /** The keys that are missing from the backup, because the node could not read their values. */
   readonly omitted: readonly string[];
 }
 
 /**
- * Does not verify the records. This command usually runs in the node's container: verifying would take the node's
- * memory, and the node gives up on a slow reader.
+ * Writes a backup to standard output, without verifying the signatures of its records. This command usually runs in the
+ * node's container, where verifying would use the node's memory. It would also slow the download, and a node aborts a
+ * backup whose reader is too slow.
  */
-export async function printBackup(call: Call): Promise<Download> {
-  const response = await openBackup(call, BACKUP);
+export async function printBackup(context: Call): Promise<Download> {
+  const response = await requestBackup(context, BACKUP_PATH);
+
   let bytes = 0;
-  const omitted: string[] = [];
+  const omittedKeys: string[] = [];
   try {
-    for await (const piece of checked(response, omitted)) {
-      bytes += piece.length;
-      await call.write(piece);
+    for await (const chunk of readCheckedChunks(response, omittedKeys)) {
+      bytes += chunk.length;
+      await context.write(chunk);
     }
   } catch (error) {
-    throw incomplete(error, '');
+    throw createIncompleteBackupError(error, '');
   }
-  return { file: '-', bytes, omitted };
+  return { file: '-', bytes, omitted: omittedKeys };
 }
 
-/**
- * Resumes what an earlier command left. Verifies after the download, because a node gives up on a slow reader.
- *
- * A backup that omits values does not replace an existing file, which may have the last copy of them.
- */
-export async function saveBackup(call: Call, file: string): Promise<Download> {
-  const { warn } = call;
-  if (!isReplaceable(file))
+/** Downloads a backup to a file. If an earlier command left a partial download of this file, it is resumed. */
+export async function saveBackup(context: Call, file: string): Promise<Download> {
+  if (!canReplace(file))
     throw new CommandError(
       `"${file}" is not a regular file; name one, or "-" for standard output`,
       EXIT.store,
     );
-  const draft = new BackupDraft(file);
-  for (let tries = 1; ; tries++) {
-    const held = Array.from(await draft.held(), ([author, sequence]) => `${author}:${sequence}`).join();
+
+  const partialDownload = new BackupDraft(file);
+  for (let attempt = 1; ; attempt++) {
+    const receivedSequences = await partialDownload.held();
     try {
-      const response = await openBackup(call, held === '' ? BACKUP : `${BACKUP}?held=${held}`);
-      const omitted: string[] = [];
-      await pipeline(checked(response, omitted), draft.next());
-      const name = omitted.length > 0 && existsSync(file) ? `${file}.incomplete` : file;
-      const flaw = await draft.finish(held !== '', name);
-      if (flaw === null) return { file: name, bytes: statSync(name).size, omitted };
-      if (held === '') throw new DamagedBackupError(flaw);
-      throw new Error('the partial download does not match the state of the node');
+      return await attemptDownload(context, file, partialDownload, receivedSequences);
     } catch (error) {
-      if (error instanceof DamagedBackupError) throw error;
-      const status = error instanceof RefusedError ? error.status : null;
-      if (status !== null && status < STATUS_SERVER_ERROR) throw error;
-      else if (error instanceof CommandError && tries === 1 && draft.isEmpty) throw error;
-      if (tries === TRIES_MAX || isOfFile(error))
-        throw incomplete(error, draft.isEmpty ? '' : `; the same command resumes from ${draft.directory}`);
-      warn(`${messageOf(error)}; ${draft.isEmpty ? 'starting over' : 'resuming'} in ${tries} s`);
-      await sleep(tries * PAUSE_MS);
+      if (isPermanentFailure(error)) throw error;
+      // If the very first request fails, the address or the credentials are probably wrong.
+      const hasFailedAtOnce = error instanceof CommandError && attempt === 1 && partialDownload.isEmpty;
+      if (hasFailedAtOnce) throw error;
+
+      if (attempt === MAX_ATTEMPTS || isLocalFileError(error)) {
+        const advice = partialDownload.isEmpty
+          ? ''
+          : `; the same command resumes from ${partialDownload.directory}`;
+        throw createIncompleteBackupError(error, advice);
+      }
+
+      const nextStep = partialDownload.isEmpty ? 'starting over' : 'resuming';
+      context.warn(`${messageOf(error)}; ${nextStep} in ${attempt} s`);
+      await sleep(attempt * RETRY_DELAY_STEP_MS);
     }
   }
 }
 
-/** The finished backup is renamed to `file`. That would destroy a device, a named pipe or a symbolic link. */
-function isReplaceable(file: string): boolean {
-  if (file === '' || file.endsWith('/')) return false;
-  return lstatSync(file, { throwIfNoEntry: false })?.isFile() ?? true;
+/**
+ * Makes one attempt to complete the download. The backup is verified only after it has arrived, because a node aborts a
+ * backup whose reader is too slow.
+ *
+ * @param receivedSequences For each node that wrote records, the highest sequence number that has already arrived.
+ */
+async function attemptDownload(
+  context: Call,
+  file: string,
+  partialDownload: BackupDraft,
+  receivedSequences: ReadonlyMap<string, number>,
+): Promise<Download> {
+  const isResumed = receivedSequences.size > 0;
+  const sequenceList = Array.from(receivedSequences, ([author, sequence]) => `${author}:${sequence}`).join();
+  const path = isResumed ? `${BACKUP_PATH}?held=${sequenceList}` : BACKUP_PATH;
+  const response = await requestBackup(context, path);
+
+  const omittedKeys: string[] = [];
+  await pipeline(readCheckedChunks(response, omittedKeys), partialDownload.next());
+
+  // A backup that omits values must not replace an existing file, which may hold the last copy of those values.
+  const mustKeepExistingFile = omittedKeys.length > 0 && existsSync(file);
+  const destination = mustKeepExistingFile ? `${file}.incomplete` : file;
+
+  const verificationError = await partialDownload.finish(isResumed, destination);
+  if (verificationError === null)
+    return { file: destination, bytes: statSync(destination).size, omitted: omittedKeys };
+
+  if (!isResumed) throw new DamagedBackupError(verificationError);
+  // The earlier attempts may be at fault. `finish` has discarded them, so the next attempt starts from the beginning.
+  throw new Error('the partial download does not match the state of the node');
 }
 
-async function openBackup({ node, has, warn }: Call, path: string): Promise<IncomingMessage> {
-  const response = await node().open(path);
-  // The backup is not refused, because this node may have the only copy of some records.
+/** Returns whether a retry would fail in the same way: the node sent a damaged backup, or rejected the request. */
+function isPermanentFailure(error: unknown): boolean {
+  if (error instanceof DamagedBackupError) return true;
+  return error instanceof RefusedError && error.status < STATUS_SERVER_ERROR;
+}
+
+/**
+ * Returns whether the path is a regular file or does not exist yet. The finished backup is renamed to this path, which
+ * would destroy a device, a named pipe or a symbolic link.
+ */
+function canReplace(file: string): boolean {
+  if (file === '' || file.endsWith('/')) return false;
+
+  const stats = lstatSync(file, { throwIfNoEntry: false });
+  return stats === undefined || stats.isFile();
+}
+
+/** Sends the request, and acts on the headers with which a node reports that its backup may lack data. */
+async function requestBackup(context: Call, path: string): Promise<IncomingMessage> {
+  const response = await context.node().open(path);
+
+  // The backup of a recovering node is still accepted, because that node may have the only copy of some records.
   if ('aethel-recovering' in response.headers)
-    warn(
+    context.warn(
       'this node is recovering from a loss, so its backup may lack confirmed writes; ' +
         'keep the earlier backups, and take one at another node',
     );
 
-  if (!('aethel-incomplete' in response.headers) || has('incomplete')) return response;
+  const isNodeFull = 'aethel-incomplete' in response.headers;
+  if (!isNodeFull || context.has('incomplete')) return response;
+
   response.destroy();
   throw new CommandError(
     'this node is full, so its backup lacks records; use another node, or back up each one with --incomplete',
@@ -103,25 +152,32 @@ async function openBackup({ node, has, warn }: Call, path: string): Promise<Inco
   );
 }
 
-/** Checks the form and the checksum, and adds to `omitted`. @throws when the backup is cut off */
-async function* checked(
+/**
+ * Yields the chunks of the response unchanged, while checking the structure and the checksum of the backup.
+ *
+ * @param omittedKeys Receives the keys that the backup lists as omitted.
+ * @throws CodecError if the backup is malformed or truncated.
+ */
+async function* readCheckedChunks(
   response: IncomingMessage,
-  omitted: string[],
+  omittedKeys: string[],
 ): AsyncGenerator<Buffer, void, undefined> {
   const reader = new BackupReader();
   for await (const chunk of response) {
-    for (const part of reader.push(chunk as Buffer)) if (part.type === 'omitted') omitted.push(...part.keys);
+    for (const part of reader.push(chunk as Buffer)) {
+      if (part.type === 'omitted') omittedKeys.push(...part.keys);
+    }
     yield chunk as Buffer;
   }
   reader.end();
 }
 
-/** Whether it is a local file error, which a retry would not fix. */
-function isOfFile(error: unknown): boolean {
-  return error instanceof Error && ('path' in error || NO_ROOM.has(codeOf(error)));
+/** Returns whether the error comes from the local file system, so that a retry would not fix it. */
+function isLocalFileError(error: unknown): boolean {
+  return error instanceof Error && ('path' in error || OUT_OF_SPACE_CODES.has(codeOf(error)));
 }
 
-function incomplete(cause: unknown, advice: string): CommandError {
-  const exitCode = isOfFile(cause) ? EXIT.store : EXIT.refused;
+function createIncompleteBackupError(cause: unknown, advice: string): CommandError {
+  const exitCode = isLocalFileError(cause) ? EXIT.store : EXIT.refused;
   return new CommandError(`the backup is not complete: ${messageOf(cause)}${advice}`, exitCode, { cause });
 }

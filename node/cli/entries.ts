@@ -1,10 +1,13 @@
 /**
- * `get`, `put`, `del`, `list`: entries of the lattice. A value is JSON. These commands read and print it in three
- * forms, and each form returns exactly what it was given:
+ * Defines the commands `get`, `put`, `del` and `list`, which read and write keys through a running node. This file also
+ * exports the functions with which all commands print keys and values safely.
  *
- *   text     a JSON string, without its quotes and escapes; must be UTF-8
- *   json     the JSON itself
- *   base64   any bytes, which are stored as a string in base64
+ * Every stored value is JSON. The option `--as` selects one of three formats, and in each format `get` prints exactly
+ * the bytes that `put` was given:
+ *
+ *   text     The input must be UTF-8, and is stored as a JSON string.
+ *   json     The input is JSON, and is stored as it is.
+ *   base64   The input may be any bytes, and is stored as a JSON string in base64.
  */
 import { isUtf8 } from 'node:buffer';
 import { fstatSync, readFileSync } from 'node:fs';
@@ -15,12 +18,21 @@ import type { Call, Command } from './command.ts';
 import { membersOf } from './raw-json.ts';
 import { ENTRY, pagesOf } from './whole-state.ts';
 
-const FORMS = ['text', 'json', 'base64'] as const;
-type Form = (typeof FORMS)[number];
-const STATUS_NOT_FOUND = 404;
-const UNITS_MS = new Map(Object.entries({ ms: 1, s: 1_000, m: 60_000, h: 3_600_000, d: 86_400_000 }));
+const VALUE_FORMATS = ['text', 'json', 'base64'] as const;
+type ValueFormat = (typeof VALUE_FORMATS)[number];
 
-const W: readonly [string, string] = [
+const STATUS_NOT_FOUND = 404;
+const STDIN_DESCRIPTOR = 0;
+const MILLISECONDS_BY_UNIT = new Map(
+  Object.entries({ ms: 1, s: 1_000, m: 60_000, h: 3_600_000, d: 86_400_000 }),
+);
+
+/** Matches a key without white space or invisible characters (`\p{C}`) that does not start with a quote. */
+const PLAIN_KEY_PATTERN = /^[^"\s\p{C}][^\s\p{C}]*$/u;
+/** Matches control and other invisible characters, and the Unicode line and paragraph separators. */
+const INVISIBLE_CHARACTER_PATTERN = /[\p{C}\p{Zl}\p{Zp}]/gu;
+
+const WRITE_CONCERN_OPTION: readonly [string, string] = [
   '-w, --w <members>',
   'how many members must have it on disk before the answer: a number, majority, all or zones:N',
 ];
@@ -34,7 +46,7 @@ export const ENTRY_COMMANDS: readonly Command[] = [
     options: [['--as <form>', 'text (default): a string as it is, anything else as JSON; json; base64']],
     help: 'Exits with 7 if the key has no value. With --json, it prints the whole answer of the node.',
     examples: ['aethel get hello', 'aethel get logo --as base64 > logo.png'],
-    run: get,
+    run: runGet,
   },
   {
     name: 'put',
@@ -45,7 +57,7 @@ export const ENTRY_COMMANDS: readonly Command[] = [
       ['--as <form>', 'what the value is: text (default), json, or base64 (any bytes, stored in base64)'],
       ['--file <file>', 'read the value from this file, "-" for standard input'],
       ['--ttl <time>', 'the value expires after this time: a number and ms, s, m, h or d'],
-      W,
+      WRITE_CONCERN_OPTION,
     ],
     examples: [
       'aethel put hello world',
@@ -53,17 +65,17 @@ export const ENTRY_COMMANDS: readonly Command[] = [
       'aethel put session/ada open --ttl 15m',
       'aethel put logo --file logo.png --as base64',
     ],
-    run: put,
+    run: runPut,
   },
   {
     name: 'del',
     summary: 'delete a key, or all keys with a prefix',
     args: '[key]',
     asksNode: true,
-    options: [['--prefix <text>', 'delete all keys that begin with this'], W],
+    options: [['--prefix <text>', 'delete all keys that begin with this'], WRITE_CONCERN_OPTION],
     help: 'Exits with 7 if the key has no value. A prefix without keys is no error.',
     examples: ['aethel del hello', 'aethel del --prefix session/'],
-    run: del,
+    run: runDelete,
   },
   {
     name: 'list',
@@ -81,133 +93,185 @@ export const ENTRY_COMMANDS: readonly Command[] = [
       'quotes, as in JSON. With --json, each line is the JSON of one entry. Values that the node cannot read ' +
       'are named on standard error, and the command then exits with 7.',
     examples: ['aethel list --prefix orders/ --limit 10', 'aethel list --json | jq -r .key'],
-    run: list,
+    run: runList,
   },
 ];
 
-async function get({ args, value, isJson, node, write, warn }: Call): Promise<number> {
-  const form = formOf(value('as'));
-  const answer = await node().ask(`${ENTRY}?key=${encoded(args[0] ?? '')}`, { expected: [STATUS_NOT_FOUND] });
-  if (isJson) await write(`${answer.text}\n`);
-  if (answer.status === STATUS_NOT_FOUND) {
-    if (!isJson) warn(`${shown(args[0])} has no value`);
+async function runGet(context: Call): Promise<number> {
+  const [key = ''] = context.args;
+  const format = parseValueFormat(context.value('as'));
+  const client = context.node();
+  const response = await client.ask(`${ENTRY}?key=${encoded(key)}`, { expected: [STATUS_NOT_FOUND] });
+  const hasValue = response.status !== STATUS_NOT_FOUND;
+
+  if (context.isJson) {
+    await context.write(`${response.text}\n`);
+    return hasValue ? EXIT.ok : EXIT.no;
+  }
+  if (!hasValue) {
+    context.warn(`${shown(key)} has no value`);
     return EXIT.no;
   }
-  if (isJson) return EXIT.ok;
-  const members = membersOf(answer.text);
-  if (members.get('conflict') === 'true')
-    warn('other writes to this key were made at the same time; --json shows them');
-  await write(inForm(members.get('value') ?? 'null', form));
-  // For people only: a file or a program gets exactly the value.
-  if (process.stdout.isTTY) await write('\n');
+
+  const fields = membersOf(response.text);
+  if (fields.get('conflict') === 'true')
+    context.warn('other writes to this key were made at the same time; --json shows them');
+  await context.write(decodeValue(fields.get('value') ?? 'null', format));
+
+  // Only a terminal gets a final newline. A file or a program gets exactly the value.
+  if (process.stdout.isTTY) await context.write('\n');
   return EXIT.ok;
 }
 
-async function put({ args, value, node, say }: Call): Promise<undefined> {
-  const [key, given] = args;
-  const file = value('file');
-  if ((given === undefined) === (file === undefined)) throw new CommandError('put needs a value or --file');
-  const bytes = given === undefined ? await readInput(file ?? '-') : Buffer.from(unbroken(given));
-  const body = `{${keyField(key)},"value":${jsonOf(bytes, formOf(value('as')))}${ttlOf(value('ttl'))}}`;
-  const { text } = await node().ask(ENTRY + demand(value('w')), { method: 'POST', body });
-  printWrite(say, text);
+async function runPut(context: Call): Promise<undefined> {
+  const [key, valueArgument] = context.args;
+  const file = context.value('file');
+  if (!isExactlyOneGiven(valueArgument, file)) throw new CommandError('put needs a value or --file');
+
+  const bytes =
+    valueArgument === undefined ? await readInput(file ?? '-') : Buffer.from(requireUtf8(valueArgument));
+
+  // The body is built as text, because parsing and serialising the value could change it.
+  const keyField = formatKeyField(key);
+  const valueJson = encodeValue(bytes, parseValueFormat(context.value('as')));
+  const ttlField = formatTtlField(context.value('ttl'));
+  const body = `{${keyField},"value":${valueJson}${ttlField}}`;
+
+  const response = await context
+    .node()
+    .ask(ENTRY + formatWriteConcernQuery(context), { method: 'POST', body });
+  printWriteResult(context, response.text);
 }
 
-async function del(call: Call): Promise<number> {
-  const { args, value, node, say, warn } = call;
-  const prefix = value('prefix');
-  if ((args[0] === undefined) === (prefix === undefined))
-    throw new CommandError('del needs a key or --prefix');
-  if (prefix !== undefined) return delPrefix(call, unbroken(prefix));
-  const { status, text } = await node().ask(ENTRY + demand(value('w')), {
+async function runDelete(context: Call): Promise<number> {
+  const [key] = context.args;
+  const prefix = context.value('prefix');
+  if (!isExactlyOneGiven(key, prefix)) throw new CommandError('del needs a key or --prefix');
+  if (prefix !== undefined) return deleteByPrefix(context, requireUtf8(prefix));
+
+  const response = await context.node().ask(ENTRY + formatWriteConcernQuery(context), {
     method: 'POST',
-    body: `{${keyField(args[0])},"delete":true}`,
+    body: `{${formatKeyField(key)},"delete":true}`,
     expected: [STATUS_NOT_FOUND],
   });
-  if (status === STATUS_NOT_FOUND) {
-    warn(`${shown(args[0])} has no value`);
+  if (response.status === STATUS_NOT_FOUND) {
+    context.warn(`${shown(key)} has no value`);
     return EXIT.no;
   }
-  printWrite(say, text);
+
+  printWriteResult(context, response.text);
   return EXIT.ok;
 }
 
-async function delPrefix({ value, node, say }: Call, prefix: string): Promise<number> {
-  const path = `/api/lattice/delete-prefix${demand(value('w'))}`;
-  const client = node();
-  let deleted = 0;
-  let after: string | null = null;
+/** Deletes all keys with a prefix. The node deletes one page of keys for each request. */
+async function deleteByPrefix(context: Call, prefix: string): Promise<number> {
+  const path = `/api/lattice/delete-prefix${formatWriteConcernQuery(context)}`;
+  const client = context.node();
+
+  let deletedCount = 0;
+  let afterKey: string | null = null;
   do {
-    const { text } = await client.ask(path, { method: 'POST', body: JSON.stringify({ prefix, after }) });
-    const page = JSON.parse(text) as { readonly count: number; readonly next_after: string | null };
-    deleted += page.count;
-    after = page.next_after;
-  } while (after !== null);
-  say(`deleted ${deleted === 1 ? '1 key' : `${deleted} keys`}`, { deleted });
+    const body: string = JSON.stringify({ prefix, after: afterKey });
+    const response = await client.ask(path, { method: 'POST', body });
+    const page = JSON.parse(response.text) as { readonly count: number; readonly next_after: string | null };
+    deletedCount += page.count;
+    afterKey = page.next_after;
+  } while (afterKey !== null);
+
+  const countText = deletedCount === 1 ? '1 key' : `${deletedCount} keys`;
+  context.say(`deleted ${countText}`, { deleted: deletedCount });
   return EXIT.ok;
 }
 
-async function list(call: Call): Promise<number> {
-  const { value, has, isJson, node, write } = call;
-  let code: number = EXIT.ok;
-  const limit = value('limit') ?? 'Infinity';
+async function runList(context: Call): Promise<number> {
+  const limit = context.value('limit') ?? 'Infinity';
   if (!/^([1-9]\d{0,14}|Infinity)$/.test(limit)) throw new CommandError(`--limit ${limit} is not a count`);
-  const after = value('after');
-  const prefix = value('prefix');
-  const listed = {
-    filter: (has('keys') ? '&keys=1' : '') + (prefix === undefined ? '' : `&prefix=${encoded(prefix)}`),
-    start: after === undefined ? '' : `&after=${encoded(after)}`,
+
+  const prefix = context.value('prefix');
+  const afterKey = context.value('after');
+  const keysOnlyQuery = context.has('keys') ? '&keys=1' : '';
+  const prefixQuery = prefix === undefined ? '' : `&prefix=${encoded(prefix)}`;
+  const afterQuery = afterKey === undefined ? '' : `&after=${encoded(afterKey)}`;
+
+  let hasUnreadableValues = false;
+  const pages = pagesOf(context.node(), {
+    filter: keysOnlyQuery + prefixQuery,
+    start: afterQuery,
     limit: Number(limit),
-    onUnreadable: (keys: readonly string[]) => {
-      warnUnreadable(call, keys);
-      if (keys.length > 0) code = EXIT.no;
+    onUnreadable: (keys) => {
+      warnUnreadable(context, keys);
+      if (keys.length > 0) hasUnreadableValues = true;
     },
-  };
-  for await (const entries of pagesOf(node(), listed)) {
-    const lines = entries.map((entry) => {
-      if (isJson) return entry.replaceAll(/[\r\n]/g, ' ');
-      if (has('keys')) return shown(JSON.parse(entry) as string);
-      const members = membersOf(entry);
-      const key = shown(JSON.parse(members.get('key') ?? '""') as string);
-      return `${key}\t${visible(members.get('value') ?? '')}`;
-    });
-    await write(lines.map((line) => `${line}\n`).join(''));
+  });
+
+  for await (const items of pages) {
+    const lines = items.map((itemJson) => `${formatListItem(context, itemJson)}\n`);
+    await context.write(lines.join(''));
   }
-  return code;
+  return hasUnreadableValues ? EXIT.no : EXIT.ok;
 }
 
-/** Names the keys that a listing, a watch or a backup omits. */
-export function warnUnreadable({ warn }: Call, keys: readonly string[]): void {
-  for (const key of keys) warn(`omitted, because its value is damaged at this node: ${shown(key)}`);
+/**
+ * Formats one line of `aethel list`.
+ *
+ * @param itemJson The JSON text of an entry, or of a key alone if `--keys` was given.
+ */
+function formatListItem(context: Call, itemJson: string): string {
+  if (context.isJson) return itemJson.replaceAll(/[\r\n]/g, ' ');
+  if (context.has('keys')) return shown(JSON.parse(itemJson) as string);
+
+  const fields = membersOf(itemJson);
+  const key = JSON.parse(fields.get('key') ?? '""') as string;
+  const valueJson = fields.get('value') ?? '';
+  return `${shown(key)}\t${visible(valueJson)}`;
 }
 
-function printWrite(say: Call['say'], text: string): void {
-  const { acks, version } = JSON.parse(text) as { readonly acks: number; readonly version: string };
-  say(`on disk at ${acks === 1 ? '1 member' : `${acks} members`}, version ${version}`, JSON.parse(text));
+/** Warns about each key that a listing, a watch or a backup omits because the node cannot read its value. */
+export function warnUnreadable(context: Call, keys: readonly string[]): void {
+  for (const key of keys) context.warn(`omitted, because its value is damaged at this node: ${shown(key)}`);
 }
 
-/** @returns the `ttl_ms` field of the request body, with its leading comma */
-function ttlOf(given: string | undefined): string {
-  if (given === undefined) return '';
-  const [, count, unit = ''] = /^([1-9]\d{0,11})([a-z]+)$/.exec(given) ?? [];
-  const unitMs = UNITS_MS.get(unit);
+function printWriteResult(context: Call, responseText: string): void {
+  const result = JSON.parse(responseText) as { readonly acks: number; readonly version: string };
+  const memberCountText = result.acks === 1 ? '1 member' : `${result.acks} members`;
+  context.say(`on disk at ${memberCountText}, version ${result.version}`, result);
+}
+
+function isExactlyOneGiven(first: string | undefined, second: string | undefined): boolean {
+  if (first === undefined) return second !== undefined;
+  return second === undefined;
+}
+
+/**
+ * Converts a duration such as `15m` to the `ttl_ms` field of a request body, with a leading comma. Returns an empty
+ * string if no duration was given.
+ */
+function formatTtlField(duration: string | undefined): string {
+  if (duration === undefined) return '';
+
+  const [, count, unit = ''] = /^([1-9]\d{0,11})([a-z]+)$/.exec(duration) ?? [];
+  const unitMs = MILLISECONDS_BY_UNIT.get(unit);
   if (unitMs === undefined)
-    throw new CommandError(`--ttl ${given} is not a duration like 500ms, 30s, 15m, 12h or 7d`);
+    throw new CommandError(`--ttl ${duration} is not a duration like 500ms, 30s, 15m, 12h or 7d`);
   return `,"ttl_ms":${Number(count) * unitMs}`;
 }
 
-function formOf(given = 'text'): Form {
-  const form = FORMS.find((one) => one === given);
-  if (form === undefined) throw new CommandError(`--as must be one of ${FORMS.join(', ')}`);
-  return form;
+function parseValueFormat(name = 'text'): ValueFormat {
+  const format = VALUE_FORMATS.find((candidate) => candidate === name);
+  if (format === undefined) throw new CommandError(`--as must be one of ${VALUE_FORMATS.join(', ')}`);
+  return format;
 }
 
-function jsonOf(bytes: Buffer, form: Form): string {
-  if (form === 'base64') return JSON.stringify(bytes.toString('base64'));
+/** Converts the input of `put` to the JSON text that is stored. */
+function encodeValue(bytes: Buffer, format: ValueFormat): string {
+  if (format === 'base64') return JSON.stringify(bytes.toString('base64'));
   if (!isUtf8(bytes)) throw new CommandError('the value is not UTF-8; --as base64 stores any bytes');
-  // Unlike `toString`, a decoder would drop a byte order mark.
+
+  // `toString` keeps a byte order mark, which a TextDecoder would drop.
   const text = bytes.toString('utf8');
-  if (form === 'text') return JSON.stringify(text);
+  if (format === 'text') return JSON.stringify(text);
+
+  // The text is parsed only to validate it.
   try {
     JSON.parse(text);
   } catch (error) {
@@ -216,56 +280,86 @@ function jsonOf(bytes: Buffer, form: Form): string {
   return text;
 }
 
-function inForm(json: string, form: Form): string | Uint8Array {
-  if (form === 'json' || (form === 'text' && !json.startsWith('"'))) return json;
+/** Converts stored JSON text to the output of `get`. */
+function decodeValue(json: string, format: ValueFormat): string | Uint8Array {
+  if (format === 'json') return json;
+  if (format === 'text') return decodeTextValue(json);
+  return decodeBase64Value(json);
+}
+
+/** Returns a string without its quotes and escapes, and any other value as JSON. */
+function decodeTextValue(json: string): string {
+  const isString = json.startsWith('"');
+  if (!isString) return json;
+
+  const text = JSON.parse(json) as string;
+  if (!text.isWellFormed()) throw new CommandError('the value has a lone surrogate; --as json prints it');
+  return text;
+}
+
+function decodeBase64Value(json: string): Uint8Array {
   const value = JSON.parse(json) as unknown;
-  if (form === 'text' && String(value).isWellFormed()) return String(value);
-  if (form === 'text') throw new CommandError('the value has a lone surrogate; --as json prints it');
   const bytes = typeof value === 'string' ? Buffer.from(value, 'base64') : null;
+  // Node's decoder skips invalid characters, so only encoding the bytes again shows that the value was valid base64.
   if (bytes !== null && bytes.toString('base64') === value) return bytes;
   throw new CommandError('the value is not in base64');
 }
 
-function keyField(key = ''): string {
-  return `"key":${JSON.stringify(unbroken(key))}`;
+function formatKeyField(key = ''): string {
+  return `"key":${JSON.stringify(requireUtf8(key))}`;
 }
 
+/** Encodes a key or a prefix from the command line for the query string of a URL. */
 export function encoded(key: string): string {
-  return encodeURIComponent(unbroken(key));
+  return encodeURIComponent(requireUtf8(key));
 }
 
-/** Node replaces bytes of an argument that are not UTF-8, so another key or value would be written. */
-function unbroken(argument: string): string {
+/**
+ * Returns a command-line argument unchanged, or throws if it was not valid UTF-8. Node replaces invalid bytes with
+ * U+FFFD, so the command would otherwise use another key or value than the user gave.
+ */
+function requireUtf8(argument: string): string {
   if (!argument.includes('\ufffd') && argument.isWellFormed()) return argument;
   throw new CommandError('an argument is not UTF-8; a value can come from a file, with --file');
 }
 
-function demand(w: string | undefined): string {
-  return w === undefined ? '' : `?w=${encodeURIComponent(w)}`;
+/** Returns the query string for the option `-w`, which sets how many members must store a write before it succeeds. */
+function formatWriteConcernQuery(context: Call): string {
+  const writeConcern = context.value('w');
+  return writeConcern === undefined ? '' : `?w=${encodeURIComponent(writeConcern)}`;
 }
 
-/** Standard input may be non-blocking. A synchronous read would then fail whenever the pipe is empty. */
+/** Reads a whole file. The path "-" stands for standard input. */
 async function readInput(file: string): Promise<Buffer> {
   try {
-    // The stream of a directory is empty, but a read fails.
-    if (file === '-' && fstatSync(0).isDirectory()) return readFileSync(0);
-    return await (file === '-' ? buffer(process.stdin) : readFile(file));
+    if (file !== '-') return await readFile(file);
+
+    // If standard input is a directory, its stream is silently empty. A direct read throws the error that we want.
+    if (fstatSync(STDIN_DESCRIPTOR).isDirectory()) return readFileSync(STDIN_DESCRIPTOR);
+
+    // Standard input may be non-blocking, and a synchronous read would then fail whenever the pipe is empty.
+    return await buffer(process.stdin);
   } catch (error) {
     throw new CommandError(`${file} cannot be read (${codeOf(error)})`, EXIT.store);
   }
 }
 
-/** The key as it is, or in quotes where that could be misread, or would move the terminal's cursor. */
+/** Formats a key for output. A key that could be misread, or could control the terminal, is quoted as a JSON string. */
 export function shown(key = ''): string {
-  return /^[^"\s\p{C}][^\s\p{C}]*$/u.test(key) ? key : visible(JSON.stringify(key));
+  return PLAIN_KEY_PATTERN.test(key) ? key : visible(JSON.stringify(key));
 }
 
-/** JSON text with invisible characters as escapes, which mean the same in JSON. */
+/** Replaces the invisible characters in JSON text with `\uXXXX` escapes, which have the same meaning in JSON. */
 export function visible(json: string): string {
-  return json.replaceAll(/[\p{C}\p{Zl}\p{Zp}]/gu, (character) =>
-    Array.from(
-      { length: character.length },
-      (_, at) => `\\u${character.charCodeAt(at).toString(16).padStart(4, '0')}`,
-    ).join(''),
-  );
+  return json.replaceAll(INVISIBLE_CHARACTER_PATTERN, toUnicodeEscapes);
+}
+
+/** Returns one escape for each UTF-16 code unit, so a character above U+FFFF becomes two escapes. */
+function toUnicodeEscapes(character: string): string {
+  let escapes = '';
+  for (let index = 0; index < character.length; index += 1) {
+    const hexDigits = character.charCodeAt(index).toString(16).padStart(4, '0');
+    escapes += `\\u${hexDigits}`;
+  }
+  return escapes;
 }

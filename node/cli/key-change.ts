@@ -1,12 +1,14 @@
 /**
- * `key list|add|use|remove`: changes the cluster's key in three steps, in the file that the nodes read (ADR 40).
+ * Implements `aethel key list|add|use|remove`, which rotate the cluster key, the secret that all nodes share, without
+ * downtime (ADR 40). Each of the three steps rewrites the key file that the nodes read:
  *
- *   add      members may use a new key, too
- *   use      nodes use the new key, and members may use the old one
- *   remove   only the new key is valid
+ *   add      Nodes still use the old key, and also accept a new key.
+ *   use      Nodes use the new key, and still accept the old key.
+ *   remove   Nodes accept only the new key.
  *
- * Nodes notice each step by themselves. If a step came too early, nodes that had not read the previous one would
- * briefly be refused. So each step waits until the previous one is old enough.
+ * Running nodes notice each change of the file by themselves. If a step came too early, the nodes that had not yet read
+ * the previous step would be refused for a short time. So `use` and `remove` wait until the previous change is old
+ * enough.
  */
 import { randomBytes } from 'node:crypto';
 import { realpathSync, statSync } from 'node:fs';
@@ -22,59 +24,83 @@ import { replaceFile } from '../system/files.ts';
 export type KeyStep = 'list' | 'add' | 'use' | 'remove';
 
 /** A node notices a change within 2 s, and replaces its connections in the 8 s after that. */
-const STEP_PAUSE_MS = 10_000;
+const MIN_STEP_INTERVAL_MS = 10_000;
+const KEY_BYTES = 32;
 
-/** The keys in the file, by fingerprint, and what to do next. */
-export interface KeyReport {
-  readonly keys: readonly { readonly fingerprint: string; readonly use: 'in use' | 'accepted' }[];
-  readonly advice: string | null;
-}
-
-/** @throws KeygenError, leaving the file unchanged */
-export async function changeKey(step: KeyStep, file: string, pauseMs = STEP_PAUSE_MS): Promise<KeyReport> {
-  const keys = keysOf(file);
-  if (step === 'list') return { keys: describe(keys), advice: null };
-  let release: (() => void) | undefined;
-  try {
-    // No waiting for the lock: a second `key use` would undo the first.
-    release = lockFile(file, 0);
-    // Another command may have changed the keys before we had the lock.
-    const next = nextKeys(step, keysOf(file));
-    const ageMs = Math.max(0, Date.now() - statSync(file).mtimeMs);
-    if (step !== 'add') await sleep(Math.max(0, pauseMs - ageMs));
-    replaceFile(realpathSync(file), keyFileText(next));
-    return { keys: describe(next), advice: ADVICE[step] };
-  } catch (error) {
-    if (error instanceof KeygenError) throw error;
-    throw new KeygenError(`cannot write ${file}: ${reasonOf(error)}`);
-  } finally {
-    release?.();
-  }
-}
-
-const ADVICE = {
+const ADVICE_AFTER_STEP = {
   add: 'Next: key use. To cancel the change: key remove.',
   use: 'Next: key remove. To go back: key use.',
   remove: 'Only the key in use is left.',
 } as const;
 
-function keysOf(file: string): ClusterKeys {
-  const { bytes, accepted } = readKeyFile(file);
-  return { own: clusterKeyOf({ bytes }), accepted: accepted && clusterKeyOf({ bytes: accepted }) };
+/** The state of the key file after a step. */
+export interface KeyReport {
+  /** The fingerprint and the role of each key in the file. */
+  readonly keys: readonly { readonly fingerprint: string; readonly use: 'in use' | 'accepted' }[];
+  /** What the operator can do next. It is null after `list`. */
+  readonly advice: string | null;
 }
 
-function nextKeys(step: Exclude<KeyStep, 'list'>, { own, accepted }: ClusterKeys): ClusterKeys {
+/**
+ * Applies one step of the rotation to the key file. The step `list` changes nothing.
+ *
+ * @param minIntervalMs How old the previous change of the file must be before `use` or `remove` changes it again.
+ * @throws KeygenError if the step is not possible now, or the file cannot be used. The file is then unchanged.
+ */
+export async function changeKey(
+  step: KeyStep,
+  file: string,
+  minIntervalMs = MIN_STEP_INTERVAL_MS,
+): Promise<KeyReport> {
+  // This read also rejects an unusable file before the lock is taken.
+  const keysBeforeLock = readClusterKeys(file);
+  if (step === 'list') return { keys: describeKeys(keysBeforeLock), advice: null };
+
+  let releaseLock: (() => void) | undefined;
+  try {
+    // The command fails instead of waiting for the lock, because a second `key use` would undo the first.
+    releaseLock = lockFile(file, 0);
+
+    // The keys are read again, because another command may have changed them before the lock was taken.
+    const newKeys = applyStep(step, readClusterKeys(file));
+
+    const fileAgeMs = Math.max(0, Date.now() - statSync(file).mtimeMs);
+    if (step !== 'add') await sleep(Math.max(0, minIntervalMs - fileAgeMs));
+
+    replaceFile(realpathSync(file), keyFileText(newKeys));
+    return { keys: describeKeys(newKeys), advice: ADVICE_AFTER_STEP[step] };
+  } catch (error) {
+    if (error instanceof KeygenError) throw error;
+    throw new KeygenError(`cannot write ${file}: ${reasonOf(error)}`);
+  } finally {
+    releaseLock?.();
+  }
+}
+
+function readClusterKeys(file: string): ClusterKeys {
+  const secret = readKeyFile(file);
+  const keyInUse = clusterKeyOf({ bytes: secret.bytes });
+  const acceptedKey = secret.accepted === null ? null : clusterKeyOf({ bytes: secret.accepted });
+  return { own: keyInUse, accepted: acceptedKey };
+}
+
+/** Returns the keys that the file holds after the step. */
+function applyStep(step: Exclude<KeyStep, 'list'>, keys: ClusterKeys): ClusterKeys {
+  const { own: keyInUse, accepted: acceptedKey } = keys;
   if (step === 'add') {
-    if (accepted === null) return { own, accepted: randomBytes(32) };
+    if (acceptedKey === null) return { own: keyInUse, accepted: randomBytes(KEY_BYTES) };
     throw new KeygenError(
       'there are two keys already; finish that change first, with key use and key remove',
     );
   }
-  if (accepted === null) throw new KeygenError('there is only one key; begin with key add');
-  return step === 'use' ? { own: accepted, accepted: own } : { own, accepted: null };
+
+  if (acceptedKey === null) throw new KeygenError('there is only one key; begin with key add');
+  if (step === 'use') return { own: acceptedKey, accepted: keyInUse };
+  return { own: keyInUse, accepted: null };
 }
 
-function describe({ own, accepted }: ClusterKeys): KeyReport['keys'] {
-  const first = { fingerprint: fingerprintOf(own), use: 'in use' } as const;
-  return accepted === null ? [first] : [first, { fingerprint: fingerprintOf(accepted), use: 'accepted' }];
+function describeKeys(keys: ClusterKeys): KeyReport['keys'] {
+  const keyInUse = { fingerprint: fingerprintOf(keys.own), use: 'in use' } as const;
+  if (keys.accepted === null) return [keyInUse];
+  return [keyInUse, { fingerprint: fingerprintOf(keys.accepted), use: 'accepted' }];
 }

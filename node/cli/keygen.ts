@@ -1,6 +1,7 @@
 /**
- * `keygen`: writes a random cluster key to a file that only its owner can read. A full disk or a kill leaves either the
- * whole file or none. An existing key is never replaced, and an existing file without a key is refused.
+ * Implements `aethel keygen`, which writes a random cluster key (the secret that all nodes share) to a file that only
+ * its owner can read. The write is atomic, so a full disk or a killed process leaves either the whole file or no file.
+ * An existing file is never replaced: it is kept if it holds a valid key, and reported as an error otherwise.
  */
 import { randomBytes } from 'node:crypto';
 import { existsSync, mkdirSync } from 'node:fs';
@@ -10,44 +11,60 @@ import { readSecret, type Secret } from '../config/secrets.ts';
 import { KeygenError } from '../errors.ts';
 import { createFile } from '../system/files.ts';
 
+/** `made` means that a new file was written, and `kept` means that the file already held a valid key. */
 export type KeygenOutcome = 'made' | 'kept';
 
-/** Creates the directory too. @throws KeygenError */
+const KEY_BYTES = 32;
+
+/**
+ * Creates the key file and its directory, unless the file exists.
+ *
+ * @throws KeygenError if the file cannot be written, or exists without a valid key.
+ */
 export function makeKeyFile(file: string): KeygenOutcome {
   try {
     mkdirSync(dirname(file), { recursive: true, mode: 0o700 });
-    const key = `${randomBytes(32).toString('hex')}\n`;
-    return existsSync(file) || !createFile(file, key) ? keepValid(file) : 'made';
+    const keyText = `${randomBytes(KEY_BYTES).toString('hex')}\n`;
+
+    if (!existsSync(file)) {
+      // `createFile` returns false if another process has created the file in the meantime.
+      const wasCreated = createFile(file, keyText);
+      if (wasCreated) return 'made';
+    }
+
+    // This throws unless the existing file holds a valid key.
+    readKeyFile(file);
+    return 'kept';
   } catch (error) {
     if (error instanceof KeygenError) throw error;
     throw new KeygenError(`cannot write ${file}: ${reasonOf(error)}`);
   }
 }
 
-function keepValid(file: string): KeygenOutcome {
-  readKeyFile(file);
-  return 'kept';
-}
-
-/** @throws KeygenError when a node would refuse the file */
+/**
+ * Reads and validates a key file in the same way as a node does.
+ *
+ * @throws KeygenError if a node would refuse the file.
+ */
 export function readKeyFile(file: string): Secret {
   const problems: string[] = [];
   const secret = readSecret('AETHEL_CLUSTER_KEY', {
     given: { AETHEL_CLUSTER_KEY_FILE: file },
     files: disk,
-    complain: (_, problem) => problems.push(problem),
-    // The node logs warnings when it starts.
+    complain: (_name, problem) => problems.push(problem),
+    // Warnings are ignored here, because the node logs them when it starts.
     warn: () => undefined,
   });
   if (secret !== null) return secret;
-  // A name that leads to no file may be the key itself.
-  const name = existsSync(file) ? file : 'the key file';
+
+  // A path that does not exist is not printed, because the user may have passed the key itself by mistake.
+  const displayName = existsSync(file) ? file : 'the key file';
   throw new KeygenError(
-    `${name} cannot be used: ${problems.join('; ')}. keygen creates a new key where there is none`,
+    `${displayName} cannot be used: ${problems.join('; ')}. keygen creates a new key where there is none`,
   );
 }
 
-/** Node's message begins with the code. */
+/** Returns the message of an error from the file system. Node starts such a message with the error code. */
 export function reasonOf(error: unknown): string {
   return typeof error === 'object' && error !== null && 'message' in error
     ? String(error.message)

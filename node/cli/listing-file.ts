@@ -1,41 +1,75 @@
-/** Reads what `aethel list --json` prints: one entry on each line. Values keep their exact JSON text. */
+/**
+ * Parses the output of `aethel list --json`, for `aethel import`. Each line of such a listing is the JSON of one entry.
+ * The values keep their JSON text, because parsing and serialising a value could change it.
+ */
 import { z } from 'zod';
 import type { Entry } from '../backup/into-cluster.ts';
 import { CommandError, EXIT } from '../errors.ts';
 import { entryOf } from './whole-state.ts';
 
-const Line = z.object({ key: z.string(), value: z.unknown().nonoptional(), expires_at: z.int().optional() });
-const STRING_OR_BLANKS = /("[^"\\]*(?:\\.[^"\\]*)*")|\s+/g;
-const UTF8 = new TextDecoder('utf-8', { fatal: true });
-/** Several times an entry with the most siblings and the largest values. */
-const LINE_BYTES_MAX = 8_388_608;
+const ListedEntrySchema = z.object({
+  key: z.string(),
+  value: z.unknown().nonoptional(),
+  expires_at: z.int().optional(),
+});
 
-/** @throws CommandError at a line that is no entry */
-export async function* entriesIn(bytes: AsyncIterable<Uint8Array>): AsyncGenerator<Entry, void, undefined> {
-  let rest = Buffer.alloc(0);
-  let number = 1;
-  // Not `readline`: it replaces bad UTF-8, and ends lines at U+2028, which JSON strings may contain.
-  for await (const piece of bytes) {
-    rest = Buffer.concat([rest, piece]);
-    for (let end = rest.indexOf('\n'); end >= 0; end = rest.indexOf('\n')) {
-      yield* parse(rest.subarray(0, end), number++);
-      rest = rest.subarray(end + 1);
+/** Matches either a JSON string, which it captures, or a run of white space. */
+const STRING_OR_WHITESPACE = /("[^"\\]*(?:\\.[^"\\]*)*")|\s+/g;
+const STRICT_UTF8_DECODER = new TextDecoder('utf-8', { fatal: true });
+/** This is several times the size of the largest entry, one with the most conflicting values of the largest size. */
+const MAX_LINE_BYTES = 8_388_608;
+
+/**
+ * Yields the entries of a listing, and skips blank lines.
+ *
+ * @throws CommandError at the first line that is too long or is not an entry.
+ */
+export async function* entriesIn(chunks: AsyncIterable<Uint8Array>): AsyncGenerator<Entry, void, undefined> {
+  let unparsedBytes = Buffer.alloc(0);
+  let lineNumber = 1;
+
+  // `readline` is not used, because it replaces invalid UTF-8, and ends lines at U+2028, which JSON strings may
+  // contain.
+  for await (const chunk of chunks) {
+    unparsedBytes = Buffer.concat([unparsedBytes, chunk]);
+
+    let lineEnd = unparsedBytes.indexOf('\n');
+    while (lineEnd >= 0) {
+      const entry = parseLine(unparsedBytes.subarray(0, lineEnd), lineNumber);
+      if (entry !== null) yield entry;
+
+      lineNumber += 1;
+      unparsedBytes = unparsedBytes.subarray(lineEnd + 1);
+      lineEnd = unparsedBytes.indexOf('\n');
     }
-    if (rest.length > LINE_BYTES_MAX) throw new CommandError(`line ${number} is too long`, EXIT.store);
+
+    if (unparsedBytes.length > MAX_LINE_BYTES)
+      throw new CommandError(`line ${lineNumber} is too long`, EXIT.store);
   }
-  yield* parse(rest, number);
+
+  // The last line may lack a newline.
+  const lastEntry = parseLine(unparsedBytes, lineNumber);
+  if (lastEntry !== null) yield lastEntry;
 }
 
-/** @returns nothing for a blank line */
-function parse(line: Buffer, number: number): readonly Entry[] {
+/** Returns the entry on a line, or null if the line is blank. */
+function parseLine(line: Buffer, lineNumber: number): Entry | null {
   try {
-    const text = UTF8.decode(line);
-    if (text.trim() === '') return [];
-    Line.parse(JSON.parse(text));
-    return [entryOf(text.replaceAll(STRING_OR_BLANKS, '$1'))];
+    const text = STRICT_UTF8_DECODER.decode(line);
+    if (text.trim() === '') return null;
+
+    // The schema only validates the line. The entry is then cut from the text, which must have no white space outside
+    // of strings.
+    ListedEntrySchema.parse(JSON.parse(text));
+    const compactText = text.replaceAll(STRING_OR_WHITESPACE, '$1');
+    return entryOf(compactText);
   } catch (cause) {
-    throw new CommandError(`line ${number} is not an entry of "aethel list --json" in UTF-8`, EXIT.store, {
-      cause,
-    });
+    throw new CommandError(
+      `line ${lineNumber} is not an entry of "aethel list --json" in UTF-8`,
+      EXIT.store,
+      {
+        cause,
+      },
+    );
   }
 }

@@ -1,4 +1,10 @@
-/** Runs one command of `aethel`. A failure is one line on standard error, and an exit code. */
+/**
+ * The entry point of the `aethel` command line: parses the arguments and runs one command. A failure is reported as one
+ * line on standard error and an exit code.
+ *
+ * This folder holds all commands. Read command.ts next, which describes how a command is defined, and then commands.ts,
+ * which lists them. program.ts builds the argument parser, and node-client.ts sends the requests to a running node.
+ */
 import { CommanderError } from 'commander';
 import { codeOf, CommandError, EXIT, messageOf, StartError } from '../errors.ts';
 import { exitOnStop } from '../app/signals.ts';
@@ -7,46 +13,62 @@ import { commandsWith } from './commands.ts';
 import { parserOf } from './program.ts';
 
 /**
- * @param words the arguments of the process
- * @param start runs a node until it stops
+ * Runs the command that the arguments select, and sets the exit code of the process.
+ *
+ * @param args The arguments of the process, without the program's name.
+ * @param runNode Starts a node, and resolves when the node has stopped.
  */
-export async function runCommand(words: readonly string[], start: () => Promise<void>): Promise<void> {
-  let onClosedPipe: Command['onClosedPipe'];
-  process.stdout.on('error', (error) => {
-    if (codeOf(error) === 'EPIPE') {
-      if (onClosedPipe === undefined) return;
-      if (onClosedPipe === 'stop') process.exit(EXIT.ok);
-    }
-    console.error(`aethel: cannot write to standard output (${codeOf(error)})`);
-    process.exit(EXIT.store);
-  });
-  const parser = parserOf(commandsWith(start), async (command, call) => {
-    onClosedPipe = command.onClosedPipe;
+export async function runCommand(args: readonly string[], runNode: () => Promise<void>): Promise<void> {
+  // This is set as soon as the command is known.
+  let closedPipePolicy: Command['onClosedPipe'];
+  process.stdout.on('error', (error) => handleStdoutError(error, closedPipePolicy));
+
+  const parser = parserOf(commandsWith(runNode), async (command, context) => {
+    closedPipePolicy = command.onClosedPipe;
     if (command.runsUntilStopped === true) exitOnStop(EXIT.ok);
-    const code = await command.run(call);
-    if (code !== undefined) process.exitCode = code;
+
+    const exitCode = await command.run(context);
+    if (exitCode !== undefined) process.exitCode = exitCode;
   });
+
   try {
-    await parser.parseAsync(words, { from: 'user' });
+    await parser.parseAsync(args, { from: 'user' });
   } catch (error) {
+    // Commander also throws after it has printed the help or the version.
     if (error instanceof CommanderError && error.exitCode === 0) return;
-    console.error(`aethel: ${describe(error)}`);
-    process.exitCode = exitCodeOf(error);
+
+    console.error(`aethel: ${describeFailure(error)}`);
+    process.exitCode = getExitCode(error);
   }
 }
 
-function describe(error: unknown): string {
-  if (!(error instanceof CommanderError)) return messageOf(error);
-  // Thrown when a command group is given without a subcommand.
-  if (error.code === 'commander.help') return 'a command is missing, see --help';
-  return `${error.message
-    .replace(/^error: /, '')
-    .replaceAll(/\s+/g, ' ')
-    .replace(/\.$/, '')}, see --help`;
+/** Ends the process with an error, unless the reader has closed the pipe and the command allows that. */
+function handleStdoutError(error: unknown, closedPipePolicy: Command['onClosedPipe']): void {
+  if (codeOf(error) === 'EPIPE') {
+    if (closedPipePolicy === undefined) return;
+    if (closedPipePolicy === 'stop') process.exit(EXIT.ok);
+  }
+
+  console.error(`aethel: cannot write to standard output (${codeOf(error)})`);
+  process.exit(EXIT.store);
 }
 
-/** An error without an exit code of its own is treated as a file error. */
-function exitCodeOf(error: unknown): number {
+function describeFailure(error: unknown): string {
+  if (!(error instanceof CommanderError)) return messageOf(error);
+
+  // Commander uses this code when a group of commands, such as `key`, is given without a subcommand.
+  if (error.code === 'commander.help') return 'a command is missing, see --help';
+
+  const oneLineMessage = error.message
+    .replace(/^error: /, '')
+    .replaceAll(/\s+/g, ' ')
+    .replace(/\.$/, '');
+  return `${oneLineMessage}, see --help`;
+}
+
+function getExitCode(error: unknown): number {
   if (error instanceof CommanderError) return EXIT.config;
-  return error instanceof CommandError || error instanceof StartError ? error.exitCode : EXIT.store;
+  if (error instanceof CommandError || error instanceof StartError) return error.exitCode;
+  // Any other error is assumed to come from a file or the store.
+  return EXIT.store;
 }

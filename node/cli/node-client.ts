@@ -1,9 +1,10 @@
 /**
- * Asks a running node over its HTTP API. Responses stay text, because parsing and serialising a value may change it:
- * `-0` loses its sign, and names that look like numbers change their order.
+ * The HTTP client with which the commands send requests to a running node. Response bodies are returned as text,
+ * because parsing and serialising a stored JSON value may change it: `-0` loses its sign, and property names that look
+ * like numbers change their order.
  */
 import { once } from 'node:events';
-import { request as requestHttp, type IncomingMessage } from 'node:http';
+import { request as requestHttp, type IncomingMessage, type OutgoingHttpHeaders } from 'node:http';
 import { request as requestHttps } from 'node:https';
 import type { SecureContextOptions } from 'node:tls';
 import { codeOf, CommandError, EXIT, messageOf, RefusedError } from '../errors.ts';
@@ -14,119 +15,153 @@ export interface Answer {
   readonly text: string;
 }
 
-/** A request to the node. */
 export interface Question {
   readonly method?: 'GET' | 'HEAD' | 'POST';
-  /** JSON text */
+  /** The body of the request, as JSON text. */
   readonly body?: string;
-  /** how long the node may be silent */
+  /** The request fails if the node sends nothing for this long. The default is 65 s. */
   readonly silenceMaxMs?: number;
-  /** damaged values are to be named, and not to fail the request */
+  /** If true, the node lists the keys whose values are damaged, instead of failing the whole request. */
   readonly isLenient?: boolean;
-  /** statuses that the caller understands, beside 2xx; others are thrown */
+  /** The statuses besides 2xx that the caller handles. Any other status is thrown as a RefusedError. */
   readonly expected?: readonly number[];
 }
 
-/** A write may wait for up to 60 s for other members. */
-const SILENCE_MAX_MS = 65_000;
+/** This is a little longer than the 60 s for which a write may wait for other members. */
+const DEFAULT_IDLE_TIMEOUT_MS = 65_000;
 const STATUS_UNAUTHORIZED = 401;
 const STATUS_NOT_FOUND = 404;
-const NO_VALUE = 'urn:aethel:problem:not-found';
+/** The problem type (RFC 9457) with which a node reports that a key has no value. */
+const KEY_NOT_FOUND_PROBLEM = 'urn:aethel:problem:not-found';
+/** An error message quotes at most this many characters of a response that does not come from a node. */
+const MAX_QUOTED_BODY_LENGTH = 300;
 
-/** A proxy sends these when it gets no answer. */
+/** A proxy responds with these statuses when it gets no response from the node. */
 const GATEWAY_STATUSES: ReadonlySet<number> = new Set([502, 503, 504]);
 
-/** OpenSSL's codes for a certificate whose authority is unknown. */
-const UNKNOWN_AUTHORITY = /^UNABLE_TO_(VERIFY_LEAF|GET_ISSUER)|SELF_SIGNED_CERT|^CERT_SIGNATURE_FAILURE/;
+/** Matches OpenSSL's error codes for a certificate whose authority is unknown. */
+const UNKNOWN_AUTHORITY_PATTERN =
+  /^UNABLE_TO_(VERIFY_LEAF|GET_ISSUER)|SELF_SIGNED_CERT|^CERT_SIGNATURE_FAILURE/;
 
 export const CUT_OFF = 'the node reaches no other member, so its data may be old';
 
-/** The HTTP client with which commands ask one node. */
+/** Sends requests to one node. */
 export class NodeClient {
-  /** without a slash at the end */
+  /** The base URL of the node, without a trailing slash. */
   readonly url: string;
   readonly #token: string | null;
   readonly #tls: SecureContextOptions | null;
-  #hasWarned = false;
+  #hasWarnedAboutIsolation = false;
 
-  /** @param tls null: the cluster is not known to use TLS */
+  /**
+   * @param token The bearer token for the HTTP API, or null to send none.
+   * @param tls The certificates for HTTPS, or null if the cluster is not known to use TLS.
+   */
   constructor(url: string, token: string | null, tls: SecureContextOptions | null = null) {
     this.url = url;
     this.#token = token;
     this.#tls = tls;
   }
 
-  /** Another node, with the same credentials. Members name each other by `http://`, which would expose the token. */
-  at(url: string): NodeClient {
-    return new NodeClient(this.#tls ? url.replace(/^http:/, 'https:') : url, this.#token, this.#tls);
+  /**
+   * Creates a client for another node, with the same credentials. Nodes always report their peers' URLs with `http://`.
+   * If the cluster uses TLS, that is changed to `https://`, so that the token is not sent in plain text.
+   */
+  at(peerUrl: string): NodeClient {
+    const url = this.#tls ? peerUrl.replace(/^http:/, 'https:') : peerUrl;
+    return new NodeClient(url, this.#token, this.#tls);
   }
 
-  /** @throws CommandError when the node does not answer, or refuses */
-  async ask(path: string, question: Question = {}): Promise<Answer> {
-    const response = await this.open(path, { ...question, expected: null });
+  /**
+   * Sends a request, and reads the whole response.
+   *
+   * @throws CommandError if the node does not respond, or responds with an unexpected status.
+   */
+  async ask(path: string, options: Question = {}): Promise<Answer> {
+    const response = await this.open(path, { ...options, expected: null });
     const status = response.statusCode ?? 0;
-    const text = await this.#textOf(response);
-    if (response.headers['aethel-cut-off'] !== undefined && !this.#hasWarned) {
-      this.#hasWarned = true;
+    const text = await this.#readBody(response);
+
+    const isNodeIsolated = response.headers['aethel-cut-off'] !== undefined;
+    if (isNodeIsolated && !this.#hasWarnedAboutIsolation) {
+      this.#hasWarnedAboutIsolation = true;
       console.error(`aethel: ${CUT_OFF}`);
     }
-    if (question.method === 'POST' && GATEWAY_STATUSES.has(status) && !text.includes('urn:aethel:'))
-      throw this.#unreachable(`a proxy says ${status}, and the request may have been applied`);
-    // A wrong path or a proxy also gives 404, which says nothing about a key.
-    const isMisrouted = status === STATUS_NOT_FOUND && !text.includes(NO_VALUE);
-    if (isSuccess(status) || (question.expected?.includes(status) === true && !isMisrouted))
-      return { status, text };
-    throw this.#refused(status, text);
+
+    // The node's own error responses contain a problem type that starts with `urn:aethel:`.
+    const isProxyError = GATEWAY_STATUSES.has(status) && !text.includes('urn:aethel:');
+    if (options.method === 'POST' && isProxyError)
+      throw this.#createUnreachableError(`a proxy says ${status}, and the request may have been applied`);
+
+    // A wrong path or a proxy also causes a 404, which the caller must not mistake for a missing key.
+    const isMisrouted = status === STATUS_NOT_FOUND && !text.includes(KEY_NOT_FOUND_PROBLEM);
+    const isExpected = options.expected?.includes(status) === true && !isMisrouted;
+    if (isSuccess(status) || isExpected) return { status, text };
+    throw this.#createRefusedError(status, text);
   }
 
-  /** As `ask`, for an answer that is read piece by piece. @param question `expected` null: any status */
+  /**
+   * Sends a request, and returns the response as a stream.
+   *
+   * @throws CommandError if the node does not respond, or if the status is not 2xx. Set `expectedStatuses` to null to
+   *   accept any status.
+   */
   async open(
     path: string,
-    question: Omit<Question, 'expected'> & { readonly expected?: null } = {},
+    options: Omit<Question, 'expected'> & { readonly expected?: null } = {},
   ): Promise<IncomingMessage> {
-    const { method = 'GET', body, silenceMaxMs } = question;
-    const request = (this.url.startsWith('https:') ? requestHttps : requestHttp)(this.url + path, {
-      method,
+    const createRequest = this.url.startsWith('https:') ? requestHttps : requestHttp;
+    const request = createRequest(this.url + path, {
+      method: options.method ?? 'GET',
       agent: false,
       ...this.#tls,
-      headers: {
-        ...(this.#token !== null && { authorization: `Bearer ${this.#token}` }),
-        ...(question.isLenient === true && { prefer: 'handling=lenient' }),
-        ...(body !== undefined && {
-          'content-type': 'application/json',
-          'content-length': Buffer.byteLength(body),
-        }),
-      },
+      headers: this.#createHeaders(options),
     });
-    const patienceMs = silenceMaxMs ?? SILENCE_MAX_MS;
-    request.setTimeout(patienceMs, () => request.destroy(new Error(`no answer for ${patienceMs / 1000} s`)));
-    request.end(body);
+
+    const timeoutMs = options.silenceMaxMs ?? DEFAULT_IDLE_TIMEOUT_MS;
+    request.setTimeout(timeoutMs, () => request.destroy(new Error(`no answer for ${timeoutMs / 1000} s`)));
+    request.end(options.body);
+
     let response: IncomingMessage;
     try {
       [response] = (await once(request, 'response')) as [IncomingMessage];
     } catch (error) {
-      throw this.#withoutResponse(error);
+      throw this.#createConnectionError(error);
     }
+
     const status = response.statusCode ?? 0;
-    if (isSuccess(status) || question.expected === null) return response;
-    throw this.#refused(status, await this.#textOf(response));
+    const isAnyStatusAccepted = options.expected === null;
+    if (isSuccess(status) || isAnyStatusAccepted) return response;
+    throw this.#createRefusedError(status, await this.#readBody(response));
   }
 
-  async #textOf(response: IncomingMessage): Promise<string> {
+  #createHeaders({ body, isLenient }: Pick<Question, 'body' | 'isLenient'>): OutgoingHttpHeaders {
+    const headers: OutgoingHttpHeaders = {};
+    if (this.#token !== null) headers.authorization = `Bearer ${this.#token}`;
+    if (isLenient === true) headers.prefer = 'handling=lenient';
+    if (body !== undefined) {
+      headers['content-type'] = 'application/json';
+      headers['content-length'] = Buffer.byteLength(body);
+    }
+    return headers;
+  }
+
+  async #readBody(response: IncomingMessage): Promise<string> {
     const chunks: Buffer[] = [];
     try {
       for await (const chunk of response) chunks.push(chunk as Buffer);
     } catch (error) {
-      throw this.#unreachable(error);
+      throw this.#createUnreachableError(error);
     }
     return Buffer.concat(chunks).toString('utf8');
   }
 
-  #refused(status: number, text: string): CommandError {
-    return new RefusedError(`${this.url} refused (${status}): ${reasonIn(text)}`, status);
+  #createRefusedError(status: number, body: string): CommandError {
+    return new RefusedError(`${this.url} refused (${status}): ${describeErrorBody(body)}`, status);
   }
 
-  #withoutResponse(error: unknown): CommandError {
+  /** Explains why a request got no response, with advice for the common TLS mistakes. */
+  #createConnectionError(error: unknown): CommandError {
     const code = codeOf(error);
     if (code.endsWith('CERTIFICATE_REQUIRED'))
       return new RefusedError(
@@ -134,22 +169,25 @@ export class NodeClient {
           '--cert-file or AETHEL_CLI_CERT_FILE',
         STATUS_UNAUTHORIZED,
       );
-    if (UNKNOWN_AUTHORITY.test(code))
+
+    if (UNKNOWN_AUTHORITY_PATTERN.test(code))
       return new CommandError(
         `the certificate of ${this.url} is not trusted: name its ca.pem in --ca-file or AETHEL_CLI_CA_FILE`,
       );
-    // A node closes the connection without an alert when it does not accept a certificate.
-    if (this.#tls?.cert === undefined || !['ECONNRESET', 'EPIPE'].includes(code))
-      return this.#unreachable(error);
-    return this.#unreachable(
-      `${messageOf(error)}; is the client certificate expired, or from another authority?`,
-    );
+
+    // A node that does not accept a client certificate closes the connection without a TLS alert.
+    const hasClientCertificate = this.#tls?.cert !== undefined;
+    const wasConnectionClosed = ['ECONNRESET', 'EPIPE'].includes(code);
+    if (hasClientCertificate && wasConnectionClosed)
+      return this.#createUnreachableError(
+        `${messageOf(error)}; is the client certificate expired, or from another authority?`,
+      );
+
+    return this.#createUnreachableError(error);
   }
 
-  #unreachable(error: unknown): CommandError {
-    return new CommandError(`${this.url} does not answer: ${messageOf(error)}`, EXIT.unreachable, {
-      cause: error,
-    });
+  #createUnreachableError(cause: unknown): CommandError {
+    return new CommandError(`${this.url} does not answer: ${messageOf(cause)}`, EXIT.unreachable, { cause });
   }
 }
 
@@ -157,13 +195,13 @@ function isSuccess(status: number): boolean {
   return status >= 200 && status < 300;
 }
 
-/** The title and detail of an RFC 9457 problem. @returns the start of the text if it is not one */
-function reasonIn(text: string): string {
+/** Returns the title and the detail of an RFC 9457 problem document, or the start of any other body. */
+function describeErrorBody(body: string): string {
   try {
-    const { title, detail } = JSON.parse(text) as Readonly<Record<string, unknown>>;
+    const { title, detail } = JSON.parse(body) as Readonly<Record<string, unknown>>;
     if (typeof title === 'string' && typeof detail === 'string') return `${title}. ${detail}`;
   } catch {
     // The response may come from a proxy, in any format.
   }
-  return text.slice(0, 300).replaceAll(/\s+/g, ' ');
+  return body.slice(0, MAX_QUOTED_BODY_LENGTH).replaceAll(/\s+/g, ' ');
 }

@@ -1,8 +1,18 @@
-/** `status`, `members`, `health`: what a running node says about itself and the others. */
+/**
+ * Defines the commands `status`, `members` and `health`, which print what a running node reports about itself and the
+ * other members of its cluster.
+ *
+ * The output shows each node's *root*, the Merkle root hash of its state. Nodes with the same root hold the same data.
+ * It also shows whether a member *counts*, which means that it is included in the quorums for writes.
+ */
 import { EXIT } from '../errors.ts';
 import type { ReadyResponse, StatusResponse } from '../http/schemas.ts';
 import type { Command } from './command.ts';
 import type { NodeClient } from './node-client.ts';
+
+type PeerStatus = StatusResponse['peers'][number];
+/** The cells of one line of a table. */
+type TableRow = readonly string[];
 
 const STATUS_BAD_REQUEST = 400;
 const STATUS_UNAVAILABLE = 503;
@@ -13,9 +23,9 @@ export const NODE_COMMANDS: readonly Command[] = [
     summary: 'show the mode, the root and the members that a node reaches',
     asksNode: true,
     examples: ['aethel status', 'aethel status --at http://192.0.2.1:8000 --json'],
-    run: async ({ node, say }) => {
-      const status = await statusOf(node());
-      say(describe(status), status);
+    run: async (context) => {
+      const status = await statusOf(context.node());
+      context.say(formatStatus(status), status);
       return EXIT.ok;
     },
   },
@@ -24,10 +34,10 @@ export const NODE_COMMANDS: readonly Command[] = [
     summary: 'show every member that a node knows, and how it reaches them',
     asksNode: true,
     examples: ['aethel members'],
-    run: async ({ node, say }) => {
-      const status = await fetchStatusWithAllMembers(node());
+    run: async (context) => {
+      const status = await fetchStatusWithAllMembers(context.node());
       const { peer_id, zone, merkle_root, peers, members } = status;
-      say(describeMembers(status), { peer_id, zone, merkle_root, peers, members });
+      context.say(formatMembers(status), { peer_id, zone, merkle_root, peers, members });
       return EXIT.ok;
     },
   },
@@ -37,98 +47,141 @@ export const NODE_COMMANDS: readonly Command[] = [
     asksNode: true,
     help: 'Exits with 0 if the node is ready, with 7 if it is not, and with 5 if it does not answer.',
     examples: ['aethel health && echo ready'],
-    run: async ({ node, say }) => {
-      const { text } = await node().ask('/ready', { expected: [STATUS_UNAVAILABLE] });
-      const { status, reasons = [], warnings = [] } = JSON.parse(text) as Partial<ReadyResponse>;
-      const lines = [status ?? 'not ready', ...reasons, ...warnings.map((warning) => `warning: ${warning}`)];
-      say(lines.join('\n'), JSON.parse(text));
+    run: async (context) => {
+      const response = await context.node().ask('/ready', { expected: [STATUS_UNAVAILABLE] });
+      const readiness = JSON.parse(response.text) as Partial<ReadyResponse>;
+
+      const { status, reasons = [], warnings = [] } = readiness;
+      const warningLines = warnings.map((warning) => `warning: ${warning}`);
+      const lines = [status ?? 'not ready', ...reasons, ...warningLines];
+      context.say(lines.join('\n'), readiness);
       return status === 'ready' ? EXIT.ok : EXIT.no;
     },
   },
 ];
 
-export async function statusOf(node: NodeClient): Promise<StatusResponse> {
-  const { text } = await node.ask('/api/lattice/p2p/status');
-  return JSON.parse(text) as StatusResponse;
+export async function statusOf(client: NodeClient): Promise<StatusResponse> {
+  const response = await client.ask('/api/lattice/p2p/status');
+  return JSON.parse(response.text) as StatusResponse;
 }
 
-/** Nodes of 1.0 and 2.0 refuse the parameter. Their plain status names the peers and up to 64 absent members. */
-async function fetchStatusWithAllMembers(node: NodeClient): Promise<StatusResponse> {
-  const { status, text } = await node.ask('/api/lattice/p2p/status?members=all', {
+/**
+ * Fetches the status with the complete list of members. Nodes of versions 1.0 and 2.0 reject the parameter `members`.
+ * For those, this returns the ordinary status, which lists the peers and up to 64 absent members.
+ */
+async function fetchStatusWithAllMembers(client: NodeClient): Promise<StatusResponse> {
+  const response = await client.ask('/api/lattice/p2p/status?members=all', {
     expected: [STATUS_BAD_REQUEST],
   });
-  return status === STATUS_BAD_REQUEST ? statusOf(node) : (JSON.parse(text) as StatusResponse);
+  if (response.status === STATUS_BAD_REQUEST) return statusOf(client);
+  return JSON.parse(response.text) as StatusResponse;
 }
 
-function describe(status: StatusResponse): string {
-  const { name, slot, peer_id, sync_mode, forced_mode, mode_since, merkle_root, state_size } = status;
-  const reached = status.peers.filter(({ p2p, http }) => [p2p, http].some(({ state }) => state === 'alive'));
-  const unlike = reached.filter((peer) => peer.merkle_root !== null && peer.merkle_root !== merkle_root);
-  const { members } = status;
-  const rows = [
-    ['node', `${name}${slot === null ? '' : `, slot ${slot}`}`],
-    ['peer id', peer_id],
-    ...(status.zone === undefined ? [] : [['zone', status.zone]]),
-    ['mode', `${sync_mode} since ${dateOf(mode_since)}${forced_mode === null ? '' : ', forced'}`],
-    ['keys', String(state_size)],
-    ['root', merkle_root],
-    ['reaches', `${reached.length} of ${status.peers.length} peers, ${unlike.length} with another root`],
-    ...(members === undefined
-      ? []
-      : [['members', `${members.counted} count for w=, a majority is ${members.needed_majority}`]]),
-    ...(members?.zones ?? []).map((zone) => [
-      'in zone',
-      `${zone.name}: ${zone.reachable} of ${zone.counted} members reachable`,
-    ]),
-    ...(status.warnings ?? []).map((warning) => ['warning', warning]),
-  ];
-  return table(rows);
+/** Formats the output of `aethel status`: one label and one value on each line. */
+function formatStatus(status: StatusResponse): string {
+  const { peers, members } = status;
+  const rows: TableRow[] = [];
+
+  const slotNote = status.slot === null ? '' : `, slot ${status.slot}`;
+  rows.push(['node', `${status.name}${slotNote}`]);
+  rows.push(['peer id', status.peer_id]);
+  if (status.zone !== undefined) rows.push(['zone', status.zone]);
+
+  const forcedNote = status.forced_mode === null ? '' : ', forced';
+  rows.push(['mode', `${status.sync_mode} since ${dateOf(status.mode_since)}${forcedNote}`]);
+  rows.push(['keys', String(status.state_size)]);
+  rows.push(['root', status.merkle_root]);
+
+  const reachedPeers = peers.filter((peer) => [peer.p2p, peer.http].some((link) => link.state === 'alive'));
+  const divergedPeers = reachedPeers.filter(
+    (peer) => peer.merkle_root !== null && peer.merkle_root !== status.merkle_root,
+  );
+  rows.push([
+    'reaches',
+    `${reachedPeers.length} of ${peers.length} peers, ${divergedPeers.length} with another root`,
+  ]);
+
+  if (members !== undefined)
+    rows.push(['members', `${members.counted} count for w=, a majority is ${members.needed_majority}`]);
+  for (const zone of members?.zones ?? [])
+    rows.push(['in zone', `${zone.name}: ${zone.reachable} of ${zone.counted} members reachable`]);
+
+  for (const warning of status.warnings ?? []) rows.push(['warning', warning]);
+  return formatTable(rows);
 }
 
-function describeMembers(status: StatusResponse): string {
-  const absent = new Map(status.members?.absent.map((member) => [member.peer_id, member]));
-  const hasZones = [status, ...status.peers].some(({ zone }) => zone !== undefined);
-  const zoneCell = (text = '-'): readonly string[] => (hasZones ? [text] : []);
-  const counting = status.members?.counting && new Set(status.members.counting);
-  const countsCell = (id: string): string => {
-    const until = absent.get(id)?.counts_until;
-    if (until === null || counting?.has(id) === false) return 'no';
-    return until === undefined ? 'yes' : `until ${dateOf(until)}`;
+/** Formats the output of `aethel members`: a table with this node, its peers, and all other members that it knows. */
+function formatMembers(status: StatusResponse): string {
+  const absentMembers = new Map(status.members?.absent.map((member) => [member.peer_id, member]));
+  // Older nodes do not report which members count.
+  const countingList = status.members?.counting;
+  const countingIds = countingList === undefined ? undefined : new Set(countingList);
+
+  const describeCounting = (peerId: string): string => {
+    // This time is undefined for a member that is present, and null for an absent member that has stopped counting.
+    const countsUntilMs = absentMembers.get(peerId)?.counts_until;
+    if (countsUntilMs === null || countingIds?.has(peerId) === false) return 'no';
+    return countsUntilMs === undefined ? 'yes' : `until ${dateOf(countsUntilMs)}`;
   };
 
-  const rows = status.peers.map(({ peer_id, zone, url, p2p, http, merkle_root }) => {
-    const root = merkle_root === null ? 'unknown' : merkle_root === status.merkle_root ? 'same' : 'other';
-    return [peer_id, url ?? '-', linkOf(p2p), linkOf(http), root, countsCell(peer_id), ...zoneCell(zone)];
+  // The table has a column for the zone only if some node has a zone.
+  const hasZones = status.zone !== undefined || status.peers.some((peer) => peer.zone !== undefined);
+  const rows: TableRow[] = [];
+  const addRow = (cells: TableRow, zoneCell = '-'): void => {
+    rows.push(hasZones ? [...cells, zoneCell] : cells);
+  };
+
+  addRow(['PEER ID', 'URL', 'P2P', 'HTTP', 'ROOT', 'COUNTS'], 'ZONE');
+  addRow([status.peer_id, '(this node)', '-', '-', 'same', 'yes'], status.zone);
+
+  for (const peer of status.peers) {
+    const cells = [
+      peer.peer_id,
+      peer.url ?? '-',
+      describeLink(peer.p2p),
+      describeLink(peer.http),
+      describeRoot(peer.merkle_root, status.merkle_root),
+      describeCounting(peer.peer_id),
+    ];
+    addRow(cells, peer.zone);
+  }
+
+  // A node has no connection to members that it knows only from a backup, or to most members of a large cluster.
+  const unconnectedIds = new Set([...(countingIds ?? []), ...absentMembers.keys()]);
+  for (const peer of status.peers) unconnectedIds.delete(peer.peer_id);
+  for (const peerId of unconnectedIds) addRow([peerId, '-', '-', '-', 'unknown', describeCounting(peerId)]);
+
+  return formatTable(rows);
+}
+
+function describeRoot(peerRoot: string | null, localRoot: string): string {
+  if (peerRoot === null) return 'unknown';
+  return peerRoot === localRoot ? 'same' : 'other';
+}
+
+/** Describes the connection to a peer over one transport, with its round-trip time if the connection is alive. */
+function describeLink(link: PeerStatus['p2p']): string {
+  if (link.state !== 'alive' || link.rtt_ms === null) return link.state;
+  return `${link.state} ${link.rtt_ms.toFixed(1)} ms`;
+}
+
+/** Formats a time in ISO 8601, without fractions of a second. */
+export function dateOf(epochMs: number): string {
+  return new Date(epochMs).toISOString().replace(/\.\d+Z$/, 'Z');
+}
+
+/** Aligns the cells in columns, without trailing spaces. */
+function formatTable(rows: readonly TableRow[]): string {
+  const columnWidths: number[] = [];
+  for (const row of rows) {
+    for (const [column, cell] of row.entries()) {
+      columnWidths[column] = Math.max(columnWidths[column] ?? 0, cell.length);
+    }
+  }
+
+  const lines = rows.map((row) => {
+    const paddedCells = row.map((cell, column) => cell.padEnd(columnWidths[column] ?? 0));
+    return paddedCells.join('  ').trimEnd();
   });
-
-  // A node has no link with members that it knows only from a backup, or with most members of a large cluster.
-  const unlinked = new Set([...(counting ?? []), ...absent.keys()]);
-  for (const { peer_id } of status.peers) unlinked.delete(peer_id);
-  for (const id of unlinked) rows.push([id, '-', '-', '-', 'unknown', countsCell(id), ...zoneCell()]);
-
-  const own = [status.peer_id, '(this node)', '-', '-', 'same', 'yes', ...zoneCell(status.zone)];
-  return table([['PEER ID', 'URL', 'P2P', 'HTTP', 'ROOT', 'COUNTS', ...zoneCell('ZONE')], own, ...rows]);
-}
-
-function linkOf({ state, rtt_ms }: StatusResponse['peers'][number]['p2p']): string {
-  return rtt_ms === null || state !== 'alive' ? state : `${state} ${rtt_ms.toFixed(1)} ms`;
-}
-
-export function dateOf(ms: number): string {
-  return new Date(ms).toISOString().replace(/\.\d+Z$/, 'Z');
-}
-
-/** Rows of text with aligned columns, without blanks at the ends of lines. */
-function table(rows: readonly (readonly string[])[]): string {
-  const widths: number[] = [];
-  for (const row of rows)
-    for (const [i, cell] of row.entries()) widths[i] = Math.max(widths[i] ?? 0, cell.length);
-  return rows
-    .map((row) =>
-      row
-        .map((cell, i) => cell.padEnd(widths[i] ?? 0))
-        .join('  ')
-        .trimEnd(),
-    )
-    .join('\n');
+  return lines.join('\n');
 }

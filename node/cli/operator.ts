@@ -1,6 +1,8 @@
 /**
- * What an operator signs: who is a member. The operator's key lives in a directory that no node uses. A node with
- * AETHEL_OPERATOR_KEY believes only what this key signed about members (ADR 35).
+ * Implements `aethel operator init` and `aethel member admit|revoke|forget`, with which an operator decides which nodes
+ * are members of the cluster. Each decision is a *certificate*, a record that is signed with the operator's key. That
+ * key is kept in a directory that no node uses. A node that has AETHEL_OPERATOR_KEY set accepts only the decisions that
+ * this key signed (ADR 35).
  */
 import { CertifyResponse } from '../http/schemas.ts';
 import { IdentityError, OperatorError } from '../errors.ts';
@@ -9,49 +11,74 @@ import { isNodeId, type NodeId } from '../protocol/ids.ts';
 import { signCertificate, type MemberAction } from '../protocol/members/certificate.ts';
 import { loadOrCreateIdentity } from '../storage/identity.ts';
 
-/** Creates the operator's key, unless the directory has one. @returns the public key @throws IdentityError */
-export async function initOperator(dir: string): Promise<NodeId> {
-  return (await loadOrCreateIdentity(dir, { mayCreate: true })).id;
+/**
+ * Creates the operator's key, unless the directory already has one.
+ *
+ * @returns The public key, in the form of a peer id.
+ * @throws IdentityError if the key cannot be read or written.
+ */
+export async function initOperator(keyDirectory: string): Promise<NodeId> {
+  const identity = await loadOrCreateIdentity(keyDirectory, { mayCreate: true });
+  return identity.id;
 }
 
 /**
  * Admits, revokes or forgets members.
  *
- * @param names peer ids of nodes
- * @param dir holds the operator's signing key; null: no key, and the change applies to that node only (ADR 28)
- * @param send gives a node the body of `POST /api/lattice/members`, and returns its answer
- * @returns the number of members afterwards
- * @throws OperatorError, IdentityError, and what `send` throws
+ * @param peerIds The peer ids of the affected nodes, as the user typed them.
+ * @param keyDirectory The directory with the operator's key. If it is null, the change is not signed, and applies only
+ *   to the node that receives the request (ADR 28).
+ * @param send Posts a body to `/api/lattice/members` of a node, and returns the body of the response.
+ * @returns The number of members after the change.
+ * @throws OperatorError if a peer id is invalid or the key is missing, and IdentityError if the key is unusable. Errors
+ *   of `send` are passed on.
  */
 export async function certify(
-  word: MemberAction,
-  names: readonly string[],
-  dir: string | null,
+  action: MemberAction,
+  peerIds: readonly string[],
+  keyDirectory: string | null,
   send: (body: string) => Promise<string>,
 ): Promise<number> {
-  const ids = names.map((name): NodeId => {
-    if (isNodeId(name)) return name;
-    throw new OperatorError(`${name} is not a peer id; see peer_id in the node's status`);
+  const nodeIds = peerIds.map(parsePeerId);
+  // The HTTP API calls the action `word`.
+  const body =
+    keyDirectory === null
+      ? { word: action, members: nodeIds }
+      : { certificates: await signCertificates(action, nodeIds, keyDirectory) };
+
+  const responseText = await send(JSON.stringify(body));
+  const response = CertifyResponse.parse(JSON.parse(responseText));
+  return response.admitted;
+}
+
+function parsePeerId(text: string): NodeId {
+  if (isNodeId(text)) return text;
+  throw new OperatorError(`${text} is not a peer id; see peer_id in the node's status`);
+}
+
+/** Signs one certificate for each node, and returns the certificates in base64. */
+async function signCertificates(
+  action: MemberAction,
+  nodeIds: readonly NodeId[],
+  keyDirectory: string,
+): Promise<readonly string[]> {
+  const operator = await loadOperatorIdentity(keyDirectory);
+  const nowMs = Date.now();
+
+  return nodeIds.map((nodeId, index) => {
+    // The index gives distinct sequence numbers to certificates that are signed in the same millisecond.
+    const certificate = signCertificate(operator, nodeId, action, nowMs, index);
+    return Buffer.from(certificate.bytes).toString('base64');
   });
-  const body = dir === null ? { word, members: ids } : { certificates: await signed(word, ids, dir) };
-  return CertifyResponse.parse(JSON.parse(await send(JSON.stringify(body)))).admitted;
 }
 
-/** Certificates, base64. */
-async function signed(word: MemberAction, ids: readonly NodeId[], dir: string): Promise<readonly string[]> {
-  const operator = await operatorOf(dir);
-  const now = Date.now();
-  return ids.map((id, i) =>
-    Buffer.from(signCertificate(operator, id, word, now, i).bytes).toString('base64'),
-  );
-}
-
-/** The operator's key is kept like that of a node. */
-async function operatorOf(dir: string): Promise<Identity> {
+/** Loads the operator's key, which is stored in the same format as the identity key of a node. */
+async function loadOperatorIdentity(keyDirectory: string): Promise<Identity> {
   try {
-    return await loadOrCreateIdentity(dir, { mayCreate: false });
+    return await loadOrCreateIdentity(keyDirectory, { mayCreate: false });
   } catch (error) {
-    if (!(error instanceof IdentityError) || error.code !== 'GONE') throw error;
-    throw new OperatorError(`${dir} has no operator's key; \`operator init\` creates one`);
+    const isKeyMissing = error instanceof IdentityError && error.code === 'GONE';
+    if (!isKeyMissing) throw error;
+    throw new OperatorError(`${keyDirectory} has no operator's key; \`operator init\` creates one`);
   }
 }

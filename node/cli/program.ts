@@ -1,4 +1,7 @@
-/** Makes the argument parser from the table of commands, and gives each command its arguments as a `Call`. */
+/**
+ * Builds the argument parser of `aethel` from the command definitions (command.ts), with the commander package. When a
+ * command is selected, the parser passes it a `CommandContext` with its arguments and options.
+ */
 import { Command as Parser } from 'commander';
 import { EXIT } from '../errors.ts';
 import { VERSION } from '../version.ts';
@@ -7,7 +10,7 @@ import { clientOf, TARGET_OPTIONS } from './target.ts';
 
 const JSON_OPTION: readonly [string, string] = ['--json', 'print JSON'];
 
-/** The exit codes, as `--help` and the reference show them. */
+/** The description of the exit codes, as `--help` and the reference documentation show it. */
 export const EXIT_CODES = `Exit codes:
   ${EXIT.ok}    done, or yes
   ${EXIT.crash}    crashed, or a node could not stop within 5 s
@@ -19,52 +22,88 @@ export const EXIT_CODES = `Exit codes:
   ${EXIT.no}    the answer is no: no value, not ready, or a check found a problem
   ${EXIT.interrupted}  interrupted by a signal`;
 
-/** @param run runs the command that the arguments name */
+/**
+ * Creates the parser for the whole command line.
+ *
+ * @param runCommand Is called with the command that the arguments select.
+ */
 export function parserOf(
   commands: readonly Command[],
-  run: (command: Command, call: Call) => Promise<void>,
+  runCommand: (command: Command, context: Call) => Promise<void>,
 ): Parser {
-  const top = strict(new Parser('aethel'))
+  const rootParser = configureStrictParsing(new Parser('aethel'))
     .description('A node of Aethel Lattice, and the commands to use and operate it.')
     .version(VERSION, '--version')
     .addHelpText('after', `\n${EXIT_CODES}\n\n\`aethel <command> --help\` has details and examples.`);
-  const groups = new Map<string, Parser>();
+
+  const groupParsers = new Map<string, Parser>();
   for (const command of commands) {
+    // In the name `key add`, the group is `key` and the last word is `add`.
     const words = command.name.split(' ');
-    const own = words.pop() ?? '';
-    const parent = groupOf(words, top, groups);
-    if (parent !== top) parent.summary([...parent.commands.map((one) => one.name()), own].join(', '));
-    const parser = strict(parent.command(`${own}${command.args === undefined ? '' : ` ${command.args}`}`));
-    parser.summary(command.summary).description(sentence(command.summary));
-    for (const [flags, text] of optionsOf(command)) parser.option(flags, text);
-    const { help, examples = [] } = command;
-    if (help !== undefined) parser.addHelpText('after', `\n${help}`);
-    if (examples.length > 0)
-      parser.addHelpText('after', `\nExamples:\n${examples.map((line) => `  ${line}`).join('\n')}`);
-    parser.action(() => run(command, callOf(parser)));
+    const groupWords = words.slice(0, -1);
+    const lastWord = words.at(-1) ?? '';
+    const parentParser = getOrCreateGroupParser(groupWords, rootParser, groupParsers);
+
+    // The summary of a group is the list of its subcommands.
+    if (parentParser !== rootParser) {
+      const earlierSubcommands = parentParser.commands.map((subcommand) => subcommand.name());
+      parentParser.summary([...earlierSubcommands, lastWord].join(', '));
+    }
+
+    const argsSyntax = command.args === undefined ? '' : ` ${command.args}`;
+    const commandParser = configureStrictParsing(parentParser.command(`${lastWord}${argsSyntax}`));
+    addOptionsAndHelp(commandParser, command);
+    commandParser.action(() => runCommand(command, createContext(commandParser)));
   }
-  return top;
+  return rootParser;
 }
 
+/** Lists all options that a command accepts: its own, and the shared options that apply to it. */
 export function optionsOf(command: Command): NonNullable<Command['options']> {
-  const { options = [], asksNode = false, isPlain = false } = command;
-  return [...options, ...(asksNode ? TARGET_OPTIONS : []), ...(isPlain ? [] : [JSON_OPTION])];
+  const options = [...(command.options ?? [])];
+  if (command.asksNode === true) options.push(...TARGET_OPTIONS);
+  if (command.isPlain !== true) options.push(JSON_OPTION);
+  return options;
 }
 
-/** The parser of `key` in `key add`. */
-function groupOf(words: readonly string[], top: Parser, groups: Map<string, Parser>): Parser {
-  let parent = top;
-  for (const [i, word] of words.entries()) {
-    const name = words.slice(0, i + 1).join(' ');
-    const group = groups.get(name) ?? strict(parent.command(word));
-    groups.set(name, group);
-    parent = group;
+/** Capitalises the summary of a command, and adds a full stop. */
+export function sentence(summary: string): string {
+  return `${summary.charAt(0).toUpperCase()}${summary.slice(1)}.`;
+}
+
+function addOptionsAndHelp(parser: Parser, command: Command): void {
+  parser.summary(command.summary).description(sentence(command.summary));
+  for (const [flags, description] of optionsOf(command)) parser.option(flags, description);
+
+  const { help, examples = [] } = command;
+  if (help !== undefined) parser.addHelpText('after', `\n${help}`);
+  if (examples.length > 0) {
+    const indentedExamples = examples.map((line) => `  ${line}`).join('\n');
+    parser.addHelpText('after', `\nExamples:\n${indentedExamples}`);
   }
-  return parent;
 }
 
-/** Usage errors are thrown, and main.ts prints them in one line. */
-function strict(parser: Parser): Parser {
+/**
+ * Returns the parser of a group of commands, such as `key`. Without any words, that is the root parser.
+ *
+ * @param groupParsers The parsers that have been created so far, by the name of their group. New ones are added.
+ */
+function getOrCreateGroupParser(
+  groupWords: readonly string[],
+  rootParser: Parser,
+  groupParsers: Map<string, Parser>,
+): Parser {
+  let parser = rootParser;
+  for (const [index, word] of groupWords.entries()) {
+    const groupName = groupWords.slice(0, index + 1).join(' ');
+    parser = groupParsers.get(groupName) ?? configureStrictParsing(parser.command(word));
+    groupParsers.set(groupName, parser);
+  }
+  return parser;
+}
+
+/** Makes a parser reject extra arguments, and throw usage errors instead of printing them. main.ts prints them. */
+function configureStrictParsing(parser: Parser): Parser {
   return parser
     .exitOverride()
     .configureOutput({ writeErr: () => undefined })
@@ -72,28 +111,29 @@ function strict(parser: Parser): Parser {
     .helpCommand(false);
 }
 
-function callOf(parser: Parser): Call {
-  const options: Readonly<Record<string, unknown>> = parser.opts();
-  const valueOf = (option: string): unknown =>
-    options[option.replaceAll(/-(.)/g, (_, letter: string) => letter.toUpperCase())];
-  const value = (option: string): string | undefined => {
-    const given = valueOf(option);
-    return typeof given === 'string' ? given : undefined;
+function createContext(parser: Parser): Call {
+  const parsedOptions: Readonly<Record<string, unknown>> = parser.opts();
+  // Commander stores the option `--token-file` under the name `tokenFile`.
+  const getRawOption = (name: string): unknown => parsedOptions[toCamelCase(name)];
+  const getOption = (name: string): string | undefined => {
+    const rawValue = getRawOption(name);
+    return typeof rawValue === 'string' ? rawValue : undefined;
   };
-  const isJson = valueOf('json') === true;
+  const isJson = getRawOption('json') === true;
+
   return {
     args: parser.args,
     isJson,
-    value,
-    has: (option) => valueOf(option) === true,
-    node: () => clientOf(value),
+    value: getOption,
+    has: (name) => getRawOption(name) === true,
+    node: () => clientOf(getOption),
     say: (text, json) => console.log(isJson ? JSON.stringify(json, null, 2) : text),
-    // main.ts handles the errors of standard output.
+    // A write error is ignored here, because main.ts handles the errors of standard output.
     write: (bytes) => new Promise((resolve) => process.stdout.write(bytes, () => resolve())),
     warn: (line) => console.error(`aethel: ${line}`),
   };
 }
 
-export function sentence(summary: string): string {
-  return `${summary.charAt(0).toUpperCase()}${summary.slice(1)}.`;
+function toCamelCase(kebabCaseName: string): string {
+  return kebabCaseName.replaceAll(/-(.)/g, (_match, letter: string) => letter.toUpperCase());
 }

@@ -1,42 +1,63 @@
-/** Extracts parts of JSON text verbatim. Parsing and serialising a value may change it (node-client.ts). */
+/**
+ * Splits JSON text into its parts without parsing them, so that the commands can print stored values exactly as they
+ * were written. Parsing and serialising a value could change it: for example, `-0` would lose its sign.
+ *
+ * The text must be valid JSON without white space between its tokens, as the nodes write it.
+ */
 import { endOfString } from '../http/request/json-scan.ts';
 
-/** The members of an object. @param text its JSON without blanks between the parts, as nodes write it */
-export function membersOf(text: string): ReadonlyMap<string, string> {
-  const members = new Map<string, string>();
-  for (let at = 1; at < text.length - 1;) {
-    const colon = endOfString(text, at);
-    const end = endOfValue(text, colon + 1);
-    members.set(JSON.parse(text.slice(at, colon)) as string, text.slice(colon + 1, end));
-    at = end + 1;
+/** Returns the JSON text of each property of an object, by the name of the property. */
+export function membersOf(json: string): ReadonlyMap<string, string> {
+  const properties = new Map<string, string>();
+  const closingBrace = json.length - 1;
+
+  // The first property starts after the opening brace, and each further property after a comma.
+  let position = 1;
+  while (position < closingBrace) {
+    const colon = endOfString(json, position);
+    const valueEnd = findEndOfValue(json, colon + 1);
+    const name = JSON.parse(json.slice(position, colon)) as string;
+    properties.set(name, json.slice(colon + 1, valueEnd));
+    position = valueEnd + 1;
   }
-  return members;
+  return properties;
 }
 
-/** The items of a list. @param text as for `membersOf` */
-export function itemsOf(text: string): readonly string[] {
+/** Returns the JSON text of each item of an array. */
+export function itemsOf(json: string): readonly string[] {
   const items: string[] = [];
-  for (let at = 1; at < text.length - 1;) {
-    const end = endOfValue(text, at);
-    items.push(text.slice(at, end));
-    at = end + 1;
+  const closingBracket = json.length - 1;
+
+  // The first item starts after the opening bracket, and each further item after a comma.
+  let position = 1;
+  while (position < closingBracket) {
+    const itemEnd = findEndOfValue(json, position);
+    items.push(json.slice(position, itemEnd));
+    position = itemEnd + 1;
   }
   return items;
 }
 
-/** The position of the comma or bracket after the value. */
-function endOfValue(text: string, start: number): number {
+/** Returns the position of the comma or the closing bracket that follows the value at `start`. */
+function findEndOfValue(json: string, start: number): number {
   let depth = 0;
-  for (let at = start; at < text.length;) {
-    const character = text[at];
+  let position = start;
+  while (position < json.length) {
+    const character = json[position];
+
+    // Strings are skipped as a whole, because they may contain commas and brackets.
     if (character === '"') {
-      at = endOfString(text, at);
+      position = endOfString(json, position);
       continue;
     }
-    if (depth === 0 && (character === ',' || character === '}' || character === ']')) return at;
-    if (character === '{' || character === '[') depth += 1;
-    if (character === '}' || character === ']') depth -= 1;
-    at += 1;
+
+    const isOpeningBracket = character === '{' || character === '[';
+    const isClosingBracket = character === '}' || character === ']';
+    if (depth === 0 && (character === ',' || isClosingBracket)) return position;
+
+    if (isOpeningBracket) depth += 1;
+    if (isClosingBracket) depth -= 1;
+    position += 1;
   }
-  return text.length;
+  return json.length;
 }

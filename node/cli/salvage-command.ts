@@ -1,4 +1,8 @@
-/** `salvage`: makes one backup of all intact records in damaged stores and in backups (ADR 19). */
+/**
+ * Defines `aethel salvage`, which collects the intact records of damaged stores (the nodes' databases) and of backups,
+ * and writes them to one new backup (ADR 19). This file finds the source files and prints the report. backup/salvage.ts
+ * merges the records.
+ */
 import { appendFileSync, existsSync, globSync, renameSync, rmSync, statSync, writeFileSync } from 'node:fs';
 import { dirname, join } from 'node:path';
 import { exitOnStop } from '../app/signals.ts';
@@ -34,161 +38,229 @@ export const SALVAGE_COMMAND: Command = {
     'aethel salvage a/data.mdb b/data.mdb monday.aethel --out merged.aethel',
     'docker compose run --rm -T node salvage --out - > salvaged.aethel',
   ],
-  run: salvage,
+  run: runSalvage,
 };
 
-const BACKUP_START = 'aethel/backup/';
-const NAMED_MAX = 20;
+/** Every backup file starts with this text. */
+const BACKUP_HEADER_PREFIX = 'aethel/backup/';
+/** The text report shows at most this many items of each list. */
+const MAX_LISTED_ITEMS = 20;
 
-async function salvage(call: Call): Promise<undefined> {
-  const { args, has, value, warn, say, write, isJson } = call;
-  const out = value('out');
-  if (out === undefined || out === '') throw new CommandError('salvage needs --out <file>');
-  if (out !== '-' && existsSync(out)) throw new CommandError(`${out} exists; name a new file`, EXIT.store);
-  if (out !== '-' && !existsSync(dirname(out)))
-    throw new CommandError(`${dirname(out)} does not exist`, EXIT.store);
-  exitOnStop(EXIT.interrupted);
-  const merged = new Salvage();
-  const stores: StoreFile[] = [];
-  const backups = new Map<string, OpenedBackup>();
-  for (const path of (args.length > 0 ? args : [ownDirectory()]).flatMap(filesOf)) {
-    // Pages change under the reader while a node runs, and would be reported as damaged.
-    if (isLocked(dirname(path)))
-      throw new CommandError(`a node is using ${dirname(path)}; stop it first`, EXIT.store);
-    const file = new StoreFile(path);
-    warn(`reading ${path} (${file.bytes} bytes)`);
-    const backup = await findBackup(file);
-    if (backup === null) {
-      stores.push(file);
-      await merged.addStore(file);
-    } else {
-      backups.set(path, backup);
-      await merged.addBackup(path, backup);
-    }
-  }
-  await merged.addStrays();
-
-  if (!has('merge-unrelated')) assertOneCluster(merged.groupByCluster());
-  if (merged.state.recordCount() === 0) throw new CommandError('no intact record was found', EXIT.store);
-  if (out === '-') for await (const piece of merged.backup()) await write(piece);
-  else await save(merged, out);
-
-  const keys = merged.state.size();
-  const uncertain = merged.findUncertainValues();
-  const lines = [
-    ...stores.map(describe),
-    ...[...backups].map(([path, backup]) => describeBackup(path, backup)),
-    `${keys} keys with a value salvaged`,
-    ...describeUncertainValues(uncertain),
-  ];
-  const json = {
-    file: out,
-    keys,
-    doubtful: uncertain.doubtful,
-    from_backup: uncertain.fromBackup,
-    from_older_source: uncertain.fromOlderSource,
-    uncertain_members: uncertain.members,
-    stores: stores.map(({ path, damage }) => ({ path, unreadable: damage })),
-    backups: [...backups].map(([path, { damage, note }]) => ({
-      path,
-      damage: damage && {
-        reason: damage.reason,
-        is_complete: damage.isComplete,
-        signed_keys: note?.size ?? null,
-      },
-    })),
-  };
-  if (out !== '-') say(lines.join('\n'), json);
-  else console.error(isJson ? JSON.stringify(json, null, 2) : lines.join('\n'));
+/** The files that were read, for the report. */
+interface SourceFiles {
+  readonly stores: readonly StoreFile[];
+  readonly backupsByPath: ReadonlyMap<string, OpenedBackup>;
 }
 
-function assertOneCluster(groups: readonly (readonly string[])[]): void {
-  if (groups.length <= 1) return;
-  const listed = groups.map((paths) => `(${paths.join(', ')})`).join(' and ');
+async function runSalvage(context: Call): Promise<undefined> {
+  const outputPath = getOutputPath(context);
+  const isStandardOutput = outputPath === '-';
+  exitOnStop(EXIT.interrupted);
+
+  const salvage = new Salvage();
+  const sources = await mergeSources(context, salvage);
+  if (!context.has('merge-unrelated')) assertOneCluster(salvage.groupByCluster());
+  if (salvage.state.recordCount() === 0) throw new CommandError('no intact record was found', EXIT.store);
+
+  if (isStandardOutput) {
+    for await (const chunk of salvage.backup()) await context.write(chunk);
+  } else {
+    await writeBackupFile(salvage, outputPath);
+  }
+
+  const keyCount = salvage.state.size();
+  const uncertainValues = salvage.findUncertainValues();
+  const text = formatTextReport(sources, keyCount, uncertainValues);
+  const json = createJsonReport(outputPath, sources, keyCount, uncertainValues);
+
+  // If the backup went to standard output, the report must go to standard error.
+  if (isStandardOutput) console.error(context.isJson ? JSON.stringify(json, null, 2) : text);
+  else context.say(text, json);
+}
+
+/** Returns the value of `--out`, which must be "-" or the path of a new file in an existing directory. */
+function getOutputPath(context: Call): string {
+  const path = context.value('out');
+  if (path === undefined || path === '') throw new CommandError('salvage needs --out <file>');
+  if (path === '-') return path;
+
+  if (existsSync(path)) throw new CommandError(`${path} exists; name a new file`, EXIT.store);
+  if (!existsSync(dirname(path))) throw new CommandError(`${dirname(path)} does not exist`, EXIT.store);
+  return path;
+}
+
+/** Reads every file that the arguments select, and merges its records into `salvage`. */
+async function mergeSources(context: Call, salvage: Salvage): Promise<SourceFiles> {
+  const sourceArguments = context.args.length > 0 ? context.args : [getConfiguredStateDirectory()];
+  const stores: StoreFile[] = [];
+  const backupsByPath = new Map<string, OpenedBackup>();
+
+  for (const path of sourceArguments.flatMap(listSourceFiles)) {
+    // A running node changes the pages of its store while they are read, so they would be reported as damaged.
+    if (isLocked(dirname(path)))
+      throw new CommandError(`a node is using ${dirname(path)}; stop it first`, EXIT.store);
+
+    const file = new StoreFile(path);
+    context.warn(`reading ${path} (${file.bytes} bytes)`);
+
+    const backup = await tryOpenBackup(file);
+    if (backup === null) {
+      stores.push(file);
+      await salvage.addStore(file);
+    } else {
+      backupsByPath.set(path, backup);
+      await salvage.addBackup(path, backup);
+    }
+  }
+
+  await salvage.addStrays();
+  return { stores, backupsByPath };
+}
+
+function assertOneCluster(pathsByCluster: readonly (readonly string[])[]): void {
+  if (pathsByCluster.length <= 1) return;
+
+  const groupsText = pathsByCluster.map((paths) => `(${paths.join(', ')})`).join(' and ');
   throw new CommandError(
-    `the sources seem to belong to different clusters, because these have no node in common: ${listed}. ` +
+    `the sources seem to belong to different clusters, because these have no node in common: ${groupsText}. ` +
       'Name the sources of one cluster only, or pass --merge-unrelated',
     EXIT.store,
   );
 }
 
-function ownDirectory(): string {
+function getConfiguredStateDirectory(): string {
   checkSettings('AETHEL_STATE_SLOTS', 'AETHEL_STATE_DIR');
   return settingOf('AETHEL_STATE_SLOTS') ?? settingOf('AETHEL_STATE_DIR') ?? '';
 }
 
-function filesOf(source: string): readonly string[] {
+/**
+ * Returns the source itself if it is a file, and the store files in it if it is a directory. The directory may be a
+ * store, a node's state directory, or a volume that holds the state directories (*slots*) of several replicas.
+ */
+function listSourceFiles(source: string): readonly string[] {
   const stats = statSync(source, { throwIfNoEntry: false });
   if (stats?.isFile() === true) return [source];
-  const names =
-    stats?.isDirectory() === true ? globSync('{,store/,slot-*/store/}data.mdb*', { cwd: source }) : [];
+
+  // The final `*` also matches the damaged store files that a node has renamed and set aside.
+  const isDirectory = stats?.isDirectory() === true;
+  const names = isDirectory ? globSync('{,store/,slot-*/store/}data.mdb*', { cwd: source }) : [];
   if (names.length === 0)
     throw new CommandError(`${source} is no file, and no directory with a store`, EXIT.store);
   return names.toSorted().map((name) => join(source, name));
 }
 
-/** Returns null if the file is a store. If its first bytes are damaged, its records show what it is. */
-async function findBackup(file: StoreFile): Promise<OpenedBackup | null> {
-  const hasHeader = file.read(0, BACKUP_START.length).toString('latin1') === BACKUP_START;
-  if (!hasHeader && file.hasMetaPage) return null;
+/**
+ * Opens the file as a backup, or returns null if the file is a store. If its first bytes are damaged, the file counts
+ * as a backup if it contains records in the format of a backup.
+ */
+async function tryOpenBackup(file: StoreFile): Promise<OpenedBackup | null> {
+  const firstBytes = file.read(0, BACKUP_HEADER_PREFIX.length).toString('latin1');
+  const hasBackupHeader = firstBytes === BACKUP_HEADER_PREFIX;
+  if (!hasBackupHeader && file.hasMetaPage) return null;
+
   try {
     const backup = await openBackup(file);
-    return hasHeader || backup.hasRecords ? backup : null;
+    return hasBackupHeader || backup.hasRecords ? backup : null;
   } catch (error) {
-    throw error instanceof CodecError ? new CommandError(`${file.path}: ${error.reason}`, EXIT.store) : error;
+    if (error instanceof CodecError) throw new CommandError(`${file.path}: ${error.reason}`, EXIT.store);
+    throw error;
   }
 }
 
-async function save(merged: Salvage, file: string): Promise<void> {
-  const draft = `${file}.${process.pid}.tmp`;
-  process.once('exit', () => rmSync(draft, { force: true }));
-  // Synchronous, because a stop skips the line above while a thread of the pool writes (end-process.ts).
-  for await (const piece of merged.backup()) appendFileSync(draft, piece, { mode: 0o600 });
-  writeFileSync(draft, '', { flag: 'a', flush: true });
-  renameSync(draft, file);
-  flushDirectory(dirname(file));
+/** Writes the salvaged state to a temporary file, and renames that file when it is complete and flushed. */
+async function writeBackupFile(salvage: Salvage, path: string): Promise<void> {
+  const temporaryPath = `${path}.${process.pid}.tmp`;
+  process.once('exit', () => rmSync(temporaryPath, { force: true }));
+
+  // The writes are synchronous so that the handler above runs after Ctrl-C. While an asynchronous write is pending, the
+  // process ends without running its exit handlers (see end-process.ts).
+  for await (const chunk of salvage.backup()) appendFileSync(temporaryPath, chunk, { mode: 0o600 });
+  // This empty write flushes the file to disk.
+  writeFileSync(temporaryPath, '', { flag: 'a', flush: true });
+
+  renameSync(temporaryPath, path);
+  flushDirectory(dirname(path));
 }
 
-function describe({ path, damage: { pages, keys, entries } }: StoreFile): string {
-  if (pages.length === 0 && entries === 0) return `${path}: all records are readable`;
-  const parts = [`${entries ?? 'an unknown number of'} entries are damaged or out of reach`];
-  if (pages.length > 0) parts.push(`bad pages: ${some(pages.map(String))}`);
-  if (keys.length > 0) parts.push(`damaged keys: ${some(keys)}`);
-  return `${path}: ${parts.join('; ')}`;
+function createJsonReport(
+  outputPath: string,
+  sources: SourceFiles,
+  keyCount: number,
+  uncertainValues: UncertainValues,
+): object {
+  return {
+    file: outputPath,
+    keys: keyCount,
+    doubtful: uncertainValues.doubtful,
+    from_backup: uncertainValues.fromBackup,
+    from_older_source: uncertainValues.fromOlderSource,
+    uncertain_members: uncertainValues.members,
+    stores: sources.stores.map((store) => ({ path: store.path, unreadable: store.damage })),
+    backups: [...sources.backupsByPath].map(([path, backup]) => ({ path, damage: toDamageJson(backup) })),
+  };
+}
+
+/** Returns the JSON that describes the damage of a backup, or null if the backup is intact. */
+function toDamageJson({ damage, note }: OpenedBackup): object | null {
+  if (damage === null) return null;
+  return { reason: damage.reason, is_complete: damage.isComplete, signed_keys: note?.size ?? null };
+}
+
+function formatTextReport(sources: SourceFiles, keyCount: number, uncertainValues: UncertainValues): string {
+  const storeLines = sources.stores.map(describeStore);
+  const backupLines = [...sources.backupsByPath].map(([path, backup]) => describeBackup(path, backup));
+  const lines = [
+    ...storeLines,
+    ...backupLines,
+    `${keyCount} keys with a value salvaged`,
+    ...describeUncertainValues(uncertainValues),
+  ];
+  return lines.join('\n');
+}
+
+function describeStore(store: StoreFile): string {
+  const { pages: badPages, keys: damagedKeys, entries: unreadableCount } = store.damage;
+  if (badPages.length === 0 && unreadableCount === 0) return `${store.path}: all records are readable`;
+
+  const parts = [`${unreadableCount ?? 'an unknown number of'} entries are damaged or out of reach`];
+  if (badPages.length > 0) parts.push(`bad pages: ${formatShortList(badPages.map(String))}`);
+  if (damagedKeys.length > 0) parts.push(`damaged keys: ${formatShortList(damagedKeys)}`);
+  return `${store.path}: ${parts.join('; ')}`;
 }
 
 function describeBackup(path: string, { damage, note }: OpenedBackup): string {
   if (damage === null) return `${path}: the backup is intact`;
-  const start = `${path}: the backup is damaged (${damage.reason})`;
-  if (damage.isComplete) return `${start}, but all of its records were recovered`;
-  const extent =
+
+  const summary = `${path}: the backup is damaged (${damage.reason})`;
+  if (damage.isComplete) return `${summary}, but all of its records were recovered`;
+
+  // The signed note at the end of a backup states how many keys the backup should have.
+  const loss =
     note === null ? 'its end is lost, so records may be missing' : `some of ${note.size} keys are lost`;
-  return `${start}; ${extent}. A key that changed during the backup may have its earlier value`;
+  return `${summary}; ${loss}. A key that changed during the backup may have its earlier value`;
 }
 
-function describeUncertainValues({
-  doubtful,
-  fromBackup,
-  fromOlderSource,
-  members,
-}: UncertainValues): string[] {
+/** Returns one line for each reason why some of the salvaged data may be out of date. */
+function describeUncertainValues(uncertainValues: UncertainValues): string[] {
+  const { doubtful, fromBackup, fromOlderSource, members } = uncertainValues;
+  const lines: string[] = [];
+  const addLine = (items: readonly string[], explanation: string): void => {
+    if (items.length > 0) lines.push(`${items.length} ${explanation}: ${formatShortList(items)}`);
+  };
+
   const risk = 'they may have been deleted or overwritten';
-  const findings = [
-    [doubtful, `values come from free or damaged pages; ${risk}`],
-    [fromBackup, `values come only from a backup; ${risk}`],
-    [fromOlderSource, `values are missing in a source that was written after them; ${risk}`],
-    [members, 'members are admitted only by such old or damaged sources; they may have been revoked'],
-  ] as const;
+  addLine(doubtful, `values come from free or damaged pages; ${risk}`);
+  addLine(fromBackup, `values come only from a backup; ${risk}`);
+  addLine(fromOlderSource, `values are missing in a source that was written after them; ${risk}`);
+  addLine(members, 'members are admitted only by such old or damaged sources; they may have been revoked');
 
-  const lines = findings.flatMap(([names, text]) =>
-    names.length === 0 ? [] : `${names.length} ${text}: ${some(names)}`,
-  );
-  return lines.length > 0
-    ? lines
-    : ['no value comes from a free or damaged page, a backup or an older store'];
+  if (lines.length === 0) return ['no value comes from a free or damaged page, a backup or an older store'];
+  return lines;
 }
 
-function some(names: readonly string[]): string {
-  const more = names.length > NAMED_MAX ? `, and ${names.length - NAMED_MAX} more` : '';
-  return names.slice(0, NAMED_MAX).map(shown).join(', ') + more;
+/** Lists the first items, followed by the number of items that were left out. */
+function formatShortList(items: readonly string[]): string {
+  const firstItems = items.slice(0, MAX_LISTED_ITEMS).map(shown).join(', ');
+  const remainder = items.length > MAX_LISTED_ITEMS ? `, and ${items.length - MAX_LISTED_ITEMS} more` : '';
+  return firstItems + remainder;
 }

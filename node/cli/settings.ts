@@ -1,8 +1,12 @@
+/**
+ * Lets a command read single settings of the node on this machine, from the environment and the `.env` file. Unlike a
+ * node, a command does not need all settings to be valid.
+ */
 import { disk } from '../config/exposure.ts';
 import { inspectConfig } from '../config/config.ts';
-import { CommandError, lineOf } from '../errors.ts';
+import { CommandError, lineOf, type ConfigProblem } from '../errors.ts';
 
-/** The value that a node started here would use. @returns null when it is not set, or is not a string */
+/** Returns the value that a node would use if it started here, or null if that value is unset or is not a string. */
 export function settingOf(name: `AETHEL_${string}`): string | null {
   const { settings } = inspectConfig(process.env, disk);
   const value = settings.find((setting) => setting.name === name)?.value;
@@ -10,16 +14,25 @@ export function settingOf(name: `AETHEL_${string}`): string | null {
 }
 
 /**
- * For settings that say which node or directory a command works on. Their defaults may belong to another cluster.
+ * Checks the settings that select the node or the directory on which a command works. If such a setting is wrong, the
+ * command must not fall back on the default, because the default may belong to another cluster.
  *
- * @throws CommandError if one of them is wrong or misspelt, or the file of settings cannot be read
+ * @throws CommandError if one of these settings is invalid or misspelt, or if the `.env` file cannot be read.
  */
 export function checkSettings(...names: readonly `AETHEL_${string}`[]): void {
-  const found = inspectConfig(process.env, disk).problems.find(
-    ({ name, problem, at }) =>
-      name === 'AETHEL_ENV_FILE' ||
-      name === at?.file ||
-      names.some((needed) => name === needed || problem.includes(needed)),
+  const { problems } = inspectConfig(process.env, disk);
+  const relevantProblem = problems.find(
+    (problem) => isAboutEnvFile(problem) || names.some((name) => isAboutSetting(problem, name)),
   );
-  if (found !== undefined) throw new CommandError(lineOf(found));
+  if (relevantProblem !== undefined) throw new CommandError(lineOf(relevantProblem));
+}
+
+/** A problem that belongs to the file, and not to one setting in it, has the path of the file as its name. */
+function isAboutEnvFile(problem: ConfigProblem): boolean {
+  return problem.name === 'AETHEL_ENV_FILE' || problem.name === problem.at?.file;
+}
+
+/** The message is searched too, because a misspelt setting has its correct name only there ("did you mean …?"). */
+function isAboutSetting({ name, problem: message }: ConfigProblem, settingName: string): boolean {
+  return name === settingName || message.includes(settingName);
 }

@@ -1,12 +1,13 @@
 /**
- * Which node a command asks, and with which credentials. Without `--at` it is the node that the settings here
- * describe, so that `docker compose exec node aethel status` asks the container's own node.
+ * Decides to which node a command sends its requests, and with which credentials. Without `--at`, the target is the
+ * node that the local settings describe, so `docker compose exec node aethel status` reaches the container's own node.
  *
- * A token is never an argument, because every user of the machine can read the arguments of all processes.
+ * A token can be passed only in a file or the environment, because every user of a machine can read the arguments of
+ * all processes.
  */
 import { readFileSync } from 'node:fs';
 import { createSecureContext } from 'node:tls';
-import { inspectConfig } from '../config/config.ts';
+import { inspectConfig, type Inspection } from '../config/config.ts';
 import { disk } from '../config/exposure.ts';
 import { clip, unreadable } from '../config/values.ts';
 import { codeOf, CommandError, EXIT, lineOf } from '../errors.ts';
@@ -14,6 +15,7 @@ import type { Call, Command } from './command.ts';
 import { NodeClient } from './node-client.ts';
 import { checkSettings } from './settings.ts';
 
+/** The options that every command accepts if it contacts a node. */
 export const TARGET_OPTIONS: NonNullable<Command['options']> = [
   ['--at <url>', 'the node to ask; default: the node that the settings here describe'],
   ['--token-file <file>', 'a file with the API token; default: AETHEL_API_TOKEN or AETHEL_API_TOKEN_FILE'],
@@ -21,58 +23,122 @@ export const TARGET_OPTIONS: NonNullable<Command['options']> = [
   ['--cert-file <file>', 'a client certificate with its key; default: AETHEL_CLI_CERT_FILE'],
 ];
 
-export function clientOf(option: Call['value']): NodeClient {
-  const { settings, apiToken, problems } = inspectConfig(process.env, disk);
-  const valueOf = (name: string): string =>
-    String(settings.find((setting) => setting.name === name)?.value ?? '');
-  const [at, tokenFile] = [option('at'), option('token-file')];
-  const problem = problems.find(({ name }) => /^AETHEL_API_TOKEN(_FILE)?$/.test(name));
-  if (tokenFile === undefined && problem !== undefined) throw new CommandError(lineOf(problem));
-  const token = tokenFile === undefined ? apiToken : read('--token-file', tokenFile);
-  if (at === undefined) checkSettings('AETHEL_HTTP_HOST', 'AETHEL_HTTP_PORT');
-  const url =
-    at === undefined
-      ? `http://${near(valueOf('AETHEL_HTTP_HOST'))}:${valueOf('AETHEL_HTTP_PORT')}`
-      : baseUrl(at);
-  const pemOf = (flag: string, setting: string, ...labels: readonly string[]): string | undefined => {
-    const [source, file] =
-      option(flag) === undefined ? [setting, valueOf(setting)] : [`--${flag}`, option(flag)];
-    if (!file) return undefined;
-    const pem = read(source, file);
-    const missing = labels.find((label) => !pem.includes(`${label.toUpperCase()}-----`));
-    if (missing === undefined) return pem;
-    throw new CommandError(`${source}: the file has no ${missing} in PEM`);
-  };
-  if (!url.startsWith('https:') && valueOf('AETHEL_TLS_CERT_FILE') === '') return new NodeClient(url, token);
-  const ca = pemOf('ca-file', 'AETHEL_CLI_CA_FILE', 'certificate');
-  const cert = pemOf('cert-file', 'AETHEL_CLI_CERT_FILE', 'certificate', 'private key');
+/** A PEM file that can be named by an option, or else by a setting. */
+interface PemFileSource {
+  readonly option: string;
+  readonly setting: string;
+  /** The kinds of PEM block that the file must contain. */
+  readonly requiredBlocks: readonly string[];
+}
+
+const AUTHORITY_FILE: PemFileSource = {
+  option: 'ca-file',
+  setting: 'AETHEL_CLI_CA_FILE',
+  requiredBlocks: ['certificate'],
+};
+const CLIENT_CERTIFICATE_FILE: PemFileSource = {
+  option: 'cert-file',
+  setting: 'AETHEL_CLI_CERT_FILE',
+  requiredBlocks: ['certificate', 'private key'],
+};
+
+/**
+ * Creates the client for the node that the options or the local settings select.
+ *
+ * @throws CommandError if the URL, the token or a certificate cannot be used.
+ */
+export function clientOf(getOption: Call['value']): NodeClient {
+  const inspection = inspectConfig(process.env, disk);
+  const token = readToken(getOption('token-file'), inspection);
+
+  const urlOption = getOption('at');
+  const url = urlOption === undefined ? getLocalNodeUrl(inspection) : parseUrlOption(urlOption);
+
+  const mayUseTls = url.startsWith('https:') || getSettingText(inspection, 'AETHEL_TLS_CERT_FILE') !== '';
+  if (!mayUseTls) return new NodeClient(url, token);
+
+  const authorityPem = readPemFile(AUTHORITY_FILE, getOption, inspection);
+  // One file holds both the client's certificate and its private key.
+  const clientPem = readPemFile(CLIENT_CERTIFICATE_FILE, getOption, inspection);
   try {
-    // Finds a file that is cut off, or has the wrong key.
-    createSecureContext({ cert, key: cert });
+    // The context is created only to detect a file that is truncated or holds the wrong key.
+    createSecureContext({ cert: clientPem, key: clientPem });
   } catch (error) {
     throw new CommandError(`the client certificate cannot be used (${codeOf(error)})`);
   }
-  return new NodeClient(url, token, { ca, cert, key: cert });
+  return new NodeClient(url, token, { ca: authorityPem, cert: clientPem, key: clientPem });
 }
 
-/** A node that listens on all addresses is contacted over loopback, where clients may write without a token. */
-function near(host: string): string {
-  if (host === '0.0.0.0') return '127.0.0.1';
-  if (host === '::') return '[::1]';
-  return host.includes(':') ? `[${host}]` : host;
+/** Returns the token from `--token-file`, or else from the settings. Returns null if there is no token. */
+function readToken(tokenFile: string | undefined, inspection: Inspection): string | null {
+  if (tokenFile !== undefined) return readCredentialFile('--token-file', tokenFile);
+
+  const tokenProblem = inspection.problems.find(({ name }) => /^AETHEL_API_TOKEN(_FILE)?$/.test(name));
+  if (tokenProblem !== undefined) throw new CommandError(lineOf(tokenProblem));
+  return inspection.apiToken;
 }
 
-function baseUrl(text: string): string {
+function getLocalNodeUrl(inspection: Inspection): string {
+  checkSettings('AETHEL_HTTP_HOST', 'AETHEL_HTTP_PORT');
+  const host = toUrlHost(getSettingText(inspection, 'AETHEL_HTTP_HOST'));
+  const port = getSettingText(inspection, 'AETHEL_HTTP_PORT');
+  return `http://${host}:${port}`;
+}
+
+/**
+ * Converts the address on which a node listens to the host part of a URL. A node that listens on all addresses is
+ * contacted over the loopback interface, where clients may write without a token.
+ */
+function toUrlHost(listenHost: string): string {
+  if (listenHost === '0.0.0.0') return '127.0.0.1';
+  if (listenHost === '::') return '[::1]';
+
+  const isIpv6Address = listenHost.includes(':');
+  return isIpv6Address ? `[${listenHost}]` : listenHost;
+}
+
+/** Validates the value of `--at`, and returns its origin and path without a trailing slash. */
+function parseUrlOption(text: string): string {
   const url = URL.parse(text);
   if (url === null || (url.protocol !== 'http:' && url.protocol !== 'https:'))
     throw new CommandError(`--at ${clip(text)} is not a URL like http://192.0.2.1:8000`);
   return url.origin + url.pathname.replace(/\/+$/, '');
 }
 
-function read(source: string, file: string): string {
+/** Returns the text of a PEM file, or undefined if neither the option nor the setting names a file. */
+function readPemFile(
+  source: PemFileSource,
+  getOption: Call['value'],
+  inspection: Inspection,
+): string | undefined {
+  const optionValue = getOption(source.option);
+  const file = optionValue ?? getSettingText(inspection, source.setting);
+  if (file === '') return undefined;
+
+  const sourceName = optionValue === undefined ? source.setting : `--${source.option}`;
+  const pem = readCredentialFile(sourceName, file);
+
+  const missingBlock = source.requiredBlocks.find((block) => !pem.includes(`${block.toUpperCase()}-----`));
+  if (missingBlock !== undefined)
+    throw new CommandError(`${sourceName}: the file has no ${missingBlock} in PEM`);
+  return pem;
+}
+
+/**
+ * Returns the trimmed text of a file.
+ *
+ * @param sourceName The option or the setting that names the file, for the error message.
+ */
+function readCredentialFile(sourceName: string, file: string): string {
   try {
     return readFileSync(file, 'utf8').trim();
   } catch (error) {
-    throw new CommandError(`${source}: ${unreadable(error)}`, EXIT.store);
+    throw new CommandError(`${sourceName}: ${unreadable(error)}`, EXIT.store);
   }
+}
+
+/** Returns the value of a setting as text, or an empty string if the setting is unset or invalid. */
+function getSettingText(inspection: Inspection, name: string): string {
+  const setting = inspection.settings.find((candidate) => candidate.name === name);
+  return String(setting?.value ?? '');
 }

@@ -1,6 +1,7 @@
 /**
- * `token add|list|revoke`: changes the file of AETHEL_API_TOKENS_FILE. Nodes notice the change within 2 s. A token is
- * shown once, when it is made; the file has only its hash.
+ * Implements `aethel token add|list|revoke`, which manage the tokens of the HTTP API in the file that
+ * AETHEL_API_TOKENS_FILE names. Running nodes notice a change of the file within 2 s. A token is printed only once,
+ * when it is created, because the file stores only a salted hash of it.
  */
 import { randomBytes } from 'node:crypto';
 import { existsSync, mkdirSync, readFileSync, realpathSync } from 'node:fs';
@@ -12,114 +13,162 @@ import { saltedHash } from '../http/auth/tokens.ts';
 import { reasonOf } from './keygen.ts';
 import { createFile, replaceFile } from '../system/files.ts';
 
-/** A guess. Another command needs the file for milliseconds, unless it is frozen. */
-const PATIENCE_MS = 10_000;
+/**
+ * How long to wait for the file's lock. This is a guess: another command holds it for milliseconds, unless it hangs.
+ */
+const LOCK_TIMEOUT_MS = 10_000;
+
+const TOKEN_ID_BYTES = 4;
+const TOKEN_SECRET_BYTES = 32;
+const SALT_BYTES = 16;
+/** The length of `YYYY-MM-DD` at the start of an ISO 8601 time. */
+const ISO_DATE_LENGTH = 10;
+const ROLES_HELP = 'read, write, operate, read:PREFIX, write:PREFIX';
 
 /**
- * @param words `add NAME ROLE…`, `list` or `revoke NAME…`
- * @param isCertificate `add` gives the roles to the client certificate with this name, and makes no token
- * @returns what to print
- * @throws TokenError, leaving the file unchanged
+ * Runs one `token` command.
+ *
+ * @param args The words after `token`: `add NAME ROLE…`, `list` or `revoke NAME…`.
+ * @param isCertificate If true, `add` creates no token, and gives the roles to the TLS client certificate with that
+ *   name.
+ * @returns The text to print. After `add`, that is the new token, if one was created.
+ * @throws TokenError if the arguments are invalid or the file cannot be used. The file is then unchanged.
  */
-export function runToken(words: readonly string[], file: string, isCertificate = false): string {
-  const [verb, ...names] = words;
-  if (verb === 'list' && names.length === 0)
-    return tokensIn(file).map(lineOf).join('\n') || 'there are no tokens';
-  if (verb !== 'add' && verb !== 'revoke')
+export function runToken(args: readonly string[], file: string, isCertificate = false): string {
+  const [action, ...actionArgs] = args;
+  if (action === 'list' && actionArgs.length === 0) return formatTokenList(readTokenEntries(file));
+  if (action !== 'add' && action !== 'revoke')
     throw new TokenError('use token add NAME ROLE…, token list or token revoke NAME…; see --help');
-  const release = writing(file, () => {
-    if (verb === 'add') mkdirSync(dirname(file), { recursive: true, mode: 0o700 });
-    return lockFile(file, PATIENCE_MS);
+
+  const releaseLock = wrapWriteErrors(file, () => {
+    if (action === 'add') mkdirSync(dirname(file), { recursive: true, mode: 0o700 });
+    return lockFile(file, LOCK_TIMEOUT_MS);
   });
   try {
-    const tokens = existsSync(file) ? tokensIn(file) : [];
-    return verb === 'add' ? add(tokens, names, file, isCertificate) : revoke(tokens, names, file);
+    const entries = existsSync(file) ? readTokenEntries(file) : [];
+    if (action === 'add') return addToken(entries, actionArgs, file, isCertificate);
+    return revokeTokens(entries, actionArgs, file);
   } finally {
-    release();
+    releaseLock();
   }
 }
 
-function add(
-  tokens: readonly TokenEntry[],
-  [name, ...roles]: readonly string[],
+/**
+ * Writes the file with one more entry, and returns the new token, or a confirmation if the entry is a certificate's.
+ */
+function addToken(
+  entries: readonly TokenEntry[],
+  args: readonly string[],
   file: string,
   isCertificate: boolean,
 ): string {
-  const named = TokenName.safeParse(name);
-  if (!named.success) throw new TokenError(`the name of a token ${messageOf(named.error)}`);
-  if (tokens.some((token) => token.name === named.data))
-    throw new TokenError(`there is a token ${named.data} already; revoke it first, or choose another name`);
-  if (roles.length === 0) throw new TokenError(`token add ${named.data} needs roles: ${ROLES}`);
-  for (const role of roles) {
-    const parsed = Role.safeParse(role);
-    if (!parsed.success) throw new TokenError(`the role ${role} ${messageOf(parsed.error)}`);
-  }
-  const id = newId(tokens);
-  const entry = { id, name: named.data, roles: [...roles], created: new Date().toISOString() };
+  const [nameArgument, ...roles] = args;
+  const name = parseNewName(nameArgument, entries);
+  assertValidRoles(name, roles);
+
+  const id = generateUnusedId(entries);
+  const newEntry = { id, name, roles: [...roles], created: new Date().toISOString() };
   if (isCertificate) {
-    write(file, [...tokens, { ...entry, certificate: true }]);
-    return `the client certificate ${named.data} has the roles ${roles.join(' ')}`;
+    writeTokenEntries(file, [...entries, { ...newEntry, certificate: true }]);
+    return `the client certificate ${name} has the roles ${roles.join(' ')}`;
   }
-  const token = `aethel_${id}_${randomBytes(32).toString('base64url')}`;
-  const salt = randomBytes(16).toString('hex');
-  write(file, [...tokens, { ...entry, salt, hash: saltedHash(salt, token) }]);
+
+  const token = `aethel_${id}_${randomBytes(TOKEN_SECRET_BYTES).toString('base64url')}`;
+  const salt = randomBytes(SALT_BYTES).toString('hex');
+  writeTokenEntries(file, [...entries, { ...newEntry, salt, hash: saltedHash(salt, token) }]);
   return token;
 }
 
-const ROLES = 'read, write, operate, read:PREFIX, write:PREFIX';
+/** Returns the name for a new token, or throws if the name is invalid or already in use. */
+function parseNewName(nameArgument: string | undefined, entries: readonly TokenEntry[]): string {
+  const parsedName = TokenName.safeParse(nameArgument);
+  if (!parsedName.success)
+    throw new TokenError(`the name of a token ${describeFirstIssue(parsedName.error)}`);
 
-function newId(tokens: readonly TokenEntry[]): string {
-  for (;;) {
-    const id = randomBytes(4).toString('hex');
-    if (!tokens.some((token) => token.id === id)) return id;
+  const name = parsedName.data;
+  if (entries.some((entry) => entry.name === name))
+    throw new TokenError(`there is a token ${name} already; revoke it first, or choose another name`);
+  return name;
+}
+
+function assertValidRoles(tokenName: string, roles: readonly string[]): void {
+  if (roles.length === 0) throw new TokenError(`token add ${tokenName} needs roles: ${ROLES_HELP}`);
+
+  for (const role of roles) {
+    const parsedRole = Role.safeParse(role);
+    if (!parsedRole.success) throw new TokenError(`the role ${role} ${describeFirstIssue(parsedRole.error)}`);
   }
 }
 
-function revoke(tokens: readonly TokenEntry[], names: readonly string[], file: string): string {
+function generateUnusedId(entries: readonly TokenEntry[]): string {
+  for (;;) {
+    const id = randomBytes(TOKEN_ID_BYTES).toString('hex');
+    const isInUse = entries.some((entry) => entry.id === id);
+    if (!isInUse) return id;
+  }
+}
+
+/** Writes the file without the named entries, and returns a confirmation. */
+function revokeTokens(entries: readonly TokenEntry[], names: readonly string[], file: string): string {
   if (names.length === 0) throw new TokenError('token revoke needs the names of tokens');
-  const unknown = names.find((name) => !tokens.some((token) => token.name === name));
-  if (unknown !== undefined) throw new TokenError(`there is no token ${unknown}`);
-  write(
-    file,
-    tokens.filter(({ name }) => !names.includes(name)),
-  );
+
+  const unknownName = names.find((name) => !entries.some((entry) => entry.name === name));
+  if (unknownName !== undefined) throw new TokenError(`there is no token ${unknownName}`);
+
+  const remainingEntries = entries.filter((entry) => !names.includes(entry.name));
+  writeTokenEntries(file, remainingEntries);
   return `revoked ${names.join(', ')}`;
 }
 
-function lineOf({ id, name, roles, created, certificate }: TokenEntry): string {
-  return `${name}  ${roles.join(' ')}  (${certificate === true ? 'certificate' : id}, since ${created.slice(0, 10)})`;
+function formatTokenList(entries: readonly TokenEntry[]): string {
+  if (entries.length === 0) return 'there are no tokens';
+  return entries.map(formatTokenEntry).join('\n');
 }
 
-function tokensIn(file: string): readonly TokenEntry[] {
+function formatTokenEntry(entry: TokenEntry): string {
+  const credential = entry.certificate === true ? 'certificate' : entry.id;
+  const creationDate = entry.created.slice(0, ISO_DATE_LENGTH);
+  return `${entry.name}  ${entry.roles.join(' ')}  (${credential}, since ${creationDate})`;
+}
+
+function readTokenEntries(file: string): readonly TokenEntry[] {
   let text: string;
   try {
     text = readFileSync(file, 'utf8');
   } catch (error) {
     throw new TokenError(`cannot read ${file}: ${reasonOf(error)}`);
   }
-  const tokens = parseTokenFile(text);
-  if (typeof tokens === 'string') throw new TokenError(`${file} is not a list of tokens: ${tokens}`);
-  return tokens;
+
+  const entriesOrProblem = parseTokenFile(text);
+  if (typeof entriesOrProblem === 'string')
+    throw new TokenError(`${file} is not a list of tokens: ${entriesOrProblem}`);
+  return entriesOrProblem;
 }
 
-function write(file: string, tokens: readonly TokenEntry[]): void {
-  const text = tokenFileText(tokens);
-  // Never write a file that a node would refuse.
-  const problem = parseTokenFile(text);
-  if (typeof problem === 'string') throw new TokenError(problem);
-  writing(file, () => {
-    if (existsSync(file) || !createFile(file, text)) replaceFile(realpathSync(file), text);
+/** Creates or replaces the file atomically. */
+function writeTokenEntries(file: string, entries: readonly TokenEntry[]): void {
+  const text = tokenFileText(entries);
+
+  // The text is parsed again, so that the command never writes a file that a node would refuse.
+  const entriesOrProblem = parseTokenFile(text);
+  if (typeof entriesOrProblem === 'string') throw new TokenError(entriesOrProblem);
+
+  wrapWriteErrors(file, () => {
+    const wasCreated = existsSync(file) ? false : createFile(file, text);
+    if (!wasCreated) replaceFile(realpathSync(file), text);
   });
 }
 
-function writing<T>(file: string, run: () => T): T {
+/** Runs an operation on the file, and converts any error to a TokenError. */
+function wrapWriteErrors<T>(file: string, operation: () => T): T {
   try {
-    return run();
+    return operation();
   } catch (error) {
     throw new TokenError(`cannot write ${file}: ${reasonOf(error)}`);
   }
 }
 
-function messageOf({ issues }: { readonly issues: readonly { readonly message: string }[] }): string {
-  return issues[0]?.message ?? 'is invalid';
+/** Returns the message of the first issue that a zod schema found. */
+function describeFirstIssue(error: { readonly issues: readonly { readonly message: string }[] }): string {
+  return error.issues[0]?.message ?? 'is invalid';
 }

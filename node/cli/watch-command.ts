@@ -1,6 +1,9 @@
-/** `watch`: prints changes of keys as they happen, and resumes after a lost connection. */
+/**
+ * Defines `aethel watch`, which prints the changes of keys as they happen. The node sends the changes as server-sent
+ * events. If the connection is lost, the command reconnects and resumes after the last event that it received.
+ */
 import { setTimeout as sleep } from 'node:timers/promises';
-import { eventsOf, type ServerSentEvent } from '../../client/server-sent-events.ts';
+import { readServerSentEvents, type ServerSentEvent } from '../../client/server-sent-events.ts';
 import { exitOnStop } from '../app/signals.ts';
 import type { Call, Command } from './command.ts';
 import { encoded, shown, visible, warnUnreadable } from './entries.ts';
@@ -24,56 +27,104 @@ export const WATCH_COMMAND: Command = {
     'missed. With --json, each line is the JSON of one event. Values that the node cannot read are named on ' +
     'standard error, and the command then ends with 7.',
   examples: ['aethel watch --prefix orders/', 'aethel watch --all --json | jq .key'],
-  run: watch,
+  run: runWatch,
 };
 
-const PAUSE_MS = 1_000;
-/** The node sends a keep-alive every 15 s. */
-const SILENCE_MAX_MS = 45_000;
-/** The token was revoked, or has lost its rights. */
-const DENIED: ReadonlySet<number> = new Set([401, 403]);
+const RECONNECT_DELAY_MS = 1_000;
+/** The node sends a keep-alive every 15 s, so this timeout means that three were missed. */
+const IDLE_TIMEOUT_MS = 45_000;
+/** These statuses mean that the token was revoked or has lost its rights, so reconnecting would not help. */
+const ACCESS_DENIED_STATUSES: ReadonlySet<number> = new Set([401, 403]);
 
-async function watch(call: Call): Promise<undefined> {
-  const { value, has, warn, node } = call;
-  const prefix = value('prefix');
-  const under = prefix === undefined ? '' : `&prefix=${encoded(prefix)}`;
-  let cursor = has('all') ? '' : 'now';
-  let isCutOff = false;
-  for (let isFirst = true; ; isFirst = false) {
-    const from = cursor === '' ? '' : `&from=${encodeURIComponent(cursor)}`;
-    let reason = 'the stream ended';
+/** What the command remembers across connections. */
+interface WatchState {
+  /**
+   * Where the next connection starts. This is the id of the last event, `now` for future changes only, or an empty
+   * string for all existing keys first.
+   */
+  cursor: string;
+  /** True while the node reports that it reaches no other member. */
+  isNodeIsolated: boolean;
+}
+
+async function runWatch(context: Call): Promise<undefined> {
+  const prefix = context.value('prefix');
+  const prefixQuery = prefix === undefined ? '' : `&prefix=${encoded(prefix)}`;
+  const state: WatchState = { cursor: context.has('all') ? '' : 'now', isNodeIsolated: false };
+
+  for (let attempt = 1; ; attempt += 1) {
+    const cursorQuery = state.cursor === '' ? '' : `&from=${encodeURIComponent(state.cursor)}`;
+    // `slice` removes the `&` before the first parameter.
+    const query = (prefixQuery + cursorQuery).slice(1);
+
+    let disconnectReason = 'the stream ended';
     try {
-      const question = { silenceMaxMs: SILENCE_MAX_MS, isLenient: true };
-      const response = await node().open(`/api/lattice/watch?${(under + from).slice(1)}`, question);
-      // The connection has its own idle timeout.
-      for await (const event of eventsOf(ReadableStream.from(response), (arrival) => arrival)) {
-        cursor = event.id;
-        if (event.event === 'cut-off' && !isCutOff) warn(CUT_OFF);
-        if (event.event === 'contact') warn('the node reaches another member again');
-        if (event.event === 'cut-off' || event.event === 'contact') isCutOff = event.event === 'cut-off';
-        else if (event.event === 'unreadable') {
-          warnUnreadable(call, [(JSON.parse(event.data) as { readonly key: string }).key]);
-          exitOnStop(EXIT.no);
-        } else await printEvent(event, call);
-      }
+      await followEvents(context, `/api/lattice/watch?${query}`, state);
     } catch (error) {
-      if (isFirst && error instanceof CommandError) throw error;
-      if (error instanceof RefusedError && DENIED.has(error.status)) throw error;
-      reason = messageOf(error);
+      // If the very first request fails, the address or the credentials are probably wrong.
+      if (attempt === 1 && error instanceof CommandError) throw error;
+      if (error instanceof RefusedError && ACCESS_DENIED_STATUSES.has(error.status)) throw error;
+      disconnectReason = messageOf(error);
     }
-    warn(`the connection was lost; trying again (${reason})`);
-    await sleep(PAUSE_MS);
+
+    context.warn(`the connection was lost; trying again (${disconnectReason})`);
+    await sleep(RECONNECT_DELAY_MS);
   }
 }
 
-async function printEvent({ event: type, data }: ServerSentEvent, { isJson, write }: Call): Promise<void> {
+/** Opens one connection, and handles its events until it ends. */
+async function followEvents(context: Call, path: string, state: WatchState): Promise<void> {
+  const response = await context.node().open(path, { silenceMaxMs: IDLE_TIMEOUT_MS, isLenient: true });
+  // The second argument could add a timeout to each read. It adds none, because the request has its own idle timeout.
+  const events = readServerSentEvents(ReadableStream.from(response), (pendingRead) => pendingRead);
+
+  for await (const event of events) {
+    state.cursor = event.id;
+
+    switch (event.event) {
+      case 'cut-off':
+        if (!state.isNodeIsolated) context.warn(CUT_OFF);
+        state.isNodeIsolated = true;
+        break;
+      case 'contact':
+        context.warn('the node reaches another member again');
+        state.isNodeIsolated = false;
+        break;
+      case 'unreadable': {
+        const { key } = JSON.parse(event.data) as { readonly key: string };
+        warnUnreadable(context, [key]);
+        // The command goes on. This only changes the exit code with which it ends on Ctrl-C.
+        exitOnStop(EXIT.no);
+        break;
+      }
+      default:
+        await printEvent(event, context);
+    }
+  }
+}
+
+async function printEvent(event: ServerSentEvent, context: Call): Promise<void> {
+  const { event: type, data } = event;
+  // An event without data only advances the cursor.
   if (data === '') return;
-  if (isJson) return write(`{"type":"${type}"${data === '{}' ? '}' : `,${data.slice(1)}`}\n`);
+
+  if (context.isJson) {
+    // The type is inserted into the text of the data, because parsing and serialising a value could change it.
+    const restOfObject = data === '{}' ? '}' : `,${data.slice(1)}`;
+    await context.write(`{"type":"${type}"${restOfObject}\n`);
+    return;
+  }
+
+  // The event `live` only marks the point at which the stream has caught up, so the text output leaves it out.
   if (type === 'live') return;
-  const members = membersOf(data);
-  const parts = [type];
-  if (members.has('key')) parts.push(shown(JSON.parse(members.get('key') ?? '') as string));
-  if (members.has('value')) parts.push(visible(members.get('value') ?? ''));
-  if (members.has('expired')) parts.push('expired');
-  await write(`${parts.join('\t')}\n`);
+
+  const fields = membersOf(data);
+  const keyJson = fields.get('key');
+  const valueJson = fields.get('value');
+
+  const columns = [type];
+  if (keyJson !== undefined) columns.push(shown(JSON.parse(keyJson) as string));
+  if (valueJson !== undefined) columns.push(visible(valueJson));
+  if (fields.has('expired')) columns.push('expired');
+  await context.write(`${columns.join('\t')}\n`);
 }

@@ -1,92 +1,124 @@
-/** Reads and writes all entries of a lattice through one of its nodes. */
+/**
+ * Lists and writes many entries (keys with their values) through the HTTP API of one node, for the commands `list`,
+ * `import` and `restore --cluster`. Values are handled as JSON text throughout, because parsing and serialising a value
+ * could change it.
+ */
 import type { Entry } from '../backup/into-cluster.ts';
 import type { NodeClient } from './node-client.ts';
 import { itemsOf, membersOf } from './raw-json.ts';
 
-const STATE = '/api/lattice/state';
+const STATE_PATH = '/api/lattice/state';
 export const ENTRY = '/api/lattice/entry';
-const PAGE_ENTRIES = 1000;
+const MAX_ENTRIES_PER_PAGE = 1000;
+const STATUS_BAD_REQUEST = 400;
 const STATUS_NOT_FOUND = 404;
-/** Refusals that a single entry can cause: bad request, not found, too large. */
-const ABOUT_AN_ENTRY: readonly number[] = [400, STATUS_NOT_FOUND, 413];
+const STATUS_TOO_LARGE = 413;
+/** The statuses with which a node refuses a write because of one particular entry. */
+const ENTRY_REFUSAL_STATUSES: readonly number[] = [STATUS_BAD_REQUEST, STATUS_NOT_FOUND, STATUS_TOO_LARGE];
 
 export interface Listed {
-  /** query parameters for every page: `&prefix=…` */
+  /** Query parameters that are sent for every page, each with a leading `&`, for example `&prefix=…`. */
   readonly filter?: string;
-  /** query parameters for the first page: `&after=…` */
+  /** Query parameters that are sent for the first page only, for example `&after=…`. */
   readonly start?: string;
-  /** entries of all pages together; default: all */
+  /** The maximum number of entries on all pages together. By default there is no limit. */
   readonly limit?: number;
-  /** gets the keys whose values the node cannot read; default: nobody */
+  /**
+   * Is called for each page with the keys whose values the node cannot read. By default such keys are skipped silently.
+   */
   readonly onUnreadable?: (keys: readonly string[]) => void;
 }
 
-/** Each page has its entries, or its keys after `&keys=1`, as the node wrote them, in JSON. */
+/**
+ * Fetches a listing page by page. Each page is an array with the JSON text of each entry, exactly as the node sent it.
+ * If the query has `&keys=1`, the array has the JSON text of each key instead.
+ */
 export async function* pagesOf(
-  node: NodeClient,
-  { filter = '', start = '', limit = Infinity, onUnreadable }: Listed = {},
+  client: NodeClient,
+  options: Listed = {},
 ): AsyncGenerator<readonly string[], void, undefined> {
-  let from = start;
-  for (let left = limit; left > 0;) {
-    const size = Math.min(left, PAGE_ENTRIES);
-    const page = membersOf(
-      (await node.ask(`${STATE}?entries=1&limit=${size}${filter}${from}`, { isLenient: true })).text,
-    );
-    onUnreadable?.(JSON.parse(page.get('unreadable') ?? '[]') as string[]);
-    const entries = itemsOf(page.get('entries') ?? page.get('keys') ?? '[]');
-    yield entries;
-    left -= entries.length;
-    const cursor = JSON.parse(page.get('next_cursor') ?? 'null') as string | null;
-    if (cursor === null) return;
-    from = `&cursor=${cursor}`;
+  const filterQuery = options.filter ?? '';
+  let positionQuery = options.start ?? '';
+  let remainingCount = options.limit ?? Infinity;
+
+  while (remainingCount > 0) {
+    const pageSize = Math.min(remainingCount, MAX_ENTRIES_PER_PAGE);
+    const path = `${STATE_PATH}?entries=1&limit=${pageSize}${filterQuery}${positionQuery}`;
+    const response = await client.ask(path, { isLenient: true });
+    const page = membersOf(response.text);
+
+    options.onUnreadable?.(JSON.parse(page.get('unreadable') ?? '[]') as string[]);
+
+    const items = itemsOf(page.get('entries') ?? page.get('keys') ?? '[]');
+    yield items;
+    remainingCount -= items.length;
+
+    const nextCursor = JSON.parse(page.get('next_cursor') ?? 'null') as string | null;
+    if (nextCursor === null) return;
+    positionQuery = `&cursor=${nextCursor}`;
   }
 }
 
-export async function* entriesOf(node: NodeClient): AsyncGenerator<Entry, void, undefined> {
-  for await (const page of pagesOf(node)) yield* page.map(entryOf);
+export async function* entriesOf(client: NodeClient): AsyncGenerator<Entry, void, undefined> {
+  for await (const page of pagesOf(client)) yield* page.map(entryOf);
 }
 
-/** @param text an entry as nodes list it */
-export function entryOf(text: string): Entry {
-  const entry = membersOf(text);
-  const key = JSON.parse(entry.get('key') ?? '""') as string;
-  const [value = 'null', expiresAt] = [entry.get('value'), entry.get('expires_at')];
-  return { key, value, expiresAt: expiresAt === undefined ? undefined : Number(expiresAt) };
+/** Parses the JSON text of one entry of a listing. The value stays JSON text. */
+export function entryOf(entryJson: string): Entry {
+  const fields = membersOf(entryJson);
+  const key = JSON.parse(fields.get('key') ?? '""') as string;
+  const value = fields.get('value') ?? 'null';
+  const expiresAtText = fields.get('expires_at');
+  return { key, value, expiresAt: expiresAtText === undefined ? undefined : Number(expiresAtText) };
 }
 
 /**
- * Writes all entries in one batch. If the node refuses it because of one entry, writes them one by one.
+ * Writes all entries in one batch. If the node refuses the batch because of an entry, writes the entries one by one.
  *
- * @returns the keys that the node refuses even then. A key that is to be deleted may already be gone
+ * @returns The keys that the node refused even on their own. Deleting a key that is already gone is not a refusal.
  */
-export async function writeEntries(node: NodeClient, entries: readonly Entry[]): Promise<readonly string[]> {
-  const { status } = await node.ask(STATE, {
+export async function writeEntries(
+  client: NodeClient,
+  entries: readonly Entry[],
+): Promise<readonly string[]> {
+  const { status } = await client.ask(STATE_PATH, {
     method: 'POST',
-    body: `{"entries":[${entries.map(entryText).join(',')}]}`,
-    expected: ABOUT_AN_ENTRY,
+    body: `{"entries":[${entries.map(formatEntryJson).join(',')}]}`,
+    expected: ENTRY_REFUSAL_STATUSES,
   });
-  if (!ABOUT_AN_ENTRY.includes(status)) return [];
-  const refused: string[] = [];
-  for (const entry of entries) if (!(await writeEntry(node, entry))) refused.push(entry.key);
-  return refused;
+  if (!ENTRY_REFUSAL_STATUSES.includes(status)) return [];
+
+  const refusedKeys: string[] = [];
+  for (const entry of entries) {
+    const wasAccepted = await writeSingleEntry(client, entry);
+    if (!wasAccepted) refusedKeys.push(entry.key);
+  }
+  return refusedKeys;
 }
 
-/** A value may be nested two levels deeper here than in a batch. @returns false if the node refuses it */
-async function writeEntry(node: NodeClient, entry: Entry): Promise<boolean> {
-  const { status } = await node.ask(ENTRY, {
+/**
+ * Writes one entry, and returns whether the node accepted it. The node limits how deeply a request body is nested, and
+ * a batch adds two levels, so this request may succeed for a value that a batch cannot carry.
+ */
+async function writeSingleEntry(client: NodeClient, entry: Entry): Promise<boolean> {
+  const { status } = await client.ask(ENTRY, {
     method: 'POST',
-    body: entryText(entry),
-    expected: ABOUT_AN_ENTRY,
+    body: formatEntryJson(entry),
+    expected: ENTRY_REFUSAL_STATUSES,
   });
-  return !ABOUT_AN_ENTRY.includes(status) || (status === STATUS_NOT_FOUND && entry.value === null);
+
+  const wasAlreadyDeleted = entry.value === null && status === STATUS_NOT_FOUND;
+  return wasAlreadyDeleted || !ENTRY_REFUSAL_STATUSES.includes(status);
 }
 
-function entryText(entry: Entry): string {
-  return `{"key":${JSON.stringify(entry.key)},${fieldsOf(entry)}}`;
+function formatEntryJson(entry: Entry): string {
+  return `{"key":${JSON.stringify(entry.key)},${formatOperationFields(entry)}}`;
 }
 
-/** The JSON members that write this value, or delete it. */
-function fieldsOf({ value, expiresAt }: Entry): string {
+/** Returns the JSON fields that write the value of an entry, or that delete the key if the value is null. */
+function formatOperationFields({ value, expiresAt }: Entry): string {
   if (value === null) return '"delete":true';
-  return `"value":${value}${expiresAt === undefined ? '' : `,"expires_at":${expiresAt}`}`;
+
+  const expiryField = expiresAt === undefined ? '' : `,"expires_at":${expiresAt}`;
+  return `"value":${value}${expiryField}`;
 }

@@ -1,18 +1,25 @@
-/** Audience may use the HTTP API, for the log at the start. */
+/** Works out from the settings who may use the HTTP API. A node logs the result when it starts. */
 import type { Config } from './config.ts';
 
 export type Audience = 'everybody' | 'clients with a token' | 'clients on this machine';
 
-/** Who may read, scrape the metrics and write, in words for the log. */
-export function accessOf({
-  api,
-}: Pick<Config, 'api'>): Readonly<Record<'reads' | 'metrics' | 'writes', Audience>> {
-  const hasTokens = api.token !== null || api.tokens !== null;
-  const readers = (isClosed: boolean): Audience =>
-    isClosed && hasTokens ? 'clients with a token' : 'everybody';
+/** Describes who may read data, who may scrape the metrics, and who may write data. */
+export function accessOf(
+  config: Pick<Config, 'api'>,
+): Readonly<Record<'reads' | 'metrics' | 'writes', Audience>> {
+  const { api } = config;
+  const hasAnyToken = api.token !== null || api.tokens !== null;
+
+  const describeReaders = (isTokenRequired: boolean): Audience =>
+    isTokenRequired && hasAnyToken ? 'clients with a token' : 'everybody';
+  const describeWriters = (): Audience => {
+    if (hasAnyToken) return 'clients with a token';
+    return api.insecure ? 'everybody' : 'clients on this machine';
+  };
+
   return {
-    reads: readers(api.closedReads),
-    metrics: readers(api.closedMetrics),
-    writes: hasTokens ? 'clients with a token' : api.insecure ? 'everybody' : 'clients on this machine',
+    reads: describeReaders(api.closedReads),
+    metrics: describeReaders(api.closedMetrics),
+    writes: describeWriters(),
   };
 }

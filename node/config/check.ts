@@ -1,6 +1,6 @@
 /**
- * `config check`: prints the settings that a node would start with here, and all problems and warnings. It starts
- * nothing and creates no files.
+ * Creates the output of `aethel config check`: the settings that a node would start with on this machine, and all
+ * problems and warnings. The check starts nothing and creates no files.
  */
 import type { Inspection } from './config.ts';
 import { lineOf, type ConfigProblem } from '../errors.ts';
@@ -8,54 +8,84 @@ import { checkLogFile } from './log-file.ts';
 import { SECRETS } from './secrets.ts';
 
 export interface Report {
+  /** The output of the command, as plain text or as JSON. */
   readonly text: string;
+  /** True if there are no problems, so that a node can start. There may still be warnings. */
   readonly isFine: boolean;
 }
 
-/** The output of `config check`, as text or JSON. It shows the length and source of secrets, never their value. */
+/** The number of spaces between the longest name and the column of values. */
+const COLUMN_GAP = 2;
+
+/** Creates the report. For each secret, it shows the length and the source, but never the value. */
 export function checkConfig(inspection: Inspection, isJson: boolean): Report {
+  const problems = [...inspection.problems, ...listLogFileProblems(inspection)];
+  const text = isJson ? formatJsonReport(inspection, problems) : formatTextReport(inspection, problems);
+  return { text, isFine: problems.length === 0 };
+}
+
+function formatJsonReport(inspection: Inspection, problems: readonly ConfigProblem[]): string {
   const { settings, secrets, warnings } = inspection;
-  const problems = [...inspection.problems, ...problemOfLog(inspection)];
-  const isFine = problems.length === 0;
-  if (isJson) {
-    const report = {
-      ok: isFine,
-      settings: Object.fromEntries(settings.map(({ name, value, from }) => [name, { value, from }])),
-      secrets: Object.fromEntries(SECRETS.map((name) => [name, secrets.get(name) ?? null])),
-      problems,
-      warnings,
-    };
-    return { text: JSON.stringify(report, null, 2), isFine };
-  }
-  const width = Math.max(...[...settings.map(({ name }) => name), ...SECRETS].map((name) => name.length)) + 2;
-  const rows = settings.map(({ name, value, from }) => `${name.padEnd(width)}${wordOf(value)}  (${from})`);
-  const hidden = SECRETS.map((name) => {
+  const report = {
+    ok: problems.length === 0,
+    settings: Object.fromEntries(settings.map(({ name, value, from }) => [name, { value, from }])),
+    secrets: Object.fromEntries(SECRETS.map((name) => [name, secrets.get(name) ?? null])),
+    problems,
+    warnings,
+  };
+  return JSON.stringify(report, null, 2);
+}
+
+function formatTextReport(inspection: Inspection, problems: readonly ConfigProblem[]): string {
+  const { settings, secrets, warnings } = inspection;
+  const allNames = [...settings.map((setting) => setting.name), ...SECRETS];
+  const nameWidth = Math.max(...allNames.map((name) => name.length)) + COLUMN_GAP;
+
+  const settingLines = settings.map(
+    (setting) => `${setting.name.padEnd(nameWidth)}${formatValue(setting.value)}  (${setting.from})`,
+  );
+  const secretLines = SECRETS.map((name) => {
     const secret = secrets.get(name);
-    const what = secret === undefined ? 'not set' : `set, ${secret.bytes} bytes  (${secret.source})`;
-    return `${name.padEnd(width)}${what}`;
+    const description = secret === undefined ? 'not set' : `set, ${secret.bytes} bytes  (${secret.source})`;
+    return `${name.padEnd(nameWidth)}${description}`;
   });
+  const conclusion =
+    problems.length === 0 ? 'a node can start with these settings' : 'no node can start with these settings';
+
   const lines = [
-    ...rows,
-    ...hidden,
-    ...section('warnings', warnings),
-    ...section('problems', problems),
+    ...settingLines,
+    ...secretLines,
+    ...formatSection('warnings', warnings),
+    ...formatSection('problems', problems),
     '',
-    isFine ? 'a node can start with these settings' : 'no node can start with these settings',
+    conclusion,
   ];
-  return { text: lines.join('\n'), isFine };
+  return lines.join('\n');
 }
 
-function section(title: string, list: readonly ConfigProblem[]): readonly string[] {
-  return list.length === 0 ? [] : ['', `${title}:`, ...list.map((one) => `  ${lineOf(one)}`)];
+/** Returns the lines of a list of problems or warnings with its title, or no lines if the list is empty. */
+function formatSection(title: string, findings: readonly ConfigProblem[]): readonly string[] {
+  if (findings.length === 0) return [];
+
+  const findingLines = findings.map((finding) => `  ${lineOf(finding)}`);
+  return ['', `${title}:`, ...findingLines];
 }
 
-function problemOfLog({ config }: Inspection): readonly ConfigProblem[] {
-  const file = config?.log.file ?? null;
-  const problem = file === null ? null : checkLogFile(file);
+/**
+ * Returns a problem if the log file could not be written. A node finds that out only after it has loaded its settings.
+ */
+function listLogFileProblems(inspection: Inspection): readonly ConfigProblem[] {
+  const logFile = inspection.config?.log.file ?? null;
+  if (logFile === null) return [];
+
+  const problem = checkLogFile(logFile);
   return problem === null ? [] : [{ name: 'AETHEL_LOG_FILE', problem }];
 }
 
-function wordOf(value: Inspection['settings'][number]['value']): string {
-  if (value === null || (typeof value === 'object' && value.length === 0)) return 'not set';
-  return typeof value === 'object' ? value.join(' ') : String(value);
+function formatValue(value: Inspection['settings'][number]['value']): string {
+  if (value === null) return 'not set';
+
+  const isList = typeof value === 'object';
+  if (!isList) return String(value);
+  return value.length === 0 ? 'not set' : value.join(' ');
 }

@@ -1,7 +1,11 @@
 /**
- * Reads the environment into one frozen Config (DESIGN, "Contract: environment"). The `.env` file is read here, at the
- * start, and overrides the variables of the process. All problems are reported together, and messages never contain
- * secrets.
+ * Reads the settings of a node from the environment and the `.env` file, validates them, and returns one frozen
+ * `Config` (see "Contract: environment" in docs/DESIGN.md). Values in the `.env` file override the variables of the
+ * process. All problems are reported together, and no message contains a secret.
+ *
+ * This folder holds everything about settings. Read variables.ts next, which defines each setting, and then values.ts,
+ * which has their parsers. secrets.ts, tls.ts, token-file.ts and proxies.ts read the settings that need more than a
+ * parser, and cross-checks.ts finds mistakes that involve several settings.
  */
 import { hostname } from 'node:os';
 import * as z from 'zod';
@@ -19,7 +23,7 @@ import {
 } from './cross-checks.ts';
 import { withoutInjected } from './injected.ts';
 import { CLOSED, type Exposure, type Files } from './exposure.ts';
-import { readProxies, withProxies, type Proxies } from './proxies.ts';
+import { readProxies, withProxies, type PeersToAsk, type Proxies } from './proxies.ts';
 import {
   clusterKeyOf,
   checkPermissions,
@@ -27,6 +31,7 @@ import {
   readSecret,
   SECRETS,
   type Secret,
+  type SecretContext,
   type SecretName,
 } from './secrets.ts';
 import { checkTestSettings, type TestConfig } from './test-settings.ts';
@@ -41,254 +46,440 @@ import type { NodeId } from '../protocol/ids.ts';
 /** The validated settings of a node, frozen. It holds secrets, so never log it. */
 export interface Config {
   readonly nodeName: string;
-  /** `names`: host names under which clients reach the API, besides addresses and private names */
   readonly http: {
     readonly host: string;
     readonly port: number;
+    /** The host names that clients may use in the `Host` header. IP addresses and private names are always allowed. */
     readonly names: readonly string[];
+    /** The maximum number of clients of `/api/lattice/watch`. */
     readonly watchersMax: number;
+    /** The maximum number of clients of `/api/lattice/events`. */
     readonly eventStreamsMax: number;
   };
   readonly p2p: {
     readonly enabled: boolean;
+    /** The multiaddrs on which the node listens. */
     readonly listen: readonly string[];
     readonly topic: string;
+    /** The multiaddrs of other members, which the node dials first. */
     readonly bootstrap: readonly string[];
     readonly startTimeoutMs: number;
   };
-  /** base URLs of HTTP peers, without trailing slash */
+  /** The base URLs of other members, without a trailing slash. */
   readonly latticeNodes: readonly string[];
+  /** A DNS name that resolves to the addresses of the members, or null if DNS discovery is off. */
   readonly discoveryDns: string | null;
   readonly stateDir: string;
-  /** a directory of slots, of which the node takes one as its state directory */
+  /**
+   * A directory that several replicas share. Each replica locks one subdirectory (a *slot*), and uses it instead of
+   * `stateDir`. Null means that the node uses `stateDir`.
+   */
   readonly stateSlots: string | null;
-  /** the file with the cluster's key; null: the key is in the environment */
+  /** The file that holds the cluster key, or null if the key is in a variable. */
   readonly clusterKeyFile: string | null;
-  /** memory that the records may take; null: derived from the machine's memory */
+  /** The memory that the records may take. If it is null, the limit is derived from the available memory. */
   readonly stateBytesMax: number | null;
-  /** space that the records may take in the store, in bytes; null: limited only by the disk */
+  /** The disk space that the records may take. If it is null, only the size of the disk limits them. */
   readonly storeBytesMax: number | null;
-  /** memory that the process may take, in bytes; null: that of the machine or its container */
+  /** The memory that the process may take, in bytes. If it is null, the limit of the machine or container applies. */
   readonly memoryMax: number | null;
-  /** 32 bytes. The lungs derive their keys from it, the topic and the cluster name, see config/scope.ts */
+  /**
+   * The 32-byte secret that all members share. Both transports derive their keys from it, together with the topic and
+   * the cluster name (see scope.ts).
+   */
   readonly clusterKey: Uint8Array;
-  /** second key that members may use while the cluster's key is being changed; null: none */
+  /** A second key that members may use while the cluster key is being rotated, or null if there is none. */
   readonly acceptedKey: Uint8Array | null;
   readonly clusterName: string | null;
+  /** Access control for the HTTP API. */
   readonly api: {
+    /** The token that allows everything, or null if there is none. */
     readonly token: string | null;
-    /** null: the token is in the environment, or there is none */
+    /** The file that holds `token`. It is null if the token is in a variable, or if there is no token. */
     readonly tokenFile: string | null;
-    /** tokens with individual rights; null: there is no tokens file */
+    /** The tokens with individual rights, or null if there is no `tokensFile`. */
     readonly tokens: ApiTokens | null;
     readonly tokensFile: string | null;
+    /** If true and no token is configured, every client may write. Otherwise only local clients may. */
     readonly insecure: boolean;
+    /** True if reading data requires a token. */
     readonly closedReads: boolean;
+    /** True if `/metrics` requires a token. */
     readonly closedMetrics: boolean;
   };
   readonly tls: TlsFiles;
-  /** of each certificate in the files of `tls` */
+  /** The period of validity of each certificate in `tls`. */
   readonly certificates: readonly Validity[];
   readonly heartbeatIntervalMs: number;
+  /** A P2P connection that is silent for this long counts as dead. */
   readonly suspicionMs: number;
   readonly httpPollIntervalMs: number;
-  /** a member that is silent for longer no longer counts for `w=` */
+  /** A member that is silent for longer than this no longer counts towards the quorums for writes. */
   readonly memberAbsenceMs: number;
-  /** the key whose certificates alone decide membership; null: members admit each other */
+  /** The public key of the operator, who alone admits members. If it is null, the members admit each other. */
   readonly operator: NodeId | null;
-  /** the maximum number of members, this node included */
+  /** The maximum number of members, including this node. */
   readonly membersMax: number;
-  /** up to this many members, every member links with every other */
+  /** In a cluster with up to this many members, every member connects to every other member. */
   readonly fullMeshMax: number;
-  /** the site of this node; null: it has none */
+  /** The site or rack of this node, or null if none is configured. */
   readonly zone: string | null;
-  /** proxies on the way to HTTP peers */
+  /** The proxies through which the node reaches other members over HTTP. */
   readonly proxies: Proxies;
   readonly log: {
     readonly level: 'error' | 'warn' | 'info' | 'debug';
     readonly format: 'pretty' | 'json';
     readonly file: string | null;
-    /** 0: the file is never rotated */
+    /** The log file is rotated at this size. 0 turns rotation off. */
     readonly fileBytesMax: number;
   };
-  /** `url` null: tracing is off */
-  readonly traces: { readonly url: string | null; readonly percent: number };
-  /** for tests only */
+  readonly traces: {
+    /** The URL of the OpenTelemetry collector, or null if tracing is off. */
+    readonly url: string | null;
+    /** The percentage of writes that are traced. */
+    readonly percent: number;
+  };
+  /** The settings that are meant only for tests. */
   readonly test: TestConfig;
-  /** path of the file that was read, for the start-up log; null: there was none */
+  /** The path of the `.env` file that was read, for the start-up log, or null if there was no such file. */
   readonly envFile: string | null;
-  /** values that were accepted but may not mean what was intended; for the start-up log */
+  /** Warnings about values that were accepted but may be mistakes, for the start-up log. */
   readonly warnings: readonly ConfigProblem[];
 }
 
-/** The result of reading an environment, including its mistakes. */
+/** The result of reading the settings. Unlike a `Config`, it also exists if some settings are invalid. */
 export interface Inspection {
-  /** null when there are problems */
+  /** The configuration, or null if there are problems. */
   readonly config: Config | null;
+  /** The mistakes that keep a node from starting. */
   readonly problems: readonly ConfigProblem[];
   readonly warnings: readonly ConfigProblem[];
-  /** the secrets that are set, with their source and length */
-  readonly secrets: ReadonlyMap<SecretName, { readonly source: string; readonly bytes: number }>;
-  /** every valid setting except the secrets */
+  /** The source and the length of each secret that is set. */
+  readonly secrets: ReadonlyMap<SecretName, SecretSummary>;
+  /** Every valid setting except the secrets. */
   readonly settings: readonly Setting[];
   readonly clusterKeyFile: string | null;
   readonly apiTokensFile: string | null;
-  /** for the commands that ask a node; null: not set, or not valid */
+  /** The token with which commands authenticate to a node, or null if it is unset or invalid. */
   readonly apiToken: string | null;
+}
+
+/** What may be shown of a secret. `aethel config check --json` prints this object as it is. */
+interface SecretSummary {
+  /** The name of the variable that provided the secret. */
+  readonly source: string;
+  /** The length of the secret. */
+  readonly bytes: number;
 }
 
 interface Setting {
   readonly name: string;
-  /** as the node reads it; null: not set */
+  /** The parsed value, or null if the setting is unset and has no default. */
   readonly value: string | number | boolean | null | readonly string[];
-  /** `default`, `environment`, or the file and line */
+  /** Where the value comes from: `default`, `environment`, or a file and a line number. */
   readonly from: string;
 }
 
+/** The content of the `.env` file, and what is wrong with it. */
+interface LoadedEnvFile {
+  /** The path of the file, or null if no file was read. */
+  readonly path: string | null;
+  /** What other users of the machine can do with the file. */
+  readonly exposure: Exposure;
+  readonly variables: Env;
+  /** The number of the line that sets each variable. */
+  readonly lineNumbers: ReadonlyMap<string, number>;
+  readonly problems: readonly ConfigProblem[];
+  readonly warnings: readonly ConfigProblem[];
+}
+
+/** The value of each secret, or null where it is unset or invalid. */
+type SecretsByName = Readonly<Record<SecretName, Secret | null>>;
+
+/** The values of all variables after parsing, with the defaults applied. */
+type ParsedVariables = z.infer<typeof Variables>;
+
 export const DEFAULT_ENV_FILE = '.env';
+
+const NO_ENV_FILE: LoadedEnvFile = {
+  path: null,
+  exposure: CLOSED,
+  variables: {},
+  lineNumbers: new Map(),
+  problems: [],
+  warnings: [],
+};
+
+const VISIBLE_ASCII_PATTERN = /^[\x21-\x7e]+$/;
+
 /**
- * @param env the process's environment
- * @throws ConfigError with all problems
+ * Reads and validates the settings of a node.
+ *
+ * @param processEnv The environment of the process.
+ * @throws ConfigError with all problems, if there are any.
  */
-export function loadConfig(env: Env, files: Files): Config {
-  const { config, problems } = inspectConfig(env, files);
+export function loadConfig(processEnv: Env, files: Files): Config {
+  const { config, problems } = inspectConfig(processEnv, files);
   if (config === null) throw new ConfigError(problems);
   return config;
 }
 
-/** Like `loadConfig`, but never throws, and reports warnings too. */
-export function inspectConfig(env: Env, files: Files): Inspection {
+/** Reads the settings like `loadConfig`, but returns the problems and the valid settings instead of throwing. */
+export function inspectConfig(processEnv: Env, files: Files): Inspection {
   const problems: ConfigProblem[] = [];
   const warnings: ConfigProblem[] = [];
-  const file = readFileOf(env, files, (name, problem) => problems.push({ name, problem }));
-  const reportTo =
-    (list: ConfigProblem[]): Complain =>
-    (name, problem) => {
-      const line = file.lines.get(name);
-      const { path } = file;
-      list.push(
-        line === undefined || path === null ? { name, problem } : { name, problem, at: { file: path, line } },
-      );
-    };
-  const complain = reportTo(problems);
-  const warn = reportTo(warnings);
-  problems.push(...file.problems);
-  warnings.push(...file.warnings);
 
-  const { given: filtered, injected } = withoutInjected(env);
-  if (injected.length > 0) warn(injected[0] ?? '', describeInjected(injected));
-  const all = withoutJoinedSettings({ ...withProxies(filtered), ...withProxies(file.variables) }, complain);
-  const given = withoutEmpty(all);
-  checkNames(given, complain);
-  checkQuotes(given, complain);
+  // Merge the environment with the `.env` file.
+  const envFile = loadEnvFile(processEnv, files, (name, problem) => problems.push({ name, problem }));
+  problems.push(...envFile.problems);
+  warnings.push(...envFile.warnings);
+  const reportProblem = createReporter(problems, envFile);
+  const reportWarning = createReporter(warnings, envFile);
+  const envWithBlanks = mergeVariables(processEnv, envFile, reportProblem, reportWarning);
+  const env = removeBlankVariables(envWithBlanks);
 
-  const variables = Variables.safeParse(given);
-  for (const issue of variables.error?.issues ?? []) complain(String(issue.path[0]), issue.message);
-  checkHeartbeat(given, complain);
-  checkStateDirectories(given, complain);
-  if (variables.success) {
-    checkStateLimit(variables.data, warn);
-    checkTestSettings(toTestSettings(variables.data), given, complain, warn);
-  }
-  const peers = {
-    latticeNodes: Variables.shape.AETHEL_LATTICE_NODES.safeParse(given['AETHEL_LATTICE_NODES']).data ?? [],
-    isDiscovering: given['AETHEL_DISCOVERY_DNS'] !== undefined,
-  };
-  const proxies = readProxies(given, peers, complain, warn);
+  // Parse the settings that are not secret.
+  const variables = parseVariables(env, reportProblem, reportWarning);
+  const proxies = readProxies(env, getHttpPeerSettings(env), reportProblem, reportWarning);
 
-  const context = { given: all, files, complain, warn };
-  const inFile = SECRETS.find((name) => name in file.variables);
-  if (inFile !== undefined) checkPermissions(inFile, file.path ?? '', file.exposure, context);
-  const clusterKey = readSecret('AETHEL_CLUSTER_KEY', context);
-  const givenKey = readSecret('AETHEL_CLUSTER_KEY_ACCEPTED', context);
-  const inKeyFile = clusterKey?.accepted ?? null;
-  const acceptedKey = inKeyFile === null ? givenKey : { bytes: inKeyFile };
-  if (inKeyFile !== null && givenKey !== null)
-    complain(givenKey.source, 'is set, but the file of the cluster key has two keys already');
-  else if (clusterKey !== null && givenKey !== null && isSameKey(clusterKey, givenKey))
-    warn(givenKey.source, 'is the cluster key itself, so it admits no other members');
-  const token = readSecret('AETHEL_API_TOKEN', context);
-  if (clusterKey === null && !problems.some(({ name }) => /^AETHEL_CLUSTER_KEY(_FILE)?$/.test(name))) {
-    complain(
-      'AETHEL_CLUSTER_KEY',
-      'is required (or AETHEL_CLUSTER_KEY_FILE): `openssl rand -hex 32` makes one',
-    );
-  }
-  const apiTokensFile = given['AETHEL_API_TOKENS_FILE']?.trim() ?? null;
-  const tokens = apiTokensFile === null ? null : readTokens(apiTokensFile, context, files);
-  if (token === null && apiTokensFile === null) checkTokenIsSet(given, complain);
-  if (token !== null && !/^[\x21-\x7e]+$/.test(textOf(token))) {
-    complain(token.source, 'must be visible ASCII without spaces, as it goes into a header');
-  }
+  // Read the secrets. A blank secret is a mistake, so this step sees the blank variables too.
+  const secretContext = { given: envWithBlanks, files, complain: reportProblem, warn: reportWarning };
+  checkEnvFilePermissions(envFile, secretContext);
+  const clusterKey = readSecret('AETHEL_CLUSTER_KEY', secretContext);
+  const acceptedKeySetting = readSecret('AETHEL_CLUSTER_KEY_ACCEPTED', secretContext);
+  const acceptedKey = chooseAcceptedKey(clusterKey, acceptedKeySetting, secretContext);
+  const tokenSecret = readSecret('AETHEL_API_TOKEN', secretContext);
+  if (clusterKey === null) reportMissingClusterKey(problems, reportProblem);
 
-  const { certificates, ...tls } = readTls(context);
-  const secrets = new Map<SecretName, { source: string; bytes: number }>();
-  const found = {
+  // Read the access control and the certificates of the HTTP API.
+  const apiToken = tokenSecret === null ? null : decodeSecret(tokenSecret);
+  const apiTokensFile = env['AETHEL_API_TOKENS_FILE']?.trim() ?? null;
+  const apiTokens = apiTokensFile === null ? null : readTokens(apiTokensFile, secretContext, files);
+  if (tokenSecret === null && apiTokensFile === null) checkTokenIsSet(env, reportProblem);
+  if (tokenSecret !== null) checkTokenCharacters(tokenSecret, reportProblem);
+  const { certificates, ...tls } = readTls(secretContext);
+
+  // Collect what is known even if there are problems.
+  const secrets = summarizeSecrets({
     AETHEL_CLUSTER_KEY: clusterKey,
-    AETHEL_CLUSTER_KEY_ACCEPTED: givenKey,
-    AETHEL_API_TOKEN: token,
-  };
-  for (const name of SECRETS) {
-    const secret = found[name];
-    if (secret !== null) secrets.set(name, { source: secret.source, bytes: secret.bytes.length });
-  }
-  const originOf = (name: string): string => {
-    const line = file.lines.get(name);
-    if (line !== undefined) return `${file.path}, line ${line}`;
-    return given[name] === undefined ? 'default' : 'environment';
-  };
-  const clusterKeyFile = given['AETHEL_CLUSTER_KEY_FILE'] ?? null;
-  // The path of a refused file may be the secret itself.
-  const refused = problems.map(({ name }) => name).filter((name) => name.endsWith('_FILE'));
-  const settings = settingsOf(given, proxies, originOf).filter(({ name }) => !refused.includes(name));
-  const apiToken = token === null ? null : textOf(token);
+    AETHEL_CLUSTER_KEY_ACCEPTED: acceptedKeySetting,
+    AETHEL_API_TOKEN: tokenSecret,
+  });
+  const settings = removeRefusedFileSettings(listSettings(env, proxies, envFile), problems);
+  const clusterKeyFile = env['AETHEL_CLUSTER_KEY_FILE'] ?? null;
   const findings = { problems, warnings, secrets, settings, clusterKeyFile, apiTokensFile, apiToken };
-  if (problems.length > 0 || !variables.success || clusterKey === null) return { config: null, ...findings };
-  const config = toConfig(variables.data, {
+  if (problems.length > 0 || variables === null || clusterKey === null) return { config: null, ...findings };
+
+  const config = toConfig(variables, {
     proxies,
     clusterKey: clusterKeyOf(clusterKey),
     clusterKeyFile,
     acceptedKey: acceptedKey === null ? null : clusterKeyOf(acceptedKey),
-    tokens: {
+    apiCredentials: {
       token: apiToken,
-      tokenFile: given['AETHEL_API_TOKEN_FILE'] ?? null,
-      tokens,
+      tokenFile: env['AETHEL_API_TOKEN_FILE'] ?? null,
+      tokens: apiTokens,
       tokensFile: apiTokensFile,
     },
     tls,
     certificates,
-    envFile: file.path,
+    envFile: envFile.path,
     warnings,
   });
-  return { config: frozen(config), ...findings };
+  return { config: freezeDeeply(config), ...findings };
 }
 
-function settingsOf(given: Env, proxies: Proxies, originOf: (name: string) => string): readonly Setting[] {
-  const own = Object.entries(Variables.shape).flatMap(([name, schema]): Setting[] => {
-    const parse = schema.safeParse(given[name]);
-    if (!parse.success) return [];
-    const value = parse.data ?? (name === 'AETHEL_NODE_NAME' ? hostname() : null);
-    return [{ name, value, from: originOf(name) }];
+/** Reads the `.env` file. The default file may be missing, but a file that AETHEL_ENV_FILE names must exist. */
+function loadEnvFile(processEnv: Env, files: Files, reportProblem: Complain): LoadedEnvFile {
+  const configuredPath = processEnv['AETHEL_ENV_FILE']?.trim() ?? '';
+  const isDefaultFile = configuredPath === '';
+  const path = isDefaultFile ? DEFAULT_ENV_FILE : configuredPath;
+
+  let bytes: Uint8Array;
+  let exposure: Exposure;
+  try {
+    bytes = files.read(path);
+    exposure = files.exposure(path);
+  } catch (error) {
+    const isDefaultFileMissing = isDefaultFile && codeOf(error) === 'ENOENT';
+    if (!isDefaultFileMissing)
+      reportProblem('AETHEL_ENV_FILE', `${clip(path)} cannot be read (${codeOf(error)})`);
+    return NO_ENV_FILE;
+  }
+
+  const content = readEnvFile(bytes, { known: READ, isSecret });
+  const displayPath = clip(path);
+  const toProblem = (finding: EnvFileFinding): ConfigProblem => ({
+    name: finding.name === null ? displayPath : shownName(finding.name),
+    problem: finding.text,
+    at: { file: displayPath, line: finding.line },
   });
-  const { http, https, exempt } = proxies;
-  const others = [
-    { name: 'HTTP_PROXY', value: http === null ? null : clip(http) },
-    { name: 'HTTPS_PROXY', value: https === null ? null : clip(https) },
-    { name: 'NO_PROXY', value: exempt },
-  ];
-  return [...own, ...others.map((other) => ({ ...other, from: originOf(other.name) }))];
+  return {
+    path,
+    exposure,
+    variables: content.variables,
+    lineNumbers: content.lines,
+    problems: content.problems.map(toProblem),
+    warnings: content.warnings.map(toProblem),
+  };
 }
 
-function isSameKey(a: Secret, b: Secret): boolean {
-  return Buffer.compare(clusterKeyOf(a), clusterKeyOf(b)) === 0;
+/** Creates a function that adds a finding to the list, with the line number if the `.env` file has the setting. */
+function createReporter(findings: ConfigProblem[], envFile: LoadedEnvFile): Complain {
+  return (name, problem) => {
+    const line = envFile.lineNumbers.get(name);
+    if (line === undefined || envFile.path === null) findings.push({ name, problem });
+    else findings.push({ name, problem, at: { file: envFile.path, line } });
+  };
 }
 
-/** The secret as text. A binary secret fails the check for visible ASCII. */
-function textOf({ bytes }: Secret): string {
-  return Buffer.from(bytes).toString('utf8');
+/** Combines the variables of the process with those of the `.env` file, which take precedence. */
+function mergeVariables(
+  processEnv: Env,
+  envFile: LoadedEnvFile,
+  reportProblem: Complain,
+  reportWarning: Complain,
+): Env {
+  const filteredEnv = withoutInjected(processEnv);
+  const [firstInjectedName] = filteredEnv.injected;
+  if (firstInjectedName !== undefined)
+    reportWarning(firstInjectedName, describeInjected(filteredEnv.injected));
+
+  const mergedEnv = { ...withProxies(filteredEnv.given), ...withProxies(envFile.variables) };
+  return withoutJoinedSettings(mergedEnv, reportProblem);
 }
 
-interface OtherFields extends Pick<
+/** A blank variable counts as unset, because a compose file passes an empty value for `${NAME:-}`. */
+function removeBlankVariables(env: Env): Env {
+  const entries = Object.entries(env).filter(([, value]) => value !== undefined && value.trim() !== '');
+  return Object.fromEntries(entries);
+}
+
+/** Parses the variables that variables.ts defines, and reports their mistakes. Returns null if a value is invalid. */
+function parseVariables(env: Env, reportProblem: Complain, reportWarning: Complain): ParsedVariables | null {
+  checkNames(env, reportProblem);
+  checkQuotes(env, reportProblem);
+
+  const result = Variables.safeParse(env);
+  for (const issue of result.error?.issues ?? []) reportProblem(String(issue.path[0]), issue.message);
+  checkHeartbeat(env, reportProblem);
+  checkStateDirectories(env, reportProblem);
+  if (!result.success) return null;
+
+  checkStateLimit(result.data, reportWarning);
+  checkTestSettings(toTestConfig(result.data), env, reportProblem, reportWarning);
+  return result.data;
+}
+
+/** Parses only the settings for HTTP peers, so that the proxies can be checked even if other settings are invalid. */
+function getHttpPeerSettings(env: Env): PeersToAsk {
+  const parsedUrls = Variables.shape.AETHEL_LATTICE_NODES.safeParse(env['AETHEL_LATTICE_NODES']);
+  return { latticeNodes: parsedUrls.data ?? [], isDiscovering: env['AETHEL_DISCOVERY_DNS'] !== undefined };
+}
+
+/** Checks who can access the `.env` file, if the file contains a secret. */
+function checkEnvFilePermissions(envFile: LoadedEnvFile, context: SecretContext): void {
+  const secretName = SECRETS.find((name) => name in envFile.variables);
+  if (secretName !== undefined) checkPermissions(secretName, envFile.path ?? '', envFile.exposure, context);
+}
+
+/**
+ * Returns the second key that members may use during a key rotation, or null if there is none. That key is either the
+ * second line of the cluster key's file, or the value of AETHEL_CLUSTER_KEY_ACCEPTED. Having both is a problem.
+ */
+function chooseAcceptedKey(
+  clusterKey: Secret | null,
+  acceptedKeySetting: Secret | null,
+  context: SecretContext,
+): Pick<Secret, 'bytes'> | null {
+  const secondKeyInFile = clusterKey?.accepted ?? null;
+  if (secondKeyInFile !== null) {
+    if (acceptedKeySetting !== null)
+      context.complain(
+        acceptedKeySetting.source,
+        'is set, but the file of the cluster key has two keys already',
+      );
+    return { bytes: secondKeyInFile };
+  }
+
+  if (clusterKey !== null && acceptedKeySetting !== null && isSameKey(clusterKey, acceptedKeySetting))
+    context.warn(acceptedKeySetting.source, 'is the cluster key itself, so it admits no other members');
+  return acceptedKeySetting;
+}
+
+function isSameKey(first: Secret, second: Secret): boolean {
+  return Buffer.compare(clusterKeyOf(first), clusterKeyOf(second)) === 0;
+}
+
+/** Reports that the cluster key is missing, unless an earlier problem already explains why there is no valid key. */
+function reportMissingClusterKey(problems: readonly ConfigProblem[], reportProblem: Complain): void {
+  const isAlreadyExplained = problems.some(({ name }) => /^AETHEL_CLUSTER_KEY(_FILE)?$/.test(name));
+  if (isAlreadyExplained) return;
+  reportProblem(
+    'AETHEL_CLUSTER_KEY',
+    'is required (or AETHEL_CLUSTER_KEY_FILE): `openssl rand -hex 32` makes one',
+  );
+}
+
+/** Reports a token that cannot be sent in an HTTP header. That includes a token from a binary file. */
+function checkTokenCharacters(token: Secret, reportProblem: Complain): void {
+  if (VISIBLE_ASCII_PATTERN.test(decodeSecret(token))) return;
+  reportProblem(token.source, 'must be visible ASCII without spaces, as it goes into a header');
+}
+
+function decodeSecret(secret: Secret): string {
+  return Buffer.from(secret.bytes).toString('utf8');
+}
+
+function summarizeSecrets(secrets: SecretsByName): ReadonlyMap<SecretName, SecretSummary> {
+  const summaries = new Map<SecretName, SecretSummary>();
+  for (const name of SECRETS) {
+    const secret = secrets[name];
+    if (secret !== null) summaries.set(name, { source: secret.source, bytes: secret.bytes.length });
+  }
+  return summaries;
+}
+
+/** Lists the value and the origin of every valid setting that is not a secret. */
+function listSettings(env: Env, proxies: Proxies, envFile: LoadedEnvFile): readonly Setting[] {
+  const settings: Setting[] = [];
+  const addSetting = (name: string, value: Setting['value']): void => {
+    settings.push({ name, value, from: describeOrigin(name, env, envFile) });
+  };
+
+  for (const [name, schema] of Object.entries(Variables.shape)) {
+    const result = schema.safeParse(env[name]);
+    if (!result.success) continue;
+
+    // The default of the node's name is not part of its schema.
+    if (name === 'AETHEL_NODE_NAME') addSetting(name, result.data ?? hostname());
+    else addSetting(name, result.data ?? null);
+  }
+
+  // The URL of a proxy may contain a password.
+  addSetting('HTTP_PROXY', proxies.http === null ? null : clip(proxies.http));
+  addSetting('HTTPS_PROXY', proxies.https === null ? null : clip(proxies.https));
+  addSetting('NO_PROXY', proxies.exempt);
+  return settings;
+}
+
+function describeOrigin(name: string, env: Env, envFile: LoadedEnvFile): string {
+  const line = envFile.lineNumbers.get(name);
+  if (line !== undefined) return `${envFile.path}, line ${line}`;
+  return env[name] === undefined ? 'default' : 'environment';
+}
+
+/** Hides each `_FILE` setting that has a problem, because the user may have set it to the secret instead of a path. */
+function removeRefusedFileSettings(
+  settings: readonly Setting[],
+  problems: readonly ConfigProblem[],
+): readonly Setting[] {
+  const refusedNames = problems.map(({ name }) => name).filter((name) => name.endsWith('_FILE'));
+  return settings.filter(({ name }) => !refusedNames.includes(name));
+}
+
+/** The parts of a `Config` that do not come from the parsed variables. */
+interface AdditionalFields extends Pick<
   Config,
   | 'proxies'
   | 'clusterKey'
@@ -299,13 +490,19 @@ interface OtherFields extends Pick<
   | 'envFile'
   | 'warnings'
 > {
-  readonly tokens: Pick<Config['api'], 'token' | 'tokenFile' | 'tokens' | 'tokensFile'>;
+  readonly apiCredentials: Pick<Config['api'], 'token' | 'tokenFile' | 'tokens' | 'tokensFile'>;
 }
 
-function toConfig(variables: z.infer<typeof Variables>, { tokens, ...others }: OtherFields): Config {
-  const reads = variables.AETHEL_API_READS ?? (tokens.tokens === null ? 'open' : 'token');
+function toConfig(variables: ParsedVariables, additionalFields: AdditionalFields): Config {
+  const { apiCredentials, ...topLevelFields } = additionalFields;
+
+  // By default, reads require a token if there is a file of tokens, and the metrics follow the reads.
+  const defaultReadAccess = apiCredentials.tokens === null ? 'open' : 'token';
+  const readAccess = variables.AETHEL_API_READS ?? defaultReadAccess;
+  const metricsAccess = variables.AETHEL_API_METRICS ?? readAccess;
+
   return {
-    ...others,
+    ...topLevelFields,
     nodeName: variables.AETHEL_NODE_NAME ?? hostname(),
     http: {
       host: variables.AETHEL_HTTP_HOST,
@@ -330,10 +527,10 @@ function toConfig(variables: z.infer<typeof Variables>, { tokens, ...others }: O
     storeBytesMax: variables.AETHEL_STORE_BYTES_MAX ?? null,
     memoryMax: variables.AETHEL_MEMORY_MAX ?? null,
     api: {
-      ...tokens,
+      ...apiCredentials,
       insecure: variables.AETHEL_API_INSECURE,
-      closedReads: reads === 'token',
-      closedMetrics: (variables.AETHEL_API_METRICS ?? reads) === 'token',
+      closedReads: readAccess === 'token',
+      closedMetrics: metricsAccess === 'token',
     },
     heartbeatIntervalMs: variables.AETHEL_HEARTBEAT_INTERVAL_MS,
     suspicionMs: variables.AETHEL_SUSPICION_MS,
@@ -350,71 +547,22 @@ function toConfig(variables: z.infer<typeof Variables>, { tokens, ...others }: O
       fileBytesMax: variables.AETHEL_LOG_FILE_BYTES_MAX,
     },
     traces: { url: variables.AETHEL_TRACES_URL ?? null, percent: variables.AETHEL_TRACES_PERCENT },
-    test: toTestSettings(variables),
+    test: toTestConfig(variables),
   };
 }
 
-function toTestSettings(variables: z.infer<typeof Variables>): TestConfig {
+function toTestConfig(variables: ParsedVariables): TestConfig {
   return {
     limitsSeed: variables.AETHEL_TEST_LIMITS_SEED ?? null,
     failpoints: variables.AETHEL_TEST_FAILPOINTS,
   };
 }
 
-interface FileRead {
-  readonly path: string | null;
-  readonly exposure: Exposure;
-  readonly variables: Env;
-  readonly lines: ReadonlyMap<string, number>;
-  readonly problems: readonly ConfigProblem[];
-  readonly warnings: readonly ConfigProblem[];
-}
-
-const NO_FILE: FileRead = {
-  path: null,
-  exposure: CLOSED,
-  variables: {},
-  lines: new Map(),
-  problems: [],
-  warnings: [],
-};
-
-/** The default file may be missing. A file named by AETHEL_ENV_FILE may not. */
-function readFileOf(env: Env, files: Files, complain: Complain): FileRead {
-  const named = env['AETHEL_ENV_FILE']?.trim() ?? '';
-  const path = named === '' ? DEFAULT_ENV_FILE : named;
-  let bytes: Uint8Array;
-  let exposure: Exposure;
-  try {
-    bytes = files.read(path);
-    exposure = files.exposure(path);
-  } catch (error) {
-    if (path === named || codeOf(error) !== 'ENOENT')
-      complain('AETHEL_ENV_FILE', `${clip(path)} cannot be read (${codeOf(error)})`);
-    return NO_FILE;
-  }
-  const { variables, lines, problems, warnings } = readEnvFile(bytes, { known: READ, isSecret });
-  const file = clip(path);
-  const toProblem = ({ line, name, text: problem }: EnvFileFinding): ConfigProblem => ({
-    name: name === null ? file : shownName(name),
-    problem,
-    at: { file, line },
-  });
-  const findings = { problems: problems.map(toProblem), warnings: warnings.map(toProblem) };
-  return { path, exposure, variables, lines, ...findings };
-}
-
-/** An empty variable counts as absent: compose files pass one for `${NAME:-}`. */
-function withoutEmpty(env: Env): Env {
-  return Object.fromEntries(
-    Object.entries(env).filter(([, value]) => value !== undefined && value.trim() !== ''),
-  );
-}
-
-/** Freezes nested objects too, except bytes, which JavaScript cannot freeze. */
-function frozen<T extends object>(value: T): T {
-  for (const inner of Object.values(value)) {
-    if (typeof inner === 'object' && inner !== null && !ArrayBuffer.isView(inner)) frozen(inner as object);
+/** Freezes an object and all objects in it, except byte arrays, which JavaScript cannot freeze. */
+function freezeDeeply<T extends object>(value: T): T {
+  for (const child of Object.values(value)) {
+    const canBeFrozen = typeof child === 'object' && child !== null && !ArrayBuffer.isView(child);
+    if (canBeFrozen) freezeDeeply(child as object);
   }
   return Object.freeze(value);
 }

@@ -1,6 +1,6 @@
 /**
- * Mistakes that concern more than one value: misspelt names, quotes or other settings that became part of a value, and
- * contradicting settings.
+ * Finds the mistakes in a node's settings that the parser of a single value cannot see: misspelt names, quotes or other
+ * settings that became part of a value, and settings that contradict each other. config.ts runs these checks.
  */
 import { closest, distance } from 'fastest-levenshtein';
 import { memoryLimitBytes, stateBytesMaxOf, stateBytesThatFit } from './memory.ts';
@@ -10,91 +10,135 @@ import { SECRETS } from './secrets.ts';
 import { clip, SETTING_START, type Complain, type Env } from './values.ts';
 import { KNOWN, TOOLING, Variables } from './variables.ts';
 
-/** A known name within this Levenshtein distance is suggested. */
-const TYPO_EDITS_MAX = 3;
+/** For an unknown name, a known name is suggested if it lies within this Levenshtein distance. */
+const MAX_TYPO_DISTANCE = 3;
 
-/** Reports unknown `AETHEL_…` names, and known ones in another spelling. */
-export function checkNames(given: Env, complain: Complain): void {
-  for (const name of Object.keys(given)) {
+/** Matches a value that begins and ends with the same kind of quote. */
+const QUOTED_VALUE_PATTERN = /^\s*(['"`]).*\1\s*$/s;
+
+/** Reports unknown names that start with `AETHEL_`, and known names in a wrong spelling, such as lower case. */
+export function checkNames(env: Env, reportProblem: Complain): void {
+  for (const name of Object.keys(env)) {
     if (KNOWN.includes(name) || TOOLING.test(name)) continue;
-    const meant = normalized(name);
+
+    const normalizedName = normalized(name);
     if (name.startsWith('AETHEL_')) {
-      const near = closest(name, KNOWN);
-      const hint = distance(name, near) > TYPO_EDITS_MAX ? '' : `; did you mean ${near}?`;
-      complain(shownName(name), `is not a setting of the node${hint}`);
-    } else if (KNOWN.includes(meant)) {
-      complain(meant, `is written ${name}, which is not a setting`);
+      const closestName = closest(name, KNOWN);
+      const hint = distance(name, closestName) > MAX_TYPO_DISTANCE ? '' : `; did you mean ${closestName}?`;
+      reportProblem(shownName(name), `is not a setting of the node${hint}`);
+    } else if (KNOWN.includes(normalizedName)) {
+      reportProblem(normalizedName, `is written ${name}, which is not a setting`);
     }
   }
 }
 
-/** Hides everything after a secret's name, because a line without its `=` makes the secret part of the name. */
+/**
+ * Makes the name of a variable safe to print. If an unknown name starts with the name of a secret, the rest is hidden,
+ * because a line that lacks its `=` makes the secret part of the name.
+ */
 export function shownName(name: string): string {
-  const secret = KNOWN.includes(name) ? undefined : SECRETS.find((start) => name.startsWith(start));
-  return secret === undefined ? clip(name) : `${secret}…`;
+  if (KNOWN.includes(name)) return clip(name);
+
+  const secretName = SECRETS.find((candidate) => name.startsWith(candidate));
+  return secretName === undefined ? clip(name) : `${secretName}…`;
 }
 
-/** Reports values that contain another setting, and cuts it off, because it may be a secret. */
-export function withoutJoinedSettings(env: Env, complain: Complain): Env {
+/**
+ * Reports each value that contains another setting, as happens when a line break is missing. Returns the variables with
+ * those other settings cut off, because they may be secrets that a later message would print.
+ */
+export function withoutJoinedSettings(env: Env, reportProblem: Complain): Env {
   const entries = Object.entries(env).map(([name, value]): [string, string | undefined] => {
-    const isOurs = name.startsWith('AETHEL_') || PROXY_VARIABLES.some((proxy) => proxy === name);
-    const other = isOurs ? SETTING_START.exec(value ?? '') : null;
-    if (other === null) return [name, value];
-    complain(shownName(name), joinedSetting(other[1] ?? ''));
-    return [name, other.input.slice(0, other.index).trimEnd()];
+    const isNodeSetting =
+      name.startsWith('AETHEL_') || PROXY_VARIABLES.some((proxyName) => proxyName === name);
+    if (!isNodeSetting || value === undefined) return [name, value];
+
+    const match = SETTING_START.exec(value);
+    if (match === null) return [name, value];
+
+    const joinedName = match[1] ?? '';
+    reportProblem(shownName(name), joinedSetting(joinedName));
+    return [name, value.slice(0, match.index).trimEnd()];
   });
   return Object.fromEntries(entries);
 }
 
-/** `docker run --env-file` keeps quotes as part of the value. */
-export function checkQuotes(given: Env, complain: Complain): void {
+/** Reports values that are enclosed in quotes. `docker run --env-file` keeps quotes as part of the value. */
+export function checkQuotes(env: Env, reportProblem: Complain): void {
   for (const name of KNOWN) {
-    if (!/^\s*(['"`]).*\1\s*$/s.test(given[name] ?? '')) continue;
-    complain(name, 'has quotes as part of its value (docker run --env-file keeps them); leave them out');
+    if (!QUOTED_VALUE_PATTERN.test(env[name] ?? '')) continue;
+    reportProblem(name, 'has quotes as part of its value (docker run --env-file keeps them); leave them out');
   }
 }
 
+/**
+ * Returns the warning about variables that a container engine has set for other services. The text continues a sentence
+ * that starts with the first of the names.
+ */
 export function describeInjected(names: readonly string[]): string {
-  const others = names.length === 1 ? 'is' : `and ${names.length - 1} more like it are`;
+  const sentenceStart = names.length === 1 ? 'is' : `and ${names.length - 1} more like it are`;
   return (
-    `${others} set by the container engine for other services, and ignored; ` +
+    `${sentenceStart} set by the container engine for other services, and ignored; ` +
     'in Kubernetes, enableServiceLinks: false avoids this'
   );
 }
 
-/** Reported even when other settings are wrong, as long as these two are valid by themselves. */
-export function checkHeartbeat(given: Env, complain: Complain): void {
-  const { AETHEL_HEARTBEAT_INTERVAL_MS, AETHEL_SUSPICION_MS } = Variables.shape;
-  const heartbeat = AETHEL_HEARTBEAT_INTERVAL_MS.safeParse(given['AETHEL_HEARTBEAT_INTERVAL_MS']);
-  const suspicion = AETHEL_SUSPICION_MS.safeParse(given['AETHEL_SUSPICION_MS']);
-  if (!heartbeat.success || !suspicion.success || heartbeat.data < suspicion.data / 2) return;
-  complain(
+/**
+ * Reports a heartbeat interval that is too long for the timeout after which a silent peer is suspected. The two values
+ * are parsed here, so that the check also works when other settings are invalid.
+ */
+export function checkHeartbeat(env: Env, reportProblem: Complain): void {
+  const schemas = Variables.shape;
+  const heartbeat = schemas.AETHEL_HEARTBEAT_INTERVAL_MS.safeParse(env['AETHEL_HEARTBEAT_INTERVAL_MS']);
+  const suspicion = schemas.AETHEL_SUSPICION_MS.safeParse(env['AETHEL_SUSPICION_MS']);
+  if (!heartbeat.success || !suspicion.success) return;
+  if (heartbeat.data < suspicion.data / 2) return;
+
+  reportProblem(
     'AETHEL_HEARTBEAT_INTERVAL_MS',
     `must be below half of AETHEL_SUSPICION_MS (${heartbeat.data} against ${suspicion.data}), or one lost ` +
       'heartbeat makes a peer suspect',
   );
 }
 
-/** Reports settings that require a token for reads although no token is configured. */
-export function checkTokenIsSet(given: Env, complain: Complain): void {
+/** Reports each setting that requires a token for reads. Call this function only if no token is configured. */
+export function checkTokenIsSet(env: Env, reportProblem: Complain): void {
   for (const name of ['AETHEL_API_READS', 'AETHEL_API_METRICS']) {
-    if (given[name]?.trim().toLowerCase() !== 'token') continue;
-    complain(name, 'is token, which needs AETHEL_API_TOKEN, AETHEL_API_TOKEN_FILE or AETHEL_API_TOKENS_FILE');
+    const requiresToken = env[name]?.trim().toLowerCase() === 'token';
+    if (!requiresToken) continue;
+    reportProblem(
+      name,
+      'is token, which needs AETHEL_API_TOKEN, AETHEL_API_TOKEN_FILE or AETHEL_API_TOKENS_FILE',
+    );
   }
 }
 
-/** The image sets the directory, so naming the same one for slots is no contradiction. */
-export function checkStateDirectories(given: Env, complain: Complain): void {
-  const { AETHEL_STATE_DIR: dir, AETHEL_STATE_SLOTS: slots } = given;
-  if (dir === undefined || slots === undefined || dir.trim() === slots.trim()) return;
-  complain('AETHEL_STATE_SLOTS', 'is set, but AETHEL_STATE_DIR names another directory; choose one');
+/**
+ * Reports a conflict between AETHEL_STATE_DIR and AETHEL_STATE_SLOTS, which are alternatives. They may both name the
+ * same directory, because the container image always sets AETHEL_STATE_DIR.
+ */
+export function checkStateDirectories(env: Env, reportProblem: Complain): void {
+  const stateDirectory = env['AETHEL_STATE_DIR'];
+  const slotsDirectory = env['AETHEL_STATE_SLOTS'];
+  if (stateDirectory === undefined || slotsDirectory === undefined) return;
+  if (stateDirectory.trim() === slotsDirectory.trim()) return;
+
+  reportProblem('AETHEL_STATE_SLOTS', 'is set, but AETHEL_STATE_DIR names another directory; choose one');
 }
 
-/** With such a limit, the system ends the node before any write gets 507. */
-export function checkStateLimit(variables: ReturnType<typeof Variables.parse>, warn: Complain): void {
+/**
+ * Warns if the memory limit for records is higher than the available memory allows. The operating system would then
+ * kill the node before the node starts to refuse writes with status 507.
+ */
+export function checkStateLimit(
+  variables: ReturnType<typeof Variables.parse>,
+  reportWarning: Complain,
+): void {
   const memoryBytes = memoryLimitBytes(variables.AETHEL_MEMORY_MAX);
-  if ((variables.AETHEL_STATE_BYTES_MAX ?? 0) <= stateBytesThatFit(memoryBytes)) return;
-  warn(
+  const configuredLimitBytes = variables.AETHEL_STATE_BYTES_MAX ?? 0;
+  if (configuredLimitBytes <= stateBytesThatFit(memoryBytes)) return;
+
+  reportWarning(
     'AETHEL_STATE_BYTES_MAX',
     `does not fit into the ${memoryBytes} bytes of memory that this node has, so it may run out of memory ` +
       `before it refuses writes. The default here is ${stateBytesMaxOf(memoryBytes)}`,

@@ -1,138 +1,231 @@
 /**
- * Reads a `.env` file with dotenv, one line at a time, so that no line can swallow the next. dotenv skips what it does
- * not understand, and a skipped API token would open the node for writes. So such lines are reported here, and so are
- * values that docker compose reads differently from the same file. Messages never contain values.
+ * Parses a `.env` file for config.ts, and reports the mistakes that the dotenv package would pass over in silence.
+ *
+ * Each line is parsed on its own, so that an unclosed quote cannot swallow the following lines. dotenv skips lines that
+ * it does not understand, and a skipped API token would leave the node open for writes, so such lines are reported.
+ * Values that Docker Compose would read differently from the same file are reported too. No message contains a value.
+ *
+ * The file may also hold variables of other programs. They are called *foreign* here, and are not returned.
  */
 import { isUtf8 } from 'node:buffer';
 import dotenv from 'dotenv';
 
+/** A problem or a warning about one line. */
 export interface EnvFileFinding {
   readonly line: number;
-  /** the setting that it concerns; null: none is known */
+  /** The name of the setting on that line, or null if the name is not known. */
   readonly name: string | null;
   readonly text: string;
 }
 
 export interface EnvFile {
-  /** the node's own settings; others are left out */
+  /** The node's own settings. */
   readonly variables: Readonly<Record<string, string>>;
-  /** line number of each variable */
+  /** The number of the line that sets each variable. */
   readonly lines: ReadonlyMap<string, number>;
   readonly problems: readonly EnvFileFinding[];
   readonly warnings: readonly EnvFileFinding[];
 }
 
 export interface EnvFileRules {
-  /** names that the node reads */
+  /** The names of all variables that the node reads. */
   readonly known: ReadonlySet<string>;
   readonly isSecret: (name: string) => boolean;
 }
 
-const FILE_BYTES_MAX = 65_536;
-const PREFIX = 'AETHEL_';
-const ASSIGNMENT = /^\s*(?:export\s+)?([\w.-]+)\s*=(.*)$/s;
-/** Node reads these before the file is read. */
-const TOO_LATE = new Set(['NODE_EXTRA_CA_CERTS', 'NODE_OPTIONS']);
-/** A value in quotes, at the start of the text after `=`. */
-const QUOTED = /^\s*(['"`])(?:\\.|(?!\1).)*\1/;
-/** What dotenv 18 and compose 2.26 read alike: plain text, or quotes without escapes and variables; then a comment. */
-const PORTABLE =
+const MAX_FILE_BYTES = 65_536;
+const SETTING_PREFIX = 'AETHEL_';
+/** Node.js reads these variables when it starts, so it is too late to set them in the file. */
+const NODE_STARTUP_VARIABLES = new Set(['NODE_EXTRA_CA_CERTS', 'NODE_OPTIONS']);
+/** In a line that is not an assignment, this many words are searched for the name of a setting. */
+const MAX_WORDS_SEARCHED = 4;
+/** UTF-16 is recognised from at most this many pairs of bytes at the start of a file. */
+const UTF16_SAMPLE_PAIRS = 32;
+
+/** Matches `NAME=value`, with an optional `export`, and captures the name and the text after `=`. */
+const ASSIGNMENT_PATTERN = /^\s*(?:export\s+)?([\w.-]+)\s*=(.*)$/s;
+/** Matches text that is blank or is only a comment. */
+const BLANK_OR_COMMENT_PATTERN = /^\s*(#|$)/;
+/** Matches a value in quotes at the start of the text after `=`. */
+const QUOTED_VALUE_PATTERN = /^\s*(['"`])(?:\\.|(?!\1).)*\1/;
+/**
+ * Matches the text after `=` if dotenv 18 and Docker Compose 2.26 read it in the same way. That is so for these values,
+ * each with an optional comment after it:
+ *
+ * - a value in single quotes that does not end in a backslash
+ * - a value in double quotes without `$`, and without escapes other than `\n` and `\r`
+ * - a value without quotes that contains neither `#` nor `$`
+ */
+const PORTABLE_VALUE_PATTERN =
   /^\s*(?:(?:'[^']*(?<!\\)'|"(?:[^"$\\]|\\[nr])*")\s*(?:#.*)?|(?:[^\s'"`#$][^#$]*?(?: #.*)?)?)$/;
-/** Invisible characters: line breaks that only some programs know, and whitespace other than space and tab. */
-const INVISIBLE =
+/** Matches control characters, line breaks that only some programs know, and white space other than space and tab. */
+const INVISIBLE_CHARACTER_PATTERN =
   // eslint-disable-next-line no-control-regex
   /[\u0000-\u0008\u000b\u000c\u000e-\u001f\u007f-\u00a0\u1680\u2000-\u200f\u2028-\u202f\u205f-\u206f\u3000\ufeff]/;
 
-/** Never throws. */
-export function readEnvFile(bytes: Uint8Array, { known, isSecret }: EnvFileRules): EnvFile {
+/** Parses the content of a `.env` file. It never throws, and returns every mistake as a problem or a warning. */
+export function readEnvFile(bytes: Uint8Array, rules: EnvFileRules): EnvFile {
   const variables: Record<string, string> = {};
-  const lines = new Map<string, number>();
+  const lineNumbers = new Map<string, number>();
   const problems: EnvFileFinding[] = [];
   const warnings: EnvFileFinding[] = [];
-  const refusal = refusalOf(bytes);
-  if (refusal !== null) return { variables, lines, problems: [refusal], warnings };
 
-  const isOurs = (name: string): boolean => known.has(name) || name.startsWith(PREFIX);
-  const file = new TextDecoder().decode(bytes);
-  const wholeFile = dotenv.parse(file);
-  const foreignValues = Object.entries(wholeFile).flatMap(([name, value]) => (isOurs(name) ? [] : value));
+  const fileProblem = findSizeOrEncodingProblem(bytes);
+  if (fileProblem !== null) return { variables, lines: lineNumbers, problems: [fileProblem], warnings };
 
-  for (const [index, row] of file.split(/\r\n|\n|\r/).entries()) {
-    if (/^\s*(#|$)/.test(row)) continue;
-    const line = index + 1;
-    const [, name = '', rest = ''] = ASSIGNMENT.exec(row) ?? [];
-    const isInForeignValue = foreignValues.some((value) => value.includes(`\n${row.split(/['"`]/, 1)[0]}`));
-    if (!isOurs(name)) {
-      const problem = problemOfForeignLine(row, known);
-      if (problem !== null) problems.push({ line, ...problem });
-      else if (TOO_LATE.has(name))
-        warnings.push({ line, name, text: 'has no effect here: set it in the environment' });
-      else if (name === '' && !isInForeignValue)
-        warnings.push({ line, name: null, text: 'is not a setting (NAME=value), and is ignored' });
-      continue;
+  // A foreign value in quotes may span several lines. Parsing the file as a whole shows which lines belong to one.
+  const isNodeSetting = (name: string): boolean => rules.known.has(name) || name.startsWith(SETTING_PREFIX);
+  const fileText = new TextDecoder().decode(bytes);
+  const wholeFileVariables = dotenv.parse(fileText);
+  const foreignVariables = Object.entries(wholeFileVariables).filter(([name]) => !isNodeSetting(name));
+  const foreignValues = foreignVariables.map(([, value]) => value);
+
+  const checkForeignLine = (line: number, lineText: string, name: string): void => {
+    const problem = findMalformedSetting(lineText, rules.known);
+    if (problem !== null) {
+      problems.push({ line, ...problem });
+    } else if (NODE_STARTUP_VARIABLES.has(name)) {
+      warnings.push({ line, name, text: 'has no effect here: set it in the environment' });
+    } else if (name === '' && !isPartOfMultilineValue(lineText, foreignValues)) {
+      warnings.push({ line, name: null, text: 'is not a setting (NAME=value), and is ignored' });
     }
-    // If a later line sets the foreign variable again, only the absence of our setting shows that it was quoted.
-    const isQuoted = isInForeignValue || (problems.length === 0 && !Object.hasOwn(wholeFile, name));
-    const problem = isQuoted ? 'is inside quotes that an earlier line opens' : problemOfValue(rest);
-    if (problem !== null) problems.push({ line, name, text: problem });
-    else if (!PORTABLE.test(rest)) {
+  };
+
+  const checkSettingLine = (line: number, lineText: string, name: string, rawValue: string): void => {
+    // A later line may overwrite a multi-line foreign value, which is then missing from `foreignValues`. The only sign
+    // that our setting was inside that value is that parsing the whole file did not find the setting. An earlier
+    // problem, such as an unclosed quote, could have the same effect, and is not reported twice.
+    const isMissingFromWholeFile = problems.length === 0 && !Object.hasOwn(wholeFileVariables, name);
+    const isInsideQuotes = isPartOfMultilineValue(lineText, foreignValues) || isMissingFromWholeFile;
+    const problem = isInsideQuotes
+      ? 'is inside quotes that an earlier line opens'
+      : findValueProblem(rawValue);
+
+    if (problem !== null) {
+      problems.push({ line, name, text: problem });
+    } else if (!PORTABLE_VALUE_PATTERN.test(rawValue)) {
       const text =
         'has a #, $, backslash or backtick that docker compose reads differently; use single quotes';
-      (isSecret(name) ? problems : warnings).push({ line, name, text });
+      if (rules.isSecret(name)) problems.push({ line, name, text });
+      else warnings.push({ line, name, text });
     }
-    if (lines.has(name))
-      warnings.push({ line, name, text: `was already set in line ${lines.get(name)}; this line counts` });
-    lines.set(name, line);
-    variables[name] = dotenv.parse(row)[name] ?? '';
+
+    if (lineNumbers.has(name))
+      warnings.push({
+        line,
+        name,
+        text: `was already set in line ${lineNumbers.get(name)}; this line counts`,
+      });
+  };
+
+  for (const [index, lineText] of fileText.split(/\r\n|\n|\r/).entries()) {
+    if (BLANK_OR_COMMENT_PATTERN.test(lineText)) continue;
+    const line = index + 1;
+
+    // The name is empty if the line is not an assignment.
+    const [, name = '', rawValue = ''] = ASSIGNMENT_PATTERN.exec(lineText) ?? [];
+    if (!isNodeSetting(name)) {
+      checkForeignLine(line, lineText, name);
+      continue;
+    }
+
+    checkSettingLine(line, lineText, name, rawValue);
+    lineNumbers.set(name, line);
+    variables[name] = dotenv.parse(lineText)[name] ?? '';
   }
-  return { variables, lines, problems, warnings };
+  return { variables, lines: lineNumbers, problems, warnings };
 }
 
-/** Finds a setting of the node in a line that does not set one. The line may hold a secret, so only names are used. */
-function problemOfForeignLine(row: string, known: ReadonlySet<string>): Omit<EnvFileFinding, 'line'> | null {
-  const [, assigned, rest = ''] = ASSIGNMENT.exec(row) ?? [];
-  const words = assigned === undefined ? row.split(/[^\w.-]+/, 4) : [assigned];
-  const name = words.map(normalized).find((word) => known.has(word)) ?? null;
-  if (name !== null || (assigned === undefined ? /aethel_/i.test(row) : /^aethel_/i.test(assigned)))
+/** Returns whether a line continues one of these values. A quote may end the value, so the text after it is ignored. */
+function isPartOfMultilineValue(lineText: string, values: readonly string[]): boolean {
+  const [textBeforeQuote] = lineText.split(/['"`]/, 1);
+  return values.some((value) => value.includes(`\n${textBeforeQuote}`));
+}
+
+/**
+ * Checks whether a line that does not set one of the node's settings was meant to do so. The line may hold a secret, so
+ * the result contains only known names.
+ *
+ * @returns The problem, or null if the line has nothing to do with the node.
+ */
+function findMalformedSetting(
+  lineText: string,
+  knownNames: ReadonlySet<string>,
+): Omit<EnvFileFinding, 'line'> | null {
+  const [, assignedName, rawValue = ''] = ASSIGNMENT_PATTERN.exec(lineText) ?? [];
+  const isAssignment = assignedName !== undefined;
+
+  // Look for a name in the wrong spelling, or for a name in a line that lacks its `=`.
+  const words = isAssignment ? [assignedName] : lineText.split(/[^\w.-]+/, MAX_WORDS_SEARCHED);
+  const name = words.map(normalized).find((word) => knownNames.has(word)) ?? null;
+  const hasSettingPrefix = isAssignment ? /^aethel_/i.test(assignedName) : /aethel_/i.test(lineText);
+  if (name !== null || hasSettingPrefix)
     return { name, text: 'looks like a setting but is not one: write NAME=value, with the name in capitals' };
-  const [, inside] = /^[^#]*?(AETHEL_\w+)=/.exec(rest.replace(QUOTED, '')) ?? [];
-  return inside !== undefined && known.has(inside) ? { name: null, text: joinedSetting(inside) } : null;
+
+  // Look for a setting that follows a foreign value on the same line, outside quotes and before any comment.
+  const unquotedText = rawValue.replace(QUOTED_VALUE_PATTERN, '');
+  const joinedName = /^[^#]*?(AETHEL_\w+)=/.exec(unquotedText)?.[1];
+  if (joinedName !== undefined && knownNames.has(joinedName))
+    return { name: null, text: joinedSetting(joinedName) };
+
+  return null;
 }
 
-/** @param written the text after `=` */
-function problemOfValue(written: string): string | null {
-  if (INVISIBLE.test(written)) return 'has an invisible character; type the line again';
-  const isWellQuoted = QUOTED.test(written) && /^\s*(#|$)/.test(written.replace(QUOTED, ''));
-  return /^\s*['"`]/.test(written) && !isWellQuoted
-    ? 'has quotes that do not close at the end of its value'
-    : null;
+/** Returns what is wrong with the text after `=`, or null if nothing is wrong. */
+function findValueProblem(rawValue: string): string | null {
+  if (INVISIBLE_CHARACTER_PATTERN.test(rawValue)) return 'has an invisible character; type the line again';
+
+  const startsWithQuote = /^\s*['"`]/.test(rawValue);
+  if (!startsWithQuote) return null;
+
+  const textAfterQuotes = rawValue.replace(QUOTED_VALUE_PATTERN, '');
+  const isProperlyQuoted =
+    QUOTED_VALUE_PATTERN.test(rawValue) && BLANK_OR_COMMENT_PATTERN.test(textAfterQuotes);
+  return isProperlyQuoted ? null : 'has quotes that do not close at the end of its value';
 }
 
-/** The problem of a value that contains the setting `name`. */
+/** Returns the message for a value that contains the setting `name`, as happens when a line break is missing. */
 export function joinedSetting(name: string): string {
   return `has ${name}= inside its value; write each setting on a line of its own`;
 }
 
-/** The name in the node's spelling. */
+/** Converts a name to the spelling of the node's settings: upper case, with underscores for dashes and dots. */
 export function normalized(name: string): string {
   return name.toUpperCase().replace(/[-.]/g, '_');
 }
 
-function refusalOf(bytes: Uint8Array): EnvFileFinding | null {
-  const refuse = (line: number, text: string): EnvFileFinding => ({ line, name: null, text });
-  if (bytes.length > FILE_BYTES_MAX) return refuse(1, `the file is larger than ${FILE_BYTES_MAX} bytes`);
-  if (isUtf16(bytes)) return refuse(1, 'the file is UTF-16; save it as UTF-8');
+/** Returns the problem if the file is too large or is not UTF-8, and null if the file can be parsed. */
+function findSizeOrEncodingProblem(bytes: Uint8Array): EnvFileFinding | null {
+  const createFinding = (line: number, text: string): EnvFileFinding => ({ line, name: null, text });
+  if (bytes.length > MAX_FILE_BYTES)
+    return createFinding(1, `the file is larger than ${MAX_FILE_BYTES} bytes`);
+  if (isUtf16(bytes)) return createFinding(1, 'the file is UTF-16; save it as UTF-8');
   if (isUtf8(bytes)) return null;
-  const rows = new TextDecoder().decode(bytes).split('\n');
-  return refuse(rows.findIndex((row) => row.includes('\ufffd')) + 1, 'is not UTF-8');
+
+  // The decoder replaces invalid bytes with U+FFFD, which shows the first line that has any.
+  const lineTexts = new TextDecoder().decode(bytes).split('\n');
+  const invalidLineIndex = lineTexts.findIndex((lineText) => lineText.includes('\ufffd'));
+  return createFinding(invalidLineIndex + 1, 'is not UTF-8');
 }
 
-/** Recognises a byte order mark, or Latin text, in which every second byte is 0. */
+/**
+ * Returns whether a file looks like UTF-16. Latin text in UTF-16 has a zero in every second byte. After a byte order
+ * mark, it is enough if half of those bytes are zero.
+ */
 export function isUtf16(bytes: Uint8Array): boolean {
-  const pairs = Math.min(32, bytes.length >> 1);
-  if (pairs < 2) return false;
-  const zeros = [0, 0];
-  for (let at = 0; at < pairs * 2; at += 1) if (bytes[at] === 0) zeros[at & 1] = (zeros[at & 1] ?? 0) + 1;
-  const marked = (bytes[0] === 0xff && bytes[1] === 0xfe) || (bytes[0] === 0xfe && bytes[1] === 0xff);
-  return Math.max(...zeros) >= (marked ? pairs / 2 : pairs);
+  const pairCount = Math.min(UTF16_SAMPLE_PAIRS, Math.floor(bytes.length / 2));
+  if (pairCount < 2) return false;
+
+  // The zero is the first byte of a pair in big-endian order, and the second byte in little-endian order.
+  let firstByteZeros = 0;
+  let secondByteZeros = 0;
+  for (let pair = 0; pair < pairCount; pair += 1) {
+    if (bytes[2 * pair] === 0) firstByteZeros += 1;
+    if (bytes[2 * pair + 1] === 0) secondByteZeros += 1;
+  }
+
+  const hasByteOrderMark =
+    (bytes[0] === 0xff && bytes[1] === 0xfe) || (bytes[0] === 0xfe && bytes[1] === 0xff);
+  const requiredZeros = hasByteOrderMark ? pairCount / 2 : pairCount;
+  return Math.max(firstByteZeros, secondByteZeros) >= requiredZeros;
 }

@@ -1,63 +1,87 @@
 /**
- * Tells who besides its owner can read or change a file with a secret.
+ * Gives the configuration code access to files, and determines a file's *exposure*: who besides its owner can read or
+ * change it. secrets.ts applies these rules to every file that holds a secret:
  *
- *   others can write     refused: whoever writes the file chooses the key. Many systems give each user a group of its
- *                        own with the same number, and new files are writable for it. That group counts as the owner
- *   everybody can read   a warning. Volumes with secrets are often readable for all in the container, where only the
- *                        node runs. Docker and Kubernetes put theirs on tmpfs (modes 0444 and 0644): no warning there
- *   the group can read   fine: somebody chose that group on purpose
+ * - A file that others can write is refused, because whoever writes the file chooses the secret. Many systems give each
+ *   user a private group with the same number as the user, and make new files writable for it. That group counts as the
+ *   owner.
+ * - A file that everybody can read causes only a warning, because volumes with secrets are often readable for all users
+ *   of a container in which only the node runs. Docker and Kubernetes keep their secrets on tmpfs with the modes 0444
+ *   and 0644, so there is no warning on that file system.
+ * - A file that its group can read is accepted, because somebody chose that group on purpose.
  *
- * On some file systems every file looks writable (directories of Windows in WSL or Docker Desktop, USB sticks). Nobody
- * can change that, so it is only a warning there. On Windows itself, Node does not show who may read a file.
+ * On some file systems every file appears to be writable, for example on USB sticks, and in Windows directories under
+ * WSL or Docker Desktop. The user cannot change that, so it causes only a warning. On Windows itself, Node does not
+ * show who may read a file, so nothing is checked.
  */
 import { readFileSync, statfsSync, statSync, type Stats } from 'node:fs';
 
-/** Reads the files that settings name. */
+/** Reads the files that the settings name. Tests replace it with a fake. */
 export interface Files {
-  /** @throws the system's error */
+  /** Returns the content of a file, or throws the error of the file system. */
   readonly read: (path: string) => Uint8Array;
   readonly exposure: (path: string) => Exposure;
 }
 
 /** What users other than the owner can do with a file. */
 export interface Exposure {
+  /**
+   * - `closed`: The file is sufficiently protected.
+   * - `readable`: Every user can read the file.
+   * - `writable`: Other users can change the file.
+   * - `unprotected`: The file system has no permissions.
+   */
   readonly is: 'closed' | 'readable' | 'writable' | 'unprotected';
-  /** permissions, as `chmod` takes them */
+  /** The permissions in octal, as `chmod` takes them. */
   readonly mode: string;
 }
 
 export const CLOSED: Exposure = { is: 'closed', mode: '600' };
 
-/** Above the largest list of tokens. A wrong file must not use up the memory of a running node. */
-const FILE_BYTES_MAX = 16 * 1_048_576;
+/** This is more than the largest file of tokens. It keeps a wrong path from using up the memory of a running node. */
+const MAX_FILE_BYTES = 16 * 1_048_576;
 
-/** The real file system. `read` refuses files above 16 MiB with EFBIG. */
-export const disk: Files = {
-  read: (path) => {
-    if (statSync(path).size > FILE_BYTES_MAX) throw Object.assign(new Error('too large'), { code: 'EFBIG' });
-    return readFileSync(path);
-  },
-  exposure: (path) =>
-    process.platform === 'win32' ? CLOSED : exposureOf(statSync(path), statfsSync(path).type),
-};
+const PERMISSION_BITS = 0o777;
+const WRITABLE_BY_OTHERS = 0o002;
+const WRITABLE_BY_GROUP_OR_OTHERS = 0o022;
+const READABLE_BY_OTHERS = 0o004;
 
-/** @param fileSystem its magic number, see statfs(2) */
-export function exposureOf(
-  { mode, uid, gid }: Pick<Stats, 'mode' | 'uid' | 'gid'>,
-  fileSystem: number,
-): Exposure {
-  const permissions = { mode: (mode & 0o777).toString(8).padStart(3, '0') };
-  if ((mode & (uid === gid ? 0o002 : 0o022)) !== 0)
-    return { ...permissions, is: WITHOUT_OWNERS.has(fileSystem) ? 'unprotected' : 'writable' };
-  const isOpen = (mode & 0o004) !== 0 && !IN_MEMORY.has(fileSystem);
-  return { ...permissions, is: isOpen ? 'readable' : 'closed' };
-}
+/** The type numbers of tmpfs and ramfs, as statfs(2) reports them. */
+const IN_MEMORY_FILE_SYSTEMS = new Set([0x01021994, 0x858458f6]);
 
-/** tmpfs, ramfs */
-const IN_MEMORY = new Set([0x01021994, 0x858458f6]);
-
-/** 9p, FUSE, FAT, exFAT, NTFS (two drivers), SMB (three versions), VirtualBox */
-const WITHOUT_OWNERS = new Set([
+/** The type numbers of 9p, FUSE, FAT, exFAT, NTFS (two drivers), SMB (three versions) and VirtualBox shared folders. */
+const FILE_SYSTEMS_WITHOUT_PERMISSIONS = new Set([
   0x01021997, 0x65735546, 0x4d44, 0x2011bab0, 0x5346544e, 0x7366746e, 0x517b, 0xff534d42, 0xfe534d42,
   0x786f4256,
 ]);
+
+/** The real file system. `read` refuses a file of more than 16 MiB with the error code EFBIG. */
+export const disk: Files = {
+  read: (path) => {
+    if (statSync(path).size > MAX_FILE_BYTES) throw Object.assign(new Error('too large'), { code: 'EFBIG' });
+    return readFileSync(path);
+  },
+  exposure: (path) => {
+    if (process.platform === 'win32') return CLOSED;
+    return exposureOf(statSync(path), statfsSync(path).type);
+  },
+};
+
+/**
+ * Determines the exposure of a file from its permissions and its file system.
+ *
+ * @param fileSystemType The type number of the file system, as statfs(2) reports it.
+ */
+export function exposureOf(stats: Pick<Stats, 'mode' | 'uid' | 'gid'>, fileSystemType: number): Exposure {
+  const mode = (stats.mode & PERMISSION_BITS).toString(8).padStart(3, '0');
+
+  const hasPrivateGroup = stats.uid === stats.gid;
+  const unsafeWriteBits = hasPrivateGroup ? WRITABLE_BY_OTHERS : WRITABLE_BY_GROUP_OR_OTHERS;
+  const isWritable = (stats.mode & unsafeWriteBits) !== 0;
+  if (isWritable)
+    return { mode, is: FILE_SYSTEMS_WITHOUT_PERMISSIONS.has(fileSystemType) ? 'unprotected' : 'writable' };
+
+  const isReadable = (stats.mode & READABLE_BY_OTHERS) !== 0;
+  const needsWarning = isReadable && !IN_MEMORY_FILE_SYSTEMS.has(fileSystemType);
+  return { mode, is: needsWarning ? 'readable' : 'closed' };
+}

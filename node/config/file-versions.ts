@@ -1,38 +1,58 @@
-/** Remembers which version of each file the settings came from, so that a node notices a change during its start. */
+/**
+ * Records which version of each file a node read when it loaded its settings. A node that watches its secrets can then
+ * notice a change that happened while it was still starting.
+ */
 import { existsSync, statSync } from 'node:fs';
 import type { Files } from './exposure.ts';
 
 /**
- * Reading a pipe or a device may block for ever. So only the start does it, and a reload gets what the start read.
+ * Wraps the file system for the two occasions on which a node loads its settings: at its start, and on a reload.
  *
- * @param versions gets the version of each file, by path, just before the start reads the file
+ * A setting may name a pipe or a device, and reading one may block for ever. So only the start reads such a file, and a
+ * reload gets the bytes that the start read.
+ *
+ * @param versionsByPath Receives the version of each file just before the start reads that file.
  */
 export function recordingVersions(
   files: Files,
-  versions: Map<string, string | null>,
+  versionsByPath: Map<string, string | null>,
 ): Record<'atStart' | 'atReload', Files> {
-  const piped = new Map<string, Uint8Array>();
-  const read = (path: string): Uint8Array => {
-    versions.set(path, fileVersionOf(path));
+  const specialFileContents = new Map<string, Uint8Array>();
+
+  const readAtStart = (path: string): Uint8Array => {
+    const version = fileVersionOf(path);
+    versionsByPath.set(path, version);
+
     const bytes = files.read(path);
-    if (versions.get(path) === null) piped.set(path, bytes);
+    const isSpecialFile = version === null;
+    if (isSpecialFile) specialFileContents.set(path, bytes);
     return bytes;
   };
-  const readAgain = (path: string): Uint8Array => {
-    const bytes = fileVersionOf(path) === null && existsSync(path) ? piped.get(path) : files.read(path);
+
+  const readAtReload = (path: string): Uint8Array => {
+    const isSpecialFile = fileVersionOf(path) === null && existsSync(path);
+    if (!isSpecialFile) return files.read(path);
+
+    const bytes = specialFileContents.get(path);
+    // The messages about unreadable files print the error's code, so the code holds the explanation.
     if (bytes === undefined) throw Object.assign(new Error('not read'), { code: 'not a regular file' });
     return bytes;
   };
-  return { atStart: { ...files, read }, atReload: { ...files, read: readAgain } };
+
+  return { atStart: { ...files, read: readAtStart }, atReload: { ...files, read: readAtReload } };
 }
 
-/** Changes whenever the file is written or replaced; null: there is no regular file, or `stat` failed. */
-export function fileVersionOf(file: string | null): string | null {
-  if (file === null) return null;
+/**
+ * Returns a string that changes whenever the file is written or replaced. Returns null if there is no path, if the path
+ * is not a regular file, or if `stat` fails.
+ */
+export function fileVersionOf(path: string | null): string | null {
+  if (path === null) return null;
   try {
-    const stats = statSync(file);
-    // A pipe cannot be read again.
-    return stats.isFile() ? [stats.ino, stats.mtimeMs, stats.ctimeMs, stats.size].join() : null;
+    const stats = statSync(path);
+    // A pipe has no version, because it cannot be read a second time.
+    if (!stats.isFile()) return null;
+    return [stats.ino, stats.mtimeMs, stats.ctimeMs, stats.size].join();
   } catch {
     return null;
   }

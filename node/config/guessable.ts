@@ -1,51 +1,67 @@
 /**
- * Estimates whether a secret can be guessed. Length alone says little: sixteen times `a` is long enough.
+ * Estimates whether a secret is easy to guess, so that secrets.ts can refuse it. A minimum length is not enough,
+ * because the letter `a` repeated sixteen times would pass.
  *
- * Well-known words and separators do not count. In what is left, a character counts if it is a surprise: its pair with
- * the character before it is new, and it does not continue a pattern (`aaa`, `1234`, `a1b2`). A secret with fewer than
- * eight surprises is guessable. Hex digits are also judged as the bytes that they stand for, because `000102…` is a
- * pattern only there.
+ * Common words and separators are removed first. Of the remaining characters, only the *unpredictable* ones count. A
+ * character is unpredictable if it has not followed the previous character before, and does not continue a pattern such
+ * as `aaa`, `1234` or `a1b2`. A secret in hex digits is also checked as the bytes that the digits stand for, because a
+ * pattern such as `000102…` shows only in those bytes.
  *
- * This finds carelessness, not every bad secret. It refused none of 300,000 random secrets of 16 hex digits.
+ * The check finds careless choices, not every bad secret. It refused none of 300,000 random secrets of 16 hex digits.
  */
-const SURPRISES_MIN = 8;
 
-/** Defaults of installation guides, the most frequent passwords, and the words of this project's own examples. */
-const FAMOUS = `
+/** A secret with fewer unpredictable characters than this is guessable. */
+const MIN_UNPREDICTABLE_CHARACTERS = 8;
+
+/** Defaults from installation guides, the most frequent passwords, and the words in this project's own examples. */
+const COMMON_WORDS_TEXT = `
   password passwort passw0rd p@ssw0rd passphrase contrasena senha geheim segredo secret token bearer private shared key
   cluster lattice aethel string value change changeme replace insert example sample default please your here this
   admin administrator root user guest master super login letmein welcome test testing demo dummy fake insecure unsafe
   development dev production local qwertyuiop qwertzuiop azertyuiop asdfghjkl zxcvbnm yxcvbnm qwerty qwertz azerty
   asdfgh asdf foo bar baz iloveyou trustno monkey dragon sunshine football deadbeef cafebabe baadf00d feedface
   correcthorsebatterystaple`;
-/** The longest word first, so that `changeme` leaves no `me`. */
-const WORDS = FAMOUS.trim()
+/** The longest words come first, so that `changeme` is removed as a whole and does not leave `me` behind. */
+const COMMON_WORDS = COMMON_WORDS_TEXT.trim()
   .split(/\s+/)
   .toSorted((a, b) => b.length - a.length);
-const WORD = new RegExp(WORDS.join('|'), 'g');
-const SEPARATOR = /[\s._-]/g;
-const HEX = /^(?:[0-9a-f]{2}){16,}$/i;
+const COMMON_WORD_PATTERN = new RegExp(COMMON_WORDS.join('|'), 'g');
+const SEPARATOR_PATTERN = /[\s._-]/g;
+/** Matches at least 16 bytes in hex digits. */
+const HEX_SECRET_PATTERN = /^(?:[0-9a-f]{2}){16,}$/i;
 
-/** Whether the secret has fewer than eight characters beyond well-known words and patterns. */
+/** Returns whether the secret has fewer than eight characters beyond common words and patterns. */
 export function isGuessable(secret: Uint8Array): boolean {
   const text = Buffer.from(secret).toString('latin1');
-  const rest = text.toLowerCase().replace(SEPARATOR, '').replace(WORD, '');
-  const forms = [Buffer.from(rest, 'latin1'), ...(HEX.test(text) ? [Buffer.from(text, 'hex')] : [])];
-  return forms.some((form) => surprisesIn(form) < SURPRISES_MIN);
+  const remainingText = text.toLowerCase().replace(SEPARATOR_PATTERN, '').replace(COMMON_WORD_PATTERN, '');
+
+  const representations = [Buffer.from(remainingText, 'latin1')];
+  if (HEX_SECRET_PATTERN.test(text)) representations.push(Buffer.from(text, 'hex'));
+  return representations.some((bytes) => countUnpredictableBytes(bytes) < MIN_UNPREDICTABLE_CHARACTERS);
 }
 
-function surprisesIn(bytes: Uint8Array): number {
-  const pairs = new Set<number>();
-  // distances between neighbours, the last one first
-  let steps: readonly number[] = [];
-  let count = Math.min(bytes.length, 1);
-  for (let i = 1; i < bytes.length; i += 1) {
-    const [one = 0, other = 0] = bytes.subarray(i - 1, i + 1);
-    const step = other - one;
-    const pair = one * 256 + other;
-    if (!pairs.has(pair) && !steps.includes(step)) count += 1;
-    pairs.add(pair);
-    steps = [step, ...steps.slice(0, 1)];
+function countUnpredictableBytes(bytes: Uint8Array): number {
+  if (bytes.length === 0) return 0;
+
+  const seenPairs = new Set<number>();
+  // A step is the difference between two neighbouring bytes. `1234` repeats the last step, and `a1b2` the one before.
+  let lastStep: number | null = null;
+  let secondLastStep: number | null = null;
+
+  // The first byte is always unpredictable.
+  let count = 1;
+  for (let index = 1; index < bytes.length; index += 1) {
+    const previousByte = bytes[index - 1] ?? 0;
+    const currentByte = bytes[index] ?? 0;
+    const pair = previousByte * 256 + currentByte;
+    const step = currentByte - previousByte;
+
+    const continuesPattern = step === lastStep || step === secondLastStep;
+    if (!seenPairs.has(pair) && !continuesPattern) count += 1;
+
+    seenPairs.add(pair);
+    secondLastStep = lastStep;
+    lastStep = step;
   }
   return count;
 }

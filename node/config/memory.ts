@@ -1,35 +1,42 @@
 /**
- * The default limit for the memory of the records: half of the machine's memory, or of the container's limit, after
- * subtracting what the rest of a node needs. Records lie outside V8's heap, so the heap's limit does not apply to them.
+ * Computes how much memory a node may use for its records. The records are kept outside V8's heap, so the heap limit
+ * does not apply to them.
  *
- *   bound = (limit - 256 MiB) / 2, at least 16 MiB
+ * The default is half of the memory that remains of the machine's or the container's limit after the needs of the rest
+ * of the process:
  *
- * The other half is for messages in flight, garbage, memory that the C library keeps, and readers. A flood of 60 KB
- * values, the worst case, takes up to 270 MB beside the records (measured).
+ *   default = (memory limit - 256 MiB) / 2, and at least 16 MiB
+ *
+ * The other half is left for messages in flight, garbage, memory that the C library does not release, and clients that
+ * read. In the worst case that was measured, a flood of 60 KB values, those take up to 270 MB.
  */
 import { totalmem } from 'node:os';
 
 const MIB = 1_048_576;
-const NODE_BYTES = 256 * MIB;
+/** The memory that a node needs apart from its records. */
+const BASE_MEMORY_BYTES = 256 * MIB;
 const RECORDS_SHARE = 0.5;
-const BYTES_MIN = 16 * MIB;
+const MIN_STATE_BYTES = 16 * MIB;
 
-/** The default of `AETHEL_STATE_BYTES_MAX` for a process that may take `limitBytes`. */
+/** Returns the default of AETHEL_STATE_BYTES_MAX for a process that may use `limitBytes` of memory. */
 export function stateBytesMaxOf(limitBytes: number): number {
-  return Math.max(BYTES_MIN, Math.floor((limitBytes - NODE_BYTES) * RECORDS_SHARE));
+  return Math.max(MIN_STATE_BYTES, Math.floor((limitBytes - BASE_MEMORY_BYTES) * RECORDS_SHARE));
 }
 
-/** The most that records can take beside the rest of a node. With a higher limit, memory runs out first. */
+/** Returns the most memory that the records can take before a process that may use `limitBytes` runs out of memory. */
 export function stateBytesThatFit(limitBytes: number): number {
-  return Math.max(BYTES_MIN, limitBytes - NODE_BYTES);
+  return Math.max(MIN_STATE_BYTES, limitBytes - BASE_MEMORY_BYTES);
 }
 
 /**
- * The container's limit (cgroup v1 and v2), or the machine's memory without one; bytes.
+ * Returns the memory that the process may use. That is the lowest of the configured limit, the container's limit
+ * (cgroup v1 or v2) and the machine's memory.
  *
- * @param budgetBytes `AETHEL_MEMORY_MAX`, which counts if it is less
+ * @param configuredLimitBytes The value of AETHEL_MEMORY_MAX, or null if it is not set.
  */
-export function memoryLimitBytes(budgetBytes: number | null = null): number {
-  const constrained = process.constrainedMemory();
-  return Math.min(budgetBytes ?? Infinity, constrained > 0 ? constrained : Infinity, totalmem());
+export function memoryLimitBytes(configuredLimitBytes: number | null = null): number {
+  // Node reports 0 if there is no container limit.
+  const constrainedBytes = process.constrainedMemory();
+  const containerLimitBytes = constrainedBytes > 0 ? constrainedBytes : Infinity;
+  return Math.min(configuredLimitBytes ?? Infinity, containerLimitBytes, totalmem());
 }

@@ -1,103 +1,131 @@
 /**
- * The proxies on the way to HTTP peers. An engine or a shell sets these variables for all programs. A mistake in them
- * is therefore a problem only for a node that would use the proxy, and a warning for any other.
+ * Reads HTTP_PROXY, HTTPS_PROXY and NO_PROXY, which set the proxies through which a node reaches its peers over HTTP.
+ *
+ * A container engine or a shell often sets these variables for all programs. So a mistake in them keeps a node from
+ * starting only if that node would use the proxy. For any other node, the mistake is a warning.
  */
 import { domainToASCII } from 'node:url';
 import { isIP } from 'node:net';
 import { shownItems, type Complain, type Env } from './values.ts';
 
 export interface Proxies {
-  /** URLs with their scheme, or null */
+  /** The URL of the proxy for `http://` peers, with its scheme, or null if there is none. */
   readonly http: string | null;
+  /** The URL of the proxy for `https://` peers, with its scheme, or null if there is none. */
   readonly https: string | null;
-  /** hosts that are reached without a proxy */
+  /** The hosts that are reached without a proxy. */
   readonly exempt: readonly string[];
 }
 
-/** The names in lower case also work and take precedence, as in other programs. */
-export const PROXY_VARIABLES = ['HTTP_PROXY', 'HTTPS_PROXY', 'NO_PROXY'] as const;
-
-const EXEMPT_MAX = 256;
-
-/** Renames the proxy variables to upper case. */
-export function withProxies(env: Env): Env {
-  const known = PROXY_VARIABLES.map((name): [string, string | undefined] => [
-    name,
-    env[name.toLowerCase()] ?? env[name],
-  ]);
-  return { ...env, ...Object.fromEntries(known.filter(([, value]) => value !== undefined)) };
-}
-
+/** The settings that determine which peers the node contacts over HTTP. */
 export interface PeersToAsk {
-  /** base URLs */
+  /** The base URLs of the configured peers. */
   readonly latticeNodes: readonly string[];
-  /** peers are also found by DNS, and then asked by http:// */
+  /** True if the node also finds peers through DNS. It contacts those with `http://`. */
   readonly isDiscovering: boolean;
 }
 
-/** The URL of a proxy may contain a password, so error messages leave it out. */
-export function readProxies(given: Env, peers: PeersToAsk, complain: Complain, warn: Complain): Proxies {
-  const { latticeNodes, isDiscovering } = peers;
-  const distant = latticeNodes.map((url) => new URL(url)).filter(({ hostname }) => !isLoopback(hostname));
-  const isHttpNeeded = isDiscovering || distant.some(({ protocol }) => protocol === 'http:');
-  const isHttpsNeeded = distant.some(({ protocol }) => protocol === 'https:');
-  const proxy = (name: 'HTTP_PROXY' | 'HTTPS_PROXY', isNeeded: boolean): string | null => {
-    const value = given[name];
-    if (value === undefined) return null;
-    const url = proxyUrlOf(value.trim());
-    if (url === null) {
-      (isNeeded ? complain : warn)(
-        name,
-        'must be the URL of a proxy, http:// or https://, without a path, with % written as %25' +
-          (isNeeded ? '' : '; no peer is asked through it'),
-      );
-    }
-    return url;
-  };
-  const http = proxy('HTTP_PROXY', isHttpNeeded);
-  const https = proxy('HTTPS_PROXY', isHttpsNeeded);
-  const isExemptNeeded =
-    (isHttpNeeded && given['HTTP_PROXY'] !== undefined) ||
-    (isHttpsNeeded && given['HTTPS_PROXY'] !== undefined);
-  return { http, https, exempt: exemptOf(given['NO_PROXY'], isExemptNeeded ? complain : warn) };
+/** As in other programs, the same names in lower case work too, and take precedence. */
+export const PROXY_VARIABLES = ['HTTP_PROXY', 'HTTPS_PROXY', 'NO_PROXY'] as const;
+
+const MAX_NO_PROXY_ENTRIES = 256;
+const VISIBLE_ASCII_PATTERN = /^[\x21-\x7e]+$/;
+/** Matches the characters of host names, wildcards, IP addresses, ports and address ranges. */
+const NO_PROXY_ENTRY_PATTERN = /^[\w.:*/[\]-]{1,300}$/;
+
+/**
+ * Returns a copy of the environment in which each proxy variable in lower case is also set under its upper-case name.
+ */
+export function withProxies(env: Env): Env {
+  const normalizedEnv = { ...env };
+  for (const name of PROXY_VARIABLES) {
+    const value = env[name.toLowerCase()] ?? env[name];
+    if (value !== undefined) normalizedEnv[name] = value;
+  }
+  return normalizedEnv;
 }
 
-function exemptOf(value: string | undefined, complain: Complain): readonly string[] {
-  const items = (value ?? '').split(/[\s,]+/).filter((item) => item !== '');
-  const good = items.slice(0, EXEMPT_MAX).map(exempt);
-  if (items.length > EXEMPT_MAX) complain('NO_PROXY', `has ${items.length} entries, at most ${EXEMPT_MAX}`);
-  const bad = items.filter((_, at) => good[at] === null);
-  if (bad.length > 0) {
-    const shown = shownItems(bad, value ?? '');
-    complain(
+/** Parses the proxy variables. The messages leave out the URL of a proxy, because it may contain a password. */
+export function readProxies(
+  env: Env,
+  peers: PeersToAsk,
+  reportProblem: Complain,
+  reportWarning: Complain,
+): Proxies {
+  const peerUrls = peers.latticeNodes.map((url) => new URL(url));
+  const remoteUrls = peerUrls.filter((url) => !isLoopback(url.hostname));
+  const hasHttpPeers = peers.isDiscovering || remoteUrls.some((url) => url.protocol === 'http:');
+  const hasHttpsPeers = remoteUrls.some((url) => url.protocol === 'https:');
+
+  const readProxyUrl = (name: 'HTTP_PROXY' | 'HTTPS_PROXY', isUsed: boolean): string | null => {
+    const value = env[name];
+    if (value === undefined) return null;
+
+    const url = parseProxyUrl(value.trim());
+    if (url !== null) return url;
+
+    const message = 'must be the URL of a proxy, http:// or https://, without a path, with % written as %25';
+    if (isUsed) reportProblem(name, message);
+    else reportWarning(name, message + '; no peer is asked through it');
+    return null;
+  };
+  const http = readProxyUrl('HTTP_PROXY', hasHttpPeers);
+  const https = readProxyUrl('HTTPS_PROXY', hasHttpsPeers);
+
+  const usesHttpProxy = hasHttpPeers && env['HTTP_PROXY'] !== undefined;
+  const usesHttpsProxy = hasHttpsPeers && env['HTTPS_PROXY'] !== undefined;
+  const reportNoProxyMistake = usesHttpProxy || usesHttpsProxy ? reportProblem : reportWarning;
+  return { http, https, exempt: parseNoProxyList(env['NO_PROXY'] ?? '', reportNoProxyMistake) };
+}
+
+/** Returns the distinct valid entries of NO_PROXY, and reports the invalid entries. */
+function parseNoProxyList(value: string, reportMistake: Complain): readonly string[] {
+  const entries = value.split(/[\s,]+/).filter((entry) => entry !== '');
+  if (entries.length > MAX_NO_PROXY_ENTRIES)
+    reportMistake('NO_PROXY', `has ${entries.length} entries, at most ${MAX_NO_PROXY_ENTRIES}`);
+
+  const validEntries = new Set<string>();
+  const invalidEntries: string[] = [];
+  for (const entry of entries.slice(0, MAX_NO_PROXY_ENTRIES)) {
+    const parsedEntry = parseNoProxyEntry(entry);
+    if (parsedEntry === null) invalidEntries.push(entry);
+    else validEntries.add(parsedEntry);
+  }
+
+  if (invalidEntries.length > 0) {
+    const examples = shownItems(invalidEntries, value);
+    reportMistake(
       'NO_PROXY',
-      `must be hosts, .domains, addresses, CIDR blocks or *, separated by commas or blanks (not ${shown})`,
+      `must be hosts, .domains, addresses, CIDR blocks or *, separated by commas or blanks (not ${examples})`,
     );
   }
-  return [...new Set(good.filter((item) => item !== null))];
+  return [...validEntries];
 }
 
-function exempt(item: string): string | null {
-  const ascii = /^[\x21-\x7e]+$/.test(item) ? item : asciiOf(item);
-  return /^[\w.:*/[\]-]{1,300}$/.test(ascii) ? ascii : null;
+/** Returns the entry in ASCII, or null if it is invalid. */
+function parseNoProxyEntry(entry: string): string | null {
+  const asciiEntry = VISIBLE_ASCII_PATTERN.test(entry) ? entry : toAsciiDomain(entry);
+  return NO_PROXY_ENTRY_PATTERN.test(asciiEntry) ? asciiEntry : null;
 }
 
-/** An international name in its ASCII form. A leading dot or `*.` stays. */
-function asciiOf(item: string): string {
-  const [, lead = '', name = ''] = /^(\*?\.)?(.*)$/s.exec(item) ?? [];
-  return lead + domainToASCII(name);
+/** Converts an international domain name to Punycode, and keeps a leading `.` or `*.`. */
+function toAsciiDomain(entry: string): string {
+  const [, wildcardPrefix = '', domain = ''] = /^(\*?\.)?(.*)$/s.exec(entry) ?? [];
+  return wildcardPrefix + domainToASCII(domain);
 }
 
-/** A proxy without a scheme uses plain HTTP, as in curl. */
-function proxyUrlOf(value: string): string | null {
+/** Returns the URL of a proxy, or null if it is invalid. A proxy without a scheme uses plain HTTP, as in curl. */
+function parseProxyUrl(value: string): string | null {
   const url = URL.parse(value.includes('://') ? value : `http://${value}`);
   if (url === null || !/^https?:$/.test(url.protocol) || url.hostname === '') return null;
-  const isBare = url.pathname === '/' && url.search === '' && url.hash === '';
-  return isBare && isDecodable(`${url.username}:${url.password}`) ? url.href : null;
+
+  const endsAfterHost = url.pathname === '/' && url.search === '' && url.hash === '';
+  // Node's HTTP agents throw if they cannot decode the credentials.
+  const hasUsableCredentials = canPercentDecode(`${url.username}:${url.password}`);
+  return endsAfterHost && hasUsableCredentials ? url.href : null;
 }
 
-/** Node's agents throw on credentials that they cannot decode. */
-function isDecodable(text: string): boolean {
+function canPercentDecode(text: string): boolean {
   try {
     decodeURIComponent(text);
     return true;
@@ -106,9 +134,13 @@ function isDecodable(text: string): boolean {
   }
 }
 
-/** Loopback peers are reached without a proxy, see lungs/http/client/proxies.ts. */
+/**
+ * Returns whether a host is this machine. Such peers are reached without a proxy (see lungs/http/client/proxies.ts).
+ */
 function isLoopback(hostname: string): boolean {
+  // A URL has brackets around an IPv6 address.
   const host = hostname.replace(/^\[|\]$/g, '');
-  if (isIP(host) === 0) return host === 'localhost' || host.endsWith('.localhost');
-  return host.startsWith('127.') || host === '::1';
+  const isIpAddress = isIP(host) !== 0;
+  if (isIpAddress) return host.startsWith('127.') || host === '::1';
+  return host === 'localhost' || host.endsWith('.localhost');
 }

@@ -1,6 +1,7 @@
 /**
- * Separates clusters that share a key, for instance through a copied `.env`, and perhaps even a URL. Each lung derives
- * its keys from a scoped key, which depends on the topic and the cluster name.
+ * Keeps two clusters apart even if they share a cluster key, for example through a copied `.env` file, and perhaps even
+ * know each other's URLs. The two transports (P2P and HTTP) do not use the cluster key directly. They derive their keys
+ * from a *scoped key*, which also depends on the gossip topic and the cluster name:
  *
  *   scoped key = HKDF-SHA256(cluster key, info "aethel/cluster-scope/v1\n<topic>\n<name>"), 32 bytes
  *
@@ -11,29 +12,34 @@ import type { ClusterKeys } from '../ports.ts';
 
 export const DEFAULT_TOPIC = 'aethel/lattice/v1';
 
+const SCOPED_KEY_BYTES = 32;
+
+/** The settings that distinguish clusters with the same key. */
 export interface Scope {
   readonly topic: string;
+  /** The name of the cluster, or null if it has none. */
   readonly name: string | null;
 }
 
-/** @param config the settings that decide which nodes are members */
+/** Derives the scoped form of the cluster key, and of the second key that is accepted during a key rotation. */
 export function scopedKeysOf(config: {
   readonly clusterKey: Uint8Array;
   readonly acceptedKey: Uint8Array | null;
   readonly clusterName: string | null;
   readonly p2p: { readonly topic: string };
 }): ClusterKeys {
-  const { clusterKey, acceptedKey, clusterName: name, p2p } = config;
-  const scope: Scope = { topic: p2p.topic, name };
+  const scope: Scope = { topic: config.p2p.topic, name: config.clusterName };
   return {
-    own: scopedKeyOf(clusterKey, scope),
-    accepted: acceptedKey === null ? null : scopedKeyOf(acceptedKey, scope),
+    own: scopedKeyOf(config.clusterKey, scope),
+    accepted: config.acceptedKey === null ? null : scopedKeyOf(config.acceptedKey, scope),
   };
 }
 
 export function scopedKeyOf(clusterKey: Uint8Array, { topic, name }: Scope): Uint8Array {
   if (topic === DEFAULT_TOPIC && name === null) return clusterKey;
-  // neither can contain a line break
+
+  // Neither the topic nor the name can contain a line break, so different scopes never produce the same text.
   const info = `aethel/cluster-scope/v1\n${topic}\n${name ?? ''}`;
-  return new Uint8Array(hkdfSync('sha256', clusterKey, new Uint8Array(0), info, 32));
+  const emptySalt = new Uint8Array(0);
+  return new Uint8Array(hkdfSync('sha256', clusterKey, emptySalt, info, SCOPED_KEY_BYTES));
 }

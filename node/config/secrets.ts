@@ -1,9 +1,10 @@
 /**
- * Reads secrets as bytes, from a variable or from the file that its `_FILE` variable names. Secrets that can be guessed
- * are refused, and so are files that others can write. Messages never contain the secret.
+ * Reads and validates the secret settings of a node: its cluster keys and its API token. Each secret comes either from
+ * a variable, or from the file that the same variable with the suffix `_FILE` names. A secret that is easy to guess is
+ * refused, and so is a file that other users can write. No message contains the secret.
  *
- * A file in UTF-8 is text: whitespace around it is ignored, so that `echo` and `printf` write the same key. Any other
- * file is binary, and every byte counts.
+ * A file in UTF-8 is treated as text. White space around that text is ignored, so that `echo` and `printf` write the
+ * same key. Any other file is binary, and every byte of it counts.
  */
 import { isUtf8 } from 'node:buffer';
 import { hash } from 'node:crypto';
@@ -17,139 +18,192 @@ import { clip, unreadable, type Complain, type Env } from './values.ts';
 export const SECRETS = ['AETHEL_CLUSTER_KEY', 'AETHEL_CLUSTER_KEY_ACCEPTED', 'AETHEL_API_TOKEN'] as const;
 export type SecretName = (typeof SECRETS)[number];
 
-/** A secret that passed validation: 16 to 1,024 bytes. */
+/** A secret that has passed validation. */
 export interface Secret {
+  /** The secret as it was given, 16 to 1,024 bytes long. */
   readonly bytes: Uint8Array;
-  /** the variable that gave it */
+  /** The name of the variable that held the secret or the path of its file. */
   readonly source: string;
-  /** the second key in a cluster key file; null: there is only one */
+  /** The second key in the cluster key's file during a key rotation. It is null in all other cases. */
   readonly accepted: Uint8Array | null;
 }
 
-export const SECRET_BYTES_MIN = 16;
-export const SECRET_BYTES_MAX = 1024;
-const MAKE_ONE = '`openssl rand -hex 32` makes a good one';
-
-export function isSecret(name: string): boolean {
-  return SECRETS.some((secret) => secret === name);
-}
-
+/** What reading a secret needs: the variables, the file system, and the functions that receive the mistakes. */
 export interface SecretContext {
-  /** the environment with its empty variables, because a secret that is set to nothing is a mistake */
+  /** The environment, including its blank variables, because a secret that is set but blank is a mistake. */
   readonly given: Env;
   readonly files: Files;
   readonly complain: Complain;
   readonly warn: Complain;
 }
 
-/** @returns null when the secret is missing or invalid */
+export const SECRET_BYTES_MIN = 16;
+export const SECRET_BYTES_MAX = 1024;
+const GENERATION_ADVICE = '`openssl rand -hex 32` makes a good one';
+
+/** The length of a 32-byte cluster key in hex digits. */
+const HEX_KEY_LENGTH = 64;
+/** Matches the content of a file that has fewer hex digits than a whole key, and no final line break. */
+const TRUNCATED_HEX_KEY_PATTERN = /^[0-9a-f]{16,63}$/i;
+/**
+ * Node puts this character in place of a variable's bytes that are not UTF-8, so different secrets could become equal.
+ */
+const REPLACEMENT_CHARACTER = '\ufffd';
+
+export function isSecret(name: string): boolean {
+  return SECRETS.some((secretName) => secretName === name);
+}
+
+/**
+ * Returns a secret, or null if it is unset or invalid. The mistakes of an invalid secret are reported to the context.
+ */
 export function readSecret(name: SecretName, context: SecretContext): Secret | null {
-  const { given, complain } = context;
-  const fileName = `${name}_FILE`;
-  const path = given[fileName];
-  const direct = given[name];
-  for (const [source, value] of [
-    [name, direct],
-    [fileName, path],
-  ] as const) {
-    if (value === undefined || value.trim() !== '') continue;
-    complain(source, 'is set but blank: unset it, or give it a value');
+  const fileVariable = `${name}_FILE`;
+  const value = context.given[name];
+  const path = context.given[fileVariable];
+
+  const blankVariable = [name, fileVariable].find((variable) => context.given[variable]?.trim() === '');
+  if (blankVariable !== undefined) {
+    context.complain(blankVariable, 'is set but blank: unset it, or give it a value');
     return null;
   }
-  if (path !== undefined && direct !== undefined) {
-    complain(name, `is set, but ${fileName} is set too; choose one`);
+  if (value !== undefined && path !== undefined) {
+    context.complain(name, `is set, but ${fileVariable} is set too; choose one`);
     return null;
   }
-  if (direct !== undefined) return validate(name, ofText(direct), context);
-  return path === undefined ? null : fromFile(fileName, path, context);
+
+  if (value !== undefined) return validateSecret(name, encodeTrimmedText(value), context);
+  if (path !== undefined) return readSecretFile(fileVariable, path, context);
+  return null;
 }
 
-function fromFile(source: string, path: string, context: SecretContext): Secret | null {
-  const { files, complain } = context;
-  let bytes: Uint8Array;
+/**
+ * Reads and validates the file of a secret.
+ *
+ * @param source The name of the variable that holds the path.
+ */
+function readSecretFile(source: string, path: string, context: SecretContext): Secret | null {
+  let fileBytes: Uint8Array;
   try {
-    bytes = files.read(path);
-    if (!checkPermissions(source, path, files.exposure(path), context)) return null;
+    fileBytes = context.files.read(path);
+    const isProtected = checkPermissions(source, path, context.files.exposure(path), context);
+    if (!isProtected) return null;
   } catch (error) {
-    complain(source, unreadable(error));
+    context.complain(source, unreadable(error));
     return null;
   }
-  if (isUtf16(bytes)) {
-    complain(source, `${clip(path)} is UTF-16; save it as UTF-8`);
+
+  if (isUtf16(fileBytes)) {
+    context.complain(source, `${clip(path)} is UTF-16; save it as UTF-8`);
     return null;
   }
-  if (source.startsWith('AETHEL_CLUSTER_KEY') && /^[0-9a-f]{16,63}$/i.test(Buffer.from(bytes).toString()))
+  if (isClusterKeyVariable(source) && TRUNCATED_HEX_KEY_PATTERN.test(Buffer.from(fileBytes).toString()))
     context.warn(source, LOOKS_CUT_OFF);
-  const secret = isUtf8(bytes) ? ofText(new TextDecoder().decode(bytes)) : bytes;
-  if (source !== 'AETHEL_CLUSTER_KEY_FILE') return validate(source, secret, context);
-  const { own, accepted } = keysIn(secret);
-  const valid = validate(source, own, context);
-  return valid && { ...valid, accepted };
+
+  const secretBytes = isUtf8(fileBytes) ? encodeTrimmedText(new TextDecoder().decode(fileBytes)) : fileBytes;
+  const mayHoldTwoKeys = source === 'AETHEL_CLUSTER_KEY_FILE';
+  if (!mayHoldTwoKeys) return validateSecret(source, secretBytes, context);
+
+  const keys = keysIn(secretBytes);
+  const secret = validateSecret(source, keys.own, context);
+  return secret === null ? null : { ...secret, accepted: keys.accepted };
 }
 
-/** @returns false when a file with a secret is refused, because others can change it */
+/**
+ * Reports a file with a secret that other users can read or change.
+ *
+ * @param source The name of the setting under which the mistake is reported.
+ * @returns False if the file must not be used, because other users can change it.
+ */
 export function checkPermissions(
   source: string,
   path: string,
-  { is, mode }: Exposure,
-  { complain, warn }: Pick<SecretContext, 'complain' | 'warn'>,
+  exposure: Exposure,
+  context: Pick<SecretContext, 'complain' | 'warn'>,
 ): boolean {
   const file = clip(path);
-  switch (is) {
+  const { mode } = exposure;
+  switch (exposure.is) {
     case 'closed':
       return true;
     case 'readable':
-      warn(source, `every user of this machine can read ${file} (mode ${mode}); chmod 600 keeps it secret`);
+      context.warn(
+        source,
+        `every user of this machine can read ${file} (mode ${mode}); chmod 600 keeps it secret`,
+      );
       return true;
     case 'unprotected':
-      warn(source, `the file system of ${file} has no permissions, so others may read and change it`);
+      context.warn(source, `the file system of ${file} has no permissions, so others may read and change it`);
       return true;
     case 'writable':
-      complain(source, `others can change ${file} (mode ${mode}); restrict it to its owner: chmod 600`);
+      context.complain(
+        source,
+        `others can change ${file} (mode ${mode}); restrict it to its owner: chmod 600`,
+      );
       return false;
   }
 }
 
-function validate(source: string, bytes: Uint8Array, { complain, warn }: SecretContext): Secret | null {
-  if (!source.endsWith('_FILE') && Buffer.from(bytes).includes(REPLACEMENT)) {
-    complain(source, 'has bytes that are not UTF-8, which a variable cannot carry; put it into a file');
-    return null;
-  }
-  if (bytes.length < SECRET_BYTES_MIN || bytes.length > SECRET_BYTES_MAX) {
-    complain(
+/** Returns the secret if its bytes are acceptable. Otherwise reports the problem, and returns null. */
+function validateSecret(source: string, bytes: Uint8Array, context: SecretContext): Secret | null {
+  const isFromFile = source.endsWith('_FILE');
+  if (!isFromFile && Buffer.from(bytes).includes(REPLACEMENT_CHARACTER)) {
+    context.complain(
       source,
-      `must be ${SECRET_BYTES_MIN}–${SECRET_BYTES_MAX} bytes (is ${bytes.length}); ${MAKE_ONE}`,
+      'has bytes that are not UTF-8, which a variable cannot carry; put it into a file',
     );
     return null;
   }
-  if (source.startsWith('AETHEL_CLUSTER_KEY') && isLikeTwoKeys(bytes)) {
-    complain(
+
+  if (bytes.length < SECRET_BYTES_MIN || bytes.length > SECRET_BYTES_MAX) {
+    context.complain(
+      source,
+      `must be ${SECRET_BYTES_MIN}–${SECRET_BYTES_MAX} bytes (is ${bytes.length}); ${GENERATION_ADVICE}`,
+    );
+    return null;
+  }
+
+  if (isClusterKeyVariable(source) && isLikeTwoKeys(bytes)) {
+    context.complain(
       source,
       'must be one key alone, without `use` or `accept`. Only the file of AETHEL_CLUSTER_KEY_FILE may have two: ' +
         'the line `use KEY`, then the line `accept KEY`, each with 64 hex digits',
     );
     return null;
   }
+
   if (isGuessable(bytes)) {
-    const what = 'can be guessed: it has few different characters, a pattern, or well-known words';
-    // The key that a cluster is leaving may be weak; otherwise a weak key could not be changed without an interruption.
-    const isLeaving = source.startsWith('AETHEL_CLUSTER_KEY_ACCEPTED');
-    (isLeaving ? warn : complain)(source, `${what}; ${MAKE_ONE}`);
-    if (!isLeaving) return null;
+    const weakness = 'can be guessed: it has few different characters, a pattern, or well-known words';
+    const message = `${weakness}; ${GENERATION_ADVICE}`;
+    // The old key of a key rotation may be weak. Otherwise a cluster could not replace a weak key without downtime.
+    const mayBeWeak = source.startsWith('AETHEL_CLUSTER_KEY_ACCEPTED');
+    if (!mayBeWeak) {
+      context.complain(source, message);
+      return null;
+    }
+    context.warn(source, message);
   }
+
   return { bytes, source, accepted: null };
 }
 
-/** Node replaces bytes that are not UTF-8 with this character, so different secrets could become equal. */
-const REPLACEMENT = '\ufffd';
+/** Returns whether a variable provides the cluster key or the second, accepted key, directly or through a file. */
+function isClusterKeyVariable(name: string): boolean {
+  return name.startsWith('AETHEL_CLUSTER_KEY');
+}
 
-function ofText(text: string): Uint8Array {
+function encodeTrimmedText(text: string): Uint8Array {
   return new TextEncoder().encode(text.trim());
 }
 
-/** Both lungs need 32 bytes. 64 hex digits are decoded; anything else is hashed. */
+/**
+ * Converts a secret to the 32-byte key that the transports need. 64 hex digits are decoded, and anything else is
+ * hashed.
+ */
 export function clusterKeyOf({ bytes }: Pick<Secret, 'bytes'>): Uint8Array {
-  const digits = bytes.length === 64 ? Buffer.from(bytes).toString('latin1') : '';
-  if (/^[0-9a-fA-F]{64}$/.test(digits)) return Buffer.from(digits, 'hex');
+  if (bytes.length === HEX_KEY_LENGTH) {
+    const text = Buffer.from(bytes).toString('latin1');
+    if (/^[0-9a-fA-F]{64}$/.test(text)) return Buffer.from(text, 'hex');
+  }
   return hash('sha256', Buffer.concat([Buffer.from('aethel/cluster-key/v1\n'), bytes]), 'buffer');
 }

@@ -1,22 +1,27 @@
-/** The settings that are meant for tests only: which of them are on, and which other settings they contradict. */
+/**
+ * Describes the settings that are meant only for tests, because they make a node unsafe. A node warns when one of them
+ * is on, and refuses to start if one of them would override a setting that the user has made.
+ */
 import type { Complain, Env } from './values.ts';
 
 export interface TestConfig {
-  /** Null means that the limits are the usual ones. */
+  /** The seed from which the node picks unusually small limits and timeouts, or null for the normal limits. */
   readonly limitsSeed: number | null;
+  /** If true, a file in the state directory can make the node stall or crash at named points in its code. */
   readonly failpoints: boolean;
 }
 
 interface TestSetting {
+  /** The name of the environment variable. */
   readonly name: string;
-  readonly isOn: (test: TestConfig) => boolean;
-  /** Completes the sentence "It is for tests only: …". */
+  readonly isOn: (testConfig: TestConfig) => boolean;
+  /** What can go wrong while the setting is on. The text completes the warning "… is for tests only: …". */
   readonly risk: string;
   /** The settings that have no effect while this one is on. */
   readonly overrides: readonly string[];
 }
 
-/** The type demands a row for every field of `TestConfig`. */
+/** The type of this table ensures that every field of `TestConfig` has an entry. */
 const TEST_SETTINGS: Readonly<Record<keyof TestConfig, TestSetting>> = {
   limitsSeed: {
     name: 'AETHEL_TEST_LIMITS_SEED',
@@ -33,17 +38,22 @@ const TEST_SETTINGS: Readonly<Record<keyof TestConfig, TestSetting>> = {
 };
 
 /** Returns the test settings that are on. */
-export function findTestSettings(test: TestConfig): readonly TestSetting[] {
-  return Object.values(TEST_SETTINGS).filter(({ isOn }) => isOn(test));
+export function findTestSettings(testConfig: TestConfig): readonly TestSetting[] {
+  return Object.values(TEST_SETTINGS).filter(({ isOn }) => isOn(testConfig));
 }
 
-/** Warns of each test setting that is on, and refuses one that would override an explicit setting. */
-export function checkTestSettings(test: TestConfig, given: Env, complain: Complain, warn: Complain): void {
-  for (const { name, risk, overrides } of findTestSettings(test)) {
-    warn(name, `is for tests only: ${risk}`);
+/** Warns about each test setting that is on, and reports a problem if it would override an explicit setting. */
+export function checkTestSettings(
+  testConfig: TestConfig,
+  env: Env,
+  reportProblem: Complain,
+  reportWarning: Complain,
+): void {
+  for (const { name, risk, overrides } of findTestSettings(testConfig)) {
+    reportWarning(name, `is for tests only: ${risk}`);
 
-    const overridden = overrides.filter((other) => given[other] !== undefined);
-    for (const other of overridden)
-      complain(name, `is for tests only, and would override ${other}; remove one of them`);
+    const conflictingNames = overrides.filter((otherName) => env[otherName] !== undefined);
+    for (const otherName of conflictingNames)
+      reportProblem(name, `is for tests only, and would override ${otherName}; remove one of them`);
   }
 }

@@ -1,74 +1,85 @@
-/** The certificate of the HTTP API and its key, and the authority whose certificates clients need. All PEM. */
+/**
+ * Reads and validates the PEM files that the TLS settings name: the certificate of the HTTP API, its private key, and
+ * the authority that must have signed the certificates of clients. It also describes certificates that have expired or
+ * will expire soon.
+ */
 import { createPrivateKey, X509Certificate, type KeyObject } from 'node:crypto';
 import { codeOf } from '../errors.ts';
 import { checkPermissions, type SecretContext } from './secrets.ts';
 import { clip, unreadable } from './values.ts';
 
+/** The contents and the paths of the TLS files. A field is null if its setting is not set. */
 export interface TlsFiles {
-  /** with its intermediate certificates; null: the API speaks plain HTTP */
+  /** The node's certificate, followed by any intermediate certificates. If it is null, the API uses plain HTTP. */
   readonly cert: Uint8Array | null;
   readonly key: Uint8Array | null;
-  /** null: clients need no certificate */
+  /** The authority of the clients' certificates. If it is null, clients need no certificate. */
   readonly clientCa: Uint8Array | null;
   readonly certFile: string | null;
   readonly keyFile: string | null;
   readonly clientCaFile: string | null;
 }
 
-/** When a certificate is valid, ms since the epoch. */
+/** The period in which a certificate is valid, in ms since the epoch. */
 export interface Validity {
-  /** the setting that names its file */
+  /** The name of the setting that points to the certificate's file. */
   readonly setting: string;
   readonly subject: string;
   readonly fromMs: number;
   readonly untilMs: number;
 }
 
-const DAY_MS = 86_400_000;
-/** A guess: enough time to renew a certificate by hand. */
-const SOON_DAYS = 14;
-const PEM_BLOCK = /-----BEGIN ([A-Z0-9 ]+)-----[^-]*-----END \1-----/g;
-/** What a half-written block leaves outside the whole ones. Other text may be a comment. */
-const PEM_FRAGMENT = /-----(BEGIN|END)|(^|\n)-+[A-Z]*$/;
-/** With any other key the server starts, but every handshake fails (RFC 8446, 4.2.3; RFC 8734). */
-const SIGNING_KEYS = /^(rsa|ed25519|ed448|prime256v1|secp(384|521)r1|brainpoolP(256|384|512)r1)/;
+/** A PEM file that has been read and parsed successfully. */
+interface PemFile<T> {
+  readonly settingName: string;
+  readonly bytes: Uint8Array;
+  readonly parsed: T;
+}
+type CertificateFile = PemFile<readonly X509Certificate[]>;
 
-/** @returns the valid files; the others are reported as problems */
+const DAY_MS = 86_400_000;
+/** The warning starts this long before a certificate expires. It is a guess at the time needed to renew one by hand. */
+const EXPIRY_WARNING_DAYS = 14;
+const PEM_BLOCK_PATTERN = /-----BEGIN ([A-Z0-9 ]+)-----[^-]*-----END \1-----/g;
+/** Matches the remains of a half-written block. Other text between the blocks is allowed, as it may be a comment. */
+const PEM_FRAGMENT_PATTERN = /-----(BEGIN|END)|(^|\n)-+[A-Z]*$/;
+/**
+ * Matches the key types and curves that can sign in TLS 1.3 (RFC 8446, section 4.2.3, and RFC 8734). With any other
+ * key, the server would start, but every handshake would fail.
+ */
+const SUPPORTED_KEY_TYPE_PATTERN =
+  /^(rsa|ed25519|ed448|prime256v1|secp(384|521)r1|brainpoolP(256|384|512)r1)/;
+
+/**
+ * Reads the TLS files, and reports their mistakes to the context. The content of a file that cannot be parsed is null.
+ */
 export function readTls(context: SecretContext): TlsFiles & { readonly certificates: readonly Validity[] } {
-  const { given, complain, warn } = context;
-  const [certFile, keyFile, clientCaFile] = ['CERT', 'KEY', 'CLIENT_CA'].map(
-    (what) => given[`AETHEL_TLS_${what}_FILE`]?.trim() || null,
-  ) as [string | null, string | null, string | null];
-  const [cert, key, clientCa] = [
-    read('AETHEL_TLS_CERT_FILE', certFile, context, certificatesIn),
-    read('AETHEL_TLS_KEY_FILE', keyFile, context, (bytes) => createPrivateKey(bytes)),
-    read('AETHEL_TLS_CLIENT_CA_FILE', clientCaFile, context, certificatesIn),
-  ];
-  if ((certFile === null) !== (keyFile === null))
-    complain(
-      `AETHEL_TLS_${certFile === null ? 'CERT' : 'KEY'}_FILE`,
-      'is missing: TLS needs a certificate and its key',
-    );
-  else if (clientCaFile !== null && certFile === null)
-    complain('AETHEL_TLS_CLIENT_CA_FILE', 'needs AETHEL_TLS_CERT_FILE and AETHEL_TLS_KEY_FILE');
-  if (key !== null && cert?.parsed[0]?.checkPrivateKey(key.parsed) === false)
-    complain('AETHEL_TLS_KEY_FILE', 'is not the key of the certificate');
-  else if (cert !== null && key !== null) {
-    const problem = whyUnusable(cert.bytes, key.bytes, key.parsed);
-    if (problem !== null) complain('AETHEL_TLS_CERT_FILE', `cannot be used for TLS 1.3: ${problem}`);
+  const certFile = getTlsPath('CERT', context);
+  const keyFile = getTlsPath('KEY', context);
+  const clientCaFile = getTlsPath('CLIENT_CA', context);
+
+  const cert = readPemFile('AETHEL_TLS_CERT_FILE', certFile, context, parseCertificates);
+  const key = readPemFile('AETHEL_TLS_KEY_FILE', keyFile, context, (bytes) => createPrivateKey(bytes));
+  const clientCa = readPemFile('AETHEL_TLS_CLIENT_CA_FILE', clientCaFile, context, parseCertificates);
+
+  const hasCertSetting = certFile !== null;
+  const hasKeySetting = keyFile !== null;
+  if (hasCertSetting !== hasKeySetting) {
+    const missingKind = hasCertSetting ? 'KEY' : 'CERT';
+    context.complain(`AETHEL_TLS_${missingKind}_FILE`, 'is missing: TLS needs a certificate and its key');
+  } else if (clientCaFile !== null && !hasCertSetting) {
+    context.complain('AETHEL_TLS_CLIENT_CA_FILE', 'needs AETHEL_TLS_CERT_FILE and AETHEL_TLS_KEY_FILE');
   }
-  const certificates = [cert, clientCa].flatMap((file) => {
-    if (file === null) return [];
-    const all = file.parsed.map((one) => validityOf(file.name, one));
-    const problem = notValid(all) ?? expiring(all);
-    if (problem !== undefined) warn(file.name, problem);
-    return all;
-  });
-  const bytesOf = (file: { readonly bytes: Uint8Array } | null): Uint8Array | null => file?.bytes ?? null;
+
+  if (cert !== null && key !== null) checkKeyPair(cert, key, context);
+
+  const certificateFiles = [cert, clientCa].filter((file) => file !== null);
+  const certificates = certificateFiles.flatMap((file) => checkValidityPeriods(file, context));
+
   return {
-    cert: bytesOf(cert),
-    key: bytesOf(key),
-    clientCa: bytesOf(clientCa),
+    cert: cert?.bytes ?? null,
+    key: key?.bytes ?? null,
+    clientCa: clientCa?.bytes ?? null,
     certFile,
     keyFile,
     clientCaFile,
@@ -76,76 +87,125 @@ export function readTls(context: SecretContext): TlsFiles & { readonly certifica
   };
 }
 
-/** Describes a certificate that is valid now, but not for long. */
-export function expiring(certificates: readonly Validity[], now = Date.now()): string | undefined {
-  const one = certificates.find(({ untilMs }) => now <= untilMs && untilMs < now + SOON_DAYS * DAY_MS);
-  return (
-    one && `the TLS certificate ${one.subject} expires in ${Math.floor((one.untilMs - now) / DAY_MS)} days`
-  );
+/** Describes the first certificate that expires within the next 14 days. Returns undefined if there is none. */
+export function expiring(certificates: readonly Validity[], nowMs = Date.now()): string | undefined {
+  const warningEndMs = nowMs + EXPIRY_WARNING_DAYS * DAY_MS;
+  const certificate = certificates.find(({ untilMs }) => nowMs <= untilMs && untilMs < warningEndMs);
+  if (certificate === undefined) return undefined;
+
+  const remainingDays = Math.floor((certificate.untilMs - nowMs) / DAY_MS);
+  return `the TLS certificate ${certificate.subject} expires in ${remainingDays} days`;
 }
 
-/** Describes a certificate with which handshakes fail now. */
-export function notValid(certificates: readonly Validity[], now = Date.now()): string | undefined {
-  const one = certificates.find(({ fromMs, untilMs }) => now < fromMs || untilMs < now);
-  if (one === undefined) return undefined;
-  const [what, ms] = now < one.fromMs ? ['is not valid before', one.fromMs] : ['has expired on', one.untilMs];
-  return `the TLS certificate ${one.subject} ${what} ${new Date(ms).toISOString()}`;
+/** Describes the first certificate that has expired or is not valid yet. Returns undefined if there is none. */
+export function notValid(certificates: readonly Validity[], nowMs = Date.now()): string | undefined {
+  const certificate = certificates.find(({ fromMs, untilMs }) => nowMs < fromMs || untilMs < nowMs);
+  if (certificate === undefined) return undefined;
+
+  const isNotValidYet = nowMs < certificate.fromMs;
+  const reason = isNotValidYet ? 'is not valid before' : 'has expired on';
+  const date = new Date(isNotValidYet ? certificate.fromMs : certificate.untilMs);
+  return `the TLS certificate ${certificate.subject} ${reason} ${date.toISOString()}`;
 }
 
-function whyUnusable(cert: Uint8Array, key: Uint8Array, parsed: KeyObject): string | null {
-  const kind = parsed.asymmetricKeyDetails?.namedCurve ?? parsed.asymmetricKeyType ?? 'unknown';
-  if (!SIGNING_KEYS.test(kind)) return `its key is of the type ${kind}`;
+/** Returns the path in one of the TLS settings, or null if the setting is unset or blank. */
+function getTlsPath(kind: string, context: SecretContext): string | null {
+  const path = context.given[`AETHEL_TLS_${kind}_FILE`]?.trim();
+  return path === undefined || path === '' ? null : path;
+}
+
+/** Reports a key that does not belong to the certificate, and a pair with which TLS 1.3 would not work. */
+function checkKeyPair(cert: CertificateFile, key: PemFile<KeyObject>, context: SecretContext): void {
+  const [nodeCertificate] = cert.parsed;
+  if (nodeCertificate?.checkPrivateKey(key.parsed) === false) {
+    context.complain('AETHEL_TLS_KEY_FILE', 'is not the key of the certificate');
+    return;
+  }
+
+  const problem = findTlsIncompatibility(cert, key);
+  if (problem !== null) context.complain('AETHEL_TLS_CERT_FILE', `cannot be used for TLS 1.3: ${problem}`);
+}
+
+/** Returns the reason why a server cannot use this certificate and key, or null if it can. */
+function findTlsIncompatibility(cert: CertificateFile, key: PemFile<KeyObject>): string | null {
+  const keyType = key.parsed.asymmetricKeyDetails?.namedCurve ?? key.parsed.asymmetricKeyType ?? 'unknown';
+  if (!SUPPORTED_KEY_TYPE_PATTERN.test(keyType)) return `its key is of the type ${keyType}`;
+
   try {
-    // Loaded only here: most nodes have no certificate.
-    process
-      .getBuiltinModule('node:tls')
-      .createSecureContext({ cert: Buffer.from(cert), key: Buffer.from(key) });
+    // The module is loaded only here, because most nodes do not use TLS.
+    const tls = process.getBuiltinModule('node:tls');
+    tls.createSecureContext({ cert: Buffer.from(cert.bytes), key: Buffer.from(key.bytes) });
     return null;
   } catch (error) {
     return codeOf(error);
   }
 }
 
-function validityOf(
-  setting: string,
-  { subject, serialNumber, validFrom, validTo }: X509Certificate,
-): Validity {
-  const name = (subject || serialNumber).replaceAll('\n', ',');
-  return { setting, subject: name, fromMs: Date.parse(validFrom), untilMs: Date.parse(validTo) };
+/** Returns the period of validity of each certificate in a file, and warns if one is invalid now or expires soon. */
+function checkValidityPeriods(file: CertificateFile, context: SecretContext): readonly Validity[] {
+  const validities = file.parsed.map((certificate) => getValidity(file.settingName, certificate));
+
+  const warning = notValid(validities) ?? expiring(validities);
+  if (warning !== undefined) context.warn(file.settingName, warning);
+  return validities;
 }
 
-/** `X509Certificate` alone reads only the first one. @throws when there is none, or one is broken */
-function certificatesIn(bytes: Buffer): readonly X509Certificate[] {
+function getValidity(settingName: string, certificate: X509Certificate): Validity {
+  // A certificate without a subject is identified by its serial number.
+  const name = certificate.subject ? certificate.subject : certificate.serialNumber;
+  return {
+    setting: settingName,
+    subject: name.replaceAll('\n', ','),
+    fromMs: Date.parse(certificate.validFrom),
+    untilMs: Date.parse(certificate.validTo),
+  };
+}
+
+/**
+ * Parses all certificates in a PEM file. The constructor of `X509Certificate` would read only the first.
+ *
+ * @throws If the file has no certificate, or has an incomplete or malformed one.
+ */
+function parseCertificates(bytes: Buffer): readonly X509Certificate[] {
   const text = bytes.toString('latin1');
-  const blocks = (text.match(PEM_BLOCK) ?? []).filter((block) => block.endsWith('CERTIFICATE-----'));
-  if (blocks.length === 0 || PEM_FRAGMENT.test(text.replace(PEM_BLOCK, ''))) throw new Error('not PEM');
-  return blocks.map((block) => new X509Certificate(block));
+  const blocks = text.match(PEM_BLOCK_PATTERN) ?? [];
+  const certificateBlocks = blocks.filter((block) => block.endsWith('CERTIFICATE-----'));
+
+  const textOutsideBlocks = text.replace(PEM_BLOCK_PATTERN, '');
+  if (certificateBlocks.length === 0 || PEM_FRAGMENT_PATTERN.test(textOutsideBlocks))
+    throw new Error('not PEM');
+  return certificateBlocks.map((block) => new X509Certificate(block));
 }
 
-function read<T>(
-  name: string,
+/**
+ * Reads and parses the file that a setting names. Returns null if the setting is unset, or after reporting a problem.
+ */
+function readPemFile<T>(
+  settingName: string,
   path: string | null,
   context: SecretContext,
   parse: (bytes: Buffer) => T,
-): { readonly name: string; readonly bytes: Uint8Array; readonly parsed: T } | null {
+): PemFile<T> | null {
   if (path === null) return null;
-  const { files, complain } = context;
+  const isPrivateKey = settingName === 'AETHEL_TLS_KEY_FILE';
+
   let bytes: Uint8Array;
   try {
-    bytes = files.read(path);
-    if (name === 'AETHEL_TLS_KEY_FILE' && !checkPermissions(name, path, files.exposure(path), context))
-      return null;
+    bytes = context.files.read(path);
+    if (isPrivateKey) {
+      const isProtected = checkPermissions(settingName, path, context.files.exposure(path), context);
+      if (!isProtected) return null;
+    }
   } catch (error) {
-    complain(name, unreadable(error));
+    context.complain(settingName, unreadable(error));
     return null;
   }
+
   try {
-    return { name, bytes, parsed: parse(Buffer.from(bytes)) };
+    return { settingName, bytes, parsed: parse(Buffer.from(bytes)) };
   } catch {
-    complain(
-      name,
-      `${clip(path)} is not a ${name.includes('KEY') ? 'private key' : 'certificate'} in PEM, or is cut off`,
-    );
+    const expectedContent = isPrivateKey ? 'private key' : 'certificate';
+    context.complain(settingName, `${clip(path)} is not a ${expectedContent} in PEM, or is cut off`);
     return null;
   }
 }

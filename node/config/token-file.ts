@@ -1,6 +1,8 @@
 /**
- * The file of AETHEL_API_TOKENS_FILE: who has a token, what it allows, and its salted hash. `token add` writes it
- * (cli/token-command.ts). A token cannot be recovered from its hash, so others may read the file, but not write it.
+ * Parses and formats the file that AETHEL_API_TOKENS_FILE names. For each token of the HTTP API, the file has a name,
+ * the roles that the token grants, and a salted hash of the token. `aethel token add` writes the file (see
+ * cli/token-command.ts), and the nodes read it. A token cannot be recovered from its hash, so other users may read the
+ * file, but they must not be able to write it.
  *
  *   {"version": 1, "tokens": [{"id": "1f3a9c2e", "name": "billing", "roles": ["read", "write:bills/"], "salt": …}]}
  */
@@ -11,14 +13,13 @@ import type { Exposure, Files } from './exposure.ts';
 import { checkPermissions, type SecretContext } from './secrets.ts';
 import { clip, unreadable } from './values.ts';
 
-/** Guesses: more than people manage by hand, and few enough to search for each request. */
-const TOKENS_MAX = 256;
-const ROLES_MAX = 64;
+const SETTING_NAME = 'AETHEL_API_TOKENS_FILE';
 
-const hex = (bytes: number): z.ZodString =>
-  z.string().regex(new RegExp(`^[0-9a-f]{${2 * bytes}}$`), `must be ${2 * bytes} hex digits`);
+/** Both limits are guesses. They exceed what people manage by hand, and are low enough for a search on each request. */
+const MAX_TOKENS = 256;
+const MAX_ROLES_PER_TOKEN = 64;
 
-/** `read` and `write` may be limited to a key prefix. */
+/** The schema of a role. `read` and `write` may be limited to the keys with a prefix, as in `write:bills/`. */
 export const Role = z
   .string()
   .max(600, 'is too long')
@@ -30,32 +31,31 @@ export const TokenName = z
 
 const TokenEntry = z
   .strictObject({
-    id: hex(4),
+    id: createHexSchema(4),
     name: TokenName,
-    roles: z.array(Role).min(1).max(ROLES_MAX),
-    salt: hex(16).optional(),
-    hash: hex(32).optional(),
-    /** instead of salt and hash: the roles are those of the TLS client with this name */
+    roles: z.array(Role).min(1).max(MAX_ROLES_PER_TOKEN),
+    salt: createHexSchema(16).optional(),
+    hash: createHexSchema(32).optional(),
+    /** If set, the entry has no salt and no hash, and its roles belong to the TLS client certificate with this name. */
     certificate: z.literal(true).optional(),
     created: z.iso.datetime(),
   })
-  .refine(
-    ({ salt, hash, certificate }) =>
-      [salt, hash].every((part) => (part === undefined) === (certificate === true)),
-    'needs either salt and hash, or certificate',
-  );
+  .refine(({ salt, hash, certificate }) => {
+    if (certificate === true) return salt === undefined && hash === undefined;
+    return salt !== undefined && hash !== undefined;
+  }, 'needs either salt and hash, or certificate');
 export type TokenEntry = z.infer<typeof TokenEntry>;
 
 const TokenFile = z.strictObject({
   version: z.literal(1),
   tokens: z
     .array(TokenEntry)
-    .max(TOKENS_MAX)
-    .refine((all) => areDifferent(all.map(({ id }) => id)), 'has an id twice')
-    .refine((all) => areDifferent(all.map(({ name }) => name)), 'has a name twice'),
+    .max(MAX_TOKENS)
+    .refine((entries) => areDistinct(entries.map((entry) => entry.id)), 'has an id twice')
+    .refine((entries) => areDistinct(entries.map((entry) => entry.name)), 'has a name twice'),
 });
 
-/** @returns the tokens, or what is wrong with the text */
+/** Returns the entries of a token file, or a string that describes the first thing that is wrong with the file. */
 export function parseTokenFile(text: string): readonly TokenEntry[] | string {
   let json: unknown;
   try {
@@ -63,23 +63,25 @@ export function parseTokenFile(text: string): readonly TokenEntry[] | string {
   } catch {
     return 'is not JSON';
   }
-  const parsed = TokenFile.safeParse(json);
-  if (parsed.success) return parsed.data.tokens;
-  const [issue] = parsed.error.issues;
-  return `${issue?.path.join('.') || 'the file'}: ${issue?.message ?? 'is invalid'}`;
+
+  const result = TokenFile.safeParse(json);
+  if (result.success) return result.data.tokens;
+
+  const [firstIssue] = result.error.issues;
+  const fieldPath = firstIssue?.path.join('.') ?? '';
+  const location = fieldPath === '' ? 'the file' : fieldPath;
+  return `${location}: ${firstIssue?.message ?? 'is invalid'}`;
 }
 
-/** The whole file as indented JSON of version 1, with a final newline. It holds salted hashes, never a token. */
-export function tokenFileText(tokens: readonly TokenEntry[]): string {
-  return `${JSON.stringify({ version: 1, tokens }, null, 2)}\n`;
+/** Returns the content of a token file with these entries, as indented JSON with a final newline. */
+export function tokenFileText(entries: readonly TokenEntry[]): string {
+  return `${JSON.stringify({ version: 1, tokens: entries }, null, 2)}\n`;
 }
 
-const SOURCE = 'AETHEL_API_TOKENS_FILE';
-
-/** @returns null when the file is missing or invalid */
+/** Reads the token file for a node. If the file is missing or invalid, reports the problem and returns null. */
 export function readTokens(
   path: string,
-  { complain, warn }: Pick<SecretContext, 'complain' | 'warn'>,
+  context: Pick<SecretContext, 'complain' | 'warn'>,
   files: Files,
 ): ApiTokens | null {
   let text: string;
@@ -89,33 +91,54 @@ export function readTokens(
     exposure = files.exposure(path);
   } catch (error) {
     const hint = codeOf(error) === 'ENOENT' ? '; `token add` creates it' : '';
-    complain(SOURCE, `${unreadable(error)}${hint}`);
+    context.complain(SETTING_NAME, `${unreadable(error)}${hint}`);
     return null;
   }
-  if (exposure.is !== 'readable' && !checkPermissions(SOURCE, path, exposure, { complain, warn }))
-    return null;
-  const entries = parseTokenFile(text);
-  if (typeof entries === 'string') {
-    complain(SOURCE, `${clip(path)} is not a list of tokens: ${entries}`);
+
+  // The file holds only hashes, so there is no warning if everybody can read it.
+  if (exposure.is !== 'readable') {
+    const isProtected = checkPermissions(SETTING_NAME, path, exposure, context);
+    if (!isProtected) return null;
+  }
+
+  const entriesOrProblem = parseTokenFile(text);
+  if (typeof entriesOrProblem === 'string') {
+    context.complain(SETTING_NAME, `${clip(path)} is not a list of tokens: ${entriesOrProblem}`);
     return null;
   }
+  return toApiTokens(entriesOrProblem);
+}
+
+/** Indexes the entries for the HTTP API: a token by its id, and a client certificate by its subject. */
+function toApiTokens(entries: readonly TokenEntry[]): ApiTokens {
   return new Map(
-    entries.map(({ id, name, salt = '', hash = '', certificate, roles }) => [
-      certificate === true ? subjectOf(name) : id,
-      { salt, hash, rights: { ...rightsOf(roles), holder: name } },
-    ]),
+    entries.map((entry) => {
+      const lookupKey = entry.certificate === true ? subjectOf(entry.name) : entry.id;
+      const rights = { ...toRights(entry.roles), holder: entry.name };
+      return [lookupKey, { salt: entry.salt ?? '', hash: entry.hash ?? '', rights }];
+    }),
   );
 }
 
-function rightsOf(roles: readonly string[]): Rights {
-  const prefixesOf = (role: string): readonly string[] =>
-    roles
-      .filter((one) => one === role || one.startsWith(`${role}:`))
-      .map((one) => one.slice(role.length + 1));
-  const write = prefixesOf('write');
-  return { read: [...prefixesOf('read'), ...write], write, operate: roles.includes('operate') };
+/** Converts roles to rights. The right to write a key includes the right to read it. */
+function toRights(roles: readonly string[]): Rights {
+  const writablePrefixes = listKeyPrefixes(roles, 'write');
+  const readablePrefixes = [...listKeyPrefixes(roles, 'read'), ...writablePrefixes];
+  return { read: readablePrefixes, write: writablePrefixes, operate: roles.includes('operate') };
 }
 
-function areDifferent(values: readonly string[]): boolean {
+/** Returns the key prefix of each role with this name. A role without a prefix gives "", which matches every key. */
+function listKeyPrefixes(roles: readonly string[], roleName: string): readonly string[] {
+  const nameWithColon = `${roleName}:`;
+  const matchingRoles = roles.filter((role) => role === roleName || role.startsWith(nameWithColon));
+  return matchingRoles.map((role) => role.slice(nameWithColon.length));
+}
+
+function createHexSchema(byteCount: number): z.ZodString {
+  const digitCount = 2 * byteCount;
+  return z.string().regex(new RegExp(`^[0-9a-f]{${digitCount}}$`), `must be ${digitCount} hex digits`);
+}
+
+function areDistinct(values: readonly string[]): boolean {
   return new Set(values).size === values.length;
 }

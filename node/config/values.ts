@@ -1,4 +1,13 @@
-/** Parsers for the values of settings. Each takes text and returns the value or a problem, and describes its range. */
+/**
+ * The building blocks with which variables.ts defines the settings of a node:
+ *
+ * - functions that create zod schemas for text, numbers, booleans and lists
+ * - parsers for host names, multiaddrs and URLs, which return null for invalid input
+ * - functions that make a value safe to print in a message
+ *
+ * Each schema has a *requirement*, such as "must be true or false". That text is both the error message for an invalid
+ * value and the description of the valid values in the reference documentation.
+ */
 import { isIPv4, isIPv6 } from 'node:net';
 import * as z from 'zod';
 import { codeOf } from '../errors.ts';
@@ -6,34 +15,43 @@ import { isNodeId } from '../protocol/ids.ts';
 
 /** Variables by name, as in `process.env`. */
 export type Env = Readonly<Record<string, string | undefined>>;
-/** Reports a problem or warning about the setting `name`. The text must not contain a secret. */
-export type Complain = (name: string, problem: string) => void;
+/** Reports a problem or a warning about the setting `name`. The message must not contain a secret. */
+export type Complain = (name: string, message: string) => void;
 
-const LIST_MAX = 256;
+const MAX_LIST_ITEMS = 256;
+const MAX_PORT = 65_535;
+const MAX_DNS_NAME_LENGTH = 253;
+/** Matches one part of a DNS name. Underscores are allowed, because Docker Compose uses them in host names. */
+const DNS_LABEL_PATTERN = /^[A-Za-z0-9_]([A-Za-z0-9_-]{0,61}[A-Za-z0-9_])?$/;
+/** A message shows at most this many characters of a value, and at most this many invalid items of a list. */
+const MAX_SHOWN_LENGTH = 80;
+const MAX_SHOWN_ITEMS = 3;
 
-/** Text that matches the pattern. */
-export function text(pattern: RegExp, problem: string) {
-  return parsed((value) => (pattern.test(value) ? value : null), problem);
+/** Creates a schema for text that matches the pattern. */
+export function text(pattern: RegExp, requirement: string) {
+  return parsed((value) => (pattern.test(value) ? value : null), requirement);
 }
 
-/** Decimal digits for a number from `min` to `max`, both included. */
+/** Creates a schema for a whole number in decimal digits, from `min` to `max` inclusive. */
 export function integer(min: number, max: number) {
   return parsed((value) => {
-    const number = /^\d{1,15}$/.test(value) ? Number(value) : Number.NaN;
+    if (!/^\d{1,15}$/.test(value)) return null;
+    const number = Number(value);
     return number >= min && number <= max ? number : null;
   }, `must be a whole number from ${min} to ${max}`);
 }
 
-/** true, 1, yes, on, or their opposites, in any case. */
+/** Creates a schema for a boolean. It accepts several words for each value, in upper or lower case. */
 export function flag() {
   return parsed((value) => {
     const word = value.toLowerCase();
     if (['true', '1', 'yes', 'on'].includes(word)) return true;
-    return ['false', '0', 'no', 'off'].includes(word) ? false : null;
+    if (['false', '0', 'no', 'off'].includes(word)) return false;
+    return null;
   }, 'must be true or false');
 }
 
-/** One of the options, which are in lower case. The value may be in any case. */
+/** Creates a schema for one of the given lower-case words. The value may be in upper or lower case. */
 export function choice<const T extends string>(options: readonly T[]) {
   return parsed(
     (value) => options.find((option) => option === value.toLowerCase()) ?? null,
@@ -41,147 +59,206 @@ export function choice<const T extends string>(options: readonly T[]) {
   );
 }
 
-/** Values separated by commas or white space; duplicates count once. */
-export function list(parse: (item: string) => string | null, problem: string) {
+/**
+ * Creates a schema for a list whose items are separated by commas or white space. Duplicates are removed.
+ *
+ * @param parseItem Returns the normalised item, or null if the item is invalid.
+ */
+export function list(parseItem: (item: string) => string | null, requirement: string) {
   return z
     .string()
     .transform((value, context) => {
       const items = value.split(/[\s,]+/).filter((item) => item !== '');
-      if (items.length > LIST_MAX) {
-        context.issues.push({
-          code: 'custom',
-          message: `has ${items.length} entries, at most ${LIST_MAX}`,
-          input: value,
-        });
+      if (items.length > MAX_LIST_ITEMS) {
+        const message = `has ${items.length} entries, at most ${MAX_LIST_ITEMS}`;
+        context.issues.push({ code: 'custom', message, input: value });
         return z.NEVER;
       }
-      const good = items.map(parse);
-      const bad = items.filter((_, i) => good[i] === null);
-      if (bad.length > 0) {
-        const shown = shownItems(bad, value);
-        context.issues.push({ code: 'custom', message: `${problem} (not ${shown})`, input: value });
+
+      const validItems = new Set<string>();
+      const invalidItems: string[] = [];
+      for (const item of items) {
+        const parsedItem = parseItem(item);
+        if (parsedItem === null) invalidItems.push(item);
+        else validItems.add(parsedItem);
+      }
+
+      if (invalidItems.length > 0) {
+        const message = `${requirement} (not ${shownItems(invalidItems, value)})`;
+        context.issues.push({ code: 'custom', message, input: value });
         return z.NEVER;
       }
-      return [...new Set(good.filter((item) => item !== null))];
+      return [...validItems];
     })
-    .describe(problem);
+    .describe(requirement);
 }
 
-/** A zod schema from a function that gets the trimmed text, and returns null if it is invalid. */
-export function parsed<T>(parse: (value: string) => T | null, problem: string) {
+/**
+ * Creates a schema from a parser.
+ *
+ * @param parse Receives the trimmed text, and returns the value, or null if the text is invalid.
+ */
+export function parsed<T>(parse: (value: string) => T | null, requirement: string) {
   return z
     .string()
     .transform((value, context): T => {
       const result = parse(value.trim());
       if (result !== null) return result;
-      context.issues.push({
-        code: 'custom',
-        message: `${problem} (is ${JSON.stringify(clip(value))})`,
-        input: value,
-      });
+
+      const message = `${requirement} (is ${JSON.stringify(clip(value))})`;
+      context.issues.push({ code: 'custom', message, input: value });
       return z.NEVER;
     })
-    .describe(problem);
+    .describe(requirement);
 }
 
-/** An IP address or a host name, without a final dot; null: neither. */
+/** Accepts an IP address or a host name. A final dot is removed from a host name. */
 export function hostOf(value: string): string | null {
   if (isIPv4(value) || isIPv6(value)) return value;
+
   const name = dnsNameOf(value);
-  // The resolver looks up exactly this name in /etc/hosts.
-  return name === null ? null : withoutLastDot(name);
+  // The resolver looks up exactly this name in /etc/hosts, where a name with a final dot would not be found.
+  return name === null ? null : removeFinalDot(name);
 }
 
 /**
- * Labels of letters, digits, dashes and underscores (docker compose uses them), but not only digits and dots. A final
- * dot is allowed: it marks an absolute name, for which resolvers skip the search domains.
+ * Accepts a DNS name, unless it consists only of digits and dots. A final dot is allowed and kept. It marks an absolute
+ * name, for which resolvers skip the search domains.
  */
 export function dnsNameOf(value: string): string | null {
-  const name = withoutLastDot(value);
-  const isName =
-    name.length <= 253 &&
-    name.split('.').every((label) => /^[A-Za-z0-9_]([A-Za-z0-9_-]{0,61}[A-Za-z0-9_])?$/.test(label));
-  return isName && !/^[\d.]+$/.test(name) ? value : null;
+  const name = removeFinalDot(value);
+  if (name.length > MAX_DNS_NAME_LENGTH) return null;
+
+  const hasValidLabels = name.split('.').every((label) => DNS_LABEL_PATTERN.test(label));
+  const isNumeric = /^[\d.]+$/.test(name);
+  return hasValidLabels && !isNumeric ? value : null;
 }
 
-/** Removes the final dot, so that each name has one form in comparisons, certificate checks and multiaddrs. */
-function withoutLastDot(name: string): string {
+/** Removes a final dot, so that a name has only one form in comparisons, certificate checks and multiaddrs. */
+function removeFinalDot(name: string): string {
   return name.endsWith('.') ? name.slice(0, -1) : name;
 }
 
-/** `/ip4|ip6/<address>/tcp/<port>`; port 0: any free port. */
+/** Accepts a multiaddr of the form `/<ip4 or ip6>/<address>/tcp/<port>`. Port 0 selects any free port. */
 export function listenAddressOf(value: string): string | null {
-  const parts = splitMultiaddr(value);
-  return parts !== null && /^ip[46]$/.test(parts.family) && parts.peer === null ? value : null;
+  const parts = parseMultiaddr(value);
+  if (parts === null) return null;
+
+  const isIpAddress = /^ip[46]$/.test(parts.family);
+  return isIpAddress && parts.peerId === null ? value : null;
 }
 
-/** `/ip4|ip6|dns|dns4|dns6/<host>/tcp/<port>[/p2p/<peer id>]`, with a port that can be dialled. */
+/**
+ * Accepts the multiaddr of a peer, `/<family>/<host>/tcp/<port>`, optionally followed by `/p2p/<peer id>`. Port 0 is
+ * invalid, because it cannot be dialled.
+ */
 export function bootstrapAddressOf(value: string): string | null {
-  const parts = splitMultiaddr(value);
-  if (parts === null || parts.port === 0 || (parts.peer !== null && !isNodeId(parts.peer))) return null;
-  const { family, host, port, peer } = parts;
-  return `/${family}/${withoutLastDot(host)}/tcp/${port}${peer === null ? '' : `/p2p/${peer}`}`;
+  const parts = parseMultiaddr(value);
+  if (parts === null) return null;
+
+  const { family, host, port, peerId } = parts;
+  if (port === 0) return null;
+  if (peerId !== null && !isNodeId(peerId)) return null;
+
+  const peerSuffix = peerId === null ? '' : `/p2p/${peerId}`;
+  return `/${family}/${removeFinalDot(host)}/tcp/${port}${peerSuffix}`;
 }
 
+/** The parts of a multiaddr, the address format of libp2p. */
 interface MultiaddrParts {
+  /** One of `ip4`, `ip6`, `dns`, `dns4` and `dns6`. */
   readonly family: string;
   readonly host: string;
   readonly port: number;
-  readonly peer: string | null;
+  /** The text after `/p2p/`, or null if the address ends after the port. */
+  readonly peerId: string | null;
 }
 
-function splitMultiaddr(value: string): MultiaddrParts | null {
-  const [empty, family = '', host = '', tcp, portText = '', p2p, peer, ...rest] = value.split('/');
-  const port = /^\d{1,5}$/.test(portText) ? Number(portText) : Number.NaN;
-  const isHost =
-    (family === 'ip4' && isIPv4(host)) ||
-    (family === 'ip6' && isIPv6(host) && !host.includes('%')) ||
-    (/^dns[46]?$/.test(family) && dnsNameOf(host) !== null);
-  if (empty !== '' || !isHost || tcp !== 'tcp' || !(port <= 65_535) || rest.length > 0) return null;
-  if (p2p === undefined) return { family, host, port, peer: null };
-  return p2p === 'p2p' && peer !== undefined ? { family, host, port, peer } : null;
+/** Splits `/<family>/<host>/tcp/<port>[/p2p/<peer id>]` into its parts. Returns null for any other text. */
+function parseMultiaddr(value: string): MultiaddrParts | null {
+  if (!value.startsWith('/')) return null;
+  const [family = '', host = '', transport, portText = '', ...peerSegments] = value.slice(1).split('/');
+
+  if (!isValidMultiaddrHost(family, host) || transport !== 'tcp') return null;
+
+  const port = Number(portText);
+  const isValidPort = /^\d{1,5}$/.test(portText) && port <= MAX_PORT;
+  if (!isValidPort) return null;
+
+  if (peerSegments.length === 0) return { family, host, port, peerId: null };
+
+  const [protocol, peerId, ...extraSegments] = peerSegments;
+  if (protocol !== 'p2p' || peerId === undefined || extraSegments.length > 0) return null;
+  return { family, host, port, peerId };
 }
 
-/** http or https, without path, query, fragment or user; a lone trailing slash is dropped. */
+function isValidMultiaddrHost(family: string, host: string): boolean {
+  if (family === 'ip4') return isIPv4(host);
+  // An IPv6 address with a zone, such as `fe80::1%eth0`, is not accepted.
+  if (family === 'ip6') return isIPv6(host) && !host.includes('%');
+  return /^dns[46]?$/.test(family) && dnsNameOf(host) !== null;
+}
+
+/** Accepts an http or https URL without a path, query, fragment or credentials. A trailing slash is removed. */
 export function baseUrlOf(value: string): string | null {
   const url = URL.parse(value);
-  if (url === null || !/^https?:\/\//i.test(value) || url.hostname === '') return null;
-  const isBare = url.username === '' && url.password === '' && url.pathname === '/' && !/[?#@]/.test(value);
-  if (!isBare || (url.protocol !== 'http:' && url.protocol !== 'https:')) return null;
-  const { protocol, hostname, port } = url;
-  const host = withoutLastDot(hostname);
-  return host === '' ? null : `${protocol}//${host}${port === '' ? '' : `:${port}`}`;
+  if (url === null || url.hostname === '') return null;
+
+  // The text is checked as well as the parsed URL, because the parser adds missing slashes and hides empty parts.
+  const isHttpUrl = /^https?:\/\//i.test(value) && (url.protocol === 'http:' || url.protocol === 'https:');
+  const hasCredentials = url.username !== '' || url.password !== '';
+  const hasOtherParts = url.pathname !== '/' || /[?#@]/.test(value);
+  if (!isHttpUrl || hasCredentials || hasOtherParts) return null;
+
+  const host = removeFinalDot(url.hostname);
+  if (host === '') return null;
+
+  const portSuffix = url.port === '' ? '' : `:${url.port}`;
+  return `${url.protocol}//${host}${portSuffix}`;
 }
 
-/** The start of a setting. Inside a value it means that a line break is missing. */
+/**
+ * Matches `NAME=` for a setting of the node, and captures the name. Inside a value, it means that a line break is
+ * missing.
+ */
 export const SETTING_START = /(AETHEL_[A-Z0-9_]{1,64}|(?:HTTPS?|NO)_PROXY|(?:https?|no)_proxy)[ \t]*=/;
 
-/** What a message leaves out of a value, with its replacement. */
-const HIDDEN: readonly (readonly [RegExp, string])[] = [
+/** The parts of a value that may be secret, each with the text that replaces it in a message. */
+const REDACTIONS: readonly (readonly [pattern: RegExp, replacement: string])[] = [
+  // The value of another setting that is on the same line.
   [new RegExp(`${SETTING_START.source}.*`, 's'), '$1=…'],
-  // The user and password of a URL. A password may contain any character, and the scheme may be missing.
+  // The user and the password of a URL. A password may contain any character, and the scheme may be missing.
   [/^(\W?(?:[a-z]+:)?\/\/|(?=[^:]*:)).*@/is, '$1…@'],
-  // A password that a `#` has cut off from its `@`.
+  // The start of a password in a URL that has no `@`, because a `#` in the password began a comment in the `.env` file.
   [/^(\W?[a-z]+:\/\/[^/:@[]*:)(?!\d*(\/|$)).*/is, '$1…'],
   // The query of a URL.
   [/^(\W?[a-z]+:\/\/[^?]*\?).+/is, '$1…'],
-  // Keys and tokens, as our commands make them.
+  // Cluster keys, API tokens and PEM blocks, in the forms that the `aethel` commands create.
   [/[0-9a-f]{32,}|aethel_[0-9a-f]{8}_[\w-]+|-----BEGIN.*/gis, '…'],
 ];
 
-/** Shortens a value for one line, and removes what looks like a secret. */
+/** Makes a value safe to print: removes whatever looks like a secret, and shortens the rest to fit on one line. */
 export function clip(value: string): string {
-  const shown = HIDDEN.reduce((rest, [pattern, replacement]) => rest.replace(pattern, replacement), value);
-  return shown.length <= 80 ? shown : `${shown.slice(0, 80)}…`;
+  let redactedValue = value;
+  for (const [pattern, replacement] of REDACTIONS)
+    redactedValue = redactedValue.replace(pattern, replacement);
+
+  if (redactedValue.length <= MAX_SHOWN_LENGTH) return redactedValue;
+  return `${redactedValue.slice(0, MAX_SHOWN_LENGTH)}…`;
 }
 
-/** The first wrong items of a list. A password may contain separators, so a list with an `@` is clipped as a whole. */
-export function shownItems(items: readonly string[], whole: string): string {
-  const shown = whole.includes('@') ? [whole] : items.slice(0, 3);
-  return shown.map((item) => JSON.stringify(clip(item))).join(', ');
+/** Formats the first invalid items of a list for a message. */
+export function shownItems(invalidItems: readonly string[], listText: string): string {
+  // A password in a URL may contain separators, and its pieces would not be recognised as secret. So a list that may
+  // contain a password is redacted as a whole.
+  const mayContainPassword = listText.includes('@');
+  const examples = mayContainPassword ? [listText] : invalidItems.slice(0, MAX_SHOWN_ITEMS);
+  return examples.map((example) => JSON.stringify(clip(example))).join(', ');
 }
 
-/** The problem with a file of secrets. It leaves out the path, where people put the secret itself by mistake. */
+/**
+ * Describes why a secret's file cannot be read. The path is left out, as users sometimes put the secret itself there.
+ */
 export function unreadable(error: unknown): string {
   return `the file cannot be read (${codeOf(error)}); its path is not shown, in case it is the secret itself`;
 }

@@ -1,4 +1,10 @@
-/** The settings of a node with their parsers, defaults and descriptions: the source of docs/reference/settings.md. */
+/**
+ * Defines the environment variables that configure a node, each with its parser, its default and its description.
+ * config.ts parses the environment with this schema, and docs/reference/settings.md is generated from it.
+ *
+ * The descriptions use two terms of this project. A *lung* is one of the node's two transports, P2P or HTTP. `w=` is
+ * the parameter with which a client chooses how many members must store a write before the write is confirmed.
+ */
 import * as z from 'zod';
 import { STREAM_DEFAULTS } from '../http/admission/limits.ts';
 import { isNodeId } from '../protocol/ids.ts';
@@ -20,19 +26,25 @@ import {
   text,
 } from './values.ts';
 
-const OF_SCRIPTS =
+/** Matches the variables of the set-up scripts and the chaos-testing lab. */
+const SCRIPT_VARIABLE_PATTERN =
   /^AETHEL_(LAB|DOCKERD|DEBIAN|NPM)_|^AETHEL_(BASE_IMAGE|FAULTS_IMAGE|IMAGE|CA_BUNDLE|PORTS|TAG)$/;
-const OF_THE_STACK = /^AETHEL_(REPLICAS(_PER_MACHINE)?|PUBLISHED_PORT|ZONE_LETTERS|(KEY|TOKEN|TLS)_SECRET)$/;
+/** Matches the variables of the Docker Swarm stack in compose/stack.yml. */
+const STACK_VARIABLE_PATTERN =
+  /^AETHEL_(REPLICAS(_PER_MACHINE)?|PUBLISHED_PORT|ZONE_LETTERS|(KEY|TOKEN|TLS)_SECRET)$/;
 
 /**
- * Variables of the set-up scripts, the chaos lab and compose/stack.yml. They share the prefix and may be in the same
- * environment. Not `AETHEL_MEMORY`, which may be a misspelt `AETHEL_MEMORY_MAX`.
+ * Matches the variables of this project's other tools. They also start with `AETHEL_` and may be in a node's
+ * environment, so the node ignores them instead of reporting them as unknown. The stack's variable AETHEL_MEMORY is
+ * left out on purpose, because it may be a misspelt AETHEL_MEMORY_MAX.
  */
-export const TOOLING = new RegExp(`${OF_SCRIPTS.source}|${OF_THE_STACK.source}`);
+export const TOOLING = new RegExp(`${SCRIPT_VARIABLE_PATTERN.source}|${STACK_VARIABLE_PATTERN.source}`);
 
-const path = (): ReturnType<typeof text> => text(/^[^\0]{1,4096}$/, 'must be a path');
+const createPathSchema = (): ReturnType<typeof text> => text(/^[^\0]{1,4096}$/, 'must be a path');
 
-/** One field per variable. secrets.ts reads the secrets, because they may also come from a file. */
+/**
+ * The schema has one field for each variable. It lacks the secrets, which secrets.ts reads from a variable or a file.
+ */
 export const Variables = z.object({
   AETHEL_NODE_NAME: text(
     /^[A-Za-z0-9][A-Za-z0-9._-]{0,252}$/,
@@ -62,7 +74,7 @@ export const Variables = z.object({
   )
     .default([])
     .describe('The P2P addresses of other members. One is enough.'),
-  /** ms; unbundled libp2p starts in 0.7–1.3 s on the reference machine, and a busy machine needs more */
+  /** Without bundling, libp2p starts in 0.7 to 1.3 s on the reference machine. The default allows for a busy one. */
   AETHEL_P2P_START_TIMEOUT_MS: integer(100, 120_000)
     .default(5000)
     .describe('If P2P takes longer to start, the node works with HTTP alone and keeps trying.'),
@@ -72,10 +84,10 @@ export const Variables = z.object({
   AETHEL_DISCOVERY_DNS: parsed(dnsNameOf, 'must be a host name')
     .optional()
     .describe('A name that resolves to the members. They must use the same two ports as this node.'),
-  AETHEL_STATE_DIR: path()
+  AETHEL_STATE_DIR: createPathSchema()
     .default('./.aethel/state')
     .describe('The directory for identity and data. Its file system must support file locks.'),
-  AETHEL_STATE_SLOTS: path()
+  AETHEL_STATE_SLOTS: createPathSchema()
     .optional()
     .describe('Replaces `AETHEL_STATE_DIR` for replicas that share a directory. Each locks one slot in it.'),
   AETHEL_STATE_BYTES_MAX: integer(65_536, 10 ** 14)
@@ -99,18 +111,20 @@ export const Variables = z.object({
       'Lets every client write if no token is configured. Otherwise only clients on the loopback may; the host ' +
         'of a container is not among them.',
     ),
-  AETHEL_API_TOKENS_FILE: path().optional().describe('Tokens with roles, as `aethel token add` writes them.'),
-  AETHEL_TLS_CERT_FILE: path()
+  AETHEL_API_TOKENS_FILE: createPathSchema()
+    .optional()
+    .describe('Tokens with roles, as `aethel token add` writes them.'),
+  AETHEL_TLS_CERT_FILE: createPathSchema()
     .optional()
     .describe('A PEM certificate chain. With it, clients use HTTPS on the HTTP port.'),
-  AETHEL_TLS_KEY_FILE: path().optional().describe('The PEM private key of that certificate.'),
-  AETHEL_TLS_CLIENT_CA_FILE: path()
+  AETHEL_TLS_KEY_FILE: createPathSchema().optional().describe('The PEM private key of that certificate.'),
+  AETHEL_TLS_CLIENT_CA_FILE: createPathSchema()
     .optional()
     .describe('If set, TLS clients need a certificate that this authority signed.'),
-  AETHEL_CLI_CA_FILE: path()
+  AETHEL_CLI_CA_FILE: createPathSchema()
     .optional()
     .describe('For commands with `--at https://…`: the authority that signed the certificate of the node.'),
-  AETHEL_CLI_CERT_FILE: path()
+  AETHEL_CLI_CERT_FILE: createPathSchema()
     .optional()
     .describe('For the same commands: a client certificate and its key, as `aethel tls client` prints them.'),
   AETHEL_API_READS: choice(['open', 'token'])
@@ -128,7 +142,7 @@ export const Variables = z.object({
       'Allowed `Host` headers, against DNS rebinding: a read without a token gets 421 under any other name. IP ' +
         'addresses, names without a dot and private names (`.internal`, `.local`, `.svc`) are always allowed.',
     ),
-  /** Every stream is a request too, and a node takes 4,096 of those. */
+  /** The maximum is 4,096, because each stream is an open request, and a node accepts at most that many. */
   AETHEL_WATCHERS_MAX: integer(1, 4_096)
     .default(STREAM_DEFAULTS.watchersMax)
     .describe(
@@ -138,7 +152,10 @@ export const Variables = z.object({
   AETHEL_EVENT_STREAMS_MAX: integer(1, 1_024)
     .default(STREAM_DEFAULTS.eventStreamsMax)
     .describe('The clients of `/api/lattice/events`, shared in the same way. Each may take 1 MiB of memory.'),
-  /** ms; with 250 and a suspicion of 1000 a black hole is noticed in 1.01–1.05 s, without false alarms (measured) */
+  /**
+   * With the defaults (a heartbeat every 250 ms, and suspicion after 1,000 ms), a link that silently drops all packets
+   * was measured to be noticed within 1.01 to 1.05 s, without false alarms.
+   */
   AETHEL_HEARTBEAT_INTERVAL_MS: integer(20, 60_000)
     .default(250)
     .describe('The time between P2P heartbeats. It must be below half of `AETHEL_SUSPICION_MS`.'),
@@ -150,7 +167,7 @@ export const Variables = z.object({
   AETHEL_HTTP_POLL_INTERVAL_MS: integer(50, 3_600_000)
     .default(10_000)
     .describe('How often two peers compare roots over HTTP while gossip works between them.'),
-  /** a silence below ten seconds could be a restart */
+  /** The minimum is ten seconds, because a shorter silence could be just a restart. */
   AETHEL_MEMBER_ABSENCE_MS: integer(10_000, 999_999_999)
     .default(604_800_000)
     .describe(
@@ -163,14 +180,14 @@ export const Variables = z.object({
   )
     .optional()
     .describe('If set, only nodes that this operator admits are members. It must be the same on all nodes.'),
-  /** as many as a store remembers, see contact/options.ts */
+  /** The maximum is the number of members that a node's store remembers (see protocol/contact/options.ts). */
   AETHEL_MEMBERS_MAX: integer(1, 4_096)
     .default(4_096)
     .describe(
       'The size of the member list, unreachable members included. Further nodes replicate, but do not count for ' +
         '`w=`. It does not apply with an operator.',
     ),
-  /** up to nine members all watch each other anyway, see contact/view.ts */
+  /** The minimum is 9, because up to that size all members monitor each other anyway (see protocol/contact/view.ts). */
   AETHEL_FULL_MESH_MAX: integer(9, 4_096)
     .default(16)
     .describe(
@@ -189,10 +206,10 @@ export const Variables = z.object({
   AETHEL_LOG_FORMAT: choice(['pretty', 'json'])
     .default('pretty')
     .describe('Lines for people, or one JSON object per line.'),
-  AETHEL_LOG_FILE: path()
+  AETHEL_LOG_FILE: createPathSchema()
     .optional()
     .describe('A file that gets the log in addition to standard output. Each node needs its own.'),
-  /** 100 MiB, as etcd's */
+  /** The default is 100 MiB, as in etcd. */
   AETHEL_LOG_FILE_BYTES_MAX: integer(0, Number.MAX_SAFE_INTEGER)
     .default(104_857_600)
     .describe('At this size, the log file replaces `NAME.old`. 0 leaves rotation to another program.'),
@@ -215,7 +232,7 @@ export const Variables = z.object({
     ),
 });
 
-/** Descriptions of the settings that other modules parse. */
+/** The descriptions of the settings that are not in the schema above, because other modules parse them. */
 export const OTHER_VARIABLES: Readonly<
   Record<SecretName | (typeof PROXY_VARIABLES)[number] | 'AETHEL_ENV_FILE', string>
 > = {
@@ -229,14 +246,15 @@ export const OTHER_VARIABLES: Readonly<
     'Peers to reach directly: `host`, `host:port`, `.domain`, `10.0.0.1-10.0.0.9`, `10.0.0.0/8` or `*`.',
 };
 
-/** Every setting of the node. */
+/** The names of all `AETHEL_` settings of a node. */
 export const KNOWN = [
   ...Object.keys(Variables.shape),
   ...SECRETS,
   ...SECRETS.map((name) => `${name}_FILE`),
   'AETHEL_ENV_FILE',
 ];
-/** Every name that the node reads, in the spellings that it accepts. */
+
+/** The names of all variables that a node reads: its settings, and the proxy variables in upper and lower case. */
 export const READ = new Set([
   ...KNOWN,
   ...PROXY_VARIABLES,

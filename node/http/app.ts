@@ -1,23 +1,33 @@
 /**
- * The node's HTTP API as one Express app (DESIGN, "Contract: HTTP"). It reads and writes through LatticeApi.
+ * Builds the Express app that serves a node's HTTP API (see "Contract: HTTP" in docs/DESIGN.md). The app reads and
+ * writes the node's state only through the interface `LatticeApi`.
  *
- * Order: security headers, the HTTP lung's routes for members, the check of readers, the routers, 404, and last the one
- * handler that turns failures into problems.
+ * A request passes these handlers in order:
+ *
+ *   1. the middleware that adds security headers
+ *   2. the extensions, which are the routes through which other members (nodes of the cluster) replicate over HTTP
+ *   3. the check that the client may read
+ *   4. the routers of the API
+ *   5. the handler that responds with 404 for unknown paths
+ *   6. the error handler, which turns every failure into a problem (an error response as in RFC 9457)
+ *
+ * Read routes/keys.ts next. The other folders contain the HTTP server (server/), the limits on clients (admission/),
+ * access control (auth/), the parsing of requests (request/) and the API's description (schemas/ and openapi/).
  */
 import express from 'express';
 import type { IncomingMessage } from 'node:http';
-import type { RequestHandler, Response } from 'express';
+import type { Express, RequestHandler, Response } from 'express';
 import type { HttpProblem } from '../errors.ts';
 import type { LatticeApi, Logger, OperatorAction } from '../ports.ts';
 import type { Admission } from './admission/admission.ts';
 import { readerCheck, writerCheck } from './auth/auth.ts';
-import { withGrants } from './auth/grants.ts';
+import { withGrants, type RecheckableAccessChecks } from './auth/grants.ts';
 import type { ApiTokens, Tokens } from './auth/tokens.ts';
 import { problemHandler, unknownRoute } from './middleware/problems.ts';
 import { securityHeaders } from './middleware/security-headers.ts';
 import { isOpen } from './openapi/calls.ts';
 import { backupRoutes } from './routes/backup.ts';
-import type { RouteContext } from './routes/context.ts';
+import type { RouteContext, RouteLimits } from './routes/context.ts';
 import { docRoutes } from './routes/docs.ts';
 import { eventRoutes } from './routes/events.ts';
 import { IDEMPOTENCY_DEFAULTS, type IdempotencyOptions } from './routes/idempotency-cache.ts';
@@ -30,71 +40,149 @@ import { watchRoutes } from './routes/watch.ts';
 import { KEY_BYTES_MAX, VALUE_BYTES_MAX, WAIT_SECONDS_MAX } from './schemas.ts';
 import { CLOSING, RELOADED, type ServedApp } from './server/server.ts';
 
-/** What the app works with. */
+const DEFAULT_MAX_BODY_BYTES = 1_048_576;
+const DEFAULT_MAX_STREAM_BUFFER_BYTES = 1_048_576;
+const DEFAULT_STREAM_HEARTBEAT_MS = 15_000;
+
+/** The other parts of the node that the app uses. */
 export interface AppModules {
   readonly api: LatticeApi;
-  /** of the server that will serve this app */
+  /** The admission control of the server that will serve this app. It limits the memory that clients can occupy. */
   readonly admission: Admission;
+  /** Returns the node's metrics in the Prometheus text format. */
   readonly metricsText: () => Promise<string>;
   readonly logger: Logger;
-  /** mounted before the routes, after the security headers */
+  /** Additional handlers. They are mounted after the security headers and before the routes of the API. */
   readonly extensions?: readonly RequestHandler[];
-  /** tells which requests claim to come from a member. An extension must refuse false claims. Default: none */
+  /**
+   * Returns whether a request claims to come from a member. The claim is not verified yet, so an extension must refuse
+   * false claims. By default, no request counts as such a claim.
+   */
   readonly claimsMember?: (request: IncomingMessage) => boolean;
-  /** tells which answers go to a member that an extension has authenticated; default: none */
+  /** Returns whether a response goes to a member that an extension has authenticated. By default, no response does. */
   readonly isForMember?: (response: Response) => boolean;
-  /** called before each request is answered, except for those of members; default: none */
+  /** Called before the app handles a request, unless the request comes from a member. */
   readonly began?: (request: IncomingMessage) => void;
-  /** called for each request that ends with a problem, with its client's address; default: none */
-  readonly onProblem?: (problem: HttpProblem, from?: string) => void;
-  /** records the actions of operators; default: none */
+  /** Called for each request that ends with an error response. */
+  readonly onProblem?: (problem: HttpProblem, clientAddress?: string) => void;
+  /** Records an operator's action in the audit log. By default, actions are not recorded. */
   readonly audit?: (action: OperatorAction) => void;
 }
 
-/** Who may use the API, and the sizes and times of single requests. admission/limits.ts limits their sum. */
+/**
+ * Who may use the API, and the limits on the size and duration of a single request. The limits on all requests together
+ * are in admission/limits.ts.
+ *
+ * The app reads `apiToken`, `apiTokens`, `readsNeedToken` and `metricsNeedToken` again for each request. The caller can
+ * therefore pass getters whose values change when the settings are reloaded.
+ */
 export interface AppOptions {
-  /** a bearer token that allows everything; null: there is none. Read on each call, because it may change */
+  /** A bearer token that allows everything, or null if no such token is configured. */
   readonly apiToken: string | null;
-  /** tokens with rights of their own, also read on each call; null or left out: there is no list of them */
+  /** The tokens from the token file, each with its own rights. Null or undefined means that there is no token file. */
   readonly apiTokens?: ApiTokens | null;
-  /** if no token is configured, any client may write, not just those on this machine */
+  /** Applies only if no token is configured. If true, any client may write. If false, only local clients may write. */
   readonly insecure: boolean;
-  /** whether reads need a token, too; read on each call; default false */
+  /** Whether reads need a token, as writes do. Default: false. */
   readonly closedReads?: boolean;
-  /** the same for metrics; default: as `closedReads` */
+  /** Whether reading `/metrics` needs a token. Default: the value of `readsNeedToken`. */
   readonly closedMetrics?: boolean;
-  /** host names under which clients reach this node, in addition to IP addresses and private names; default none */
+  /** The public host names under which clients reach this node. IP addresses and private names are always accepted. */
   readonly hostNames?: readonly string[];
-  /** of the store; default null: it has never lost records */
+  /**
+   * The store's incarnation: a random id that changes whenever the store loses records or is restored. The default,
+   * null, means that the store has never lost records.
+   */
   readonly incarnation?: string | null;
-  /** at most KEY_BYTES_MAX, which is also the default */
+  /** The maximum size of a key. The default, 512 bytes, is also the highest value that takes effect. */
   readonly keyBytesMax?: number;
-  /** of a value's JSON text; default VALUE_BYTES_MAX */
+  /** The maximum size of a value's JSON text. Default: 64 KiB. */
   readonly valueBytesMax?: number;
-  /** of a whole request body; default 1 MiB, like the largest message between members */
+  /** The maximum size of a request body. Default: 1 MiB, which is also the size of the largest gossip message. */
   readonly bodyBytesMax?: number;
-  /** longest hold of `GET /api/lattice/state?wait=`; default WAIT_SECONDS_MAX */
+  /** The longest time that the long poll `GET /api/lattice/state?wait=` may wait. The default and maximum is 30 s. */
   readonly waitMaxMs?: number;
-  /** limits of the cache for Idempotency-Key */
+  /** The limits of the cache that stores the responses to writes with an `Idempotency-Key` header. */
   readonly idempotency?: Partial<IdempotencyOptions>;
-  /** unsent bytes after which an event client is disconnected; default 1 MiB */
+  /** A client of the event stream is disconnected when more than this many bytes are unsent. Default: 1 MiB. */
   readonly streamBufferBytesMax?: number;
-  /** default 15000: less than the 30–60 s after which proxies close silent connections */
+  /**
+   * The interval between heartbeats on a stream of server-sent events. The default of 15 s is less than the 30–60 s
+   * after which proxies close silent connections.
+   */
   readonly streamHeartbeatMs?: number;
 }
 
-/** Builds the app. Hand it to `HttpServer.serve`. */
-export function createApp(modules: AppModules, options: AppOptions): ServedApp {
+/** Builds the app. Pass the result to `HttpServer.serve`. */
+export function createApp(dependencies: AppModules, options: AppOptions): ServedApp {
+  const app = createEmptyExpressApp();
+
+  const serverClosing = new AbortController();
+  app.once(CLOSING, () => serverClosing.abort());
+
+  const accessChecks = createAccessChecks(options);
+  app.addListener(RELOADED, () => accessChecks.recheck(dependencies.admission.connections.sockets()));
+
+  const context: RouteContext = {
+    api: dependencies.api,
+    admission: dependencies.admission,
+    metricsText: dependencies.metricsText,
+    isForMember: dependencies.isForMember ?? (() => false),
+    audit: (request, operatorName, action, detail = {}) =>
+      dependencies.audit?.({ action, by: operatorName, from: request.socket.remoteAddress ?? null, detail }),
+    ...accessChecks,
+    closing: serverClosing.signal,
+    incarnation: options.incarnation ?? null,
+    limits: resolveRouteLimits(options),
+  };
+
+  const checkReadAccess: RequestHandler = (request, response, next) => {
+    // An extension has already authenticated the requests of members.
+    if (context.isForMember(response)) return next();
+
+    dependencies.began?.(request);
+    const isRead = request.method === 'GET' || request.method === 'HEAD';
+    // mutation point: check-reader
+    if (isRead && !isOpen(request.path)) accessChecks.assertReader(request, request.path);
+    next();
+  };
+
+  const extensions = dependencies.extensions ?? [];
+  app.use(securityHeaders, ...extensions);
+  app.use(checkReadAccess);
+  app.use(keyRoutes(context));
+  app.use(monitorRoutes(context));
+  app.use(nodeRoutes(context));
+  app.use(logRoutes(context));
+  app.use(eventRoutes(context));
+  app.use(watchRoutes(context));
+  app.use(backupRoutes(context, dependencies.logger));
+  app.use(docRoutes(), swaggerUi(context));
+  app.use(unknownRoute);
+  app.use(problemHandler(dependencies.logger, dependencies.onProblem));
+
+  // The server calls this function before it admits a request, because members are exempt from the limit on requests.
+  const claimsMember = dependencies.claimsMember ?? (() => false);
+  return Object.assign(app, { claimsMember });
+}
+
+/** Creates an Express app without routes, and turns off the features that this API implements itself. */
+function createEmptyExpressApp(): Express {
   const app = express();
   app.disable('x-powered-by');
+
+  // The routes that send an ETag evaluate conditional requests themselves. If Express computed `request.fresh`, it
+  // would respond to `If-None-Match: *` with 304 on every route.
   app.disable('etag');
-  // Routes with an ETag check conditions themselves. Express would answer `If-None-Match: *` with 304 everywhere.
   Object.defineProperty(app.request, 'fresh', { configurable: true, get: () => false });
+
+  // The routes use the stricter parser in request/query.ts.
   app.set('query parser', false);
+  return app;
+}
 
-  const closing = new AbortController();
-  app.once(CLOSING, () => closing.abort());
-
+/** Creates the checks of who may read, write and operate. The getters let the checks see reloaded settings. */
+function createAccessChecks(options: AppOptions): RecheckableAccessChecks {
   const tokens: Tokens = {
     get apiToken() {
       return options.apiToken;
@@ -103,7 +191,8 @@ export function createApp(modules: AppModules, options: AppOptions): ServedApp {
       return options.apiTokens ?? null;
     },
   };
-  const reader = readerCheck(tokens, {
+
+  const readChecks = readerCheck(tokens, {
     get closed() {
       return options.closedReads ?? false;
     },
@@ -112,47 +201,20 @@ export function createApp(modules: AppModules, options: AppOptions): ServedApp {
     },
     hostNames: options.hostNames ?? [],
   });
-  const checks = withGrants({ ...reader, ...writerCheck(tokens, { insecure: options.insecure }) });
-  app.addListener(RELOADED, () => checks.recheck(modules.admission.connections.sockets()));
-  const context: RouteContext = {
-    api: modules.api,
-    admission: modules.admission,
-    metricsText: modules.metricsText,
-    isForMember: modules.isForMember ?? (() => false),
-    audit: (request, by, action, detail = {}) =>
-      modules.audit?.({ action, by, from: request.socket.remoteAddress ?? null, detail }),
-    ...checks,
-    closing: closing.signal,
-    incarnation: options.incarnation ?? null,
-    limits: {
-      keyBytesMax: Math.min(options.keyBytesMax ?? KEY_BYTES_MAX, KEY_BYTES_MAX),
-      valueBytesMax: options.valueBytesMax ?? VALUE_BYTES_MAX,
-      bodyBytesMax: options.bodyBytesMax ?? 1_048_576,
-      waitMaxMs: Math.min(options.waitMaxMs ?? WAIT_SECONDS_MAX * 1000, WAIT_SECONDS_MAX * 1000),
-      idempotency: { ...IDEMPOTENCY_DEFAULTS, ...options.idempotency },
-      streamBufferBytesMax: options.streamBufferBytesMax ?? 1_048_576,
-      streamHeartbeatMs: options.streamHeartbeatMs ?? 15_000,
-    },
-  };
+  const writeChecks = writerCheck(tokens, { insecure: options.insecure });
+  return withGrants({ ...readChecks, ...writeChecks });
+}
 
-  app.use(securityHeaders, ...(modules.extensions ?? []));
-  app.use((request, response, next) => {
-    if (context.isForMember(response)) return next();
-    modules.began?.(request);
-    const isRead = request.method === 'GET' || request.method === 'HEAD';
-    // mutation point: check-reader
-    if (isRead && !isOpen(request.path)) checks.assertReader(request, request.path);
-    next();
-  });
-  app.use(keyRoutes(context));
-  app.use(monitorRoutes(context));
-  app.use(nodeRoutes(context));
-  app.use(logRoutes(context));
-  app.use(eventRoutes(context));
-  app.use(watchRoutes(context));
-  app.use(backupRoutes(context, modules.logger));
-  app.use(docRoutes(), swaggerUi(context));
-  app.use(unknownRoute);
-  app.use(problemHandler(modules.logger, modules.onProblem));
-  return Object.assign(app, { claimsMember: modules.claimsMember ?? (() => false) });
+/** Fills in the defaults. The key size and the wait are capped at what the request schemas accept. */
+function resolveRouteLimits(options: AppOptions): RouteLimits {
+  const longestAllowedWaitMs = WAIT_SECONDS_MAX * 1000;
+  return {
+    keyBytesMax: Math.min(options.keyBytesMax ?? KEY_BYTES_MAX, KEY_BYTES_MAX),
+    valueBytesMax: options.valueBytesMax ?? VALUE_BYTES_MAX,
+    bodyBytesMax: options.bodyBytesMax ?? DEFAULT_MAX_BODY_BYTES,
+    waitMaxMs: Math.min(options.waitMaxMs ?? longestAllowedWaitMs, longestAllowedWaitMs),
+    idempotency: { ...IDEMPOTENCY_DEFAULTS, ...options.idempotency },
+    streamBufferBytesMax: options.streamBufferBytesMax ?? DEFAULT_MAX_STREAM_BUFFER_BYTES,
+    streamHeartbeatMs: options.streamHeartbeatMs ?? DEFAULT_STREAM_HEARTBEAT_MS,
+  };
 }

@@ -1,8 +1,12 @@
 /**
- * The HTTP contract as schemas, in the snake_case of the wire. The routes check requests with them, the chaos lab and
- * the dashboard check answers, and openapi/ makes the OpenAPI document from them. They need nothing but zod.
+ * Exports the zod schemas of all requests and responses of the HTTP API. Their field names are in snake_case, as they
+ * appear in the JSON.
  *
- * Requests are strict, and answers may grow: readers ignore fields they don't know.
+ * The routes validate requests with these schemas, the chaos lab and the demo's dashboard validate responses with them,
+ * and openapi/ generates the OpenAPI document from them. The schemas depend only on zod.
+ *
+ * The request schemas reject unknown fields. The response schemas ignore unknown fields, so that later versions can add
+ * fields to a response.
  */
 export * from './schemas/fields.ts';
 export * from './schemas/log.ts';

@@ -1,117 +1,175 @@
 /**
- * Checks an audit log (audit-log.ts) offline: the signature of each line, and that none is missing before it.
+ * Checks an audit log (see audit-log.ts) without a running node. It verifies the signature of each line, and that no
+ * line is missing before it. The command `aethel audit` uses this check.
  *
- * A place with missing or changed lines is a *gap*. An operator can acknowledge one, which adds a line with the gap's
- * id to the log. The id is a hash of what stands on both sides of the gap. So a gap that grows or moves is a new one.
+ * A place where lines are missing or changed is called a gap. An operator can acknowledge a gap, which appends a line
+ * with the gap's id to the log. The id is a hash of the lines on both sides of the gap, so a gap that grows or moves
+ * gets a new id and must be acknowledged again.
  */
 import { hash } from 'node:crypto';
 import { BYTES_MAX, entryOf, hashOf, linesOf, NOTHING, type Entry } from './audit-log.ts';
 
-/** One finding of the offline check. An operator acknowledges it by the id in `gap`, if it has one. */
+const GAP_ID_HEX_DIGITS = 32;
+
+/** A problem that the check has found. */
 export interface AuditProblem {
-  /** what is wrong, with the number of the line */
+  /** Describes what is wrong, including the number of the line. */
   readonly text: string;
-  /** 32 hex digits; null: the problem cannot be acknowledged */
+  /** The id by which an operator acknowledges the gap, or null if the problem cannot be acknowledged. */
   readonly gap: string | null;
 }
 
 export interface AuditReport {
+  /** The number of lines in the checked file. */
   readonly lines: number;
-  /** what nobody has acknowledged */
+  /** The problems that no operator has acknowledged. */
   readonly problems: readonly AuditProblem[];
-  /** the other gaps, each with who acknowledged it, when and why */
+  /** A description of each acknowledged gap, including who acknowledged it, when and why. */
   readonly acknowledged: readonly string[];
-  /** hash of the last line; null: there is none */
+  /** The hash of the last line, or null if the log is empty. */
   readonly last: string | null;
-  /** the nodes that signed the lines, in that order. There are several if the node lost its identity */
+  /** The nodes that signed the lines, in order. There are several if the node lost its identity and got a new one. */
   readonly signers: readonly string[];
-  /** the id of the gap at the end, if the log should end in a line with this hash */
-  readonly gapUpTo: (last: string) => string;
+  /** Computes the id of the gap at the end of a log that should have ended in the line with the given hash. */
+  readonly gapUpTo: (expectedLastHash: string) => string;
 }
 
-interface Line {
-  readonly place: string;
+interface LogLine {
+  /** Names the line in messages, such as "line 3". */
+  readonly location: string;
   readonly hash: string;
-  /** null: the line is not genuine */
+  /** The content of the line, or null if the line is malformed or its signature is invalid. */
   readonly entry: Entry | null;
 }
 
 /**
- * The first line may continue the previous file, `<file>.1`, which is then checked too. Anybody can sign a log with a
- * key of their own, so the caller must look at `signers`.
+ * Checks the audit log in `file`. If the log has been rotated, the previous file `<file>.1` is checked too.
+ *
+ * Anybody can sign a forged log with a key of their own, so the caller must also check the report's `signers`.
  */
 export function checkAuditLog(file: string): AuditReport {
-  const current = linesOf(file).map((text, i) => lineOf(text, `line ${i + 1}`));
-  const older = current[0]?.entry?.previous === NOTHING ? [] : linesOf(`${file}.1`);
-  const lines = [...older.map((text, i) => lineOf(text, `line ${i + 1} of the previous file`)), ...current];
-  // Only a full file is renamed. A smaller one that continues an even older file has lost its first lines.
-  const isFull = older.reduce((bytes, text) => bytes + Buffer.byteLength(text) + 1, 0) > BYTES_MAX;
-  const nodes = current.flatMap(({ entry }) => entry?.node ?? []);
-  const signers = nodes.filter((node, i) => node !== nodes[i - 1]);
-  const acknowledgements = acknowledgementsIn(lines, signers.at(-1));
+  const currentLines = linesOf(file).map((text, index) => parseLine(text, `line ${index + 1}`));
+  const isFirstFile = currentLines[0]?.entry?.previous === NOTHING;
+  const olderTexts = isFirstFile ? [] : linesOf(`${file}.1`);
+  const olderLines = olderTexts.map((text, index) =>
+    parseLine(text, `line ${index + 1} of the previous file`),
+  );
+  const allLines = [...olderLines, ...currentLines];
+
+  // Only a full file is rotated. So a full previous file may continue an even older file that was deleted, whereas a
+  // smaller file that does so has lost its first lines.
+  const isOlderFileFull = computeFileBytes(olderTexts) > BYTES_MAX;
+  const signers = listSigners(currentLines);
+  const acknowledgementsByGap = collectAcknowledgements(allLines, signers.at(-1));
+
   const problems: AuditProblem[] = [];
   const acknowledged: string[] = [];
-  for (const problem of problemsIn(lines, isFull)) {
-    const how = problem.gap === null ? undefined : acknowledgements.get(problem.gap);
-    if (how === undefined) problems.push(problem);
-    else acknowledged.push(`${describeProblem(problem)}: ${how}`);
+  for (const problem of findProblems(allLines, isOlderFileFull)) {
+    const acknowledgement = problem.gap === null ? undefined : acknowledgementsByGap.get(problem.gap);
+    if (acknowledgement === undefined) problems.push(problem);
+    else acknowledged.push(`${describeProblem(problem)}: ${acknowledgement}`);
   }
+
   return {
-    lines: current.length,
+    lines: currentLines.length,
     problems,
     acknowledged,
-    last: current.at(-1)?.hash ?? null,
+    last: currentLines.at(-1)?.hash ?? null,
     signers,
-    gapUpTo: (last) => gapOf('missing', lines.at(-1), last),
+    gapUpTo: (expectedLastHash) => computeGapId('missing', allLines.at(-1), expectedLastHash),
   };
 }
 
-/** One line for the operator: the text, then `(gap <id>)` if the problem can be acknowledged. */
+/** Formats a problem for the operator. The text is followed by `(gap <id>)` if the problem can be acknowledged. */
 export function describeProblem({ text, gap }: AuditProblem): string {
   return gap === null ? text : `${text} (gap ${gap})`;
 }
 
-function lineOf(text: string, place: string): Line {
-  return { place, hash: hashOf(text), entry: entryOf(text) };
+function parseLine(text: string, location: string): LogLine {
+  return { location, hash: hashOf(text), entry: entryOf(text) };
 }
 
-/** By the id of the gap. Only the last signer counts, because its signature covers the whole log. */
-function acknowledgementsIn(lines: readonly Line[], signer: string | undefined): ReadonlyMap<string, string> {
-  const found = new Map<string, string>();
+/** Returns the size of a file that consists of these lines, including one byte for each line break. */
+function computeFileBytes(lines: readonly string[]): number {
+  return lines.reduce((totalBytes, line) => totalBytes + Buffer.byteLength(line) + 1, 0);
+}
+
+/** Returns the signers of the valid lines in order, without consecutive repetitions. */
+function listSigners(lines: readonly LogLine[]): readonly string[] {
+  const signers: string[] = [];
   for (const { entry } of lines) {
-    if (entry === null || entry.node !== signer || entry.action !== 'acknowledge') continue;
-    const { gap, reason } = entry.detail ?? {};
-    if (typeof gap !== 'string' || found.has(gap)) continue;
-    const [by, at, why] = [entry.by, entry.at, reason].map((field) => JSON.stringify(field));
-    found.set(gap, `acknowledged by ${by} at ${at}, reason ${why}`);
+    if (entry !== null && entry.node !== signers.at(-1)) signers.push(entry.node);
   }
-  return found;
+  return signers;
 }
 
-/** @param mayBeginLate the first line may continue a file that the rotation removed */
-function* problemsIn(lines: readonly Line[], mayBeginLate: boolean): Iterable<AuditProblem> {
-  let genuine: Line | undefined;
-  for (const [i, line] of lines.entries()) {
-    const { place, entry } = line;
-    const before = lines[i - 1];
+/**
+ * Returns a description of the first acknowledgement of each gap, keyed by the gap's id. Only acknowledgements by the
+ * log's last signer count, because that node's signature covers the whole log.
+ */
+function collectAcknowledgements(
+  lines: readonly LogLine[],
+  lastSigner: string | undefined,
+): ReadonlyMap<string, string> {
+  const descriptionsByGap = new Map<string, string>();
+  for (const { entry } of lines) {
+    if (entry === null || entry.node !== lastSigner || entry.action !== 'acknowledge') continue;
+
+    const gapId = entry.detail?.gap;
+    if (typeof gapId !== 'string' || descriptionsByGap.has(gapId)) continue;
+
+    const operator = JSON.stringify(entry.by);
+    const time = JSON.stringify(entry.at);
+    const reason = JSON.stringify(entry.detail?.reason);
+    descriptionsByGap.set(gapId, `acknowledged by ${operator} at ${time}, reason ${reason}`);
+  }
+  return descriptionsByGap;
+}
+
+/**
+ * Yields a problem for each invalid line, and for each break in the chain of hashes.
+ *
+ * @param mayContinueDeletedFile whether the first line may follow a file that the log rotation has deleted
+ */
+function* findProblems(lines: readonly LogLine[], mayContinueDeletedFile: boolean): Iterable<AuditProblem> {
+  let lastValidLine: LogLine | undefined;
+
+  for (const [index, line] of lines.entries()) {
+    const { location, entry } = line;
+    const previousLine = lines[index - 1];
     if (entry === null) {
-      yield { text: `${place} was changed, or is not complete`, gap: gapOf('changed', before, line.hash) };
+      const gap = computeGapId('changed', previousLine, line.hash);
+      yield { text: `${location} was changed, or is not complete`, gap };
       continue;
     }
-    // A line that was cut off is reported above. The next one may continue the line before it.
-    const isChained = entry.previous === (genuine?.hash ?? NOTHING) || entry.previous === before?.hash;
-    if (!isChained && !(i === 0 && mayBeginLate)) {
-      const text = `lines are missing before ${place}`;
-      // Another key may have signed forged lines in place of the missing ones. Nobody may vouch for those.
-      yield (genuine?.entry ?? entry).node === entry.node
-        ? { text, gap: gapOf('missing', before, entry.previous) }
-        : { text: `${text}, and another node signed the line before it`, gap: null };
+
+    // An incomplete line has been reported above. The line after it may refer either to the incomplete line or to the
+    // last valid line.
+    const followsLastValidLine = entry.previous === (lastValidLine?.hash ?? NOTHING);
+    const followsPreviousLine = entry.previous === previousLine?.hash;
+    const followsDeletedFile = index === 0 && mayContinueDeletedFile;
+    if (!followsLastValidLine && !followsPreviousLine && !followsDeletedFile) {
+      const text = `lines are missing before ${location}`;
+      const previousSigner = lastValidLine?.entry?.node ?? entry.node;
+      if (previousSigner === entry.node) {
+        yield { text, gap: computeGapId('missing', previousLine, entry.previous) };
+      } else {
+        // The other signer may have replaced the missing lines with forged lines, so this gap cannot be acknowledged.
+        yield { text: `${text}, and another node signed the line before it`, gap: null };
+      }
     }
-    genuine = line;
+
+    lastValidLine = line;
   }
 }
 
-/** @param end the hash of the changed line, or of the last missing one */
-function gapOf(kind: 'changed' | 'missing', before: Line | undefined, end: string): string {
-  return hash('sha256', `${kind} ${before?.hash ?? NOTHING} ${end}`).slice(0, 32);
+/**
+ * Computes the id of a gap from the lines at its two ends.
+ *
+ * @param lineBefore the line before the gap, or undefined if the gap is at the start of the log
+ * @param endHash the hash of the changed line, or of the last missing line
+ */
+function computeGapId(kind: 'changed' | 'missing', lineBefore: LogLine | undefined, endHash: string): string {
+  const startHash = lineBefore?.hash ?? NOTHING;
+  return hash('sha256', `${kind} ${startHash} ${endHash}`).slice(0, GAP_ID_HEX_DIGITS);
 }

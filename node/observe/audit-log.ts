@@ -1,12 +1,13 @@
 /**
- * What operators did with this node, one JSON object a line, in `audit.jsonl` of its state directory:
+ * Writes the audit log, which records what operators have done with this node. The log is the file `audit.jsonl` in the
+ * node's state directory, with one JSON object per line:
  *
  *     {"at":"2026-12-23T08:00:00.000Z","action":"switch","by":"billing","from":"192.0.2.7","detail":{"mode":"http"},
  *      "node":"12D3KooW…","previous":"<SHA-256 of the line before, hex>","signature":"<base64>"}
  *
- * The node signs everything before `,"signature"`. Each line has the hash of the previous one, and members keep the
- * hash of the last one, so no line can be changed or removed unnoticed (audit-check.ts). Requests do not wait for the
- * write.
+ * The node signs everything before `,"signature"`. Each line contains the hash of the previous line, and the node
+ * publishes the hash of the last line to the other members of the cluster. No line can therefore be changed or removed
+ * unnoticed (see audit-check.ts). An operator's request does not wait for its line to be written.
  */
 import { hash } from 'node:crypto';
 import { existsSync, readFileSync, renameSync, statSync } from 'node:fs';
@@ -20,182 +21,241 @@ export const AUDIT_FILE = 'audit.jsonl';
 export interface AuditLogModules {
   readonly identity: Pick<Identity, 'id' | 'sign'>;
   readonly logger: Pick<Logger, 'error'>;
-  /** the hash that this node last gave to `ends`, read from its state at the start; null: none */
+  /**
+   * The hash that this node last passed to `publishLastHash`, as read from the replicated state when the node starts.
+   * It is null if the node has never published a hash.
+   */
   readonly published: string | null;
-  /** tells members where the log ends now */
+  /** Publishes the hash of the log's last line to the members of the cluster. */
   readonly ends: (last: string) => void;
-  /** called for each action */
+  /** Called for each action that is appended. */
   readonly noted?: (action: OperatorAction) => void;
 }
 
-/** A guess: some ten thousand actions. The previous file is kept as well. */
+/**
+ * A log above this size is rotated to `<file>.1`, so the previous file is kept as well. The size is an estimate, and
+ * holds a few tens of thousands of actions.
+ */
 export const BYTES_MAX = 16_777_216;
-const DOMAIN = 'aethel/audit/v1\n';
+
+/** The `previous` hash of the very first line of a log. */
 export const NOTHING = '0'.repeat(64);
-const LINE = /^(\{.*),"signature":"([A-Za-z0-9+/]{86}==)"\}$/s;
-const NEWLINE = 0x0a;
+
+/** This prefix is signed with each line, so that the signature is not valid for any other kind of message. */
+const SIGNATURE_DOMAIN = 'aethel/audit/v1\n';
+
+/** Matches a line. The first group is the signed text, and the second group is the signature in base64. */
+const SIGNED_LINE_PATTERN = /^(\{.*),"signature":"([A-Za-z0-9+/]{86}==)"\}$/s;
+
+const NEWLINE_BYTE = 0x0a;
+const OWNER_ONLY_FILE_MODE = 0o600;
 
 /**
- * Appends signed, hash-chained lines in the order of `append`, and flushes each. A failed write is logged, not thrown.
+ * Appends signed, hash-chained lines in the order of the calls to `append`, and flushes each line to disk. A failed
+ * write is logged instead of thrown.
  */
 export class AuditLog {
   readonly #file: string;
-  readonly #modules: AuditLogModules;
-  #last: string;
+  readonly #dependencies: AuditLogModules;
+  /** The hash that the next line will have in its `previous` field. */
+  #lastHash: string;
   #failure: string | null = null;
-  #writing: Promise<void> = Promise.resolve();
+  /** Resolves when all lines that were appended so far have been written. */
+  #pendingWrites: Promise<void> = Promise.resolve();
 
-  constructor(file: string, modules: AuditLogModules) {
+  constructor(file: string, dependencies: AuditLogModules) {
     this.#file = file;
-    this.#modules = modules;
-    this.#last = endOf(file, modules);
+    this.#dependencies = dependencies;
+    this.#lastHash = findChainEnd(file, dependencies.published, dependencies.identity);
   }
 
-  /** Why the last line was not written; null: it was. */
+  /** The reason why the last line could not be written, or null if it was written. */
   get failure(): string | null {
     return this.#failure;
   }
 
-  append(done: OperatorAction): void {
-    const { action, by, from, detail } = done;
-    const { identity, noted } = this.#modules;
-    noted?.(done);
-    const { id: node } = identity;
-    const text = JSON.stringify({
+  /** Signs a line for the action, and writes it in the background. */
+  append(operatorAction: OperatorAction): void {
+    const { action, by, from, detail } = operatorAction;
+    const { identity, noted } = this.#dependencies;
+    noted?.(operatorAction);
+
+    const json = JSON.stringify({
       at: new Date().toISOString(),
       action,
       by,
       from,
       detail,
-      node,
-      previous: this.#last,
+      node: identity.id,
+      previous: this.#lastHash,
     });
-    const signed = text.slice(0, -1);
-    const signature = Buffer.from(identity.sign(Buffer.from(DOMAIN + signed))).toString('base64');
-    const line = `${signed},"signature":"${signature}"}`;
-    this.#last = hashOf(line);
-    this.#writing = this.#writing.then(() => this.#append(line));
+
+    // The closing brace is removed, so that the signature can be added as the last field.
+    const signedText = json.slice(0, -1);
+    const signatureBytes = identity.sign(Buffer.from(SIGNATURE_DOMAIN + signedText));
+    const signature = Buffer.from(signatureBytes).toString('base64');
+    const line = `${signedText},"signature":"${signature}"}`;
+
+    this.#lastHash = hashOf(line);
+    this.#pendingWrites = this.#pendingWrites.then(() => this.#writeLine(line));
   }
 
   /**
-   * Publishes the last line if `aethel restore --replace` wrote it while the node was stopped. The first line of a new
-   * directory waits for the next action instead, so that the restored state keeps the root of its backup.
+   * Publishes the hash of the last line, if `aethel restore --replace` wrote that line while the node was stopped.
    *
-   * @param published the end of the log as the cluster knows it now. If the file lacks that line, the gap must stay
-   *   visible, and nothing is published.
+   * After a restore into a new directory, the first line is published only with the next action. Publishing is a write
+   * to the replicated state, and the restored state should keep the Merkle root of its backup until then.
+   *
+   * @param publishedHash the hash of the last line as the cluster knows it now, or null if the cluster knows none. If
+   *   the file lacks that line, nothing is published, because the missing lines must remain detectable.
    */
-  publishRestore(published: string | null): void {
-    if (published === this.#last) return;
-    const { identity, logger, ends } = this.#modules;
+  publishRestore(publishedHash: string | null): void {
+    if (publishedHash === this.#lastHash) return;
+
+    const { identity, logger, ends } = this.#dependencies;
     try {
-      const line = linesOf(this.#file).at(-1) ?? '';
-      const entry = hashOf(line) === this.#last ? entryOf(line) : null;
+      const lastLine = linesOf(this.#file).at(-1) ?? '';
+      const entry = hashOf(lastLine) === this.#lastHash ? entryOf(lastLine) : null;
       const isOwnRestore = entry?.node === identity.id && entry.action === 'restore';
       if (!isOwnRestore || entry.detail?.mode !== 'replace') return;
 
-      if (endOf(this.#file, { ...this.#modules, published }) === this.#last) ends(this.#last);
+      const continuesPublishedLine = findChainEnd(this.#file, publishedHash, identity) === this.#lastHash;
+      if (continuesPublishedLine) ends(this.#lastHash);
     } catch (error) {
       logger.error('the audit log cannot be read', { reason: String(error) });
     }
   }
 
-  /** Resolves when everything noted so far is in the file. */
+  /** Resolves when all lines that were appended so far are in the file. */
   flush(): Promise<void> {
-    return this.#writing;
+    return this.#pendingWrites;
   }
 
-  /** Resolves when everything noted is in the file, also what is noted meanwhile. */
+  /** Resolves when all lines are in the file, including lines that are appended while this method waits. */
   async close(): Promise<void> {
-    const writing = this.#writing;
-    await writing;
-    if (writing !== this.#writing) await this.close();
+    const awaitedWrites = this.#pendingWrites;
+    await awaitedWrites;
+
+    const hasNewWrites = awaitedWrites !== this.#pendingWrites;
+    if (hasNewWrites) await this.close();
   }
 
-  async #append(line: string): Promise<void> {
+  async #writeLine(line: string): Promise<void> {
     try {
-      if (existsSync(this.#file) && statSync(this.#file).size > BYTES_MAX)
-        renameSync(this.#file, `${this.#file}.1`);
+      const isFull = existsSync(this.#file) && statSync(this.#file).size > BYTES_MAX;
+      if (isFull) renameSync(this.#file, `${this.#file}.1`);
+
       await appendLine(this.#file, line);
       this.#failure = null;
-      this.#modules.ends(hashOf(line));
+      this.#dependencies.ends(hashOf(line));
     } catch (error) {
       this.#failure = String(error);
-      this.#modules.logger.error('the audit log cannot be written', { reason: String(error), line });
+      this.#dependencies.logger.error('the audit log cannot be written', { reason: String(error), line });
     }
   }
 }
 
 /**
- * The hash that the next line continues. If the file lacks the published line, or ends in lines of a stranger, the next
- * line must not vouch for the file. It continues what the node really wrote, so the check finds the gap.
+ * Returns the hash that the next line must have in its `previous` field.
+ *
+ * This is normally the hash of the file's last line. But if the file lacks the published line, or ends in lines that
+ * someone else has signed, the next line must not make the file look intact. The next line then refers to the last line
+ * that this node really wrote, so that the check of the log finds the break.
  */
-function endOf(file: string, { published, identity }: AuditLogModules): string {
-  const current = linesOf(file);
-  if (published === hashOf(current.at(-1))) return published;
-  const lines = [...linesOf(`${file}.1`), ...current];
-  if (published === null) return hashOf(lines.at(-1));
-  // A line that continues the published one shows a gap before itself, so the next line may continue it.
-  const at = lines.findLastIndex(
-    (line) => hashOf(line) === published || line.includes(`"previous":"${published}"`),
-  );
-  const own = at === -1 ? undefined : lines.slice(at).findLast((line) => entryOf(line)?.node === identity.id);
-  return own === undefined ? published : hashOf(own);
+function findChainEnd(file: string, publishedHash: string | null, identity: Pick<Identity, 'id'>): string {
+  const currentLines = linesOf(file);
+  if (publishedHash === hashOf(currentLines.at(-1))) return publishedHash;
+
+  const allLines = [...linesOf(`${file}.1`), ...currentLines];
+  if (publishedHash === null) return hashOf(allLines.at(-1));
+
+  // A successor of the published line is as good as the published line itself. If the published line is missing, the
+  // successor already reveals that, so the chain may safely continue from there.
+  const isPublishedLineOrSuccessor = (line: string): boolean =>
+    hashOf(line) === publishedHash || line.includes(`"previous":"${publishedHash}"`);
+  const publishedIndex = allLines.findLastIndex(isPublishedLineOrSuccessor);
+  if (publishedIndex === -1) return publishedHash;
+
+  const lastOwnLine = allLines.slice(publishedIndex).findLast((line) => entryOf(line)?.node === identity.id);
+  return lastOwnLine === undefined ? publishedHash : hashOf(lastOwnLine);
 }
 
-/** A full disk or a power loss may have cut off the last line. The new one starts on a line of its own. */
+/**
+ * Appends a line to the file and flushes it to disk. A full disk or a power loss may have cut off the previous line, so
+ * a line break is inserted first if the file does not end in one.
+ */
 async function appendLine(file: string, line: string): Promise<void> {
-  const handle = await open(file, 'a+', 0o600);
+  const handle = await open(file, 'a+', OWNER_ONLY_FILE_MODE);
   try {
     const { size } = await handle.stat();
-    const last = Buffer.of(NEWLINE);
-    if (size > 0) await handle.read(last, 0, 1, size - 1);
-    await handle.appendFile(`${last[0] === NEWLINE ? '' : '\n'}${line}\n`);
+    // An empty file is treated as if it ended in a line break.
+    const lastByte = Buffer.of(NEWLINE_BYTE);
+    if (size > 0) await handle.read(lastByte, 0, 1, size - 1);
+
+    const separator = lastByte[0] === NEWLINE_BYTE ? '' : '\n';
+    await handle.appendFile(`${separator}${line}\n`);
     await handle.sync();
   } finally {
     await handle.close();
   }
 }
 
-/** A line whose signature is right. Anybody may have signed it, so the other fields may hold anything. */
+/**
+ * The content of a line that has a valid signature. Anybody can sign a line with a key of their own, so the optional
+ * fields may contain anything.
+ */
 export interface Entry {
+  /** The id of the node that signed the line. */
   readonly node: string;
+  /** The hash of the previous line. */
   readonly previous: string;
+  /** The time of the action. */
   readonly at?: unknown;
   readonly action?: unknown;
+  /** Who performed the action. */
   readonly by?: unknown;
   readonly detail?: { readonly gap?: unknown; readonly reason?: unknown; readonly mode?: unknown } | null;
 }
 
-/** @returns null when the signature is not that of the node it names */
+/**
+ * Parses a line and verifies its signature.
+ *
+ * @returns null if the line is malformed, or was not signed by the node that it names
+ */
 export function entryOf(line: string): Entry | null {
-  const [, signed = '', signature = ''] = LINE.exec(line) ?? [];
-  if (signed === '') return null;
-  let entry: { readonly node?: unknown; readonly previous?: unknown };
+  const match = SIGNED_LINE_PATTERN.exec(line);
+  const signedText = match?.[1] ?? '';
+  const signature = match?.[2] ?? '';
+  if (signedText === '') return null;
+
+  let fields: { readonly node?: unknown; readonly previous?: unknown };
   try {
-    entry = JSON.parse(`${signed}}`) as typeof entry;
+    // The signed text lacks the closing brace of the JSON object.
+    fields = JSON.parse(`${signedText}}`) as typeof fields;
   } catch {
     return null;
   }
-  const { node, previous } = entry;
+
+  const { node, previous } = fields;
   if (typeof node !== 'string' || !isNodeId(node) || typeof previous !== 'string') return null;
-  const isGenuine = verifySignature(
+
+  const isSignatureValid = verifySignature(
     Buffer.from(signature, 'base64'),
-    Buffer.from(DOMAIN + signed),
+    Buffer.from(SIGNATURE_DOMAIN + signedText),
     publicKeyOf(node),
   );
-  return isGenuine ? { ...entry, node, previous } : null;
+  return isSignatureValid ? { ...fields, node, previous } : null;
 }
 
-/** The non-empty lines of a file; none if it does not exist. */
+/** Returns the non-empty lines of a file, or an empty list if the file does not exist. */
 export function linesOf(file: string): readonly string[] {
-  return existsSync(file)
-    ? readFileSync(file, 'utf8')
-        .split('\n')
-        .filter((line) => line !== '')
-    : [];
+  if (!existsSync(file)) return [];
+
+  const lines = readFileSync(file, 'utf8').split('\n');
+  return lines.filter((line) => line !== '');
 }
 
-/** SHA-256 in hex; 64 zeros for the line before the first. */
+/** Returns the SHA-256 of a line in hex. If there is no line, as in an empty log, it returns `INITIAL_HASH`. */
 export function hashOf(line: string | undefined): string {
   return line === undefined ? NOTHING : hash('sha256', line);
 }

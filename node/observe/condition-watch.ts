@@ -1,78 +1,108 @@
-/** Runs the checks of app/conditions.ts for whoever asks, and logs when a condition begins or ends. */
+/**
+ * Runs the node's health checks, which app/conditions.ts defines. A problem that a check finds is called a condition.
+ * The readiness endpoint and the metrics read the current conditions from here, and the log gets a line when a
+ * condition begins or ends.
+ */
 import { repeat } from '../system/timers.ts';
 import type { Clock, Condition, Logger } from '../ports.ts';
 import { guardObserver } from './guard.ts';
 
-/** One health check, with the advice that an operator gets when it fails. */
+/** One health check, with the advice that an operator gets when the check finds a problem. */
 export interface Check {
-  /** the label in the metrics */
+  /** The name of the condition, which is also its label in the metrics. */
   readonly name: string;
-  /** absent: a warning */
+  /** If set, the node is not ready while it has the condition. Otherwise the condition is only a warning. */
   readonly blocksReadiness?: true;
-  /** how long it must last before it counts; absent: it counts at once */
+  /** How long the problem must last before it is reported. By default it is reported immediately. */
   readonly afterMs?: number;
-  /** another text starts `afterMs` anew, because it shows progress */
+  /** If set, `minDurationMs` starts again whenever the problem's description changes, because that shows progress. */
   readonly restartsOnChange?: true;
-  /** What is wrong now, if anything. Every call of `/ready` runs it, so it must be cheap. */
+  /**
+   * Returns a description of the current problem, or a falsy value if there is none. Every request to `/ready` runs
+   * this function, so it must be cheap.
+   */
   readonly find: () => string | false | null | undefined;
+  /** Advice on how to fix the problem. */
   readonly remedy: string | (() => string);
 }
 
-/** A condition that comes and goes is logged at most this often. A guess. */
-const CHECK_EVERY_MS = 5_000;
+interface OngoingProblem {
+  /** The monotonic time at which the problem was first found. */
+  readonly sinceMs: number;
+  readonly text: string;
+}
 
-/** Evaluates the health checks on demand, and every 5 s for the log. */
+/** A condition that comes and goes is logged at most once in this interval. The value is an estimate. */
+const LOG_INTERVAL_MS = 5_000;
+
+/** Evaluates the health checks on demand, and also every 5 s in order to log changes. */
 export class ConditionWatch {
   readonly #clock: Clock;
   readonly #logger: Logger;
   readonly checks: readonly Check[];
-  /** since when each check has found something, monotonic ms */
-  readonly #since = new Map<Check, { readonly at: number; readonly text: string }>();
-  #logged: readonly string[] = [];
-  #cancel = (): void => undefined;
+  readonly #ongoingProblems = new Map<Check, OngoingProblem>();
+  /** The names of the conditions that have been logged and have not ended yet. */
+  #loggedNames: readonly string[] = [];
+  #cancelTimer = (): void => undefined;
 
-  constructor(modules: { readonly clock: Clock; readonly logger: Logger }, checks: readonly Check[]) {
-    this.#clock = modules.clock;
-    this.#logger = modules.logger;
+  constructor(dependencies: { readonly clock: Clock; readonly logger: Logger }, checks: readonly Check[]) {
+    this.#clock = dependencies.clock;
+    this.#logger = dependencies.logger;
     this.checks = checks;
   }
 
   start(): void {
-    const log = guardObserver('condition log', this.#logger, () => this.#log());
-    this.#cancel = repeat(this.#clock, CHECK_EVERY_MS, log);
+    const logChanges = guardObserver('condition log', this.#logger, () => this.#logChanges());
+    this.#cancelTimer = repeat(this.#clock, LOG_INTERVAL_MS, logChanges);
   }
 
   stop(): void {
-    this.#cancel();
+    this.#cancelTimer();
   }
 
+  /** Runs all checks, and returns the conditions that the node has now. */
   current(): readonly Condition[] {
     const now = this.#clock.monotonicMs();
-    return this.checks.flatMap((check) => {
-      const { name, blocksReadiness = false, afterMs = 0, remedy } = check;
-      const text = check.find();
-      const last = this.#since.get(check);
-      const at = last === undefined || (check.restartsOnChange && last.text !== text) ? now : last.at;
-      if (text) this.#since.set(check, { at, text });
-      else this.#since.delete(check);
-      if (!text || now - at < afterMs) return [];
-      return { name, blocksReadiness, text, remedy: typeof remedy === 'string' ? remedy : remedy() };
-    });
+    const conditions: Condition[] = [];
+    for (const check of this.checks) {
+      const condition = this.#runCheck(check, now);
+      if (condition !== null) conditions.push(condition);
+    }
+    return conditions;
   }
 
-  #log(): void {
-    const current = this.current();
-    const names = current.map(({ name }) => name);
-    for (const { name: condition, blocksReadiness, text: detail, remedy } of current)
-      if (!this.#logged.includes(condition))
-        this.#logger.warn(blocksReadiness ? 'Not ready' : 'Degraded', {
-          tag: 'HEALTH',
-          condition,
-          detail,
-          remedy,
-        });
-    for (const condition of this.#logged)
-      if (!names.includes(condition)) this.#logger.info('Condition ended', { tag: 'HEALTH', condition });
-    this.#logged = names;
+  /** Returns the check's condition, or null if the check finds no problem that has lasted long enough. */
+  #runCheck(check: Check, now: number): Condition | null {
+    const { name, blocksReadiness = false, afterMs = 0, restartsOnChange = false, remedy } = check;
+    const text = check.find();
+    if (!text) {
+      this.#ongoingProblems.delete(check);
+      return null;
+    }
+
+    const previous = this.#ongoingProblems.get(check);
+    const isNewProblem = previous === undefined || (restartsOnChange && previous.text !== text);
+    const sinceMs = isNewProblem ? now : previous.sinceMs;
+    this.#ongoingProblems.set(check, { sinceMs, text });
+    if (now - sinceMs < afterMs) return null;
+
+    const remedyText = typeof remedy === 'string' ? remedy : remedy();
+    return { name, blocksReadiness, text, remedy: remedyText };
+  }
+
+  #logChanges(): void {
+    const conditions = this.current();
+    const currentNames = conditions.map(({ name }) => name);
+
+    for (const { name, blocksReadiness, text, remedy } of conditions) {
+      if (this.#loggedNames.includes(name)) continue;
+      const message = blocksReadiness ? 'Not ready' : 'Degraded';
+      this.#logger.warn(message, { tag: 'HEALTH', condition: name, detail: text, remedy });
+    }
+
+    const endedNames = this.#loggedNames.filter((name) => !currentNames.includes(name));
+    for (const name of endedNames) this.#logger.info('Condition ended', { tag: 'HEALTH', condition: name });
+
+    this.#loggedNames = currentNames;
   }
 }

@@ -1,6 +1,13 @@
 /**
- * Every event of the core passes here. It gets a number and a time, is kept for a while, counted, sent to subscribers
- * (the event stream), and logged in words for operators.
+ * Distributes the events of the protocol core, which is the part of the node that makes the decisions about
+ * replication. Each event gets an id and a time, and is kept in a short history. It is then counted in the metrics,
+ * logged in words for operators, and sent to subscribers, such as the event stream of the HTTP API.
+ *
+ * protocol/events.ts explains each type of event. Many events name a lung, which is one of the node's two transports
+ * (P2P or HTTP).
+ *
+ * This folder holds everything that lets operators observe a node. See also the log (logger.ts), the metrics
+ * (metrics.ts), the traces (traces.ts), the health checks (condition-watch.ts) and the audit log (audit-log.ts).
  */
 import type { Clock, Logger } from '../ports.ts';
 import type { DatedEvent, LatticeEvent, LungName } from '../protocol/events.ts';
@@ -10,95 +17,126 @@ import { guardObserver } from './guard.ts';
 export interface EventLogModules {
   readonly logger: Logger;
   readonly clock: Pick<Clock, 'wallMs'>;
-  /** counts each event */
+  /** Counts each event. */
   readonly metrics?: { observe(event: DatedEvent): void };
-  /** base URL of a peer, if known, for readers of the log */
+  /**
+   * Returns the base URL of a peer, or null if it is not known. Some log lines show the URL instead of the peer's id.
+   */
   readonly urlOf?: (peer: NodeId) => string | null;
 }
 
 export interface EventLogOptions {
-  /** events kept for late readers; default 1000, some 200 KB */
+  /**
+   * The number of recent events that are kept for readers that connect later. The default of 1000 takes about 200 KB.
+   */
   readonly keptMax?: number;
 }
 
-/** Strangers decide how often something is refused, so only this many refusals a minute are logged. */
-const REFUSED_LINES_PER_MINUTE = 20;
+const DEFAULT_MAX_RECENT_EVENTS = 1000;
+
+/** Unauthenticated clients can cause any number of refusals, so only this many refusals per minute are logged. */
+const MAX_LOGGED_REFUSALS_PER_MINUTE = 20;
+const MS_PER_MINUTE = 60_000;
+
+/** Keys are truncated to this length in log lines. */
+const MAX_LOGGED_KEY_LENGTH = 80;
+
+/** A signed statement ends in its signature, which has this many hex digits. */
+const SIGNATURE_HEX_DIGITS = 128;
 
 /**
- * Passes each event to the metrics, the log and the subscribers. An event can carry values from a peer, so an error in
- * one of these receivers stops neither the others nor the node.
+ * Passes each event to the metrics, the log and the subscribers. An event can carry values from a peer, so a receiver
+ * might fail on it. Such an error stops neither the other receivers nor the node.
  */
 export class EventLog {
-  readonly #modules: EventLogModules;
-  readonly #keptMax: number;
-  readonly #kept: DatedEvent[] = [];
+  readonly #dependencies: EventLogModules;
+  readonly #maxRecentEvents: number;
+  readonly #recentEvents: DatedEvent[] = [];
   readonly #listeners = new Set<(event: DatedEvent) => void>();
   #lastId = 0;
-  #refusedMinute = 0;
-  #refusedLines = 0;
+  /** The minute, counted from the epoch, to which `#refusalCount` applies. */
+  #refusalMinute = 0;
+  #refusalCount = 0;
 
-  constructor(modules: EventLogModules, options: EventLogOptions = {}) {
-    this.#modules = modules;
-    this.#keptMax = options.keptMax ?? 1000;
-    this.#listeners.add(
-      guardObserver('event metrics', modules.logger, (dated) => modules.metrics?.observe(dated)),
-    );
-    this.#listeners.add(guardObserver('event log', modules.logger, (dated) => this.#write(dated)));
+  constructor(dependencies: EventLogModules, options: EventLogOptions = {}) {
+    this.#dependencies = dependencies;
+    this.#maxRecentEvents = options.keptMax ?? DEFAULT_MAX_RECENT_EVENTS;
+
+    const countEvent = (datedEvent: DatedEvent): void => dependencies.metrics?.observe(datedEvent);
+    const logEvent = (datedEvent: DatedEvent): void => this.#logEvent(datedEvent);
+    this.#listeners.add(guardObserver('event metrics', dependencies.logger, countEvent));
+    this.#listeners.add(guardObserver('event log', dependencies.logger, logEvent));
   }
 
   publish(event: LatticeEvent): void {
     this.#lastId += 1;
-    const dated: DatedEvent = { id: this.#lastId, at: this.#modules.clock.wallMs(), event };
-    this.#kept.push(dated);
-    if (this.#kept.length > this.#keptMax) this.#kept.shift();
-    for (const listener of this.#listeners) listener(dated);
+    const datedEvent: DatedEvent = { id: this.#lastId, at: this.#dependencies.clock.wallMs(), event };
+
+    this.#recentEvents.push(datedEvent);
+    if (this.#recentEvents.length > this.#maxRecentEvents) this.#recentEvents.shift();
+
+    for (const listener of this.#listeners) listener(datedEvent);
   }
 
-  /** @returns a function that ends the subscription */
+  /** Calls the listener for every future event, and returns a function that ends the subscription. */
   subscribe(listener: (event: DatedEvent) => void): () => void {
-    const guarded = guardObserver('event subscriber', this.#modules.logger, listener);
-    this.#listeners.add(guarded);
+    const guardedListener = guardObserver('event subscriber', this.#dependencies.logger, listener);
+    this.#listeners.add(guardedListener);
     return () => {
-      this.#listeners.delete(guarded);
+      this.#listeners.delete(guardedListener);
     };
   }
 
-  /** The kept events, oldest first. */
+  /** Returns the recent events, oldest first. */
   recent(): readonly DatedEvent[] {
-    return [...this.#kept];
+    return [...this.#recentEvents];
   }
 
-  #write(dated: DatedEvent): void {
-    const { event } = dated;
-    if (event.type === 'refused' && !this.#mayLogRefusal(dated.at)) return;
-    const { logger } = this.#modules;
-    const { level, tag, lines } = linesOf(event, (peer) => this.#modules.urlOf?.(peer) ?? peer);
-    lines.forEach((line, i) => logger[level](line, i === 0 ? { tag, event } : { tag }));
-  }
-
-  #mayLogRefusal(at: number): boolean {
-    const minute = Math.floor(at / 60_000);
-    if (minute !== this.#refusedMinute) {
-      this.#refusedMinute = minute;
-      this.#refusedLines = 0;
+  #logEvent({ event, at: timeMs }: DatedEvent): void {
+    if (event.type === 'refused') {
+      const isWithinLimit = this.#countRefusal(timeMs);
+      if (!isWithinLimit) return;
     }
-    this.#refusedLines += 1;
-    if (this.#refusedLines === REFUSED_LINES_PER_MINUTE + 1) {
-      this.#modules.logger.warn(
+
+    const { logger } = this.#dependencies;
+    const describePeer = (peer: NodeId): string => this.#dependencies.urlOf?.(peer) ?? peer;
+    const { level, tag, lines } = formatEvent(event, describePeer);
+
+    // Only the first line carries the event itself as a field.
+    for (const [index, line] of lines.entries()) {
+      const fields = index === 0 ? { tag, event } : { tag };
+      logger[level](line, fields);
+    }
+  }
+
+  /** Counts a refusal, and returns whether it may be logged. The first refusal above the limit logs a warning. */
+  #countRefusal(timeMs: number): boolean {
+    const minute = Math.floor(timeMs / MS_PER_MINUTE);
+    if (minute !== this.#refusalMinute) {
+      this.#refusalMinute = minute;
+      this.#refusalCount = 0;
+    }
+
+    this.#refusalCount += 1;
+    if (this.#refusalCount === MAX_LOGGED_REFUSALS_PER_MINUTE + 1) {
+      this.#dependencies.logger.warn(
         'too many refusals to log; the metric aethel_refused_total counts the rest of this minute',
       );
     }
-    return this.#refusedLines <= REFUSED_LINES_PER_MINUTE;
+    return this.#refusalCount <= MAX_LOGGED_REFUSALS_PER_MINUTE;
   }
 }
 
+type LogLevel = 'error' | 'warn' | 'info' | 'debug';
+
 interface LogLines {
-  readonly level: 'error' | 'warn' | 'info' | 'debug';
+  readonly level: LogLevel;
   readonly tag: string;
   readonly lines: readonly string[];
 }
 
-const WHY_NOT = {
+/** Explains why a member has started or stopped counting towards write quorums (the `w=` parameter of a write). */
+const QUORUM_CHANGE_EXPLANATIONS = {
   met: 'it was met',
   silent: 'it was silent for too long',
   resting: 'it was stopped',
@@ -106,17 +144,21 @@ const WHY_NOT = {
   dismissed: 'it is not on the list of members any more',
 } as const;
 
-/** The log lines of an event. The event itself is a field of the first line. */
-function linesOf(event: LatticeEvent, place: (peer: NodeId) => string): LogLines {
+/**
+ * Returns the log lines that describe an event.
+ *
+ * @param describePeer returns the URL of a peer if it is known, and otherwise the peer's id
+ */
+function formatEvent(event: LatticeEvent, describePeer: (peer: NodeId) => string): LogLines {
   switch (event.type) {
     case 'lung':
       return {
         level: event.state === 'up' ? 'info' : 'warn',
-        tag: tagOf(event.lung),
+        tag: getLungTag(event.lung),
         lines: [`${event.lung.toUpperCase()} lung ${event.state} (${event.reason})`],
       };
     case 'mode':
-      return modeLines(event);
+      return formatModeChange(event);
     case 'forced':
       return {
         level: 'warn',
@@ -129,8 +171,7 @@ function linesOf(event: LatticeEvent, place: (peer: NodeId) => string): LogLines
       };
     case 'peer':
       return {
-        level:
-          event.to === 'dead' ? 'warn' : event.lung === 'http' && event.to === 'suspect' ? 'debug' : 'info',
+        level: getPeerChangeLevel(event),
         tag: event.lung === 'p2p' ? 'P2P_HEARTBEAT' : 'HTTP_SYNC',
         lines: [`peer ${event.peer} ${event.to}, was ${event.from} (${event.reason})`],
       };
@@ -143,9 +184,9 @@ function linesOf(event: LatticeEvent, place: (peer: NodeId) => string): LogLines
     case 'divergence':
       return {
         level: 'info',
-        tag: tagOf(event.lung),
+        tag: getLungTag(event.lung),
         lines: [
-          `State divergence detected from ${event.lung === 'http' ? place(event.peer) : event.peer}`,
+          `State divergence detected from ${event.lung === 'http' ? describePeer(event.peer) : event.peer}`,
           `  Local: ${event.local}`,
           `  Peer: ${event.remote}`,
         ],
@@ -155,18 +196,18 @@ function linesOf(event: LatticeEvent, place: (peer: NodeId) => string): LogLines
         level: 'debug',
         tag: 'HTTP_SYNC',
         lines: [
-          `${counted(event.records, 'fresh record')} sent over HTTP, because gossip does not reach all members`,
+          `${pluralize(event.records, 'fresh record')} sent over HTTP, because gossip does not reach all members`,
         ],
       };
     case 'limited':
       return {
         level: 'warn',
-        tag: tagOf(event.lung),
+        tag: getLungTag(event.lung),
         lines: [
           event.isRecord
-            ? `a record of ${event.bytes} bytes does not reach ${place(event.peer)}: ` +
+            ? `a record of ${event.bytes} bytes does not reach ${describePeer(event.peer)}: ` +
               'something on the way drops messages of that size; other records are still sent'
-            : `messages of ${event.bytes} bytes do not reach ${place(event.peer)}: ` +
+            : `messages of ${event.bytes} bytes do not reach ${describePeer(event.peer)}: ` +
               'something on the way drops messages of that size; smaller ones are sent',
         ],
       };
@@ -177,34 +218,24 @@ function linesOf(event: LatticeEvent, place: (peer: NodeId) => string): LogLines
         lines: [`${event.strategy} with ${event.peer} over ${event.lung} (${event.reason})`],
       };
     case 'reconciliation':
-      return reconciliationLines(event);
+      return formatReconciliation(event);
     case 'conflict':
       return {
         level: 'info',
         tag: 'RECONCILIATION',
-        lines: [
-          `conflict on ${JSON.stringify(event.key.slice(0, 80))}: ${counted(event.siblings, 'sibling')} kept`,
-        ],
+        lines: [`conflict on ${formatKey(event.key)}: ${pluralize(event.siblings, 'sibling')} kept`],
       };
     case 'crowded':
       return {
         level: 'error',
         tag: 'RECONCILIATION',
         lines: [
-          `too many writers of ${JSON.stringify(event.key.slice(0, 80))}: ` +
-            `${counted(event.siblings, 'sibling')} gave way to its newest value`,
+          `too many writers of ${formatKey(event.key)}: ` +
+            `${pluralize(event.siblings, 'sibling')} gave way to its newest value`,
         ],
       };
     case 'equivocation':
-      return {
-        level: 'error',
-        tag: 'RECONCILIATION',
-        lines: [
-          `equivocation: ${event.author} signed its sequence ${event.sequence} twice`,
-          `  One: ${event.evidence[0].slice(-128)} (signature; all that was signed is in the event)`,
-          `  Other: ${event.evidence[1].slice(-128)}`,
-        ],
-      };
+      return formatEquivocation(event);
     case 'restored':
       return {
         level: 'warn',
@@ -221,7 +252,7 @@ function linesOf(event: LatticeEvent, place: (peer: NodeId) => string): LogLines
         lines: [
           event.counts
             ? `member ${event.peer} now counts for w=; ${event.members} do, this node included`
-            : `member ${event.peer} no longer counts for w= because ${WHY_NOT[event.reason]}; ` +
+            : `member ${event.peer} no longer counts for w= because ${QUORUM_CHANGE_EXPLANATIONS[event.reason]}; ` +
               `${event.members} do, this node included`,
         ],
       };
@@ -229,7 +260,7 @@ function linesOf(event: LatticeEvent, place: (peer: NodeId) => string): LogLines
       return {
         level: 'debug',
         tag: 'RECONCILIATION',
-        lines: [`${counted(event.tombstones, 'tombstone')} collected`],
+        lines: [`${pluralize(event.tombstones, 'tombstone')} collected`],
       };
     case 'caught_up':
       if (event.recoveredFrom === null) return { level: 'debug', tag: 'STARTUP', lines: ['caught up'] };
@@ -242,7 +273,7 @@ function linesOf(event: LatticeEvent, place: (peer: NodeId) => string): LogLines
       return {
         level: 'info',
         tag: 'RECONCILIATION',
-        lines: [`recovered from ${counted(event.members, 'member')}; this node counts for quorums again`],
+        lines: [`recovered from ${pluralize(event.members, 'member')}; this node counts for quorums again`],
       };
     case 'damaged':
       return {
@@ -253,16 +284,18 @@ function linesOf(event: LatticeEvent, place: (peer: NodeId) => string): LogLines
             'Check the disk',
         ],
       };
-    case 'disputed':
+    case 'disputed': {
+      const valuesText = pluralize(event.records, 'value');
       return {
         level: 'error',
         tag: 'RECONCILIATION',
         lines: [
-          `${event.peer} says that ${counted(event.records, 'value')} of this node were replaced or deleted, but no ` +
+          `${event.peer} says that ${valuesText} of this node were replaced or deleted, but no ` +
             'signature shows it; they are kept. Either that member lies or is faulty, or this store is an old backup',
-          `  Keys: ${event.keys.map((key) => JSON.stringify(key.slice(0, 80))).join(', ')}`,
+          `  Keys: ${event.keys.map(formatKey).join(', ')}`,
         ],
       };
+    }
     case 'clock':
       return {
         level: event.isSane ? 'info' : 'error',
@@ -280,7 +313,7 @@ function linesOf(event: LatticeEvent, place: (peer: NodeId) => string): LogLines
         tag: 'STARTUP',
         lines: [
           `two live processes have the identity ${event.peer}: its state directory or its machine was copied`,
-          twinAdvice(event),
+          formatDuplicateIdentityAdvice(event),
         ],
       };
     case 'stamps':
@@ -290,27 +323,54 @@ function linesOf(event: LatticeEvent, place: (peer: NodeId) => string): LogLines
         lines: [
           `stamps of the lattice are ${Math.round(event.leadMs / 1000)} s ahead of the clocks: ` +
             'the clocks were ahead, or are behind now; new writes use the present time and replace such records; ' +
-            `${counted(event.own, 'record')} of this node will be written again`,
+            `${pluralize(event.own, 'record')} of this node will be written again`,
         ],
       };
     case 'refused':
       return {
         level: 'warn',
-        tag: tagOf(event.lung),
+        tag: getLungTag(event.lung),
         lines: [`refused a ${event.what} from ${event.peer ?? 'a stranger'} (${event.reason})`],
       };
   }
 }
 
-function twinAdvice({ instance, sinceMs, isOurs, stops }: Extract<LatticeEvent, { type: 'twin' }>): string {
-  if (!isOurs)
-    return `  One is instance ${instance}, since ${new Date(sinceMs).toISOString()}; the younger one stops writing`;
-  return stops
+function getPeerChangeLevel(event: Extract<LatticeEvent, { type: 'peer' }>): LogLevel {
+  if (event.to === 'dead') return 'warn';
+  if (event.lung === 'http' && event.to === 'suspect') return 'debug';
+  return 'info';
+}
+
+/** Describes an equivocation, which means that an author has signed two different records with one sequence number. */
+function formatEquivocation(event: Extract<LatticeEvent, { type: 'equivocation' }>): LogLines {
+  const [firstStatement, secondStatement] = event.evidence;
+  const firstSignature = firstStatement.slice(-SIGNATURE_HEX_DIGITS);
+  const secondSignature = secondStatement.slice(-SIGNATURE_HEX_DIGITS);
+  return {
+    level: 'error',
+    tag: 'RECONCILIATION',
+    lines: [
+      `equivocation: ${event.author} signed its sequence ${event.sequence} twice`,
+      `  One: ${firstSignature} (signature; all that was signed is in the event)`,
+      `  Other: ${secondSignature}`,
+    ],
+  };
+}
+
+/** Returns the advice for an operator when two running processes have the same node identity. */
+function formatDuplicateIdentityAdvice(event: Extract<LatticeEvent, { type: 'twin' }>): string {
+  const { instance, sinceMs, isOurs: isOwnIdentity, stops: stopsWriting } = event;
+  if (!isOwnIdentity) {
+    const startTime = new Date(sinceMs).toISOString();
+    return `  One is instance ${instance}, since ${startTime}; the younger one stops writing`;
+  }
+  return stopsWriting
     ? '  This one is the younger and accepts no more writes. Stop it, and start it with an empty state directory'
     : '  This one is the older and continues. Stop the other one, and start it with an empty state directory';
 }
 
-function modeLines(event: Extract<LatticeEvent, { type: 'mode' }>): LogLines {
+/** Describes a change of the sync mode, which is the transport that currently carries the node's data. */
+function formatModeChange(event: Extract<LatticeEvent, { type: 'mode' }>): LogLines {
   const change = `sync_mode ${event.from} → ${event.to} (${event.reason})`;
   switch (event.to) {
     case 'HTTP':
@@ -330,27 +390,42 @@ function modeLines(event: Extract<LatticeEvent, { type: 'mode' }>): LogLines {
   }
 }
 
-function reconciliationLines(event: Extract<LatticeEvent, { type: 'reconciliation' }>): LogLines {
-  const result = {
+/** Describes a finished session in which this node and a peer compared their states and repaired the difference. */
+function formatReconciliation(event: Extract<LatticeEvent, { type: 'reconciliation' }>): LogLines {
+  const outcomeTexts = {
     equal: 'roots equal',
     unlike: 'roots still differ',
     failed: `failed (${event.reason})`,
-  }[event.outcome];
-  const isQuiet = event.outcome === 'equal' && event.pulled + event.pushed === 0;
+  };
+  const outcomeText = outcomeTexts[event.outcome];
   return {
-    level: event.outcome === 'failed' ? 'warn' : isQuiet ? 'debug' : 'info',
+    level: getReconciliationLevel(event),
     tag: 'RECONCILIATION',
     lines: [
       `${event.strategy} with ${event.peer} over ${event.lung}: pulled ${event.pulled}, pushed ${event.pushed}, ` +
-        `${counted(event.roundTrips, 'round trip')}, ${Math.round(event.tookMs)} ms, ${result}`,
+        `${pluralize(event.roundTrips, 'round trip')}, ${Math.round(event.tookMs)} ms, ${outcomeText}`,
     ],
   };
 }
 
-function tagOf(lung: LungName): string {
+function getReconciliationLevel(event: Extract<LatticeEvent, { type: 'reconciliation' }>): LogLevel {
+  if (event.outcome === 'failed') return 'warn';
+
+  const wasAlreadyInSync = event.outcome === 'equal' && event.pulled + event.pushed === 0;
+  return wasAlreadyInSync ? 'debug' : 'info';
+}
+
+function getLungTag(lung: LungName): string {
   return lung === 'p2p' ? 'LATTICE_P2P' : 'HTTP_SYNC';
 }
 
-function counted(count: number, noun: string): string {
-  return `${count} ${noun}${count === 1 ? '' : 's'}`;
+/** Truncates a key and puts it in quotes. */
+function formatKey(key: string): string {
+  return JSON.stringify(key.slice(0, MAX_LOGGED_KEY_LENGTH));
+}
+
+/** Formats a count with its noun, such as "1 record" or "2 records". */
+function pluralize(count: number, noun: string): string {
+  const suffix = count === 1 ? '' : 's';
+  return `${count} ${noun}${suffix}`;
 }

@@ -1,6 +1,7 @@
 /**
- * Keeps errors in metrics, logging and tracing away from the rest of the node. These observers get values that come
- * from peers and clients, and they run in the middle of the core's steps, where any error would end the process.
+ * Keeps errors in metrics, logging and tracing away from the rest of the node. These observers handle values that come
+ * from peers and clients, and they run in the middle of the node's protocol logic, where an uncaught error would end
+ * the process.
  */
 import type { Logger } from '../ports.ts';
 
@@ -8,35 +9,38 @@ import type { Logger } from '../ports.ts';
 const REPORT_INTERVAL_MS = 60_000;
 
 /**
- * Returns a function that calls `observe` and never throws. An error is logged instead.
+ * Wraps `observe` in a function that never throws, and that logs any error instead.
  *
- * @param observer the name under which errors are logged
- * @param logger absent: errors are dropped
+ * @param observerName the name under which errors are logged
+ * @param logger the logger for the errors. If it is undefined, errors are silently dropped.
  */
 export function guardObserver<Arguments extends readonly unknown[]>(
-  observer: string,
+  observerName: string,
   logger: Pick<Logger, 'error'> | undefined,
-  observe: (...given: Arguments) => void,
-): (...given: Arguments) => void {
-  let reportedAtMs = -Infinity;
+  observe: (...args: Arguments) => void,
+): (...args: Arguments) => void {
+  let lastReportAtMs = -Infinity;
 
-  const report = (error: unknown): void => {
+  const reportError = (error: unknown): void => {
     const nowMs = performance.now();
-    if (nowMs - reportedAtMs < REPORT_INTERVAL_MS) return;
+    if (nowMs - lastReportAtMs < REPORT_INTERVAL_MS) return;
 
-    reportedAtMs = nowMs;
+    lastReportAtMs = nowMs;
     try {
-      logger?.error('a metric, log line or trace could not be recorded; this is a bug', { observer, error });
+      logger?.error('a metric, log line or trace could not be recorded; this is a bug', {
+        observer: observerName,
+        error,
+      });
     } catch {
       // The log itself is broken, so there is nowhere to report the error.
     }
   };
 
-  return (...given) => {
+  return (...args) => {
     try {
-      observe(...given);
+      observe(...args);
     } catch (error) {
-      report(error);
+      reportError(error);
     }
   };
 }

@@ -1,85 +1,126 @@
 /**
- * Turns single incidents, such as a refused message or a slow flush, into something that lasts, so that a check of
- * app/conditions.ts can find it. Incidents of one kind form a series, which ends after a quiet time.
+ * Accumulates momentary incidents, such as a refused message or a slow flush to disk, so that the periodic health
+ * checks in app/conditions.ts can see them afterwards. Incidents of the same kind form a series, which ends when no
+ * further incident occurs for a while.
  */
 import type { HttpProblem } from '../errors.ts';
 import type { Clock } from '../ports.ts';
 import type { LatticeEvent } from '../protocol/events.ts';
 import type { NodeId } from '../protocol/ids.ts';
 
-/** How much makes a series worth a warning: seconds for `slow_flush`, else incidents. All are guesses. */
-const THRESHOLDS = {
+/**
+ * How much a series must accumulate before it causes a warning. `slow_flush` is measured in seconds, and the other
+ * kinds in incidents. All values are estimates.
+ */
+const WARNING_THRESHOLDS = {
+  /** A flush to disk was slow. */
   slow_flush: 2,
-  /** a node with the cluster's key */
+  /** A node was refused that has the cluster key, but is not a member. */
   outsider: 1,
-  /** a node without it, or a port scan */
+  /** An unauthenticated client was refused, such as a node without the cluster key or a port scanner. */
   stranger: 3,
+  /** A peer's record, or its claim that records were deleted, was refused. */
   record: 1,
+  /** A peer's message was refused. */
   message: 3,
+  /** A message was too large to reach a peer. */
   size_limit: 1,
+  /** A client's request was refused because the node was unavailable. */
   overload: 3,
+  /** A client's request was refused because the client lacked permission. */
   unauthorized: 10,
 } as const;
-type Kind = keyof typeof THRESHOLDS;
 
-/** Some refusals are reported only once a minute, and their senders pause for up to 12.5 s. */
-const QUIET_MS = 75_000;
-/** A sound disk takes a few ms, and a busy machine adds up to some hundred. */
+type IncidentKind = keyof typeof WARNING_THRESHOLDS;
+
+/**
+ * A series ends after this long without an incident. The time must bridge the gaps in a lasting problem: some refusals
+ * are reported only once a minute, and their senders pause for up to 12.5 s.
+ */
+const SERIES_TIMEOUT_MS = 75_000;
+
+/** A flush takes a few ms on a healthy disk, and up to a few hundred ms on a busy machine. */
 const SLOW_FLUSH_SECONDS = 0.5;
-/** Strangers choose a part of the text. */
-const DETAIL_LENGTH_MAX = 200;
+
+/** Details are truncated, because unauthenticated clients control part of their text. */
+const MAX_DETAIL_LENGTH = 200;
+const CONTROL_CHARACTERS = /\p{Cc}/gu;
+
+/** The HTTP status codes Unauthorized, Forbidden and Misdirected Request. */
+const UNAUTHORIZED_STATUSES = [401, 403, 421];
 
 interface Series {
+  /** The accumulated number of incidents, or the accumulated seconds for `slow_flush`. */
   readonly amount: number;
-  /** of its last incident; ms, monotonic */
-  readonly at: number;
+  /** The monotonic time of the latest incident. */
+  readonly lastAtMs: number;
+  /** A description of the latest incident. */
   readonly detail: string;
+  /** The peer that caused the latest incident, or null if no peer was recorded. */
   readonly peer: NodeId | null;
 }
 
-/** The last series of each kind. */
+/** Keeps the latest series of incidents of each kind. */
 export class Incidents {
   readonly #clock: Pick<Clock, 'monotonicMs'>;
-  readonly #series = new Map<Kind, Series>();
+  readonly #seriesByKind = new Map<IncidentKind, Series>();
 
   constructor(clock: Pick<Clock, 'monotonicMs'>) {
     this.#clock = clock;
   }
 
-  /** @returns the last incident of a series that is worth a warning now */
-  last(kind: Kind): Pick<Series, 'detail' | 'peer'> | undefined {
-    const series = this.#running(kind);
-    return series !== undefined && series.amount >= THRESHOLDS[kind] ? series : undefined;
+  /** Returns the latest incident of a kind, or undefined unless its series is active and has reached its threshold. */
+  last(kind: IncidentKind): Pick<Series, 'detail' | 'peer'> | undefined {
+    const series = this.#findActiveSeries(kind);
+    if (series === undefined) return undefined;
+    return series.amount >= WARNING_THRESHOLDS[kind] ? series : undefined;
   }
 
+  /** Records an incident if an event of the node's protocol logic describes one. */
   observe(event: LatticeEvent): void {
-    if (event.type === 'limited') this.#add('size_limit', `${event.bytes} bytes to ${event.peer}`);
-    if (event.type === 'disputed') this.#add('record', `deletes without a signature from ${event.peer}`);
-    // A full node has the condition `missing_records`, which ends as soon as there is room.
-    if (event.type !== 'refused' || event.reason === 'state_full') return;
-    const { what, peer, reason } = event;
-    const kind = what !== 'peer' ? what : peer === null ? 'stranger' : 'outsider';
-    this.#add(kind, peer === null ? reason : `${reason} (${peer})`, 1, peer);
+    if (event.type === 'limited') this.#addIncident('size_limit', `${event.bytes} bytes to ${event.peer}`);
+    if (event.type === 'disputed')
+      this.#addIncident('record', `deletes without a signature from ${event.peer}`);
+    if (event.type !== 'refused') return;
+
+    // A node whose state is full already reports that through the health check `missing_records`, which ends as soon as
+    // there is room again.
+    if (event.reason === 'state_full') return;
+
+    const { what: refusedItem, peer, reason } = event;
+    const peerKind = peer === null ? 'stranger' : 'outsider';
+    const kind = refusedItem === 'peer' ? peerKind : refusedItem;
+    const text = peer === null ? reason : `${reason} (${peer})`;
+    this.#addIncident(kind, text, 1, peer);
   }
 
+  /** Records an incident if a flush to disk was slow. */
   observeFlush(seconds: number): void {
-    if (seconds >= SLOW_FLUSH_SECONDS) this.#add('slow_flush', `${seconds.toFixed(1)} s`, seconds);
+    if (seconds >= SLOW_FLUSH_SECONDS) this.#addIncident('slow_flush', `${seconds.toFixed(1)} s`, seconds);
   }
 
-  /** The detail of a 403 may name a key, which other clients must not see. */
-  observeProblem({ slug, status, message }: HttpProblem, from = 'an unknown address'): void {
-    if (slug === 'unavailable') this.#add('overload', message);
-    if ([401, 403, 421].includes(status)) this.#add('unauthorized', `${status} ${slug} for ${from}`);
+  /** Records an incident if an HTTP request failed because the node was unavailable or the client was unauthorized. */
+  observeProblem({ slug, status, message }: HttpProblem, clientAddress = 'an unknown address'): void {
+    if (slug === 'unavailable') this.#addIncident('overload', message);
+
+    // The problem's message is left out here, because that of a 403 may name a key that other clients must not see.
+    if (UNAUTHORIZED_STATUSES.includes(status)) {
+      this.#addIncident('unauthorized', `${status} ${slug} for ${clientAddress}`);
+    }
   }
 
-  #add(kind: Kind, text: string, amount = 1, peer: NodeId | null = null): void {
-    const detail = text.slice(0, DETAIL_LENGTH_MAX).replaceAll(/\p{Cc}/gu, ' ');
-    const before = this.#running(kind)?.amount ?? 0;
-    this.#series.set(kind, { amount: before + amount, at: this.#clock.monotonicMs(), detail, peer });
+  #addIncident(kind: IncidentKind, text: string, amount = 1, peer: NodeId | null = null): void {
+    const detail = text.slice(0, MAX_DETAIL_LENGTH).replaceAll(CONTROL_CHARACTERS, ' ');
+    const previousAmount = this.#findActiveSeries(kind)?.amount ?? 0;
+    const lastAtMs = this.#clock.monotonicMs();
+    this.#seriesByKind.set(kind, { amount: previousAmount + amount, lastAtMs, detail, peer });
   }
 
-  #running(kind: Kind): Series | undefined {
-    const series = this.#series.get(kind);
-    return series !== undefined && this.#clock.monotonicMs() - series.at < QUIET_MS ? series : undefined;
+  #findActiveSeries(kind: IncidentKind): Series | undefined {
+    const series = this.#seriesByKind.get(kind);
+    if (series === undefined) return undefined;
+
+    const isActive = this.#clock.monotonicMs() - series.lastAtMs < SERIES_TIMEOUT_MS;
+    return isActive ? series : undefined;
   }
 }

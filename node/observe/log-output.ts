@@ -1,8 +1,10 @@
 /**
- * The streams behind winston's transports: standard output, and a file that rotating-file-stream rotates.
+ * Provides the streams to which the node's logger (logger.ts) writes: standard output, and a log file that is rotated
+ * by size.
  *
- * winston's own Console and File transports do not suit a node. They buffer without limit behind a
- * slow reader, and block on a stopped terminal. After one failed write, File stalls the whole logger.
+ * The Console and File transports of the winston logging library do not suit a server that must keep running. They
+ * buffer without limit when the reader is slow, and they block on a suspended terminal. After one failed write, the
+ * File transport stalls the whole logger.
  */
 import {
   appendFileSync,
@@ -19,209 +21,271 @@ import { setTimeout as sleep } from 'node:timers/promises';
 import { createStream } from 'rotating-file-stream';
 import { codeOf } from '../errors.ts';
 
-/** Why a line was lost: the reader is `slow` or `gone`, the disk is `full`, or writing `failed` in another way. */
+/**
+ * The reasons why a log line can be lost: the reader is too `slow`, the disk is `full`, the reader is `gone`, or
+ * writing `failed` for another reason.
+ */
 export const DROP_REASONS = ['slow', 'full', 'gone', 'failed'] as const;
 export type DropReason = (typeof DROP_REASONS)[number];
 
-/** Where log lines go. */
+/** A place to which log lines are written. */
 export interface Destination {
   readonly name: 'stdout' | 'file';
-  /** Called for the first line, and again after a failure. It may throw the system's error. */
+  /** Opens the stream. It is called for the first line, and again after a failure. It may throw a system error. */
   open(): Writable;
-  /** Hands text to the system without the event loop. It must not wait for a reader, and may throw. */
+  /**
+   * Passes text to the operating system without relying on the event loop, for a process that is about to exit. It must
+   * not wait for a reader, and it may throw.
+   */
   writeAtExit(text: string): void;
 }
 
 export interface LogOutputModules {
   readonly destination: Destination;
-  /** counts lost lines */
-  readonly dropped: (reason: DropReason, lines: number) => void;
-  /** called once when lines begin to be lost; `code` is the system's */
+  /** Called whenever lines are lost. */
+  readonly dropped: (reason: DropReason, lineCount: number) => void;
+  /** Called once when lines begin to be lost, with the system's error code. */
   readonly failed: (reason: DropReason, code: string) => void;
-  /** the line, with its line break, that reports lost lines */
-  readonly gapLine: (lines: number) => string;
+  /** Formats the log line that reports how many lines were lost, including its line break. */
+  readonly gapLine: (lineCount: number) => string;
 }
 
-/** In UTF-16 units; some 8,000 lines. That is hours of `info`, and little memory for the smallest container. */
-const QUEUE_MAX = 1_048_576;
-const RETRY_MS = 1_000;
+/**
+ * The limit for the total length of the queued lines, in UTF-16 code units. It allows about 8,000 lines, which is hours
+ * of logging at level `info`, and takes little memory even in the smallest container.
+ */
+const MAX_QUEUED_LENGTH = 1_048_576;
+
+/** The pause after a failed write. */
+const RETRY_DELAY_MS = 1_000;
 
 /**
- * A stream of lines that never blocks, fails or grows without bound. It drops lines when its queue is full, and for a
- * second after a failed write. When the destination works again, one line says how many are missing.
+ * A stream of log lines that never blocks, fails or grows without limit. It drops lines while its queue is full, and
+ * for one second after a failed write. When the destination works again, an extra line reports how many lines were
+ * lost.
  */
 export class LogOutput extends Writable {
-  readonly #modules: LogOutputModules;
+  readonly #dependencies: LogOutputModules;
+  /** The stream is null until the first write, and after a failed write. */
   #stream: Writable | null = null;
   #queue: string[] = [];
-  #queuedSize = 0;
-  /** the loop that empties the queue; null: it is idle */
-  #writing: Promise<void> | null = null;
-  /** set during the pause after a failed write */
+  #queuedLength = 0;
+  /** The running loop that empties the queue, or null while nothing is being written. */
+  #writeLoop: Promise<void> | null = null;
+  /** The current pause after a failed write, or null if there is none. */
   #pause: { readonly reason: DropReason; readonly timer: NodeJS.Timeout } | null = null;
-  /** lost lines that the destination has not been told about */
-  #missing = 0;
+  /** The number of lost lines that have not been reported in the log yet. */
+  #unreportedDropCount = 0;
   #failure: string | null = null;
-  /** a full disk may have taken only a part of the last line */
-  #mayBeCut = false;
+  /** Whether the destination may end in an incomplete line, because a full disk took only part of a write. */
+  #mayEndInPartialLine = false;
 
-  constructor(modules: LogOutputModules) {
+  constructor(dependencies: LogOutputModules) {
     super({ decodeStrings: false });
-    this.#modules = modules;
+    this.#dependencies = dependencies;
   }
 
-  /** Why lines are being lost, such as `file (ENOSPC)`; null: they are not. */
+  /** The reason why lines are currently being lost, such as `file (ENOSPC)`, or null if no lines are being lost. */
   get failure(): string | null {
     return this.#failure;
   }
 
-  override _write(line: string, _encoding: BufferEncoding, done: () => void): void {
-    if (this.#pause !== null) this.#drop(1, this.#pause.reason);
-    else if (this.#queuedSize + line.length > QUEUE_MAX) this.#drop(1, 'slow', 'EAGAIN');
-    else {
+  override _write(line: string, _encoding: BufferEncoding, callback: () => void): void {
+    if (this.#pause !== null) {
+      this.#recordDroppedLines(1, this.#pause.reason);
+    } else if (this.#queuedLength + line.length > MAX_QUEUED_LENGTH) {
+      this.#recordDroppedLines(1, 'slow', 'EAGAIN');
+    } else {
       this.#queue.push(line);
-      this.#queuedSize += line.length;
-      this.#start();
+      this.#queuedLength += line.length;
+      this.#startWriteLoop();
     }
-    done();
+    callback();
   }
 
-  /** Hands the queued lines to the system, for a process that exits now. */
+  /** Passes the queued lines to the operating system immediately, for a process that is about to exit. */
   flush(): void {
+    if (this.#queue.length === 0) return;
+
     try {
-      if (this.#queue.length > 0) this.#modules.destination.writeAtExit(this.#drainQueue().join(''));
+      const text = this.#drainQueue().join('');
+      this.#dependencies.destination.writeAtExit(text);
     } catch {
-      // The process exits, so the failure cannot be reported.
+      // The process is exiting, so the failure cannot be reported.
     }
   }
 
-  /** Resolves when the system has taken or refused every line, or after `budgetMs`. */
-  async close(budgetMs: number): Promise<void> {
-    const waiting = new AbortController();
-    await Promise.race([this.#writing, sleep(budgetMs, null, waiting)]);
-    waiting.abort();
-    // If a write is stalled, the stream closes when it ends.
-    void Promise.resolve(this.#writing).then(() => {
+  /** Resolves when the operating system has accepted or refused every line, or after `timeoutMs` at the latest. */
+  async close(timeoutMs: number): Promise<void> {
+    const timeoutController = new AbortController();
+    await Promise.race([this.#writeLoop, sleep(timeoutMs, null, { signal: timeoutController.signal })]);
+    timeoutController.abort();
+
+    // A write may still be stalled. The stream is closed in the background once that write has ended.
+    void Promise.resolve(this.#writeLoop).then(() => {
       clearTimeout(this.#pause?.timer);
       this.#stream?.end();
     });
   }
 
-  #start(): void {
-    this.#writing ??= this.#writeQueue();
+  #startWriteLoop(): void {
+    this.#writeLoop ??= this.#runWriteLoop();
   }
 
-  async #writeQueue(): Promise<void> {
+  /** Writes until the queue is empty and all lost lines have been reported, or until a write fails. */
+  async #runWriteLoop(): Promise<void> {
     do {
       const lines = this.#drainQueue();
-      const missing = this.#missing;
-      const gap = missing === 0 ? '' : this.#modules.gapLine(missing);
-      const error = await this.#send((this.#mayBeCut ? '\n' : '') + lines.join('') + gap);
+      const dropCount = this.#unreportedDropCount;
+      const dropNotice = dropCount === 0 ? '' : this.#dependencies.gapLine(dropCount);
+      const leadingBreak = this.#mayEndInPartialLine ? '\n' : '';
+
+      const error = await this.#tryWrite(leadingBreak + lines.join('') + dropNotice);
       if (error !== null) {
-        this.#pauseAfter(error, lines.length);
+        this.#handleWriteFailure(error, lines.length);
         break;
       }
-      this.#mayBeCut = false;
-      this.#missing -= missing;
-      if (this.#missing === 0) this.#failure = null;
-    } while (this.#queue.length > 0 || this.#missing > 0);
-    this.#writing = null;
+
+      this.#mayEndInPartialLine = false;
+      // More lines may have been lost during the write, so the count is not simply reset.
+      this.#unreportedDropCount -= dropCount;
+      if (this.#unreportedDropCount === 0) this.#failure = null;
+    } while (this.#queue.length > 0 || this.#unreportedDropCount > 0);
+
+    this.#writeLoop = null;
   }
 
-  /** @returns the error, or null */
-  async #send(text: string): Promise<unknown> {
+  /** Writes text to the destination. Resolves with the error if the write fails, and with null if it succeeds. */
+  async #tryWrite(text: string): Promise<unknown> {
     try {
-      // The callback of each write gets the error too.
-      const stream = (this.#stream ??= this.#modules.destination.open().on('error', () => undefined));
+      const stream = this.#getOrOpenStream();
       return await new Promise((resolve) => stream.write(text, (error) => resolve(error ?? null)));
     } catch (error) {
       return error;
     }
   }
 
-  #pauseAfter(error: unknown, lines: number): void {
+  #getOrOpenStream(): Writable {
+    if (this.#stream !== null) return this.#stream;
+
+    const stream = this.#dependencies.destination.open();
+    // An error event without a listener would crash the process. The callback of the failed write handles the error.
+    stream.on('error', () => undefined);
+    this.#stream = stream;
+    return stream;
+  }
+
+  /** Drops the lines of the failed write and all queued lines, and pauses before the next attempt. */
+  #handleWriteFailure(error: unknown, failedLineCount: number): void {
     const code = codeOf(error);
-    const reason = reasonOf(code);
+    const reason = toDropReason(code);
+    this.#stream = null;
+    if (reason === 'full') this.#mayEndInPartialLine = true;
+
     const retry = (): void => {
       this.#pause = null;
-      this.#start();
+      this.#startWriteLoop();
     };
-    this.#stream = null;
-    this.#mayBeCut ||= reason === 'full';
-    this.#pause = { reason, timer: setTimeout(retry, RETRY_MS).unref() };
-    this.#drop(lines + this.#drainQueue().length, reason, code);
+    this.#pause = { reason, timer: setTimeout(retry, RETRY_DELAY_MS).unref() };
+
+    const queuedLines = this.#drainQueue();
+    this.#recordDroppedLines(failedLineCount + queuedLines.length, reason, code);
   }
 
-  #drop(lines: number, reason: DropReason, code?: string): void {
-    this.#missing += lines;
-    this.#modules.dropped(reason, lines);
+  /**
+   * Counts lost lines, and reports the failure if it is new.
+   *
+   * @param code the system's error code. It is omitted for lines that are dropped during a pause.
+   */
+  #recordDroppedLines(lineCount: number, reason: DropReason, code?: string): void {
+    this.#unreportedDropCount += lineCount;
+    this.#dependencies.dropped(reason, lineCount);
     if (this.#failure !== null || code === undefined) return;
-    this.#failure = `${this.#modules.destination.name} (${code})`;
-    this.#modules.failed(reason, code);
+
+    this.#failure = `${this.#dependencies.destination.name} (${code})`;
+    this.#dependencies.failed(reason, code);
   }
 
+  /** Empties the queue, and returns its lines. */
   #drainQueue(): readonly string[] {
-    this.#queuedSize = 0;
+    this.#queuedLength = 0;
     return this.#queue.splice(0);
   }
 }
 
-function reasonOf(code: string): DropReason {
+function toDropReason(code: string): DropReason {
   if (['ENOSPC', 'EDQUOT', 'EFBIG'].includes(code)) return 'full';
-  return ['EPIPE', 'EIO', 'ENXIO', 'ECONNRESET', 'ENOTCONN'].includes(code) ? 'gone' : 'failed';
+  if (['EPIPE', 'EIO', 'ENXIO', 'ECONNRESET', 'ENOTCONN'].includes(code)) return 'gone';
+  return 'failed';
 }
 
-const STDOUT = 1;
-const ignore = (): void => undefined;
+const STDOUT_FD = 1;
+const ignoreError = (): void => undefined;
 
 /**
- * `process.stdout` never blocks on a pipe or a socket, but it does on a terminal or a file. A thread of Node's pool
- * writes to those. On Windows, a console must be written through `process.stdout`.
+ * Creates the destination for standard output.
+ *
+ * `process.stdout` never blocks on a pipe or a socket, but it does block on a terminal or a file. Terminals and files
+ * are therefore written with `writeFile`, which runs in Node's thread pool. Windows is the exception, because its
+ * console must be written through `process.stdout`.
  */
 export function standardOutput(): Destination {
-  const stats = process.platform === 'win32' ? null : fstatSync(STDOUT);
-  const isStream = stats === null || stats.isFIFO() || stats.isSocket();
-  if (isStream && !process.stdout.listeners('error').includes(ignore)) process.stdout.on('error', ignore);
-  const write = (text: string | Buffer, done: (error?: Error | null) => void): void => {
-    if (isStream) process.stdout.write(text, done);
-    else writeFile(STDOUT, text, done);
+  const stats = process.platform === 'win32' ? null : fstatSync(STDOUT_FD);
+  const usesProcessStdout = stats === null || stats.isFIFO() || stats.isSocket();
+
+  // An error event without a listener would crash the process. All loggers in the process share one such listener.
+  if (usesProcessStdout && !process.stdout.listeners('error').includes(ignoreError)) {
+    process.stdout.on('error', ignoreError);
+  }
+
+  const write = (text: string | Buffer, callback: (error?: Error | null) => void): void => {
+    if (usesProcessStdout) process.stdout.write(text, callback);
+    else writeFile(STDOUT_FD, text, callback);
   };
   return {
     name: 'stdout',
-    open: () => new Writable({ write: (bytes: Buffer, _encoding, done) => write(bytes, done) }),
-    writeAtExit: (text) => write(text, ignore),
+    open: () => new Writable({ write: (bytes: Buffer, _encoding, callback) => write(bytes, callback) }),
+    writeAtExit: (text) => write(text, ignoreError),
   };
 }
 
-/** With O_NONBLOCK, opening a FIFO does not wait for a reader. */
-const APPEND =
+/** The flags include O_NONBLOCK so that opening a named pipe does not wait for a reader. */
+const APPEND_FLAGS =
   constants.O_WRONLY | constants.O_APPEND | constants.O_CREAT | constants.O_NOCTTY | constants.O_NONBLOCK;
 
+/** The permission bits that allow everybody to read and write. */
+const READ_WRITE_PERMISSIONS = 0o666;
+
 /**
- * Appends to the file and creates its directory.
+ * Creates a destination that appends to a file. The file's directory is created if necessary.
  *
- * @param bytesMax a file of this size is renamed to `<path>.old`, and a new one begins; 0: never. Links, pipes and
- *   devices are not rotated
+ * @param maxBytes the size at which the file is renamed to `<path>.old` and a new file is started, or 0 to never
+ *   rotate. Symbolic links, pipes and devices are never rotated.
  */
-export function logFile(path: string, bytesMax: number): Destination {
-  let mayRotate = bytesMax > 0;
-  // Node takes numeric flags here, but its types allow only strings.
-  const flags = APPEND as unknown as string;
-  return {
-    name: 'file',
-    open: () => {
-      mkdirSync(dirname(path), { recursive: true });
-      const found = lstatSync(path, { throwIfNoEntry: false });
-      if (!mayRotate || found?.isFile() === false) return createWriteStream(path, { flags });
-      // A new file is as private as the one before it.
-      const mode = (found?.mode ?? 0o666) & 0o666;
-      const nameOf = (index: number | Date | null): string => (index ? `${path}.old` : path);
-      const stream = createStream(nameOf, { rotate: 1, size: `${bytesMax}B`, mode });
-      return stream.on('error', (error: NodeJS.ErrnoException) => {
-        // The file is a mount point, or its directory is read-only. A large log is better than none.
-        if (error.syscall === 'rename') mayRotate = false;
-      });
-    },
-    writeAtExit: (text) => appendFileSync(path, text, { flag: flags }),
+export function logFile(path: string, maxBytes: number): Destination {
+  let canRotate = maxBytes > 0;
+  // Node accepts numeric flags here, but its type declarations allow only strings.
+  const flags = APPEND_FLAGS as unknown as string;
+
+  const open = (): Writable => {
+    mkdirSync(dirname(path), { recursive: true });
+    const stats = lstatSync(path, { throwIfNoEntry: false });
+    const isSpecialFile = stats !== undefined && !stats.isFile();
+    if (!canRotate || isSpecialFile) return createWriteStream(path, { flags });
+
+    // A new file gets the permissions of the file that it replaces, so that a private log stays private.
+    const mode = stats === undefined ? READ_WRITE_PERMISSIONS : stats.mode & READ_WRITE_PERMISSIONS;
+    // rotating-file-stream passes a falsy index for the current file, and a positive index for a rotated file.
+    const getFileName = (index: number | Date | null): string => (index ? `${path}.old` : path);
+    const stream = createStream(getFileName, { rotate: 1, size: `${maxBytes}B`, mode });
+
+    stream.on('error', (error: NodeJS.ErrnoException) => {
+      // Renaming fails if the file is a mount point or its directory is read-only. Rotation is then switched off,
+      // because a large log is better than no log.
+      if (error.syscall === 'rename') canRotate = false;
+    });
+    return stream;
   };
+
+  return { name: 'file', open, writeAtExit: (text) => appendFileSync(path, text, { flag: flags }) };
 }

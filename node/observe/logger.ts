@@ -1,11 +1,13 @@
 /**
- * The node's log: winston, one line per message, to standard output and optionally to a file.
+ * Creates the node's logger, which is built on winston. It writes one line per message to standard output, and
+ * optionally to a file. There are two formats:
  *
  *   pretty   2026-11-23T00:49:04.123Z info  nodeA [STARTUP] P2P started successfully  port=9000
  *   json     {"at":"2026-…","level":"info","node":"nodeA","tag":"STARTUP","message":"P2P started…","port":9000}
  *
- * Control characters are escaped, so text from a peer cannot break a line. Fields with the name of a secret are not
- * written. The field `event` is for machines: pretty lines leave it out, because their message already describes it.
+ * Control characters are escaped, so text from a peer cannot break a line. If a field's name suggests a secret, its
+ * value is redacted. The field `event` is meant for machines, so the pretty format omits it: the message already
+ * describes the event.
  */
 import winston from 'winston';
 import type { LogFields, Logger } from '../ports.ts';
@@ -19,221 +21,301 @@ import {
   type DropReason,
 } from './log-output.ts';
 
-/** Settings that may change while the node runs. */
+/** The settings that may change while the node runs. */
 interface LogSettings {
   readonly level: 'error' | 'warn' | 'info' | 'debug';
   readonly format: 'pretty' | 'json';
-  /** the file is appended to, and its directory is created; null: no file */
+  /** The path of a file to append to, or null for no file. Its directory is created if necessary. */
   readonly file: string | null;
-  /** the size at which the file is rotated; 0 or absent: never */
+  /** The size at which the file is rotated. If it is 0 or omitted, the file is never rotated. */
   readonly fileBytesMax?: number;
 }
 
 export interface LoggerOptions extends LogSettings {
-  /** name of this node, written on every line */
+  /** The name of this node, which is written on every line. */
   readonly node: string;
-  /** default: standard output */
+  /** Replaces standard output as the main destination. */
   readonly out?: Destination;
 }
 
-/** The log, with the controls that the composition root needs. */
+/** A logger, together with the controls that the node's start-up and shutdown code needs. */
 export interface NodeLogger extends Logger {
-  /**
-   * Applies the settings. It always opens the file again, because the old one may have been moved by a log rotation.
-   */
+  /** Applies new settings. The file is always reopened, because an external log rotation may have moved it. */
   reload(settings: LogSettings): void;
-  /** Why lines are being lost, such as `file (ENOSPC)`; null: they are not. */
+  /** The reason why lines are currently being lost, such as `file (ENOSPC)`, or null if no lines are being lost. */
   readonly failure: string | null;
-  /** Lines that were lost since the start. */
+  /** Returns how many lines have been lost since the start, for each destination and reason. */
   dropped(): readonly DroppedLines[];
-  /** Writes synchronously as much as possible, for a process that exits now. */
+  /** Writes as many queued lines as possible synchronously, for a process that is about to exit. */
   flush(): void;
-  /** Resolves when the system has accepted every line, or after half a second. */
+  /** Resolves when the operating system has accepted every line, or after half a second at the latest. */
   close(): Promise<void>;
 }
 
-/** One series of `aethel_log_lines_dropped_total`. */
+/**
+ * The number of lines that one destination has lost for one reason. It is exported as a series of the metric
+ * `aethel_log_lines_dropped_total`.
+ */
 export interface DroppedLines {
   readonly sink: Destination['name'];
   readonly reason: DropReason;
   readonly lines: number;
 }
 
-const SINKS: readonly Destination['name'][] = ['stdout', 'file'];
+type LogLevel = LogSettings['level'];
 
-type Level = LogSettings['level'];
-type Info = winston.Logform.TransformableInfo;
+/** The object in which winston passes a log message from one format to the next. */
+type LogRecord = winston.Logform.TransformableInfo;
 
-/** Time for a slow reader to read the last lines, in ms. The whole stop may take five seconds. */
-const CLOSE_MS = 500;
-/** Where winston's formats put the finished line. */
-const MESSAGE = Symbol.for('message');
+/** A destination's stream, together with the winston transport that writes to it. */
+interface AttachedOutput {
+  readonly output: LogOutput;
+  readonly transport: winston.transport;
+}
 
-/** Never throws and never blocks, whatever happens to standard output or the file. */
+const DESTINATION_NAMES: readonly Destination['name'][] = ['stdout', 'file'];
+
+/** The time that a slow reader gets for the last lines. It is short, because the whole shutdown may take only 5 s. */
+const CLOSE_TIMEOUT_MS = 500;
+
+/** The property of a `LogRecord` in which winston's formats store the finished line. */
+const FORMATTED_LINE = Symbol.for('message');
+
+/** Creates a logger that never throws and never blocks, whatever happens to standard output or the file. */
 export function createLogger(options: LoggerOptions): NodeLogger {
-  const formatOf = ({ format }: LogSettings): winston.Logform.Format =>
-    winston.format.combine(
-      winston.format.timestamp(),
-      withoutSecrets(),
-      format === 'json' ? jsonFormat(options.node) : prettyFormat(options.node),
-      escapeControls(),
-    );
   const logger = winston.createLogger({
     level: options.level,
     levels: { error: 0, warn: 1, info: 2, debug: 3 },
-    format: formatOf(options),
+    format: createFormat(options, options.node),
   });
   let isClosed = false;
-  const writeUnguarded =
-    (level: Level) =>
-    (message: string, fields: LogFields = {}): void => {
-      // winston formats a line before it looks at the level.
+
+  const createUnguardedLogMethod = (level: LogLevel): Logger[LogLevel] => {
+    return (message: string, fields: LogFields = {}): void => {
+      // The level is checked here, because winston would format the line before it checks the level.
       if (!isClosed && logger.isLevelEnabled(level)) logger.log({ level, message, fields });
     };
-  const write = (level: Level): Logger[Level] =>
-    guardObserver('log', { error: writeUnguarded('error') }, writeUnguarded(level));
+  };
+  const createLogMethod = (level: LogLevel): Logger[LogLevel] => {
+    const fallbackLogger = { error: createUnguardedLogMethod('error') };
+    return guardObserver('log', fallbackLogger, createUnguardedLogMethod(level));
+  };
 
-  const dropped = SINKS.flatMap((sink) => DROP_REASONS.map((reason) => ({ sink, reason, lines: 0 })));
-  const attach = (destination: Destination): Attached => {
+  const dropCounters = DESTINATION_NAMES.flatMap((sink) =>
+    DROP_REASONS.map((reason) => ({ sink, reason, lines: 0 })),
+  );
+
+  const attachDestination = (destination: Destination): AttachedOutput => {
     const sink = destination.name;
     const output = new LogOutput({
       destination,
-      dropped: (reason, lines) => {
-        for (const one of dropped) if (one.sink === sink && one.reason === reason) one.lines += lines;
+      dropped: (reason, lineCount) => {
+        for (const counter of dropCounters) {
+          if (counter.sink === sink && counter.reason === reason) counter.lines += lineCount;
+        }
       },
-      failed: (reason, code) =>
-        write('warn')('log lines cannot be written', { tag: 'LOG', sink, reason, code }),
-      // This line goes to one output only, at every level.
-      gapLine: (lines) => {
-        const info = {
-          level: 'warn',
-          message: `${lines} log lines were dropped`,
-          fields: { tag: 'LOG', sink, lines },
-        };
-        return `${String((logger.format.transform(info) as Info)[MESSAGE])}\n`;
+      failed: (reason, code) => {
+        const warn = createLogMethod('warn');
+        warn('log lines cannot be written', { tag: 'LOG', sink, reason, code });
       },
+      gapLine: (lineCount) => formatDroppedLinesWarning(logger.format, sink, lineCount),
     });
+
     const transport = new winston.transports.Stream({ stream: output, eol: '\n' });
     logger.add(transport);
     return { output, transport };
   };
-  const attachFile = ({ file, fileBytesMax = 0 }: LogSettings): Attached | null =>
-    file === null ? null : attach(logFile(file, fileBytesMax));
-  const stdout = attach(options.out ?? standardOutput());
+
+  const attachFile = (settings: LogSettings): AttachedOutput | null => {
+    if (settings.file === null) return null;
+    return attachDestination(logFile(settings.file, settings.fileBytesMax ?? 0));
+  };
+
+  const stdout = attachDestination(options.out ?? standardOutput());
   let file = attachFile(options);
 
   return {
-    error: write('error'),
-    warn: write('warn'),
-    info: write('info'),
-    debug: write('debug'),
+    error: createLogMethod('error'),
+    warn: createLogMethod('warn'),
+    info: createLogMethod('info'),
+    debug: createLogMethod('debug'),
     reload: (settings) => {
       logger.level = settings.level;
-      logger.format = formatOf(settings);
-      const old = file;
+      logger.format = createFormat(settings, options.node);
+
+      const previousFile = file;
       file = attachFile(settings);
-      if (old === null) return;
-      logger.remove(old.transport);
-      void old.output.close(CLOSE_MS);
+      if (previousFile === null) return;
+      logger.remove(previousFile.transport);
+      void previousFile.output.close(CLOSE_TIMEOUT_MS);
     },
     get failure() {
       return stdout.output.failure ?? file?.output.failure ?? null;
     },
-    dropped: () => dropped,
+    dropped: () => dropCounters,
     flush: () => {
       stdout.output.flush();
       file?.output.flush();
     },
     close: async () => {
       isClosed = true;
-      await Promise.all([stdout.output.close(CLOSE_MS), file?.output.close(CLOSE_MS)]);
+      await Promise.all([stdout.output.close(CLOSE_TIMEOUT_MS), file?.output.close(CLOSE_TIMEOUT_MS)]);
     },
   };
 }
 
-interface Attached {
-  readonly output: LogOutput;
-  readonly transport: winston.transport;
+function createFormat(settings: LogSettings, nodeName: string): winston.Logform.Format {
+  return winston.format.combine(
+    winston.format.timestamp(),
+    sanitizeFields(),
+    settings.format === 'json' ? createJsonFormat(nodeName) : createPrettyFormat(nodeName),
+    escapeFormattedLine(),
+  );
 }
-
-/** The caller's fields stand apart in `fields`, so that none can replace winston's `level` or `message`. */
-function fieldsOf(info: Info): LogFields {
-  return info['fields'] as LogFields;
-}
-
-const withoutSecrets = winston.format((info) => {
-  const entries = Object.entries(fieldsOf(info)).filter(([, value]) => value !== undefined);
-  const fields = Object.fromEntries(entries.map(([name, value]) => [name, plain(name, value, 0)]));
-  return { ...info, fields };
-});
-
-function prettyFormat(node: string): winston.Logform.Format {
-  return winston.format.printf((info) => {
-    const { tag, event: _, ...facts } = fieldsOf(info);
-    const label = tag === undefined ? '' : `[${tag}] `;
-    const words = Object.entries(facts).map(([name, value]) => `${name}=${wordOf(value)}`);
-    const tail = words.length === 0 ? '' : `  ${words.join(' ')}`;
-    return `${String(info['timestamp'])} ${info.level.padEnd(5)} ${node} ${label}${String(info.message)}${tail}`;
-  });
-}
-
-/** A field that has the name of one of the line's own gets an underscore. */
-function jsonFormat(node: string): winston.Logform.Format {
-  const flatten = winston.format((info) => {
-    const { tag, ...facts } = fieldsOf(info);
-    const line: Info = { at: info['timestamp'], level: info.level, node, tag, message: info.message };
-    for (const [name, value] of Object.entries(facts))
-      line[Object.hasOwn(line, name) ? `${name}_` : name] = value;
-    return Object.assign(line, { [Symbol.for('level')]: info.level });
-  });
-  return winston.format.combine(flatten(), winston.format.json({ deterministic: false }));
-}
-
-const escapeControls = winston.format((info) =>
-  Object.assign(info, { [MESSAGE]: oneLine(String(info[MESSAGE])) }),
-);
 
 /**
- * Names of fields whose values are never written: clusterKey, apiToken, seed, … It does not match publicKey and
- * record_key, which are not secret.
+ * Formats the line that reports lost lines. The line bypasses the logger, because it must go only to the destination
+ * that lost the lines, and must be written at every log level.
  */
-const SECRET = /keys?$|token|secret|seed|password|passphrase|authorization/i;
-const DEPTH_MAX = 5;
-const ITEMS_MAX = 50;
+function formatDroppedLinesWarning(
+  format: winston.Logform.Format,
+  sink: Destination['name'],
+  lineCount: number,
+): string {
+  const record = {
+    level: 'warn',
+    message: `${lineCount} log lines were dropped`,
+    fields: { tag: 'LOG', sink, lines: lineCount },
+  };
+  const formattedRecord = format.transform(record) as LogRecord;
+  return `${String(formattedRecord[FORMATTED_LINE])}\n`;
+}
 
-/** A limited copy that JSON can represent, without secrets. */
-function plain(name: string, value: unknown, depth: number): unknown {
+/**
+ * Returns the fields that the caller passed with a message. They are kept in a property of their own, so that they
+ * cannot overwrite winston's `level` or `message`.
+ */
+function getFields(record: LogRecord): LogFields {
+  return record['fields'] as LogFields;
+}
+
+/** A winston format that removes undefined fields, and applies `sanitizeValue` to the other fields. */
+const sanitizeFields = winston.format((record) => {
+  const definedEntries = Object.entries(getFields(record)).filter(([, value]) => value !== undefined);
+  const fields = Object.fromEntries(
+    definedEntries.map(([name, value]) => [name, sanitizeValue(name, value, 0)]),
+  );
+  return { ...record, fields };
+});
+
+function createPrettyFormat(nodeName: string): winston.Logform.Format {
+  return winston.format.printf((record) => {
+    // The field `event` is extracted only to leave it out.
+    const { tag, event: _event, ...otherFields } = getFields(record);
+    const tagText = tag === undefined ? '' : `[${tag}] `;
+    const fieldTexts = Object.entries(otherFields).map(
+      ([name, value]) => `${name}=${formatFieldValue(value)}`,
+    );
+    const fieldsText = fieldTexts.length === 0 ? '' : `  ${fieldTexts.join(' ')}`;
+
+    const timestamp = String(record['timestamp']);
+    const paddedLevel = record.level.padEnd(5);
+    return `${timestamp} ${paddedLevel} ${nodeName} ${tagText}${String(record.message)}${fieldsText}`;
+  });
+}
+
+/**
+ * Creates the JSON format, in which the caller's fields stand at the top level of the object. If a field has the name
+ * of a built-in field, such as `node`, an underscore is appended to its name.
+ */
+function createJsonFormat(nodeName: string): winston.Logform.Format {
+  const flattenFields = winston.format((record) => {
+    const { tag, ...otherFields } = getFields(record);
+    const flatRecord: LogRecord = {
+      at: record['timestamp'],
+      level: record.level,
+      node: nodeName,
+      tag,
+      message: record.message,
+    };
+
+    for (const [name, value] of Object.entries(otherFields)) {
+      const uniqueName = Object.hasOwn(flatRecord, name) ? `${name}_` : name;
+      flatRecord[uniqueName] = value;
+    }
+
+    // winston's transports read the level from this symbol.
+    flatRecord[Symbol.for('level')] = record.level;
+    return flatRecord;
+  });
+  return winston.format.combine(flattenFields(), winston.format.json({ deterministic: false }));
+}
+
+/** A winston format that escapes the control characters in the finished line. */
+const escapeFormattedLine = winston.format((record) => {
+  record[FORMATTED_LINE] = escapeControlCharacters(String(record[FORMATTED_LINE]));
+  return record;
+});
+
+/** Matches the names of fields whose values are never written, such as `clusterKey`, `apiToken` and `seed`. */
+const SECRET_NAME_PATTERN = /keys?$|token|secret|seed|password|passphrase|authorization/i;
+
+/** Matches names that look like secrets but are not, such as `publicKey` and `record_key`. */
+const PUBLIC_NAME_PATTERN = /(public|record)[-_]?keys?$/i;
+
+/** Objects that are nested more deeply than this are replaced by an ellipsis. */
+const MAX_DEPTH = 5;
+
+/** Arrays and objects are truncated to this many items. */
+const MAX_ITEMS = 50;
+
+/**
+ * Returns a copy of a value that is safe to log: it has no secrets, its size is limited, and JSON can represent it.
+ *
+ * @param name the name of the field that holds the value, which decides whether the value is a secret
+ */
+function sanitizeValue(name: string, value: unknown, depth: number): unknown {
   if (isSecretName(name)) return '[redacted]';
-  if (typeof value === 'bigint' || typeof value === 'symbol' || typeof value === 'function')
-    return String(value);
+
+  const isUnsupportedByJson =
+    typeof value === 'bigint' || typeof value === 'symbol' || typeof value === 'function';
+  if (isUnsupportedByJson) return String(value);
   if (typeof value !== 'object' || value === null) return value;
-  if (depth >= DEPTH_MAX) return '…';
+
+  if (depth >= MAX_DEPTH) return '…';
   if (value instanceof Uint8Array) return `<${value.length} bytes>`;
   if (value instanceof Date) return Number.isNaN(value.getTime()) ? 'invalid date' : value.toISOString();
-  if (value instanceof Error) {
-    const code = 'code' in value ? { code: plain('code', value.code, depth + 1) } : {};
-    const cause = value.cause === undefined ? {} : { cause: plain('cause', value.cause, depth + 1) };
-    return { name: value.name, message: value.message, ...code, stack: value.stack, ...cause };
-  }
-  if (Array.isArray(value)) return value.slice(0, ITEMS_MAX).map((item) => plain('', item, depth + 1));
-  const entries = Object.entries(value).slice(0, ITEMS_MAX);
-  return Object.fromEntries(entries.map(([inner, item]) => [inner, plain(inner, item, depth + 1)]));
+  if (value instanceof Error) return sanitizeError(value, depth);
+  if (Array.isArray(value))
+    return value.slice(0, MAX_ITEMS).map((item) => sanitizeValue('', item, depth + 1));
+
+  const entries = Object.entries(value).slice(0, MAX_ITEMS);
+  return Object.fromEntries(entries.map(([key, item]) => [key, sanitizeValue(key, item, depth + 1)]));
+}
+
+function sanitizeError(error: Error, depth: number): object {
+  const fields: Record<string, unknown> = { name: error.name, message: error.message };
+  if ('code' in error) fields.code = sanitizeValue('code', error.code, depth + 1);
+  fields.stack = error.stack;
+  if (error.cause !== undefined) fields.cause = sanitizeValue('cause', error.cause, depth + 1);
+  return fields;
 }
 
 function isSecretName(name: string): boolean {
-  return SECRET.test(name) && !/(public|record)[-_]?keys?$/i.test(name);
+  return SECRET_NAME_PATTERN.test(name) && !PUBLIC_NAME_PATTERN.test(name);
 }
 
-function wordOf(value: unknown): string {
-  if (typeof value === 'string' && /^[\w./:@→+-]+$/.test(value)) return value;
-  return JSON.stringify(value);
+/** Formats a value for the pretty format. A simple word is written as it is, and any other value as JSON. */
+function formatFieldValue(value: unknown): string {
+  const isSimpleWord = typeof value === 'string' && /^[\w./:@→+-]+$/.test(value);
+  return isSimpleWord ? value : JSON.stringify(value);
 }
 
-/** Control characters (line breaks, terminal escapes, direction overrides) become visible escapes. */
-function oneLine(text: string): string {
+/** Replaces line breaks, terminal escapes and text direction overrides with visible `\uXXXX` escapes. */
+function escapeControlCharacters(text: string): string {
   return text.replace(
     // eslint-disable-next-line no-control-regex
     /[\u0000-\u001f\u007f-\u009f\u2028\u2029\u202a-\u202e\u2066-\u2069]/g,
-    (char) => `\\u${char.charCodeAt(0).toString(16).padStart(4, '0')}`,
+    (character) => `\\u${character.charCodeAt(0).toString(16).padStart(4, '0')}`,
   );
 }

@@ -1,6 +1,13 @@
 /**
- * The node's metrics for Prometheus, in a registry of their own. Counters follow events, gauges are read from the
- * status at each scrape, and durations are passed in. Labels have few fixed values: never a peer, a key or free text.
+ * Defines the node's Prometheus metrics, in a registry that belongs to this node alone. Counters are incremented by
+ * events, gauges are read from the node's status at each scrape, and durations are reported by the code that measures
+ * them. Each label has a few fixed values, and never contains a peer id, a key or free text.
+ *
+ * Some terms that the metrics use:
+ * - A lung is one of the node's two transports, P2P or HTTP. The sync mode is the lung that currently carries data.
+ * - The core is the node's protocol logic, which handles one input in each step.
+ * - A reconciliation is a session in which two nodes compare their states and repair the difference. The label `rung`
+ *   is the strategy that the session used.
  */
 import { Counter, Gauge, Histogram, Registry, collectDefaultMetrics } from 'prom-client';
 import type { ProblemSlug } from '../errors.ts';
@@ -14,29 +21,33 @@ import { VERSION } from '../version.ts';
 import type { Traces } from './traces.ts';
 
 export interface MetricsModules {
-  /** null until the node is assembled */
+  /** Returns the node's current status, or null while the node is still being assembled. */
   readonly status: () => NodeStatus | null;
-  /** all conditions that the status may have */
+  /** Returns all health checks, so that a check that finds no problem can be reported as 0. */
   readonly checks?: () => readonly Pick<Check, 'name' | 'blocksReadiness'>[];
-  /** the TLS certificates in use */
+  /** Returns the TLS certificates that are in use, each with the name of its setting and its expiry time. */
   readonly certificates?: () => readonly { readonly setting: string; readonly untilMs: number }[];
-  /** log lines that were lost since the start */
+  /** Returns how many log lines have been lost since the start. */
   readonly dropped?: () => readonly DroppedLines[];
-  /** reports a value that a metric refuses; absent: the value is dropped silently */
+  /** Receives an error when a metric rejects a value. Without a logger, such a value is dropped silently. */
   readonly logger?: Pick<Logger, 'error'>;
 }
 
 export interface MetricsOptions {
-  /** CPU, memory, event loop and garbage collection of the process; default true */
+  /**
+   * Whether to include the process's metrics for CPU, memory, the event loop and garbage collection. The default is
+   * true.
+   */
   readonly withProcess?: boolean;
 }
 
-/** The outcome of a write. `failed`: it was not acknowledged. */
+/** The outcome of a write. `failed` means that the write ended with an error and was not acknowledged. */
 type WriteResult = 'ok' | Extract<WriteOutcome, { ok: false }>['reason'] | 'failed';
 
-const MODES: readonly SyncMode[] = ['P2P', 'HTTP', 'NONE'];
-/** The core's reasons for a mode change. Any other reason is counted as `other`. */
-const SWITCH_REASONS = [
+const SYNC_MODES: readonly SyncMode[] = ['P2P', 'HTTP', 'NONE'];
+
+/** The known reasons for a change of the sync mode. Any other reason is counted as `other`. */
+const MODE_CHANGE_REASONS = [
   'p2p_reaches_members',
   'p2p_silent_http_answers',
   'both_lungs_silent',
@@ -45,190 +56,239 @@ const SWITCH_REASONS = [
   'forced_p2p_reaches_nobody',
   'forced_http_reaches_nobody',
 ];
+
 const LUNGS: readonly LungName[] = ['p2p', 'http'];
 const LINK_STATES: readonly LinkState[] = ['unknown', 'alive', 'suspect', 'dead'];
-/** Steps take microseconds; one above 10 ms delays heartbeats. */
-const STEP_BUCKETS = [0.000_01, 0.000_05, 0.000_1, 0.000_5, 0.001, 0.005, 0.01, 0.05, 0.1, 0.5];
-/** A flush takes 0.2–0.3 ms on the reference machine. */
-const COMMIT_BUCKETS = [0.000_25, 0.000_5, 0.001, 0.002_5, 0.005, 0.01, 0.025, 0.05, 0.1, 0.5, 2];
-const EXCHANGE_BUCKETS = [0.001, 0.005, 0.01, 0.025, 0.05, 0.1, 0.25, 0.5, 1, 5];
 
-/** The metrics of one node. docs/reference/metrics.md lists them; their names are a contract. */
+/** A step of the core normally takes microseconds. A step that takes more than 10 ms delays heartbeats. */
+const STEP_BUCKETS_SECONDS = [0.000_01, 0.000_05, 0.000_1, 0.000_5, 0.001, 0.005, 0.01, 0.05, 0.1, 0.5];
+
+/** A flush to disk takes 0.2–0.3 ms on the machine that runs the project's benchmarks. */
+const COMMIT_BUCKETS_SECONDS = [0.000_25, 0.000_5, 0.001, 0.002_5, 0.005, 0.01, 0.025, 0.05, 0.1, 0.5, 2];
+
+const RECONCILIATION_BUCKETS_SECONDS = [0.001, 0.005, 0.01, 0.025, 0.05, 0.1, 0.25, 0.5, 1, 5];
+
+/** How often the event loop's delay is sampled. The default of 10 ms would wake an idle node 100 times a second. */
+const EVENT_LOOP_SAMPLE_INTERVAL_MS = 1_000;
+
+/**
+ * Holds the metrics of one node. docs/reference/metrics.md lists them. Users depend on their names, which therefore
+ * must not change.
+ */
 export class NodeMetrics {
   readonly #registry = new Registry();
-  readonly #modules: MetricsModules;
+  readonly #dependencies: MetricsModules;
 
-  readonly #switches = this.#counter('aethel_mode_switches_total', 'Changes of sync_mode', [
+  readonly #modeChanges = this.#createCounter('aethel_mode_switches_total', 'Changes of sync_mode', [
     'from',
     'to',
     'reason',
   ]);
-  readonly #rootChanges = this.#counter(
+  readonly #rootChanges = this.#createCounter(
     'aethel_root_changes_total',
     'Changes of the Merkle root, by the source of the records',
     ['cause'],
   );
-  readonly #linkChanges = this.#counter(
+  readonly #peerHealthChanges = this.#createCounter(
     'aethel_peer_changes_total',
     'Changes of the health of a peer over a lung',
     ['lung', 'to'],
   );
-  readonly #lungChanges = this.#counter('aethel_lung_changes_total', 'Lungs that came up or went down', [
+  readonly #lungChanges = this.#createCounter(
+    'aethel_lung_changes_total',
+    'Lungs that came up or went down',
+    ['lung', 'state'],
+  );
+  readonly #divergences = this.#createCounter('aethel_divergences_total', 'Peers found with another root', [
     'lung',
-    'state',
   ]);
-  readonly #divergences = this.#counter('aethel_divergences_total', 'Peers found with another root', [
-    'lung',
-  ]);
-  readonly #reconciliations = this.#counter('aethel_reconciliations_total', 'Reconciliations ended', [
+  readonly #reconciliations = this.#createCounter('aethel_reconciliations_total', 'Reconciliations ended', [
     'lung',
     'rung',
     'outcome',
   ]);
-  readonly #rungs = this.#counter(
+  readonly #reconciliationStrategies = this.#createCounter(
     'aethel_reconciliation_rungs_total',
     'Strategies of anti-entropy that sessions used',
     ['lung', 'rung', 'reason'],
   );
-  readonly #hedged = this.#counter(
+  readonly #recordsPushedOverHttp = this.#createCounter(
     'aethel_hedged_records_total',
     'Fresh records sent over HTTP, in P2P mode, to members that gossip does not reach',
     [],
   );
-  readonly #reconciled = this.#counter('aethel_reconciled_records_total', 'Records moved by reconciliation', [
-    'lung',
-    'direction',
-  ]);
-  readonly #conflicts = this.#counter('aethel_conflicts_total', 'Keys found with concurrent writes', []);
-  readonly #disputed = this.#counter(
+  readonly #reconciledRecords = this.#createCounter(
+    'aethel_reconciled_records_total',
+    'Records moved by reconciliation',
+    ['lung', 'direction'],
+  );
+  readonly #conflicts = this.#createCounter(
+    'aethel_conflicts_total',
+    'Keys found with concurrent writes',
+    [],
+  );
+  readonly #disputedValues = this.#createCounter(
     'aethel_disputed_values_total',
     'Values kept although a member says that they were replaced or deleted: no signature shows it',
     [],
   );
-  readonly #damaged = this.#counter(
+  readonly #damagedValues = this.#createCounter(
     'aethel_damaged_values_total',
     'Large values that the scrub or a reader found damaged in the store',
     [],
   );
-  readonly #refused = this.#counter('aethel_refused_total', 'Peers and messages that were refused', [
+  readonly #refusals = this.#createCounter('aethel_refused_total', 'Peers and messages that were refused', [
     'lung',
     'what',
   ]);
-  readonly #problems = this.#counter(
+  readonly #httpProblems = this.#createCounter(
     'aethel_http_problems_total',
     'Requests of clients that ended with a problem',
     ['problem'],
   );
-  readonly #bytes = this.#counter(
+  readonly #lungBytes = this.#createCounter(
     'aethel_lung_bytes_total',
     'Bytes between members: for HTTP all socket bytes inside TLS, for P2P payloads except relayed gossip',
     ['lung', 'direction', 'kind'],
   );
-  readonly #logLines = this.#counter('aethel_log_lines_dropped_total', 'Log lines that were not written', [
-    'sink',
-    'reason',
+  readonly #droppedLogLines = this.#createCounter(
+    'aethel_log_lines_dropped_total',
+    'Log lines that were not written',
+    ['sink', 'reason'],
+  );
+  readonly #auditEvents = this.#createCounter('aethel_audit_events_total', 'Lines added to the audit log', [
+    'action',
   ]);
-  readonly #audited = this.#counter('aethel_audit_events_total', 'Lines added to the audit log', ['action']);
-  readonly #writes = this.#counter('aethel_writes_total', 'Entries that clients asked this node to write', [
-    'outcome',
-  ]);
+  readonly #writtenEntries = this.#createCounter(
+    'aethel_writes_total',
+    'Entries that clients asked this node to write',
+    ['outcome'],
+  );
 
-  readonly #step = this.#histogram('aethel_step_duration_seconds', 'One step of the core', STEP_BUCKETS);
-  readonly #commit = this.#histogram(
+  readonly #stepDuration = this.#createHistogram(
+    'aethel_step_duration_seconds',
+    'One step of the core',
+    STEP_BUCKETS_SECONDS,
+  );
+  readonly #commitDuration = this.#createHistogram(
     'aethel_commit_duration_seconds',
     'Time from the request of a commit until it is durable',
-    COMMIT_BUCKETS,
+    COMMIT_BUCKETS_SECONDS,
   );
-  readonly #write = this.#histogram(
+  readonly #writeDuration = this.#createHistogram(
     'aethel_write_duration_seconds',
     'Time from the request of a write until it is acknowledged',
-    COMMIT_BUCKETS,
+    COMMIT_BUCKETS_SECONDS,
   );
-  readonly #reconciliation = this.#histogram(
+  readonly #reconciliationDuration = this.#createHistogram(
     'aethel_reconciliation_duration_seconds',
     'One reconciliation',
-    EXCHANGE_BUCKETS,
+    RECONCILIATION_BUCKETS_SECONDS,
   );
 
-  readonly #mode = this.#gauge('aethel_sync_mode', '1 for the mode the node is in', ['mode']);
-  readonly #unready = this.#gauge('aethel_not_ready', '1 for each reason why the node is not ready', [
-    'reason',
-  ]);
-  readonly #members = this.#gauge(
+  readonly #syncMode = this.#createGauge('aethel_sync_mode', '1 for the mode the node is in', ['mode']);
+  readonly #notReadyReasons = this.#createGauge(
+    'aethel_not_ready',
+    '1 for each reason why the node is not ready',
+    ['reason'],
+  );
+  readonly #memberCounts = this.#createGauge(
     'aethel_members',
     'Members: how many count for w=, and how many are silent',
     ['state'],
   );
-  readonly #zone = this.#gauge('aethel_zone_info', 'Always 1; the label is the zone of this node', ['zone']);
-  readonly #zones = this.#gauge(
+  readonly #zoneInfo = this.#createGauge('aethel_zone_info', 'Always 1; the label is the zone of this node', [
+    'zone',
+  ]);
+  readonly #zoneMemberCounts = this.#createGauge(
     'aethel_zone_members',
     'Members in each zone: how many count for w=, and how many of them would answer now',
     ['zone', 'state'],
   );
-  readonly #warnings = this.#gauge('aethel_warnings', 'What an operator should look at; see /ready', []);
-  readonly #degraded = this.#gauge('aethel_degraded', '1 for each warning that the node has', ['condition']);
-  readonly #expiry = this.#gauge(
+  readonly #warningCount = this.#createGauge(
+    'aethel_warnings',
+    'What an operator should look at; see /ready',
+    [],
+  );
+  readonly #degradedConditions = this.#createGauge(
+    'aethel_degraded',
+    '1 for each warning that the node has',
+    ['condition'],
+  );
+  readonly #certificateExpiry = this.#createGauge(
     'aethel_certificate_expiry_timestamp_seconds',
     'When the first TLS certificate in the file of this setting expires',
     ['setting'],
   );
-  readonly #keys = this.#gauge('aethel_state_keys', 'Keys that have a value', []);
-  readonly #siblings = this.#gauge(
+  readonly #keyCount = this.#createGauge('aethel_state_keys', 'Keys that have a value', []);
+  readonly #siblingCount = this.#createGauge(
     'aethel_state_siblings',
     'Concurrent values that lost, and stay until the next write of their key',
     [],
   );
-  readonly #tombstones = this.#gauge('aethel_state_tombstones', 'Deletes that are not purged yet', []);
-  readonly #used = this.#gauge('aethel_state_bytes', 'Approximate size of the records', ['in']);
-  readonly #usedMax = this.#gauge(
+  readonly #tombstoneCount = this.#createGauge(
+    'aethel_state_tombstones',
+    'Deletes that are not purged yet',
+    [],
+  );
+  readonly #stateBytes = this.#createGauge('aethel_state_bytes', 'Approximate size of the records', ['in']);
+  readonly #maxStateBytes = this.#createGauge(
     'aethel_state_bytes_max',
     'What the records may take; absent where there is no limit',
     ['in'],
   );
-  readonly #peers = this.#gauge('aethel_peers', 'Peers by their health over a lung', ['lung', 'state']);
-  readonly #unequal = this.#gauge(
+  readonly #peerCounts = this.#createGauge('aethel_peers', 'Peers by their health over a lung', [
+    'lung',
+    'state',
+  ]);
+  readonly #divergedPeerCount = this.#createGauge(
     'aethel_unequal_peers',
     'Peers whose root differed from ours when they were last heard',
     [],
   );
-  readonly #confirmed = this.#gauge(
+  readonly #confirmedRecords = this.#createGauge(
     'aethel_confirmed_records',
     'Records ever stored here that the slowest peer has confirmed',
     [],
   );
-  readonly #evidence = this.#gauge(
+  readonly #lastSeenAge = this.#createGauge(
     'aethel_evidence_age_seconds',
     'Age of the newest evidence over a lung; absent while there is none',
     ['lung'],
   );
 
-  constructor(modules: MetricsModules, options: MetricsOptions = {}) {
-    this.#modules = modules;
-    this.#gauge('aethel_build_info', 'Always 1; the label is the version', ['version']).set(
-      { version: VERSION },
-      1,
-    );
-    // The default of 10 ms would wake an idle node a hundred times a second.
-    const eventLoopMonitoringPrecision = 1_000;
-    if (options.withProcess ?? true)
-      collectDefaultMetrics({ register: this.#registry, eventLoopMonitoringPrecision });
+  constructor(dependencies: MetricsModules, options: MetricsOptions = {}) {
+    this.#dependencies = dependencies;
+
+    const buildInfo = this.#createGauge('aethel_build_info', 'Always 1; the label is the version', [
+      'version',
+    ]);
+    buildInfo.set({ version: VERSION }, 1);
+
+    const { withProcess = true } = options;
+    if (withProcess) {
+      collectDefaultMetrics({
+        register: this.#registry,
+        eventLoopMonitoringPrecision: EVENT_LOOP_SAMPLE_INTERVAL_MS,
+      });
+    }
   }
 
-  observe(dated: DatedEvent): void {
-    const { event } = dated;
+  /** Updates the counters for an event of the core. */
+  observe({ event }: DatedEvent): void {
     switch (event.type) {
       case 'mode':
-        this.#switches.inc({
+        this.#modeChanges.inc({
           from: event.from,
           to: event.to,
-          reason: SWITCH_REASONS.includes(event.reason) ? event.reason : 'other',
+          reason: MODE_CHANGE_REASONS.includes(event.reason) ? event.reason : 'other',
         });
         return;
       case 'lung':
         this.#lungChanges.inc({ lung: event.lung, state: event.state });
         return;
       case 'peer':
-        this.#linkChanges.inc({ lung: event.lung, to: event.to });
+        this.#peerHealthChanges.inc({ lung: event.lung, to: event.to });
         return;
       case 'root':
         this.#rootChanges.inc({ cause: event.cause });
@@ -238,28 +298,29 @@ export class NodeMetrics {
         return;
       case 'reconciliation':
         this.#reconciliations.inc({ lung: event.lung, rung: event.strategy, outcome: event.outcome });
-        this.#reconciled.inc({ lung: event.lung, direction: 'pulled' }, event.pulled);
-        this.#reconciled.inc({ lung: event.lung, direction: 'pushed' }, event.pushed);
-        this.#reconciliation.observe(event.tookMs / 1000);
+        this.#reconciledRecords.inc({ lung: event.lung, direction: 'pulled' }, event.pulled);
+        this.#reconciledRecords.inc({ lung: event.lung, direction: 'pushed' }, event.pushed);
+        this.#reconciliationDuration.observe(event.tookMs / 1000);
         return;
       case 'hedged':
-        this.#hedged.inc(event.records);
+        this.#recordsPushedOverHttp.inc(event.records);
         return;
       case 'strategy':
-        this.#rungs.inc({ lung: event.lung, rung: event.strategy, reason: event.reason });
+        this.#reconciliationStrategies.inc({ lung: event.lung, rung: event.strategy, reason: event.reason });
         return;
       case 'damaged':
-        this.#damaged.inc(event.values);
+        this.#damagedValues.inc(event.values);
         return;
       case 'disputed':
-        this.#disputed.inc(event.records);
+        this.#disputedValues.inc(event.records);
         return;
       case 'conflict':
         this.#conflicts.inc();
         return;
       case 'refused':
-        this.#refused.inc({ lung: event.lung, what: event.what });
+        this.#refusals.inc({ lung: event.lung, what: event.what });
         return;
+      // The remaining events have no metric.
       case 'forced':
       case 'limited':
       case 'crowded':
@@ -277,127 +338,177 @@ export class NodeMetrics {
   }
 
   observeAudit({ action }: OperatorAction): void {
-    this.#audited.inc({ action });
+    this.#auditEvents.inc({ action });
   }
 
   observeProblem(problem: ProblemSlug): void {
-    this.#problems.inc({ problem });
+    this.#httpProblems.inc({ problem });
   }
 
   observeStep(seconds: number): void {
-    this.#step.observe(seconds);
+    this.#stepDuration.observe(seconds);
   }
 
   observeFlush(seconds: number): void {
-    this.#commit.observe(seconds);
+    this.#commitDuration.observe(seconds);
   }
 
-  observeWrite(outcome: WriteResult, entries: number, seconds: number): void {
-    this.#writes.inc({ outcome }, entries);
-    if (outcome === 'ok') this.#write.observe(seconds);
+  observeWrite(outcome: WriteResult, entryCount: number, seconds: number): void {
+    this.#writtenEntries.inc({ outcome }, entryCount);
+    if (outcome === 'ok') this.#writeDuration.observe(seconds);
   }
 
-  /** The function with which a lung reports the bytes that it sends and receives. */
+  /** Returns the function with which a lung reports the bytes that it sends and receives. */
   bytesOf(lung: LungName): CountBytes {
-    return (direction, kind, bytes) => this.#bytes.inc({ lung, direction, kind }, bytes);
+    return (direction, kind, bytes) => this.#lungBytes.inc({ lung, direction, kind }, bytes);
   }
 
-  /** Prometheus text format 0.0.4. */
+  /** Updates the gauges, and returns all metrics in version 0.0.4 of Prometheus's text format. */
   text(): Promise<string> {
-    this.#readStatus();
-    this.#logLines.reset();
-    for (const { sink, reason, lines } of this.#modules.dropped?.() ?? [])
-      this.#logLines.inc({ sink, reason }, lines);
+    this.#updateGauges();
+
+    // The logger keeps the totals itself. A counter cannot be set, so it is reset and then incremented by each total.
+    this.#droppedLogLines.reset();
+    const droppedLines = this.#dependencies.dropped?.() ?? [];
+    for (const { sink, reason, lines } of droppedLines) this.#droppedLogLines.inc({ sink, reason }, lines);
+
     return this.#registry.metrics();
   }
 
-  /** All registered metrics. prom-client's types omit `labelNames`, and call `type` a number. */
+  /**
+   * Returns the definitions of all registered metrics, for the generated documentation. They are typed as plain objects
+   * because prom-client's type is wrong: it omits `labelNames`, and declares `type` as a number.
+   */
   definitions(): readonly object[] {
     return this.#registry.getMetricsAsArray();
   }
 
-  #readStatus(): void {
-    const status = this.#modules.status();
+  #updateGauges(): void {
+    const status = this.#dependencies.status();
     if (status === null) return;
-    this.#keys.set(status.size);
-    this.#siblings.set(status.siblings);
-    this.#tombstones.set(status.tombstones);
-    this.#unequal.set(status.peers.filter(({ root }) => root !== null && root !== status.root).length);
-    const serials = status.peers
-      .filter(({ peerId, root }) => root !== null && (status.members.activeView?.includes(peerId) ?? true))
-      .map(({ stableSerial }) => stableSerial);
-    this.#confirmed.set(serials.length === 0 ? 0 : Math.min(...serials));
-    this.#readConditions(status);
-    this.#members.set({ state: 'counted' }, status.members.counted);
-    // A member that stopped on purpose is silent too, but soon stops counting.
-    const silent = status.members.absent.filter(({ countsUntilMs }) => countsUntilMs !== null);
-    this.#members.set({ state: 'silent' }, silent.length);
-    this.#readZones(status);
-    for (const where of ['memory', 'store'] as const) {
-      const { bytes, bytesMax } = status.usage[where];
-      this.#used.set({ in: where }, bytes);
-      if (Number.isFinite(bytesMax)) this.#usedMax.set({ in: where }, bytesMax);
-    }
-    for (const mode of MODES) this.#mode.set({ mode }, status.mode === mode ? 1 : 0);
-    for (const lung of LUNGS) {
-      const ages = status.peers.map((peer) => peer[lung].lastHeardMs).filter((age) => age !== null);
-      if (ages.length === 0) this.#evidence.remove({ lung });
-      else this.#evidence.set({ lung }, Math.min(...ages) / 1000);
-      for (const state of LINK_STATES) {
-        this.#peers.set({ lung, state }, status.peers.filter((peer) => peer[lung].state === state).length);
-      }
+
+    this.#keyCount.set(status.size);
+    this.#siblingCount.set(status.siblings);
+    this.#tombstoneCount.set(status.tombstones);
+    this.#updateReplicationGauges(status);
+    this.#updateConditionGauges(status);
+    this.#updateCertificateGauges();
+    this.#updateMemberGauges(status);
+    this.#updateZoneGauges(status);
+    this.#updateUsageGauges(status);
+    for (const mode of SYNC_MODES) this.#syncMode.set({ mode }, status.mode === mode ? 1 : 0);
+    for (const lung of LUNGS) this.#updateLungGauges(status, lung);
+  }
+
+  /** Reports how far the peers are in sync with this node. A peer's `root` is the Merkle root of its state. */
+  #updateReplicationGauges(status: NodeStatus): void {
+    const peersWithKnownRoot = status.peers.filter((peer) => peer.root !== null);
+    const divergedPeers = peersWithKnownRoot.filter((peer) => peer.root !== status.root);
+    this.#divergedPeerCount.set(divergedPeers.length);
+
+    // In a large cluster, the node stays in contact with only some of the members, which are its active view.
+    const { activeView } = status.members;
+    const peersInView = peersWithKnownRoot.filter((peer) => activeView?.includes(peer.peerId) ?? true);
+    // A peer's `stableSerial` is the position in this node's store up to which the peer has all records.
+    const confirmedPositions = peersInView.map((peer) => peer.stableSerial);
+    this.#confirmedRecords.set(confirmedPositions.length === 0 ? 0 : Math.min(...confirmedPositions));
+  }
+
+  /** Reports the conditions, which are the problems that the health checks have found. */
+  #updateConditionGauges({ conditions }: NodeStatus): void {
+    const warnings = conditions.filter((condition) => !condition.blocksReadiness);
+    this.#warningCount.set(warnings.length);
+
+    const healthChecks = this.#dependencies.checks?.() ?? [];
+    for (const { name, blocksReadiness } of healthChecks) {
+      const gauge: Gauge = blocksReadiness ? this.#notReadyReasons : this.#degradedConditions;
+      const hasCondition = conditions.some((condition) => condition.name === name);
+      gauge.labels(name).set(hasCondition ? 1 : 0);
     }
   }
 
-  #readConditions({ conditions }: NodeStatus): void {
-    const { checks, certificates } = this.#modules;
-    this.#warnings.set(conditions.filter((one) => !one.blocksReadiness).length);
-    for (const { name, blocksReadiness } of checks?.() ?? []) {
-      const gauge: Gauge = blocksReadiness ? this.#unready : this.#degraded;
-      gauge.labels(name).set(Number(conditions.some((one) => one.name === name)));
-    }
-    for (const { setting, untilMs } of certificates?.().toSorted((a, b) => b.untilMs - a.untilMs) ?? [])
-      this.#expiry.set({ setting }, untilMs / 1000);
+  #updateCertificateGauges(): void {
+    const tlsCertificates = this.#dependencies.certificates?.() ?? [];
+    // One setting may name several certificates. The earliest expiry is set last, so it overwrites the others.
+    const latestExpiryFirst = tlsCertificates.toSorted((a, b) => b.untilMs - a.untilMs);
+    for (const { setting, untilMs } of latestExpiryFirst)
+      this.#certificateExpiry.set({ setting }, untilMs / 1000);
   }
 
-  #readZones({ zone, members }: NodeStatus): void {
-    if (zone !== null) this.#zone.set({ zone }, 1);
-    // Members choose the names, so the series of a zone that is gone must go too.
-    this.#zones.reset();
+  /** Reports how many members count towards write quorums, and how many of those members are silent. */
+  #updateMemberGauges({ members }: NodeStatus): void {
+    this.#memberCounts.set({ state: 'counted' }, members.counted);
+
+    // A member that was stopped on purpose is silent too, but it soon stops counting and is then left out.
+    const silentMembers = members.absent.filter((member) => member.countsUntilMs !== null);
+    this.#memberCounts.set({ state: 'silent' }, silentMembers.length);
+  }
+
+  /** Reports the zones, which are the sites or racks over which the members are spread. */
+  #updateZoneGauges({ zone, members }: NodeStatus): void {
+    if (zone !== null) this.#zoneInfo.set({ zone }, 1);
+
+    // The members choose the names of their zones. The reset removes the series of zones that no longer exist.
+    this.#zoneMemberCounts.reset();
     for (const { name, counted, reachable } of members.zones) {
-      this.#zones.set({ zone: name, state: 'counted' }, counted);
-      this.#zones.set({ zone: name, state: 'reachable' }, reachable);
+      this.#zoneMemberCounts.set({ zone: name, state: 'counted' }, counted);
+      this.#zoneMemberCounts.set({ zone: name, state: 'reachable' }, reachable);
     }
   }
 
-  #counter<L extends string>(name: string, help: string, labelNames: readonly L[]): Counter<L> {
+  #updateUsageGauges({ usage }: NodeStatus): void {
+    for (const location of ['memory', 'store'] as const) {
+      const { bytes, bytesMax } = usage[location];
+      this.#stateBytes.set({ in: location }, bytes);
+      if (Number.isFinite(bytesMax)) this.#maxStateBytes.set({ in: location }, bytesMax);
+    }
+  }
+
+  /** Reports the health of the peers on one lung, and how long ago any peer was last seen there. */
+  #updateLungGauges({ peers }: NodeStatus, lung: LungName): void {
+    const lastSeenAgesMs = peers.map((peer) => peer[lung].lastHeardMs).filter((ageMs) => ageMs !== null);
+    if (lastSeenAgesMs.length === 0) this.#lastSeenAge.remove({ lung });
+    else this.#lastSeenAge.set({ lung }, Math.min(...lastSeenAgesMs) / 1000);
+
+    for (const state of LINK_STATES) {
+      const peersInState = peers.filter((peer) => peer[lung].state === state);
+      this.#peerCounts.set({ lung, state }, peersInState.length);
+    }
+  }
+
+  #createCounter<L extends string>(name: string, help: string, labelNames: readonly L[]): Counter<L> {
     const counter = new Counter({ name, help, labelNames: [...labelNames], registers: [this.#registry] });
-    return this.#guard(name, counter, 'inc');
+    return this.#guardMethod(name, counter, 'inc');
   }
 
-  #gauge<L extends string>(name: string, help: string, labelNames: readonly L[]): Gauge<L> {
+  #createGauge<L extends string>(name: string, help: string, labelNames: readonly L[]): Gauge<L> {
     const gauge = new Gauge({ name, help, labelNames: [...labelNames], registers: [this.#registry] });
-    return this.#guard(name, gauge, 'set');
+    return this.#guardMethod(name, gauge, 'set');
   }
 
-  #histogram(name: string, help: string, buckets: readonly number[]): Histogram {
+  #createHistogram(name: string, help: string, buckets: readonly number[]): Histogram {
     const histogram = new Histogram({ name, help, buckets: [...buckets], registers: [this.#registry] });
-    return this.#guard(name, histogram, 'observe');
+    return this.#guardMethod(name, histogram, 'observe');
   }
 
-  /** prom-client throws on a value that it does not accept. A guarded metric drops the value, and logs the error. */
-  #guard<Method extends string, Metric extends Record<Method, (...given: never[]) => void>>(
+  /**
+   * Replaces one method of a metric with a version that never throws. prom-client throws if it does not accept a value.
+   * The guarded method drops the value and logs the error instead.
+   */
+  #guardMethod<Method extends string, Metric extends Record<Method, (...args: never[]) => void>>(
     name: string,
     metric: Metric,
     method: Method,
   ): Metric {
-    // The metrics are created before the constructor has stored the modules.
-    const logger: Pick<Logger, 'error'> = { error: (...given) => this.#modules.logger?.error(...given) };
-    return Object.assign(metric, { [method]: guardObserver(name, logger, metric[method].bind(metric)) });
+    // The logger is looked up lazily, because the field initialisers create the metrics before the constructor has
+    // stored the dependencies.
+    const logger: Pick<Logger, 'error'> = { error: (...args) => this.#dependencies.logger?.error(...args) };
+    const guardedMethod = guardObserver(name, logger, metric[method].bind(metric));
+    return Object.assign(metric, { [method]: guardedMethod });
   }
 }
 
-/** The same API, but it counts, times and traces every write. */
+/** Wraps the node's API so that every write is counted, timed and traced. All other methods are passed through. */
 export function meteredApi(
   api: LatticeApi,
   metrics: NodeMetrics,
@@ -405,42 +516,46 @@ export function meteredApi(
 ): LatticeApi {
   return {
     write: (entries, precondition, acks, deadlineMs) => {
-      const start = performance.now();
-      const observe = (outcome: WriteResult): void =>
-        metrics.observeWrite(outcome, entries.length, (performance.now() - start) / 1000);
+      const startedAtMs = performance.now();
+      const recordOutcome = (outcome: WriteResult): void => {
+        const elapsedSeconds = (performance.now() - startedAtMs) / 1000;
+        metrics.observeWrite(outcome, entries.length, elapsedSeconds);
+      };
+
       return api.write(entries, precondition, acks, deadlineMs).then(
         (result) => {
-          observe(result.ok ? 'ok' : result.reason);
-          traces?.answered(result, start);
+          recordOutcome(result.ok ? 'ok' : result.reason);
+          traces?.answered(result, startedAtMs);
           return result;
         },
         (error: unknown) => {
-          observe('failed');
+          recordOutcome('failed');
           throw error;
         },
       );
     },
-    // The compiler would not notice a dropped optional argument.
-    read: (...given) => api.read(...given),
-    proof: (...given) => api.proof(...given),
-    commitLog: (...given) => api.commitLog(...given),
-    state: (...given) => api.state(...given),
-    awaitChange: (...given) => api.awaitChange(...given),
-    entries: (...given) => api.entries(...given),
-    keys: (...given) => api.keys(...given),
-    watch: (...given) => api.watch(...given),
-    status: (...given) => api.status(...given),
-    force: (...given) => api.force(...given),
-    certify: (...given) => api.certify(...given),
-    judge: (...given) => api.judge(...given),
-    leave: (...given) => api.leave(...given),
+    // Spreading the arguments ensures that no optional argument is dropped, which the compiler would not notice.
+    // one.
+    read: (...args) => api.read(...args),
+    proof: (...args) => api.proof(...args),
+    commitLog: (...args) => api.commitLog(...args),
+    state: (...args) => api.state(...args),
+    awaitChange: (...args) => api.awaitChange(...args),
+    entries: (...args) => api.entries(...args),
+    keys: (...args) => api.keys(...args),
+    watch: (...args) => api.watch(...args),
+    status: (...args) => api.status(...args),
+    force: (...args) => api.force(...args),
+    certify: (...args) => api.certify(...args),
+    judge: (...args) => api.judge(...args),
+    leave: (...args) => api.leave(...args),
     caughtUp: (need) => api.caughtUp(need),
-    backup: (...given) => api.backup(...given),
-    conditions: (...given) => api.conditions(...given),
-    subscribe: (...given) => api.subscribe(...given),
+    backup: (...args) => api.backup(...args),
+    conditions: (...args) => api.conditions(...args),
+    subscribe: (...args) => api.subscribe(...args),
     spansOf: (writes) => api.spansOf(writes),
     hasSpan: (span) => api.hasSpan(span),
     isCutOff: () => api.isCutOff(),
-    sign: (...given) => api.sign(...given),
+    sign: (...args) => api.sign(...args),
   };
 }

@@ -1,14 +1,18 @@
 /**
- * Traces of writes across all nodes, by OpenTelemetry's SDK and its OTLP/HTTP exporter. Loaded only when configured.
+ * Traces writes across all nodes of the cluster, with OpenTelemetry's SDK and its OTLP/HTTP exporter. This file is
+ * loaded only if tracing is configured.
  *
- * Nothing travels with the records. The trace id is the first 16 bytes of the record's id, so every node knows the
- * trace of each record that it gets. The id also decides which records are traced, so all nodes trace the same ones.
+ * No trace context is sent between the nodes. Instead, the trace id is the first 16 bytes of the id of the written
+ * record, so every node can derive the trace of each record that it receives. The record's id also decides whether the
+ * record is sampled, so all nodes trace the same records. A trace has two kinds of span:
  *
- *   write   at the node that a client asked: until the client had its answer
- *   store   at every node that got the record, below `write`: until it was on disk
+ * - `write` is the root span. It is recorded by the node that handles the client's request, and lasts until the
+ *   response.
+ * - `store` is a child span. It is recorded by every node that receives the record, and lasts until the record is on
+ *   disk.
  *
- * If the client sent a W3C `traceparent` that is sampled, `write` is also part of the client's trace, with a link to
- * the record's.
+ * If the client sends a W3C `traceparent` header that is marked as sampled, a `write` span is also added to the
+ * client's own trace, with links to the traces of the records.
  */
 import { AsyncLocalStorage } from 'node:async_hooks';
 import { Agent as HttpAgent, type IncomingMessage } from 'node:http';
@@ -38,52 +42,78 @@ import { guardObserver } from './guard.ts';
 
 export interface TracesModules {
   readonly clock: Clock;
-  /** reports a span that could not be recorded */
+  /** Receives an error when a span cannot be recorded. */
   readonly logger?: Pick<Logger, 'error'>;
 }
 
 export interface TracesOptions {
-  /** base URL of the receiver; spans go to `/v1/traces` */
+  /** The base URL of the trace collector. Spans are sent to `/v1/traces` below it. */
   readonly url: string;
-  /** the fraction of records that are traced, 0 to 1 */
+  /** The fraction of records that are traced, from 0 to 1. */
   readonly share: number;
+  /** The id of this node. */
   readonly self: NodeId;
+  /** The name of this node. */
   readonly name: string;
 }
 
 type SpanName = 'write' | 'store';
 
-interface SpanPlace {
-  readonly ids?: SpanContext;
+/** Where a span belongs. Exactly one of the two fields is set. */
+interface SpanPosition {
+  /** The trace id and span id that a root span must get. */
+  readonly rootIds?: SpanContext;
+  /** The parent of a child span. */
   readonly parent?: SpanContext;
 }
 
-/** Spans that wait to be sent. More are dropped: a trace is not worth a node's memory. */
-const WAITING_MAX = 4_096;
-/** Links from the client's span to the records of a batch. A guess; it keeps the waiting spans to a few MB. */
-const LINKS_MAX = 16;
-const SEND_EVERY_MS = 1_000;
-/** How long the exporter retries, and waits for a silent receiver. */
-const RETRY_MS_MAX = 3_000;
-/** The exporter's own timeout does not end an answer that keeps arriving slowly. This one does. */
-const SEND_TIMEOUT_MS = 5_000;
+/** The number of spans that may wait to be sent. Further spans are dropped, so that tracing cannot exhaust memory. */
+const MAX_QUEUED_SPANS = 4_096;
 
-/** Records the spans of one node, and sends them in batches. It registers nothing globally. */
+/**
+ * The number of records of one write to which the client's span links. The value is an estimate that keeps the queued
+ * spans within a few MB.
+ */
+const MAX_LINKS_PER_SPAN = 16;
+
+const EXPORT_INTERVAL_MS = 1_000;
+
+/** How long the exporter keeps retrying, and how long it waits for a collector that does not respond. */
+const EXPORTER_TIMEOUT_MS = 3_000;
+
+/** The hard limit for one export. The exporter's own timeout does not end a response that keeps trickling in. */
+const EXPORT_DEADLINE_MS = 5_000;
+
+/** A record's id is a hex string. Its start supplies the trace id and the span id, and its end decides the sampling. */
+const TRACE_ID_HEX_DIGITS = 32;
+const SPAN_ID_HEX_DIGITS = 16;
+const SAMPLING_HEX_DIGITS = 12;
+const SAMPLING_RANGE = 16 ** SAMPLING_HEX_DIGITS;
+
+/** Records the spans of one node, and sends them in batches. It registers nothing with OpenTelemetry's global API. */
 export class Traces {
   readonly #options: TracesOptions;
   readonly #tracer: Tracer;
-  readonly #record: (name: SpanName, span: SpanOptions, place: SpanPlace) => void;
-  readonly #traceparents = new AsyncLocalStorage<string>();
-  /** the ids for the span that starts next; null: random ones. The SDK takes ids only from its generator */
+  /** Calls `#recordSpanUnguarded`, but logs any error instead of throwing it. */
+  readonly #recordSpan: (name: SpanName, spanOptions: SpanOptions, position: SpanPosition) => void;
+  /** Holds the `traceparent` header of the request that is being handled. */
+  readonly #traceparentStorage = new AsyncLocalStorage<string>();
+  /**
+   * The ids for the span that starts next, or null for random ids. The SDK does not accept ids as arguments, so they
+   * are passed to its id generator through this field.
+   */
   #nextIds: SpanContext | null = null;
   #failure: string | null = null;
 
   constructor({ clock, logger }: TracesModules, options: TracesOptions) {
     this.#options = options;
-    this.#record = guardObserver('traces', logger, this.#recordUnguarded.bind(this));
-    const random = new RandomIdGenerator();
-    const exporter = exporterTo(options.url, clock, (failure) => (this.#failure = failure));
-    this.#tracer = new TracerProvider({
+    this.#recordSpan = guardObserver('traces', logger, this.#recordSpanUnguarded.bind(this));
+
+    const randomIds = new RandomIdGenerator();
+    const exporter = createExporter(options.url, clock, (failure) => {
+      this.#failure = failure;
+    });
+    const provider = new TracerProvider({
       resource: resourceFromAttributes({
         'service.name': 'aethel',
         'service.version': VERSION,
@@ -91,103 +121,140 @@ export class Traces {
         'host.name': options.name,
       }),
       idGenerator: {
-        generateTraceId: () => this.#nextIds?.traceId ?? random.generateTraceId(),
-        generateSpanId: () => this.#nextIds?.spanId ?? random.generateSpanId(),
+        generateTraceId: () => this.#nextIds?.traceId ?? randomIds.generateTraceId(),
+        generateSpanId: () => this.#nextIds?.spanId ?? randomIds.generateSpanId(),
       },
       spanProcessors: [
-        new BatchSpanProcessor({ exporter, maxQueueSize: WAITING_MAX, scheduledDelayMillis: SEND_EVERY_MS }),
+        new BatchSpanProcessor({
+          exporter,
+          maxQueueSize: MAX_QUEUED_SPANS,
+          scheduledDelayMillis: EXPORT_INTERVAL_MS,
+        }),
       ],
-    }).getTracer('aethel', VERSION);
+    });
+    this.#tracer = provider.getTracer('aethel', VERSION);
   }
 
-  /** Why the last spans were lost; null: they arrived. */
+  /** The reason why the latest batch of spans was lost, or null if it was delivered. */
   get failure(): string | null {
     return this.#failure;
   }
 
-  /** Stores the client's trace in the async context of this request. */
+  /** Stores the client's `traceparent` header in the async context of a request. Call it when the request begins. */
   began({ headers }: IncomingMessage): void {
     const { traceparent } = headers;
-    // Set it even without the header, because requests on one connection may share a context.
-    this.#traceparents.enterWith(typeof traceparent === 'string' ? traceparent : '');
+    // A value is stored even if the header is missing, because requests on one connection may share an async context.
+    this.#traceparentStorage.enterWith(typeof traceparent === 'string' ? traceparent : '');
   }
 
-  /** @param startedAt when the client asked, as `performance.now()` */
-  answered(answer: WriteAnswer, startedAt: number): void {
-    const versions = answer.ok ? answer.written.map(({ version }) => version) : [];
-    const span = { kind: SpanKind.SERVER, startTime: startedAt, attributes: { 'aethel.outcome': 'ok' } };
-    for (const version of versions)
-      if (this.#isTraced(version)) this.#record('write', span, { ids: idsOf(version) });
-    const parent = parseTraceParent(this.#traceparents.getStore() ?? '');
-    if (parent === null || versions.length === 0) return;
-    const links = versions.slice(0, LINKS_MAX).map((version) => ({ context: idsOf(version) }));
-    // The SDK's sampler drops it unless the client's trace is sampled.
-    this.#record('write', { ...span, links }, { parent: { ...parent, isRemote: true } });
+  /**
+   * Records the `write` spans for a write that has just finished.
+   *
+   * @param startedAtMs the value of `performance.now()` when the write was requested
+   */
+  answered(result: WriteAnswer, startedAtMs: number): void {
+    // The `version` of a written entry is the id of its record.
+    const recordIds = result.ok ? result.written.map(({ version }) => version) : [];
+    const spanOptions = {
+      kind: SpanKind.SERVER,
+      startTime: startedAtMs,
+      attributes: { 'aethel.outcome': 'ok' },
+    };
+    for (const recordId of recordIds) {
+      if (this.#isSampled(recordId))
+        this.#recordSpan('write', spanOptions, { rootIds: toSpanContext(recordId) });
+    }
+
+    const clientContext = parseTraceParent(this.#traceparentStorage.getStore() ?? '');
+    if (clientContext === null || recordIds.length === 0) return;
+
+    const linkedRecordIds = recordIds.slice(0, MAX_LINKS_PER_SPAN);
+    const links = linkedRecordIds.map((recordId) => ({ context: toSpanContext(recordId) }));
+    const parent = { ...clientContext, isRemote: true };
+    // The SDK's sampler drops this span unless the client's trace is sampled.
+    this.#recordSpan('write', { ...spanOptions, links }, { parent });
   }
 
-  /** Wraps a store so that it adds a `store` span for each traced record. */
+  /** Wraps the writer of the node's store, so that a `store` span is recorded for each sampled record. */
   around(batchWriter: BatchWriter): BatchWriter {
     return {
       writeRecords: async (batch) => {
-        const startedAt = performance.now();
+        const startedAtMs = performance.now();
         await batchWriter.writeRecords(batch);
-        for (const { id, dot } of batch.put.values())
-          if (this.#isTraced(id)) this.#stored(id, dot.author, startedAt);
+
+        for (const record of batch.put.values()) {
+          if (this.#isSampled(record.id)) this.#recordStoreSpan(record.id, record.dot.author, startedAtMs);
+        }
       },
     };
   }
 
-  #stored(id: string, author: NodeId, startedAt: number): void {
-    this.#record(
-      'store',
-      { startTime: startedAt, attributes: { 'aethel.author': author } },
-      { parent: idsOf(id) },
-    );
+  #recordStoreSpan(recordId: string, author: NodeId, startedAtMs: number): void {
+    const spanOptions = { startTime: startedAtMs, attributes: { 'aethel.author': author } };
+    this.#recordSpan('store', spanOptions, { parent: toSpanContext(recordId) });
   }
 
-  /** Records a span that ends now: either a root with these `ids`, or a child of `parent`. */
-  #recordUnguarded(name: SpanName, span: SpanOptions, { ids, parent }: SpanPlace): void {
+  /** Records a span that ends now. */
+  #recordSpanUnguarded(name: SpanName, spanOptions: SpanOptions, { rootIds, parent }: SpanPosition): void {
     const context = parent === undefined ? ROOT_CONTEXT : trace.setSpanContext(ROOT_CONTEXT, parent);
-    this.#nextIds = ids ?? null;
-    this.#tracer.startSpan(name, span, context).setAttribute('aethel.node', this.#options.name).end();
+    this.#nextIds = rootIds ?? null;
+
+    const span = this.#tracer.startSpan(name, spanOptions, context);
+    span.setAttribute('aethel.node', this.#options.name);
+    span.end();
   }
 
-  /** Ids are uniformly random, so this threshold selects the configured share of them. */
-  #isTraced(id: string): boolean {
-    return parseInt(id.slice(-12), 16) < this.#options.share * 2 ** 48;
+  /** Record ids are uniformly distributed, so comparing their end with a threshold selects the configured fraction. */
+  #isSampled(recordId: string): boolean {
+    const samplingValue = parseInt(recordId.slice(-SAMPLING_HEX_DIGITS), 16);
+    return samplingValue < this.#options.share * SAMPLING_RANGE;
   }
 }
 
-/** @returns the ids of a record's trace and of the span `write` in it */
-function idsOf(record: string): SpanContext {
-  return { traceId: record.slice(0, 32), spanId: record.slice(32, 48), traceFlags: TraceFlags.SAMPLED };
+/** Derives the id of a record's trace, and the id of the `write` span in that trace, from the record's id. */
+function toSpanContext(recordId: string): SpanContext {
+  return {
+    traceId: recordId.slice(0, TRACE_ID_HEX_DIGITS),
+    spanId: recordId.slice(TRACE_ID_HEX_DIGITS, TRACE_ID_HEX_DIGITS + SPAN_ID_HEX_DIGITS),
+    traceFlags: TraceFlags.SAMPLED,
+  };
 }
 
 /**
- * The OTLP exporter with a deadline. It uses no proxy: the receiver is assumed to be on the local network.
+ * Creates an OTLP exporter that aborts an export after a deadline. The exporter uses no proxy, because the collector is
+ * assumed to be on the local network.
  *
- * @param report called after each batch with the reason why it was lost, or with null
+ * @param onExportEnded called after each batch, with the reason why the batch was lost, or with null if it was
+ *   delivered
  */
-function exporterTo(url: string, clock: Clock, report: (failure: string | null) => void): SpanExporter {
-  const agent = new (url.startsWith('https:') ? HttpsAgent : HttpAgent)({ keepAlive: true });
-  const otlp = new OTLPTraceExporter({
+function createExporter(
+  url: string,
+  clock: Clock,
+  onExportEnded: (failure: string | null) => void,
+): SpanExporter {
+  const agentOptions = { keepAlive: true };
+  const agent = url.startsWith('https:') ? new HttpsAgent(agentOptions) : new HttpAgent(agentOptions);
+  const otlpExporter = new OTLPTraceExporter({
     url: `${url}/v1/traces`,
-    timeoutMillis: RETRY_MS_MAX,
+    timeoutMillis: EXPORTER_TIMEOUT_MS,
     httpAgentOptions: () => agent,
   });
+
   return {
-    export: (spans, done) => {
-      let late: string | null = null;
-      const cancel = clock.after(SEND_TIMEOUT_MS, () => {
-        late = `no complete answer in ${SEND_TIMEOUT_MS} ms`;
+    export: (spans, onResult) => {
+      let timeoutMessage: string | null = null;
+      const cancelDeadline = clock.after(EXPORT_DEADLINE_MS, () => {
+        timeoutMessage = `no complete answer in ${EXPORT_DEADLINE_MS} ms`;
+        // Destroying the agent closes its sockets, which ends the export with an error.
         agent.destroy();
       });
-      otlp.export(spans, (result) => {
-        cancel();
-        report(late ?? result.error?.message ?? null);
-        done(result);
+
+      otlpExporter.export(spans, (result) => {
+        cancelDeadline();
+        onExportEnded(timeoutMessage ?? result.error?.message ?? null);
+        onResult(result);
       });
     },
-    shutdown: () => otlp.shutdown(),
+    shutdown: () => otlpExporter.shutdown(),
   };
 }

@@ -1,12 +1,13 @@
 /**
- * Bounds-checked binary encoding: big-endian numbers, fixed runs, length-prefixed texts and blocks.
+ * A bounds-checked writer and reader for the node's binary formats. They handle big-endian numbers, byte sequences of a
+ * fixed length, and strings and byte blocks with a length prefix.
  *
- * Everything that crosses a wire or is signed is built from these. One value has one encoding: numbers have a fixed
- * width, text is strict UTF-8, and a reader must end exactly at the end. Every error is a `CodecError`, so callers need
- * to catch only one class.
+ * Everything that is sent to other nodes or signed is built from these primitives. Each value has exactly one valid
+ * encoding: numbers have a fixed width or the shortest possible length, text is strict UTF-8, and a reader must consume
+ * all of its input. Every error is a `CodecError`, so callers need to catch only one class.
  */
 
-/** Bytes or fields that are malformed, or beyond a limit. */
+/** Thrown for bytes or fields that are malformed or exceed a limit. */
 export class CodecError extends Error {
   readonly code = 'codec';
   readonly reason: string;
@@ -18,21 +19,32 @@ export class CodecError extends Error {
   }
 }
 
-const U48_MAX = 2 ** 48 - 1;
-const HEX_32 = /^[0-9a-f]{64}$/;
-/** `ignoreBOM` keeps a leading U+FEFF as it is; dropping it would let two encodings decode to the same text. */
-const strictUtf8 = new TextDecoder('utf-8', { fatal: true, ignoreBOM: true });
+const MAX_U48 = 2 ** 48 - 1;
+const INITIAL_BUFFER_BYTES = 512;
+const HEX_32_PATTERN = /^[0-9a-f]{64}$/;
 
-/** Appends big-endian numbers, texts and bytes. Throws `CodecError` beyond its size limit. */
+/** Each byte of a varint holds one base-128 digit in its lower seven bits. */
+const VARINT_BASE = 0x80;
+const VARINT_DIGIT_MASK = 0x7f;
+/** This bit is set in every byte of a varint except the last. */
+const VARINT_CONTINUATION_BIT = 0x80;
+
+/**
+ * The option `ignoreBOM` keeps a leading byte order mark (U+FEFF) in the text. If the mark were dropped, two different
+ * encodings would decode to the same text.
+ */
+const strictUtf8Decoder = new TextDecoder('utf-8', { fatal: true, ignoreBOM: true });
+
+/** Appends big-endian numbers, strings and bytes to a buffer that grows as needed. */
 export class ByteWriter {
   #buffer: Buffer;
   #length = 0;
-  readonly #bytesMax: number;
+  readonly #maxBytes: number;
 
-  /** @param bytesMax writing more throws */
-  constructor(bytesMax: number) {
-    this.#bytesMax = bytesMax;
-    this.#buffer = Buffer.allocUnsafe(Math.min(bytesMax, 512));
+  /** @param maxBytes The size limit. A write that would exceed the limit throws a `CodecError`. */
+  constructor(maxBytes: number) {
+    this.#maxBytes = maxBytes;
+    this.#buffer = Buffer.allocUnsafe(Math.min(maxBytes, INITIAL_BUFFER_BYTES));
   }
 
   get length(): number {
@@ -40,131 +52,139 @@ export class ByteWriter {
   }
 
   u8(value: number): this {
-    const at = this.#claim(1, value, 0xff);
-    this.#buffer.writeUInt8(value, at);
+    const offset = this.#reserveForInteger(1, value, 0xff);
+    this.#buffer.writeUInt8(value, offset);
     return this;
   }
 
   u16(value: number): this {
-    const at = this.#claim(2, value, 0xffff);
-    this.#buffer.writeUInt16BE(value, at);
+    const offset = this.#reserveForInteger(2, value, 0xffff);
+    this.#buffer.writeUInt16BE(value, offset);
     return this;
   }
 
   u32(value: number): this {
-    const at = this.#claim(4, value, 0xffff_ffff);
-    this.#buffer.writeUInt32BE(value, at);
+    const offset = this.#reserveForInteger(4, value, 0xffff_ffff);
+    this.#buffer.writeUInt32BE(value, offset);
     return this;
   }
 
   u48(value: number): this {
-    const at = this.#claim(6, value, U48_MAX);
-    this.#buffer.writeUIntBE(value, at, 6);
+    const offset = this.#reserveForInteger(6, value, MAX_U48);
+    this.#buffer.writeUIntBE(value, offset, 6);
     return this;
   }
 
-  /** Eight bytes that hold a safe integer, so at most 2^53-1. */
+  /** Writes eight bytes. The value must be a safe integer, which means at most 2^53-1. */
   u64(value: number): this {
-    const at = this.#claim(8, value, Number.MAX_SAFE_INTEGER);
-    this.#buffer.writeUInt32BE(Math.floor(value / 2 ** 32), at);
-    this.#buffer.writeUInt32BE(value % 2 ** 32, at + 4);
+    const offset = this.#reserveForInteger(8, value, Number.MAX_SAFE_INTEGER);
+    this.#buffer.writeUInt32BE(Math.floor(value / 2 ** 32), offset);
+    this.#buffer.writeUInt32BE(value % 2 ** 32, offset + 4);
     return this;
   }
 
-  /** A safe integer in as few bytes as it needs, seven bits each, lowest first (LEB128). */
+  /** Writes a safe integer in as few bytes as possible, with seven bits per byte and the lowest bits first (LEB128). */
   varint(value: number): this {
     if (!Number.isSafeInteger(value) || value < 0) throw new CodecError(`${value} is not an integer >= 0`);
-    let bytes = 1;
-    for (let rest = value; rest >= 0x80; rest = Math.floor(rest / 0x80)) bytes += 1;
-    let at = this.#reserve(bytes);
-    let rest = value;
-    for (; rest >= 0x80; rest = Math.floor(rest / 0x80)) this.#buffer[at++] = (rest % 0x80) + 0x80;
-    this.#buffer[at] = rest;
+
+    let offset = this.#reserve(countVarintBytes(value));
+    let remainingValue = value;
+    while (remainingValue >= VARINT_BASE) {
+      this.#buffer[offset] = (remainingValue % VARINT_BASE) + VARINT_CONTINUATION_BIT;
+      offset += 1;
+      remainingValue = Math.floor(remainingValue / VARINT_BASE);
+    }
+    this.#buffer[offset] = remainingValue;
     return this;
   }
 
-  /** The bytes as they are; the reader must know the length. */
+  /** Writes the bytes without a length prefix, so the reader must know their length. */
   bytes(value: Uint8Array): this {
-    const at = this.#reserve(value.length);
-    this.#buffer.set(value, at);
+    const offset = this.#reserve(value.length);
+    this.#buffer.set(value, offset);
     return this;
   }
 
-  /** 32 bytes given as 64 lower-case hex characters: a digest, a record id. */
+  /** Writes 32 bytes that are given as 64 lower-case hex characters, such as a digest or a record id. */
   hex32(value: string): this {
-    if (!HEX_32.test(value)) throw new CodecError('not 64 lower-case hex characters');
-    const at = this.#reserve(32);
-    this.#buffer.write(value, at, 'hex');
+    if (!HEX_32_PATTERN.test(value)) throw new CodecError('not 64 lower-case hex characters');
+
+    const offset = this.#reserve(32);
+    this.#buffer.write(value, offset, 'hex');
     return this;
   }
 
-  /** A u16 length, then at most 65535 bytes of UTF-8. */
+  /** Writes the text's length in bytes as a u16, followed by at most 65535 bytes of UTF-8. */
   text16(value: string): this {
-    const bytes = utf8(value);
-    return this.u16(bytes).#text(value, bytes);
+    const byteCount = countUtf8Bytes(value);
+    return this.u16(byteCount).#writeUtf8(value, byteCount);
   }
 
-  /** A u32 length in bytes, then the text. */
+  /** Writes the text's length in bytes as a u32, followed by the text in UTF-8. */
   text32(value: string): this {
-    const bytes = utf8(value);
-    return this.u32(bytes).#text(value, bytes);
+    const byteCount = countUtf8Bytes(value);
+    return this.u32(byteCount).#writeUtf8(value, byteCount);
   }
 
-  /** A u32 length, then the bytes. */
+  /** Writes the length as a u32, followed by the bytes. */
   block32(value: Uint8Array): this {
     return this.u32(value.length).bytes(value);
   }
 
-  /** A varint length, then the bytes. */
+  /** Writes the length as a varint, followed by the bytes. */
   block(value: Uint8Array): this {
     return this.varint(value.length).bytes(value);
   }
 
-  /** Returns a copy of the bytes written. */
+  /** Returns a copy of the bytes that have been written. */
   finish(): Uint8Array {
-    const bytes = Buffer.allocUnsafe(this.#length);
-    this.#buffer.copy(bytes, 0, 0, this.#length);
-    return new Uint8Array(bytes.buffer, bytes.byteOffset, bytes.length);
+    const copy = Buffer.allocUnsafe(this.#length);
+    this.#buffer.copy(copy, 0, 0, this.#length);
+    return new Uint8Array(copy.buffer, copy.byteOffset, copy.length);
   }
 
-  #text(value: string, bytes: number): this {
-    const at = this.#reserve(bytes);
-    this.#buffer.write(value, at, 'utf8');
+  #writeUtf8(value: string, byteCount: number): this {
+    const offset = this.#reserve(byteCount);
+    this.#buffer.write(value, offset, 'utf8');
     return this;
   }
 
-  #claim(width: number, value: number, max: number): number {
-    if (!Number.isSafeInteger(value) || value < 0 || value > max) {
-      throw new CodecError(`${value} is not an integer from 0 to ${max}`);
+  /** Checks that the value is an integer from 0 to `maxValue`, reserves space for it, and returns the offset. */
+  #reserveForInteger(byteCount: number, value: number, maxValue: number): number {
+    if (!Number.isSafeInteger(value) || value < 0 || value > maxValue) {
+      throw new CodecError(`${value} is not an integer from 0 to ${maxValue}`);
     }
-    return this.#reserve(width);
+    return this.#reserve(byteCount);
   }
 
-  /** @returns where the next `count` bytes go */
-  #reserve(count: number): number {
-    const at = this.#length;
-    const end = at + count;
-    if (end > this.#bytesMax) throw new CodecError(`more than ${this.#bytesMax} bytes`);
-    if (end > this.#buffer.length) {
-      const grown = Buffer.allocUnsafe(Math.min(this.#bytesMax, Math.max(end, this.#buffer.length * 2)));
-      grown.set(this.#buffer.subarray(0, at));
-      this.#buffer = grown;
+  /** Reserves space at the end of the buffer, and returns the offset at which that space begins. */
+  #reserve(byteCount: number): number {
+    const offset = this.#length;
+    const newLength = offset + byteCount;
+    if (newLength > this.#maxBytes) throw new CodecError(`more than ${this.#maxBytes} bytes`);
+
+    if (newLength > this.#buffer.length) {
+      const desiredCapacity = Math.max(newLength, this.#buffer.length * 2);
+      const largerBuffer = Buffer.allocUnsafe(Math.min(this.#maxBytes, desiredCapacity));
+      largerBuffer.set(this.#buffer.subarray(0, offset));
+      this.#buffer = largerBuffer;
     }
-    this.#length = end;
-    return at;
+
+    this.#length = newLength;
+    return offset;
   }
 }
 
-/** Counts what a `ByteWriter` would write, for callers that need only a message's size. */
+/** Counts the bytes that a `ByteWriter` would write, for callers that need only the size of a message. */
 export class ByteCounter extends ByteWriter {
-  #count = 0;
+  #byteCount = 0;
 
   constructor() {
     super(0);
   }
 
   override get length(): number {
-    return this.#count;
+    return this.#byteCount;
   }
 
   override u8(): this {
@@ -188,9 +208,7 @@ export class ByteCounter extends ByteWriter {
   }
 
   override varint(value: number): this {
-    let bytes = 1;
-    for (let rest = value; rest >= 0x80; rest = Math.floor(rest / 0x80)) bytes += 1;
-    return this.#add(bytes);
+    return this.#add(countVarintBytes(value));
   }
 
   override bytes(value: Uint8Array): this {
@@ -202,11 +220,11 @@ export class ByteCounter extends ByteWriter {
   }
 
   override text16(value: string): this {
-    return this.#add(2 + utf8(value));
+    return this.#add(2 + countUtf8Bytes(value));
   }
 
   override text32(value: string): this {
-    return this.#add(4 + utf8(value));
+    return this.#add(4 + countUtf8Bytes(value));
   }
 
   override block32(value: Uint8Array): this {
@@ -217,24 +235,27 @@ export class ByteCounter extends ByteWriter {
     return this.varint(value.length).#add(value.length);
   }
 
-  #add(bytes: number): this {
-    this.#count += bytes;
+  #add(byteCount: number): this {
+    this.#byteCount += byteCount;
     return this;
   }
 }
 
-/** Reads what `ByteWriter` wrote. Throws `CodecError` if the bytes end early or are malformed. */
+/**
+ * Reads what a `ByteWriter` wrote. The methods throw a `CodecError` if the input ends early or is malformed. The
+ * methods that take `maxBytes` reject a longer value before they read its content.
+ */
 export class ByteReader {
   readonly #buffer: Buffer;
-  #at = 0;
+  #offset = 0;
 
-  /** Reads in place: `bytes` and `block32` return views of the given memory. */
+  /** The input is not copied, so the methods that return bytes return views of the input's memory. */
   constructor(bytes: Uint8Array) {
     this.#buffer = Buffer.from(bytes.buffer, bytes.byteOffset, bytes.length);
   }
 
   get remaining(): number {
-    return this.#buffer.length - this.#at;
+    return this.#buffer.length - this.#offset;
   }
 
   u8(): number {
@@ -254,106 +275,126 @@ export class ByteReader {
   }
 
   u64(): number {
-    const at = this.#consume(8);
-    const value = this.#buffer.readUInt32BE(at) * 2 ** 32 + this.#buffer.readUInt32BE(at + 4);
+    const offset = this.#consume(8);
+    const value = this.#buffer.readUInt32BE(offset) * 2 ** 32 + this.#buffer.readUInt32BE(offset + 4);
     if (!Number.isSafeInteger(value)) throw new CodecError('number above 2^53-1');
     return value;
   }
 
-  /** @throws CodecError also if the encoding is longer than necessary */
+  /** Reads a LEB128 number. An encoding that is longer than necessary is rejected as malformed. */
   varint(): number {
     let value = 0;
-    for (let scale = 1; ; scale *= 0x80) {
+    for (let placeValue = 1; ; placeValue *= VARINT_BASE) {
       const byte = this.u8();
-      value += (byte & 0x7f) * scale;
+      value += (byte & VARINT_DIGIT_MASK) * placeValue;
       if (!Number.isSafeInteger(value)) throw new CodecError('number above 2^53-1');
-      if (byte >= 0x80) continue;
-      if (byte === 0 && scale > 1) throw new CodecError('number in more bytes than it needs');
+
+      const hasMoreBytes = byte >= VARINT_CONTINUATION_BIT;
+      if (hasMoreBytes) continue;
+
+      const isPaddedWithZero = byte === 0 && placeValue > 1;
+      if (isPaddedWithZero) throw new CodecError('number in more bytes than it needs');
       return value;
     }
   }
 
   bytes(length: number): Uint8Array {
-    const at = this.#consume(length);
-    return new Uint8Array(this.#buffer.buffer, this.#buffer.byteOffset + at, length);
+    const offset = this.#consume(length);
+    return new Uint8Array(this.#buffer.buffer, this.#buffer.byteOffset + offset, length);
   }
 
-  /** Copies the next bytes without consuming them. */
-  copyAhead(length: number, target: Buffer, to: number): void {
-    const at = this.#consume(length);
-    this.#at = at;
-    this.#buffer.copy(target, to, at, at + length);
+  /** Copies the next `length` bytes into `target` without consuming them. */
+  copyAhead(length: number, target: Buffer, targetOffset: number): void {
+    // `#consume` is called for its bounds check, and the read position is then restored.
+    const offset = this.#consume(length);
+    this.#offset = offset;
+
+    this.#buffer.copy(target, targetOffset, offset, offset + length);
   }
 
-  /** 32 bytes as 64 lower-case hex characters. */
+  /** Reads 32 bytes, and returns them as 64 lower-case hex characters. */
   hex32(): string {
-    const at = this.#consume(32);
-    return this.#buffer.toString('hex', at, at + 32);
+    const offset = this.#consume(32);
+    return this.#buffer.toString('hex', offset, offset + 32);
   }
 
-  /** @param bytesMax longer is refused before it is read */
-  text16(bytesMax: number): string {
-    return this.#text(this.u16(), bytesMax);
+  /** Reads UTF-8 text that is preceded by its length in bytes as a u16. */
+  text16(maxBytes: number): string {
+    return this.#readUtf8(this.u16(), maxBytes);
   }
 
-  /** @param bytesMax longer is refused before it is read */
-  text32(bytesMax: number): string {
-    return this.#text(this.u32(), bytesMax);
+  /** Reads UTF-8 text that is preceded by its length in bytes as a u32. */
+  text32(maxBytes: number): string {
+    return this.#readUtf8(this.u32(), maxBytes);
   }
 
-  /** @param bytesMax longer is refused before it is read */
-  block32(bytesMax: number): Uint8Array {
+  /** Reads bytes that are preceded by their length as a u32. */
+  block32(maxBytes: number): Uint8Array {
     const length = this.u32();
-    if (length > bytesMax) throw new CodecError(`block of ${length} bytes, at most ${bytesMax}`);
+    if (length > maxBytes) throw new CodecError(`block of ${length} bytes, at most ${maxBytes}`);
     return this.bytes(length);
   }
 
-  /** @param bytesMax longer is refused before it is read */
-  block(bytesMax: number): Uint8Array {
+  /** Reads bytes that are preceded by their length as a varint. */
+  block(maxBytes: number): Uint8Array {
     const length = this.varint();
-    if (length > bytesMax) throw new CodecError(`block of ${length} bytes, at most ${bytesMax}`);
+    if (length > maxBytes) throw new CodecError(`block of ${length} bytes, at most ${maxBytes}`);
     return this.bytes(length);
   }
 
-  /** Throws if any bytes are left. */
+  /** Throws a `CodecError` if the input has unread bytes. */
   end(): void {
     if (this.remaining > 0) throw new CodecError(`${this.remaining} bytes too many`);
   }
 
-  #text(length: number, bytesMax: number): string {
-    if (length > bytesMax) throw new CodecError(`text of ${length} bytes, at most ${bytesMax}`);
-    const at = this.#consume(length);
-    const text = this.#buffer.toString('utf8', at, at + length);
-    // Invalid UTF-8 decodes to U+FFFD, but valid text may contain that character too.
+  #readUtf8(length: number, maxBytes: number): string {
+    if (length > maxBytes) throw new CodecError(`text of ${length} bytes, at most ${maxBytes}`);
+
+    const offset = this.#consume(length);
+    const text = this.#buffer.toString('utf8', offset, offset + length);
     if (!text.includes('\ufffd')) return text;
+
+    // `toString` turns invalid UTF-8 into the replacement character U+FFFD, but valid text may contain that character
+    // too. Only the strict decoder can distinguish the two cases.
     try {
-      return strictUtf8.decode(this.#buffer.subarray(at, at + length));
+      return strictUtf8Decoder.decode(this.#buffer.subarray(offset, offset + length));
     } catch {
       throw new CodecError('text is not UTF-8');
     }
   }
 
-  /** @returns where the next `count` bytes are */
-  #consume(count: number): number {
-    if (count > this.remaining) throw new CodecError(`${count} bytes wanted, ${this.remaining} left`);
-    const at = this.#at;
-    this.#at += count;
-    return at;
+  /** Advances the read position by `byteCount` bytes, and returns the previous position. */
+  #consume(byteCount: number): number {
+    if (byteCount > this.remaining) throw new CodecError(`${byteCount} bytes wanted, ${this.remaining} left`);
+
+    const offset = this.#offset;
+    this.#offset += byteCount;
+    return offset;
   }
 }
 
-/** Length in UTF-8. Throws on a lone surrogate, which encoding would replace silently. */
-function utf8(text: string): number {
-  if (!text.isWellFormed()) throw new CodecError('text with a lone surrogate');
-  return Buffer.byteLength(text, 'utf8');
-}
-
-/** @returns the result of `make`, or an `invalid` result if it throws a `CodecError` */
-export function orInvalid<T>(make: () => T): T | { ok: false; reason: 'invalid'; detail: string } {
+/** Runs the operation and returns its result. If the operation throws a `CodecError`, returns an `invalid` result. */
+export function orInvalid<T>(operation: () => T): T | { ok: false; reason: 'invalid'; detail: string } {
   try {
-    return make();
+    return operation();
   } catch (error) {
     if (error instanceof CodecError) return { ok: false, reason: 'invalid', detail: error.reason };
     throw error;
   }
+}
+
+function countVarintBytes(value: number): number {
+  let byteCount = 1;
+  let remainingValue = value;
+  while (remainingValue >= VARINT_BASE) {
+    byteCount += 1;
+    remainingValue = Math.floor(remainingValue / VARINT_BASE);
+  }
+  return byteCount;
+}
+
+/** @throws CodecError if the text has a lone surrogate, which the encoder would silently replace. */
+function countUtf8Bytes(text: string): number {
+  if (!text.isWellFormed()) throw new CodecError('text with a lone surrogate');
+  return Buffer.byteLength(text, 'utf8');
 }

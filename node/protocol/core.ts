@@ -1,20 +1,25 @@
 /**
- * The core of one node: `step(input, now): readonly Effect[]`. Pure: time, randomness and signatures are passed in,
- * everything that touches the world goes out as data. See `inputs-effects.ts`, and README.md for the caller's duties.
+ * The protocol core of a node, which makes all decisions about replicating the key-value state. This folder contains
+ * the core and its modules.
  *
- * This file only routes: it says which module gets an input, and in which order. Each module keeps its own state of
- * every member and its own options, and answers the others' questions through a few declared functions.
+ * The core is a pure state machine. `step(input, now)` processes one input, such as a client's write, a received
+ * message or an expired timer. It returns a list of effects, such as "persist these records" or "send this message",
+ * which the caller performs. The time, the random source and the signing function are passed in. The core therefore
+ * runs unchanged in a real node (runtime/driver.ts) and in the simulator (sim/host.ts).
+ *
+ * This file only decides which modules receive each input, and in which order. Each module owns its state and its
+ * options. Read inputs-effects.ts next for the inputs and effects, wiring.ts for the purpose of each module, and
+ * README.md for the duties of the caller.
+ *
+ * The code uses these terms:
+ * - A lung is one of the node's two transports, P2P (libp2p) or HTTP. The mode names the lung that carries data now.
+ * - A record is a signed write of one key. The root is the Merkle root of all current records.
+ * - A beacon is the summary of its state that a peer sends with each heartbeat and each response to a poll.
+ * - A session is one run of anti-entropy, in which two nodes compare their states and repair the difference.
+ * - A tick is the periodic step in which the modules check their timeouts and do background work.
  */
 import { always, sometimes } from './assertions.ts';
-import type {
-  Effect,
-  Input,
-  Now,
-  TimerName,
-  WriteEntry,
-  WriteOutcome,
-  WriteRequest,
-} from './inputs-effects.ts';
+import type { Effect, Input, Now, TimerName, WriteOutcome, WriteRequest } from './inputs-effects.ts';
 import { orInvalid } from './codec.ts';
 import type { CoreModules, CoreOptions, Kept } from './defaults.ts';
 import type { Cause, LungName } from './events.ts';
@@ -42,22 +47,30 @@ import { isPush, recordsOf, type Offered } from './sync/messages.ts';
 import { needsQuorumMember } from './sync/recovery.ts';
 import { describeClock, TIED_CLOCKS } from './upkeep/own-clock.ts';
 
-type Refusal = Extract<WriteOutcome, { readonly ok: false }>;
+type WriteRefusal = Extract<WriteOutcome, { readonly ok: false }>;
 
-type Of<T extends Input['type']> = Input & { readonly type: T };
+/** The input with the given type tag. */
+type TaggedInput<T extends Input['type']> = Input & { readonly type: T };
 
-/** One node's protocol as a state machine. Call `load` once, then `step` for each input. */
+/** The name of the timer that limits a write's wait for acknowledgements is this prefix and the request number. */
+const ACK_TIMER_PREFIX = 'acks:';
+/** The name of the timer for a peer's next HTTP poll is this prefix and the peer's id. */
+const POLL_TIMER_PREFIX = 'poll:';
+
+/** The protocol of one node as a state machine. Call `load` once, and then call `step` for each input. */
 export class Core implements ReadView {
-  readonly #self: NodeId;
+  readonly #selfId: NodeId;
+
+  // `WiredModules` in wiring.ts describes each of these modules.
   readonly #step: Modules['step'];
   readonly #replica: Modules['replica'];
   readonly #contact: Modules['contact'];
   readonly #roster: Modules['roster'];
   readonly #mode: Modules['mode'];
   readonly #refusals: Modules['refusals'];
-  readonly #filter: Modules['filter'];
+  readonly #recordFilter: Modules['filter'];
   readonly #clock: Modules['clock'];
-  readonly #twin: Modules['twin'];
+  readonly #duplicateIdGuard: Modules['twin'];
   readonly #tombstones: Modules['tombstones'];
   readonly #expiries: Modules['expiries'];
   readonly #repair: Modules['repair'];
@@ -67,421 +80,627 @@ export class Core implements ReadView {
   readonly #initialSync: Modules['initialSync'];
   readonly #recovery: Modules['recovery'];
   readonly #gossip: Modules['gossip'];
-  readonly #answerTo: Modules['answerTo'];
-  #announced: { root: Digest | null; cause: Cause } = { root: null, cause: 'write' };
+  readonly #createResponse: Modules['answerTo'];
 
-  constructor(modules: CoreModules, options: CoreOptions) {
-    const wired = wireModules(modules, options);
-    this.#self = modules.self;
-    this.#step = wired.step;
-    this.#replica = wired.replica;
-    this.#contact = wired.contact;
-    this.#roster = wired.roster;
-    this.#mode = wired.mode;
-    this.#refusals = wired.refusals;
-    this.#filter = wired.filter;
-    this.#clock = wired.clock;
-    this.#twin = wired.twin;
-    this.#tombstones = wired.tombstones;
-    this.#expiries = wired.expiries;
-    this.#repair = wired.repair;
-    this.#exchanges = wired.exchanges;
-    this.#rateLimiter = wired.rateLimiter;
-    this.#reconciler = wired.reconciler;
-    this.#initialSync = wired.initialSync;
-    this.#recovery = wired.recovery;
-    this.#gossip = wired.gossip;
-    this.#answerTo = wired.answerTo;
+  /** The root at the start or in the latest `root` event. It is null before the start. */
+  #lastReportedRoot: Digest | null = null;
+  /** How the most recent new records reached this node. The next `root` event names this as its cause. */
+  #lastChangeOrigin: Cause = 'write';
+
+  constructor(dependencies: CoreModules, options: CoreOptions) {
+    const modules = wireModules(dependencies, options);
+    this.#selfId = dependencies.self;
+    this.#step = modules.step;
+    this.#replica = modules.replica;
+    this.#contact = modules.contact;
+    this.#roster = modules.roster;
+    this.#mode = modules.mode;
+    this.#refusals = modules.refusals;
+    this.#recordFilter = modules.filter;
+    this.#clock = modules.clock;
+    this.#duplicateIdGuard = modules.twin;
+    this.#tombstones = modules.tombstones;
+    this.#expiries = modules.expiries;
+    this.#repair = modules.repair;
+    this.#exchanges = modules.exchanges;
+    this.#rateLimiter = modules.rateLimiter;
+    this.#reconciler = modules.reconciler;
+    this.#initialSync = modules.initialSync;
+    this.#recovery = modules.recovery;
+    this.#gossip = modules.gossip;
+    this.#createResponse = modules.answerTo;
   }
 
-  /** As `loading`, in one go. */
-  load(kept: Kept | null, records: Iterable<LoadedRecord>, wallMs: number): void {
-    runToEnd(this.loading(kept, records, wallMs));
+  /** Restores the stored state like `loadCooperatively`, but without pausing. */
+  load(savedState: Kept | null, records: Iterable<LoadedRecord>, wallMs: number): void {
+    runToEnd(this.loading(savedState, records, wallMs));
   }
 
   /**
-   * Restores what the store kept; run it once, to completion, before the first step.
+   * Restores the state from the store, and yields regularly so that the caller can do other work. The task must be run
+   * once, to completion, before the first step.
    *
-   * @param kept null, or with a null `metadata`, if the store has only records. The node then remembers less, which is
-   *   safe
+   * @param savedState The data that the store saved in addition to the records. If the store has only records, this
+   *   parameter or its `metadata` is null. The node then remembers less, which is safe.
    */
-  *loading(kept: Kept | null, records: Iterable<LoadedRecord>, wallMs: number): CooperativeTask<void> {
-    const bytes = kept?.metadata ?? null;
-    const metadata = bytes === null ? null : decodeMetadata(bytes);
-    yield* this.#replica.loading(kept, records, metadata, wallMs);
+  *loading(savedState: Kept | null, records: Iterable<LoadedRecord>, wallMs: number): CooperativeTask<void> {
+    const metadataBytes = savedState?.metadata ?? null;
+    const metadata = metadataBytes === null ? null : decodeMetadata(metadataBytes);
+
+    yield* this.#replica.loading(savedState, records, metadata, wallMs);
     // mutation point: remember-members
     this.#contact.members.load(metadata?.members ?? []);
   }
 
+  /** Processes one input, and returns the effects that the caller must perform, in order. */
   step(input: Input, now: Now): readonly Effect[] {
     this.#step.begin(now);
     this.#contact.advance();
-    this.#route(input);
-    this.#judgeMode();
-    this.#filter.emitIncidents();
+
+    this.#dispatch(input);
+
+    // Any input may have changed the mode, the member list or the progress of a recovery.
+    this.#updateMode();
+    this.#recordFilter.emitIncidents();
     this.#roster.learn();
     if (input.type === 'start') this.#recovery.checkForNewcomer(input.isJoining ?? false);
     this.#recovery.update();
-    const isDue = this.#contact.members.drainDue();
-    const changes = this.#replica.drainChanges(isDue);
-    const isNews = changes !== null && !(isDue && changes.put.length + changes.remove.length === 0);
-    this.#contact.respond(isNews);
+
+    // A change of the members must be persisted even if no record has changed.
+    const mustPersistMembers = this.#contact.members.drainDue();
+    const changes = this.#replica.drainChanges(mustPersistMembers);
+    const hasOnlyMemberChanges =
+      changes !== null && mustPersistMembers && changes.put.length + changes.remove.length === 0;
+    const hasRecordChanges = changes !== null && !hasOnlyMemberChanges;
+    this.#contact.respond(hasRecordChanges);
+
     const effects = this.#step.end();
-    always(
-      changes !== null || input.type !== 'write' || !effects.some(acknowledgesRecords),
-      'a write is stored before it is acknowledged',
-    );
+    const confirmsUnstoredWrite =
+      changes === null && input.type === 'write' && effects.some(isWriteConfirmation);
+    always(!confirmsUnstoredWrite, 'a write is stored before it is acknowledged');
+
     if (changes === null) return effects;
     // mutation point: persist-first
     return [{ type: 'persist', ...changes }, ...effects];
   }
 
-  #route(input: Input): void {
+  /** Passes the input to the modules that handle its type. Inputs from non-members are dropped. */
+  #dispatch(input: Input): void {
     if (this.#roster.rejects(input)) return;
+
     switch (input.type) {
       case 'start':
-        return this.#start(input);
+        this.#handleStart(input);
+        break;
       case 'timer':
-        return this.#alarm(input.timer);
+        this.#handleTimer(input.timer);
+        break;
       case 'lung':
         this.#contact.reach.setLung(input.lung, input.state === 'up');
-        return this.#step.emit(input);
+        this.#step.emit(input);
+        break;
       case 'link':
-        return input.state === 'up' ? this.#contact.linkUp(input) : this.#contact.linkDown(input);
+        if (input.state === 'up') this.#contact.linkUp(input);
+        else this.#contact.linkDown(input);
+        break;
       case 'peer-seen':
-        return input.peer === this.#self ? undefined : this.#heard(input);
+        if (input.peer !== this.#selfId) this.#handlePeerSeen(input);
+        break;
       case 'silent':
-        return this.#contact.silent(input);
+        this.#contact.silent(input);
+        break;
       case 'write':
-        return this.#write(input.writes);
+        this.#handleWrites(input.writes);
+        break;
       case 'gossip':
-        return this.#receiveGossip(input);
+        this.#handleGossip(input);
+        break;
       case 'acknowledged':
         this.#contact.heard(input.peer, 'p2p');
-        return this.#gossip.acknowledged(input.peer, input);
+        this.#gossip.acknowledged(input.peer, input);
+        break;
       case 'relayed':
         this.#contact.heard(input.peer, 'p2p');
-        return this.#gossip.relayed(input);
+        this.#gossip.relayed(input);
+        break;
       case 'request-arriving':
-        this.#contact.heard(input.peer, input.lung);
-        if (input.records !== undefined) this.#merge(input.records, 'sync', input.peer, input.lung);
-        return this.#reconciler.onRequest(input.peer);
+        this.#handlePartialRequest(input);
+        break;
       case 'request-received':
-        return this.#asked(input);
+        this.#handleRequest(input);
+        break;
       case 'response-arriving':
-        return this.#arriving(input);
+        this.#handlePartialResponse(input);
+        break;
       case 'response-received':
-        return this.#answered(input);
+        this.#handleResponse(input);
+        break;
       case 'request-failed':
-        return this.#unanswered(input);
+        this.#handleRequestFailure(input);
+        break;
       case 'certified':
-        return this.#spread(this.#filter.merge(input.records, this.#self, 'http').fresh, 'write', null);
+        this.#handleOperatorCertificates(input);
+        break;
       case 'twin':
-        return this.#twin.meet(input);
+        this.#duplicateIdGuard.meet(input);
+        break;
       case 'force':
-        return this.#force(input);
+        this.#handleForcedMode(input);
+        break;
     }
   }
 
-  /** A node that already chooses its lung has nothing to change, so it refreshes the evidence for its choice. */
-  #force({ mode }: Of<'force'>): void {
+  /** Handles an operator's command to use only one lung or, if `mode` is null, to choose the lung automatically. */
+  #handleForcedMode({ mode }: TaggedInput<'force'>): void {
     const staysAutomatic = mode === null && this.mode().forced === null;
+
     this.#mode.force(mode);
     this.#step.emit({ type: 'forced', mode });
     this.#contact.serveAll();
+
+    // If the choice was automatic already, the command changes nothing. The node then polls all peers instead, so that
+    // its choice is based on fresh information.
     if (staysAutomatic) this.#contact.pollAll();
   }
 
-  #start({ loss, isJoining, recovery = null, savedCertificates = [] }: Of<'start'>): void {
+  #handleStart(input: TaggedInput<'start'>): void {
+    const { loss, isJoining, recovery = null, savedCertificates = [] } = input;
+
     this.#recovery.start(recovery, savedCertificates);
     this.#recovery.checkForNewcomer(isJoining ?? false);
     this.#initialSync.start(loss, isJoining);
     this.#mode.start();
-    this.#announced.root = this.#replica.root();
+    this.#lastReportedRoot = this.#replica.root();
     this.#contact.cadence.start();
   }
 
-  // ── time ───────────────────────────────────────────────────────────────────────────────────────────────────────────
+  // ── Timers ─────────────────────────────────────────────────────────────────────────────────────────────────────────
 
-  #alarm(timer: TimerName): void {
+  #handleTimer(timer: TimerName): void {
     switch (timer) {
       case 'tick':
         this.#contact.cadence.tickCame();
-        return this.#tick();
+        this.#runTick();
+        break;
       case 'beat':
-        return this.#beat();
+        this.#runHeartbeat();
+        break;
       case 'gossip':
-        return this.#gossip.pump();
+        this.#gossip.pump();
+        break;
       case 'collect':
-        return this.#tombstones.collect();
+        this.#tombstones.collect();
+        break;
       default:
-        if (timer.startsWith('acks:')) return this.#gossip.expire(Number(timer.slice('acks:'.length)));
-        return this.#contact.poll(timer.slice('poll:'.length) as NodeId);
+        if (timer.startsWith(ACK_TIMER_PREFIX)) {
+          const requestNumber = Number(timer.slice(ACK_TIMER_PREFIX.length));
+          this.#gossip.expire(requestNumber);
+        } else {
+          const peer = timer.slice(POLL_TIMER_PREFIX.length) as NodeId;
+          this.#contact.poll(peer);
+        }
     }
   }
 
-  #beat(): void {
-    if (this.#contact.cadence.beat()) this.#tick();
+  /** Sends the heartbeats. An idle node also runs its tick and sends its polls now, so that it wakes up only once. */
+  #runHeartbeat(): void {
+    const isTickDue = this.#contact.cadence.beat();
+    if (isTickDue) this.#runTick();
+
     this.#contact.beatAll();
     this.#contact.pollTogether();
   }
 
-  #tick(): void {
+  #runTick(): void {
     const { cadence } = this.#contact;
     cadence.beginTick();
-    this.#contact.sweep();
-    this.#gossip.inviteLate();
-    for (const id of this.#contact.ids()) {
-      if (this.#contact.lookAt(id)) this.#reconciler.consider(id);
-      this.#gossip.askForAcks(id);
-    }
-    const own = [
-      ...this.#roster.sweep(),
-      ...this.#clock.judge(),
-      ...this.#filter.siblingLimiter.resolveDue(),
-    ];
-    this.#spread([...own, ...this.#expiries.end()], 'write', null);
-    if (this.#filter.mayAcceptMore()) this.#reconciler.retryAll();
+
+    this.#checkPeers();
+    this.#writeMaintenanceRecords();
+
+    if (this.#recordFilter.mayAcceptMore()) this.#reconciler.retryAll();
     this.#tombstones.collect();
     this.#initialSync.update();
     this.#repair.tick();
+
     this.#gossip.emitHedged();
-    this.#announceRoot();
+    this.#reportRootIfChanged();
+
     const isBusy = this.#mode.state.mode !== 'P2P' || !this.#reconciler.isIdle || !this.#gossip.isIdle;
     cadence.endTick(isBusy);
   }
 
-  #announceRoot(): void {
-    const root = this.#replica.root();
-    if (root === this.#announced.root) return;
-    this.#announced.root = root;
-    this.#step.emit({ type: 'root', root, size: this.#replica.size(), cause: this.#announced.cause });
+  /** Checks the health of all peers, starts the sessions that are due, and requests overdue acknowledgements. */
+  #checkPeers(): void {
+    this.#contact.sweep();
+    this.#gossip.inviteLate();
+
+    for (const peer of this.#contact.ids()) {
+      const isStillKnown = this.#contact.lookAt(peer);
+      if (isStillKnown) this.#reconciler.consider(peer);
+      this.#gossip.askForAcks(peer);
+    }
   }
 
-  // ── members and their health ───────────────────────────────────────────────────────────────────────────────────────
+  /** Lets the modules write the records that this node creates without a client's request, and sends those records. */
+  #writeMaintenanceRecords(): void {
+    const membershipRecords = this.#roster.sweep();
+    const recordsWithCorrectedTimestamps = this.#clock.judge();
+    const conflictResolutions = this.#recordFilter.siblingLimiter.resolveDue();
+    const expiryTombstones = this.#expiries.end();
 
-  #heard({ peer: id, lung, rttMs, beacon, wallMs }: Of<'peer-seen'>): void {
-    const { state } = this.#contact.health(id, lung);
-    // Requests sent while the lung was in doubt may be lost, so they are repeated at once.
-    if (beacon !== null && (state === 'suspect' || state === 'dead'))
-      this.#reconciler.giveUp(id, lung, 'lung_back');
-    // Note the peer's state first, because a change of its health may start a session.
-    this.#contact.meet(id);
-    if (beacon !== null) this.#reconciler.onBeacon(id, beacon);
-    this.#contact.heard(id, lung, rttMs);
-    const toldMs = beacon?.wallMs ?? wallMs;
-    if (toldMs !== undefined) this.#clock.onReport(id, toldMs);
-    this.#spread(this.#roster.meet(id, lung), 'write', null);
+    this.#spreadAsLocalWrite([
+      ...membershipRecords,
+      ...recordsWithCorrectedTimestamps,
+      ...conflictResolutions,
+      ...expiryTombstones,
+    ]);
+  }
+
+  #reportRootIfChanged(): void {
+    const root = this.#replica.root();
+    if (root === this.#lastReportedRoot) return;
+
+    this.#lastReportedRoot = root;
+    this.#step.emit({ type: 'root', root, size: this.#replica.size(), cause: this.#lastChangeOrigin });
+  }
+
+  // ── Members and their health ───────────────────────────────────────────────────────────────────────────────────────
+
+  /** Handles a sign of life from a peer, such as a heartbeat or the response to a poll. */
+  #handlePeerSeen({ peer, lung, rttMs, beacon, wallMs }: TaggedInput<'peer-seen'>): void {
+    // Requests that were sent while the link was failing may be lost. The session on that link is therefore aborted, so
+    // that a new session can repeat them at once.
+    const { state } = this.#contact.health(peer, lung);
+    const wasLinkFailing = state === 'suspect' || state === 'dead';
+    if (beacon !== null && wasLinkFailing) this.#reconciler.giveUp(peer, lung, 'lung_back');
+
+    // The beacon is recorded before the peer is marked as seen, because a change of its health may start a session.
+    this.#contact.meet(peer);
+    if (beacon !== null) this.#reconciler.onBeacon(peer, beacon);
+    this.#contact.heard(peer, lung, rttMs);
+
+    const peerWallMs = beacon?.wallMs ?? wallMs;
+    if (peerWallMs !== undefined) this.#clock.onReport(peer, peerWallMs);
+
+    const admissionCertificates = this.#roster.meet(peer, lung);
+    this.#spreadAsLocalWrite(admissionCertificates);
+
     if (beacon === null) return;
-    this.#initialSync.onBeacon(id, beacon);
-    this.#recovery.onBeacon(id, beacon);
-    this.#contact.onPace(id, lung, beacon);
-    this.#reconciler.consider(id);
+    this.#initialSync.onBeacon(peer, beacon);
+    this.#recovery.onBeacon(peer, beacon);
+    this.#contact.onPace(peer, lung, beacon);
+    this.#reconciler.consider(peer);
+
+    // Only a P2P heartbeat affects the timers of this node's own ticks and heartbeats.
     if (lung === 'http') return;
     const { cadence } = this.#contact;
     cadence.postponeDoubt();
-    if (cadence.joins(beacon.isResting, rttMs)) this.#beat();
+    if (cadence.joins(beacon.isResting, rttMs)) this.#runHeartbeat();
   }
 
-  #judgeMode(): void {
-    const evidence = this.#contact.reached();
-    const change = this.#mode.judge(evidence);
-    if (change === null) return;
-    const { from, to, reason } = change;
+  /** Decides which lung carries the data, and applies the consequences if that has changed. */
+  #updateMode(): void {
+    const reachedCounts = this.#contact.reached();
+    const modeChange = this.#mode.judge(reachedCounts);
+    if (modeChange === null) return;
+
+    const { from, to, reason } = modeChange;
     this.#contact.cadence.requestTick();
     this.#step.emit({ type: 'mode', from, to, reason });
-    if (from === 'P2P' && evidence.p2pReached === 0) this.#contact.giveUpNonNeighbours(reason);
+
+    const hasLostP2p = from === 'P2P' && reachedCounts.p2pReached === 0;
+    if (hasLostP2p) this.#contact.giveUpNonNeighbours(reason);
     this.#contact.serveAll();
   }
 
-  // ── records ────────────────────────────────────────────────────────────────────────────────────────────────────────
+  // ── Writes and received records ────────────────────────────────────────────────────────────────────────────────────
 
-  /** All writes of one step form one commit and are sent together. */
-  #write(writes: readonly WriteRequest[]): void {
+  /** Applies the writes of clients. All writes of one step are signed as one commit, and are sent together. */
+  #handleWrites(writes: readonly WriteRequest[]): void {
     // mutation point: acknowledge-write
-    const accepted = writes.flatMap((write) => this.#accept(write) ?? []);
-    for (const write of accepted) if (write.need > 1) this.#gossip.await(write);
-    this.#spread(
-      accepted.flatMap(({ result }) => result.records),
-      'write',
-      null,
-    );
-    for (const write of accepted) if (write.need <= 1) this.#gossip.answerAlone(write);
+    const accepted = writes.flatMap((write) => this.#applyWrite(write) ?? []);
+
+    // The waiting writes are registered first, so that the gossip with their records requests acknowledgements.
+    for (const write of accepted) {
+      if (write.need > 1) this.#gossip.await(write);
+    }
+
+    const newRecords = accepted.flatMap((write) => write.result.records);
+    this.#spreadAsLocalWrite(newRecords);
+
+    for (const write of accepted) {
+      if (write.need <= 1) this.#gossip.answerAlone(write);
+    }
   }
 
-  /** @returns null if the write is refused; the writer has then been answered */
-  #accept(write: WriteRequest): WaitingWrite | null {
+  /** Applies one write to the local state. If the write is refused, replies to the client and returns null. */
+  #applyWrite(write: WriteRequest): WaitingWrite | null {
     const { request, precondition, acks } = write;
+
+    // This node's own copy counts as one acknowledgement.
     // mutation point: members-needed
-    const need = acks === null ? 1 : needOf(acks.need, this.#roster.count);
-    always(acks?.need !== 'majority' || 2 * need > this.#roster.count, 'any two majorities overlap');
-    always(acks?.need !== 'all' || need === this.#roster.count, 'w=all waits for every member that counts');
-    const entries = (): readonly WriteEntry[] => this.#expiries.dated(this.#roster.entriesOf(write));
-    const result =
-      this.#refusal(write, need) ??
-      orInvalid(() => this.#replica.write(entries(), precondition, this.#step.wallMs));
-    if (result.ok) return { request, need: result.written.length > 0 ? need : 1, acks, result };
-    this.#reply(request, result.reason === 'full' ? { ...result, remedy: this.howToFreeSpace() } : result);
-    return null;
+    const requiredAcks = acks === null ? 1 : needOf(acks.need, this.#roster.count);
+    if (acks?.need === 'majority')
+      always(2 * requiredAcks > this.#roster.count, 'any two majorities overlap');
+    if (acks?.need === 'all') {
+      always(requiredAcks === this.#roster.count, 'w=all waits for every member that counts');
+    }
+
+    const refusal = this.#findWriteRefusal(write, requiredAcks);
+    if (refusal !== null) {
+      this.#replyToWrite(request, refusal);
+      return null;
+    }
+
+    const result = orInvalid(() => {
+      const entries = this.#roster.entriesOf(write);
+      const entriesWithExpiry = this.#expiries.dated(entries);
+      return this.#replica.write(entriesWithExpiry, precondition, this.#step.wallMs);
+    });
+    if (!result.ok) {
+      this.#replyToWrite(
+        request,
+        result.reason === 'full' ? { ...result, remedy: this.howToFreeSpace() } : result,
+      );
+      return null;
+    }
+
+    // If nothing was written, other members have nothing to acknowledge.
+    const hasWrittenRecords = result.written.length > 0;
+    return { request, need: hasWrittenRecords ? requiredAcks : 1, acks, result };
   }
 
-  /** Why writes are refused now; nothing has been changed. */
-  #refusal(write: WriteRequest, need: number): Refusal | null {
-    const zones = write.acks?.zones ?? 0;
+  /** Returns the reason why this node cannot accept the write now, or null if it can. The write is not applied here. */
+  #findWriteRefusal(write: WriteRequest, requiredAcks: number): WriteRefusal | null {
     if (this.isHealing) return { ok: false, reason: 'healing' };
     if (this.retirement !== null) return { ok: false, reason: 'twin', detail: this.retirement };
     sometimes(!this.#roster.isMember, 'a node that is no member refuses a write');
     if (!this.#roster.isMember) return { ok: false, reason: 'outsider' };
     if (!this.countsForQuorum && needsQuorumMember(write)) return { ok: false, reason: 'recovering' };
-    this.#spread(this.#clock.judgeIfSet(), 'write', null);
-    const clock = this.clock();
-    sometimes(!clock.isSane, 'a node with a wrong clock refuses a write');
+
+    // The wall clock may have been set since the last tick. Checking it again may rewrite some of this node's records.
+    const recordsWithCorrectedTimestamps = this.#clock.judgeIfSet();
+    this.#spreadAsLocalWrite(recordsWithCorrectedTimestamps);
+
+    const clockReport = this.clock();
+    sometimes(!clockReport.isSane, 'a node with a wrong clock refuses a write');
     // mutation point: refuse-with-bad-clock
-    if (!clock.isSane) return { ok: false, reason: 'clock', detail: describeClock(clock) };
-    if (this.#clock.isTied && write.entries.some(({ ttlMs }) => ttlMs !== undefined))
+    if (!clockReport.isSane) return { ok: false, reason: 'clock', detail: describeClock(clockReport) };
+
+    // In a tie, half of the known clocks disagree with this node's clock, so no reliable expiry time can be computed.
+    if (this.#clock.isTied && hasTimeToLive(write))
       return { ok: false, reason: 'clock', detail: TIED_CLOCKS };
-    if (zones > 0) return this.#roster.refusalOfZones(zones) ?? this.#roster.refusal(need);
+
+    const requiredZones = write.acks?.zones ?? 0;
+    if (requiredZones > 0)
+      return this.#roster.refusalOfZones(requiredZones) ?? this.#roster.refusal(requiredAcks);
+
     // mutation point: accept-alone
-    if (need <= 1) return null;
-    return this.#roster.refusal(need);
+    if (requiredAcks <= 1) return null;
+    return this.#roster.refusal(requiredAcks);
   }
 
-  #reply(request: number, outcome: WriteOutcome): void {
+  #replyToWrite(request: number, outcome: WriteOutcome): void {
     this.#step.output({ type: 'reply', request, outcome });
   }
 
-  /** Merges records from one of our sessions. They are announced to others when the session ends. */
-  #learn(session: Session, records: readonly VerifiedRecord[]): void {
+  /** Merges the certificates by which the operator admits or revokes members, and sends them like local writes. */
+  #handleOperatorCertificates({ records }: TaggedInput<'certified'>): void {
+    const { fresh } = this.#recordFilter.merge(records, this.#selfId, 'http');
+    this.#spreadAsLocalWrite(fresh);
+  }
+
+  #handleGossip(batch: TaggedInput<'gossip'>): void {
+    const { peer, records } = batch;
+    this.#contact.heard(peer, 'p2p');
+    this.#gossip.heard(records);
+
+    const mergeOutcome = this.#mergeAndSpread(records, 'gossip', peer, 'p2p');
+    const reportedOutcome = this.#recovery.withholdAcknowledgement(mergeOutcome, records.length);
+    this.#gossip.acknowledge(batch, reportedOutcome);
+  }
+
+  /** Merges records that one of this node's sessions has fetched. Other members learn of them when the session ends. */
+  #mergeSessionRecords(session: Session, records: readonly VerifiedRecord[]): void {
     const { peer, lung } = session.start;
     // mutation point: merge-answer
-    const { fresh, refused } = this.#filter.merge(records, peer, lung);
-    if (fresh.length > 0) this.#announced.cause = 'sync';
+    const { fresh, refused } = this.#recordFilter.merge(records, peer, lung);
+
+    if (fresh.length > 0) this.#lastChangeOrigin = 'sync';
     this.#initialSync.learn(fresh);
     session.learn(fresh, this.#step.now);
     if (refused > 0) session.markGap();
   }
 
-  #receiveGossip(batch: Of<'gossip'>): void {
-    const { peer, records } = batch;
-    this.#contact.heard(peer, 'p2p');
-    this.#gossip.heard(records);
-    const offered = this.#merge(records, 'gossip', peer, 'p2p');
-    this.#gossip.acknowledge(batch, this.#recovery.withholdAcknowledgement(offered, records.length));
-  }
-
-  #merge(records: readonly VerifiedRecord[], cause: Cause, from: NodeId, lung: LungName): Offered {
+  /**
+   * Merges records that a peer has sent, and passes the new records on to the gossip module.
+   *
+   * @returns The number of refused records, and the positions of the records that had already been replaced here.
+   */
+  #mergeAndSpread(
+    records: readonly VerifiedRecord[],
+    origin: Cause,
+    sender: NodeId,
+    lung: LungName,
+  ): Offered {
+    // Until this node has the member list, it trusts no peer and takes nothing but membership certificates.
     if (!this.#recovery.hasMemberList) {
-      // A session sends certificates in order, whereas gossip or a push could bring a new admission on its own.
-      if (cause === 'sync') this.#recovery.onUntrustedRecords(from, lung, records);
+      // Only a session sends the certificates in order. Gossip or a push could deliver an admission without the rest.
+      if (origin === 'sync') this.#recovery.onUntrustedRecords(sender, lung, records);
       return { refused: records.length, covered: [] };
     }
-    const { fresh, ...offered } = this.#filter.merge(records, from, lung);
+
+    const { fresh, refused, covered } = this.#recordFilter.merge(records, sender, lung);
     this.#initialSync.learn(fresh);
-    this.#spread(fresh, cause, from);
-    return offered;
+    this.#spread(fresh, origin, sender);
+    return { refused, covered };
   }
 
-  #spread(records: readonly SignedRecord[], cause: Cause, from: NodeId | null): void {
+  #spreadAsLocalWrite(records: readonly SignedRecord[]): void {
+    this.#spread(records, 'write', null);
+  }
+
+  /**
+   * Hands new records to the gossip module, which sends them to other members. Local writes are signed first.
+   *
+   * @param sender The peer that sent the records, or null for local writes.
+   */
+  #spread(records: readonly SignedRecord[], origin: Cause, sender: NodeId | null): void {
     if (records.length === 0) return;
-    if (cause === 'write') this.#replica.seal();
-    this.#announced.cause = cause;
-    this.#gossip.spread(records, cause, from);
+
+    if (origin === 'write') this.#replica.seal();
+    this.#lastChangeOrigin = origin;
+    this.#gossip.spread(records, origin, sender);
   }
 
-  // ── requests and answers ───────────────────────────────────────────────────────────────────────────────────────────
+  // ── Requests and responses between members ─────────────────────────────────────────────────────────────────────────
 
-  #asked({ peer: id, lung, exchange, message, recordsMax }: Of<'request-received'>): void {
-    this.#contact.heard(id, lung);
-    if (!this.#rateLimiter.tryAcquire(id)) {
+  /** Handles the first records of a peer's request, while the remaining records are still being verified. */
+  #handlePartialRequest({ peer, lung, records }: TaggedInput<'request-arriving'>): void {
+    this.#contact.heard(peer, lung);
+    if (records !== undefined) this.#mergeAndSpread(records, 'sync', peer, lung);
+    this.#reconciler.onRequest(peer);
+  }
+
+  #handleRequest({
+    peer,
+    lung,
+    exchange,
+    message,
+    recordsMax: maxRecords,
+  }: TaggedInput<'request-received'>): void {
+    this.#contact.heard(peer, lung);
+
+    if (!this.#rateLimiter.tryAcquire(peer)) {
       const reason = 'too_many_questions';
-      this.#step.emit({ type: 'refused', peer: id, lung, what: 'message', reason });
-      return this.#step.output({ type: 'send-response', exchange, message: { type: 'refused', reason } });
+      this.#step.emit({ type: 'refused', peer, lung, what: 'message', reason });
+      this.#step.output({ type: 'send-response', exchange, message: { type: 'refused', reason } });
+      return;
     }
-    if (message.type === 'delta') this.#reconciler.checkOwnSequence(id, message.vector);
+
+    // The peer's version vector may reveal writes by this node that are missing here because of a restored backup.
+    if (message.type === 'delta') this.#reconciler.checkOwnSequence(peer, message.vector);
+
+    const records = recordsOf(message);
+    const isPushRequest = isPush(message);
     // mutation point: merge-request
-    const merged = this.#merge(recordsOf(message), isPush(message) ? 'push' : 'sync', id, lung);
-    const offered = isPush(message)
-      ? this.#recovery.withholdAcknowledgement(merged, recordsOf(message).length)
-      : merged;
-    this.#reconciler.onRoot(id, message.root);
-    this.#recovery.onRequest(id, message);
-    const mustBeComplete = this.#recovery.mayBeCertificateFetch(id, message);
-    const onTheirWay = mustBeComplete ? new VersionVector() : this.#reconciler.onTheirWayTo(id);
-    const answer = this.#answerTo(message, offered, onTheirWay, recordsMax);
-    this.#step.output({ type: 'send-response', exchange, message: answer });
-    if (!isPush(message)) this.#reconciler.onRequest(id, message);
+    const mergeOutcome = this.#mergeAndSpread(records, isPushRequest ? 'push' : 'sync', peer, lung);
+    const reportedOutcome = isPushRequest
+      ? this.#recovery.withholdAcknowledgement(mergeOutcome, records.length)
+      : mergeOutcome;
+
+    this.#reconciler.onRoot(peer, message.root);
+    this.#recovery.onRequest(peer, message);
+
+    // A response normally omits the records that this node's own session is already sending to the peer. A peer that
+    // fetches the membership certificates needs a complete response.
+    const mustBeComplete = this.#recovery.mayBeCertificateFetch(peer, message);
+    const recordsToOmit = mustBeComplete ? new VersionVector() : this.#reconciler.onTheirWayTo(peer);
+    const response = this.#createResponse(message, reportedOutcome, recordsToOmit, maxRecords);
+    this.#step.output({ type: 'send-response', exchange, message: response });
+
+    if (!isPushRequest) this.#reconciler.onRequest(peer, message);
   }
 
-  /** While the rest of a page is verified, its first records are merged and the next page is asked for. */
-  #arriving({ peer: id, lung, exchange, after, records }: Of<'response-arriving'>): void {
-    this.#contact.heard(id, lung);
-    const purpose = this.#exchanges.get(exchange);
-    if (purpose?.kind !== 'session') return;
-    const { session } = purpose;
-    this.#learn(session, records);
+  /** Merges the first records of a page and requests the next page, while the rest of the page is being verified. */
+  #handlePartialResponse({ peer, lung, exchange, after, records }: TaggedInput<'response-arriving'>): void {
+    this.#contact.heard(peer, lung);
+
+    const pendingExchange = this.#exchanges.get(exchange);
+    if (pendingExchange?.kind !== 'session') return;
+
+    const { session } = pendingExchange;
+    this.#mergeSessionRecords(session, records);
     session.countArrived(records.length);
     session.heardAt = this.#step.now;
-    const question = after === null ? null : session.nextAhead(after, this.#replica);
-    sometimes(question !== null, 'a page is requested while the one before it is verified');
-    if (question !== null) this.#exchanges.ask(id, lung, question, purpose);
+
+    const nextPageRequest = after === null ? null : session.nextAhead(after, this.#replica);
+    sometimes(nextPageRequest !== null, 'a page is requested while the one before it is verified');
+    if (nextPageRequest !== null) this.#exchanges.ask(peer, lung, nextPageRequest, pendingExchange);
   }
 
-  #answered({ peer: id, lung, exchange, message }: Of<'response-received'>): void {
-    this.#contact.heard(id, lung);
-    const purpose = this.#exchanges.answered(exchange, id, lung, message);
-    if (purpose === null) return;
-    // Check both before the merge, which raises our own sequence silently, and after it, because one of our own records
-    // in the reply may make the peer's claim credible.
-    if (message.type === 'missing') this.#reconciler.checkOwnSequence(id, message.vector);
-    if (purpose.kind === 'session') this.#learn(purpose.session, recordsOf(message));
-    else if (purpose.kind !== 'certificates') this.#merge(recordsOf(message), 'sync', id, lung);
-    if (message.type === 'missing') this.#reconciler.checkOwnSequence(id, message.vector);
-    if (message.type !== 'refused') this.#reconciler.onRoot(id, message.root);
-    switch (purpose.kind) {
+  #handleResponse({ peer, lung, exchange, message }: TaggedInput<'response-received'>): void {
+    this.#contact.heard(peer, lung);
+
+    const pendingExchange = this.#exchanges.answered(exchange, peer, lung, message);
+    if (pendingExchange === null) return;
+
+    // The peer's version vector may reveal writes by this node that are missing here because of a restored backup. The
+    // check runs before the merge, because the merge raises this node's sequence number without reporting that.
+    if (message.type === 'missing') this.#reconciler.checkOwnSequence(peer, message.vector);
+
+    // The recovery module merges fetched certificates itself, below.
+    if (pendingExchange.kind === 'session') {
+      this.#mergeSessionRecords(pendingExchange.session, recordsOf(message));
+    } else if (pendingExchange.kind !== 'certificates') {
+      this.#mergeAndSpread(recordsOf(message), 'sync', peer, lung);
+    }
+
+    // The check runs again, because a record by this node in the response may have made the peer's vector credible.
+    if (message.type === 'missing') this.#reconciler.checkOwnSequence(peer, message.vector);
+    if (message.type !== 'refused') this.#reconciler.onRoot(peer, message.root);
+
+    switch (pendingExchange.kind) {
       case 'push':
-        return this.#gossip.pushed(id);
+        this.#gossip.pushed(peer);
+        break;
       case 'ack':
-        return this.#gossip.answered(id, lung, message.type === 'transferred' ? message : null);
+        this.#gossip.answered(peer, lung, message.type === 'transferred' ? message : null);
+        break;
       case 'repair':
-        return this.#repair.answered();
+        this.#repair.answered();
+        break;
       case 'certificates':
-        return this.#recovery.onCertificates(id, lung, message);
+        this.#recovery.onCertificates(peer, lung, message);
+        break;
       case 'session':
-        return this.#reconciler.onReply(purpose.session, message);
+        this.#reconciler.onReply(pendingExchange.session, message);
+        break;
     }
   }
 
-  #unanswered({ peer: id, lung, exchange, reason, doubt = null }: Of<'request-failed'>): void {
-    this.#contact.doubt(id, lung);
-    const purpose = this.#exchanges.failed(exchange, id, lung, doubt);
-    const isRefused = doubt === 'refused';
-    switch (purpose?.kind) {
-      case undefined:
-        return;
+  #handleRequestFailure(input: TaggedInput<'request-failed'>): void {
+    const { peer, lung, exchange, reason } = input;
+    const sizeFailure = input.doubt ?? null;
+    this.#contact.doubt(peer, lung);
+
+    const pendingExchange = this.#exchanges.failed(exchange, peer, lung, sizeFailure);
+    if (pendingExchange === null) return;
+
+    switch (pendingExchange.kind) {
       case 'push':
-        this.#gossip.stopPushing(id);
-        return this.#reconciler.hurry(id);
+        // The next session must deliver the records that the push did not.
+        this.#gossip.stopPushing(peer);
+        this.#reconciler.hurry(peer);
+        break;
       case 'ack':
-        // The question may have stood in for a push.
-        if (lung === 'http') this.#reconciler.hurry(id);
-        return this.#gossip.failedToAcknowledge(id);
+        // Over HTTP, the request for an acknowledgement may have carried the records in place of a push.
+        if (lung === 'http') this.#reconciler.hurry(peer);
+        this.#gossip.failedToAcknowledge(peer);
+        break;
       case 'repair':
-        return this.#repair.answered();
+        this.#repair.answered();
+        break;
       case 'certificates':
-        return this.#recovery.onCertificates(id, lung, null);
-      case 'session':
-        return this.#reconciler.fail(purpose.session, reason, isRefused && purpose.sent.records > 1);
+        this.#recovery.onCertificates(peer, lung, null);
+        break;
+      case 'session': {
+        const canRetryWithFewerRecords = sizeFailure === 'refused' && pendingExchange.sent.records > 1;
+        this.#reconciler.fail(pendingExchange.session, reason, canRetryWithFewerRecords);
+        break;
+      }
     }
   }
 
-  // ── what this node says of itself ──────────────────────────────────────────────────────────────────────────────────
+  // ── Read-only reports, which are documented in read-view.ts ────────────────────────────────────────────────────────
 
   get state(): StateView {
     return this.#replica;
   }
 
   get retirement(): string | null {
-    return this.#twin.retirement;
+    return this.#duplicateIdGuard.retirement;
   }
 
   get initialSync(): ReadView['initialSync'] {
@@ -489,7 +708,7 @@ export class Core implements ReadView {
     return this.#initialSync.state;
   }
 
-  /** What a beacon says about the catch-up. */
+  /** The flags by which this node's beacons report whether the node has caught up since its start. */
   get syncFlags(): Modules['initialSync']['told'] {
     return this.#initialSync.told;
   }
@@ -519,10 +738,15 @@ export class Core implements ReadView {
   }
 
   getMemberSnapshot(): MemberSnapshot {
-    const heard = [...this.#contact.members.known()].flatMap(({ id, heardAtMs }) =>
-      heardAtMs > 0 ? id : [],
-    );
-    return { counting: this.counting(), heard, certificates: this.#roster.certificates.getDecisions() };
+    const knownMembers = [...this.#contact.members.known()];
+    // The time is 0 for a member from which this node has never received a message.
+    const seenMembers = knownMembers.filter((member) => member.heardAtMs > 0);
+
+    return {
+      counting: this.counting(),
+      heard: seenMembers.map((member) => member.id),
+      certificates: this.#roster.certificates.getDecisions(),
+    };
   }
 
   mode(): ModeReport {
@@ -547,7 +771,8 @@ export class Core implements ReadView {
   }
 
   awaitedByTombstones(): readonly NodeId[] {
-    return this.#replica.tombstoneCount === 0 ? [] : this.#tombstones.awaited(this.members().absent);
+    if (this.#replica.tombstoneCount === 0) return [];
+    return this.#tombstones.awaited(this.members().absent);
   }
 
   counting(): readonly NodeId[] {
@@ -560,15 +785,20 @@ export class Core implements ReadView {
 
   metadata(): CurrentMetadata {
     const vector = this.#replica.vector.clone();
-    return { ...this.#replica.remembered(vector), ...this.#contact.members.kept() };
+    const replicaMetadata = this.#replica.remembered(vector);
+    const memberMetadata = this.#contact.members.kept();
+    return { ...replicaMetadata, ...memberMetadata };
   }
 
   peers(): readonly PeerReport[] {
-    return Array.from(this.#contact.report(), (one) => ({ ...one, ...this.#reconciler.reportOf(one.id) }));
+    return this.#contact.report().map((peerHealth) => {
+      const syncReport = this.#reconciler.reportOf(peerHealth.id);
+      return { ...peerHealth, ...syncReport };
+    });
   }
 
-  hasWrites(author: NodeId, from: number, to: number): boolean {
-    return this.#reconciler.hasWrites(author, from, to);
+  hasWrites(author: NodeId, firstSequence: number, lastSequence: number): boolean {
+    return this.#reconciler.hasWrites(author, firstSequence, lastSequence);
   }
 
   members(): MembersReport {
@@ -584,6 +814,11 @@ export class Core implements ReadView {
   }
 }
 
-function acknowledgesRecords(effect: Effect): boolean {
+/** Returns whether the effect confirms to a client that records were written. */
+function isWriteConfirmation(effect: Effect): boolean {
   return effect.type === 'reply' && effect.outcome.ok && effect.outcome.written.length > 0;
+}
+
+function hasTimeToLive(write: WriteRequest): boolean {
+  return write.entries.some((entry) => entry.ttlMs !== undefined);
 }

@@ -1,4 +1,7 @@
-/** The modules that a core needs, and the defaults of its options. Each option is documented in its module. */
+/**
+ * Declares the dependencies and options of the protocol core (core.ts), and collects the default options of its
+ * modules. Each option is documented in the `options.ts` of the module that uses it.
+ */
 import {
   DETECTOR_DEFAULTS,
   CONTACT_DEFAULTS,
@@ -28,7 +31,7 @@ import {
 } from './sync/options.ts';
 import { UPKEEP_DEFAULTS, type UpkeepOptions } from './upkeep/options.ts';
 
-/** The options of all modules, each documented in its own module. No two share a name. */
+/** The options of the core's modules, merged into one object. Option names must therefore be unique across modules. */
 export interface Policy
   extends ContactOptions, GossipOptions, QueuesOptions, MembershipOptions, SyncOptions, UpkeepOptions {
   readonly answer: AnswerOptions;
@@ -46,37 +49,47 @@ export const POLICY_DEFAULTS: Policy = {
   session: SESSION_DEFAULTS,
 };
 
+/** The things that the caller must give to the core, which has no access to keys, randomness or storage of its own. */
 export interface CoreModules {
+  /** The id of this node. */
   readonly self: NodeId;
+  /** Signs bytes with this node's private key. */
   readonly sign: (bytes: Uint8Array) => Uint8Array;
-  /** uniform in [0, 1) */
+  /** Returns a uniformly distributed random number in [0, 1). */
   readonly rng: () => number;
-  /** Records that exist as objects already, where many cores share a process; see `RecordStore`. Default none. */
+  /**
+   * Looks up records that already exist as objects, so that many cores in one process can share them (see
+   * `RecordStore`). By default, no records are shared.
+   */
   readonly sharedRecords?: FindShared;
-  /** Reads the bytes of large records from the store. Default none: all records are held in memory. */
+  /** Reads the bytes of large records from the store. By default, all records are kept in memory. */
   readonly bodies?: BodyReader;
-  /** Says whether members' records fit on the disk. Default none: they all do. */
+  /** Decides whether the records of other members fit on the disk. By default, all records fit. */
   readonly disk?: DiskQuota;
 }
 
-/** All that tunes a core. The node derives it from its settings in app/core-options.ts. */
+/** The timeouts and limits of the core. app/core-options.ts derives them from the node's settings. */
 export interface CoreOptions {
   readonly policy: Policy;
   readonly detector: DetectorOptions;
   readonly mode: ModeOptions;
-  /** See `AHEAD_MAX_MS`. */
+  /** A record whose timestamp is further ahead of this node's clock than this is refused. See `AHEAD_MAX_MS`. */
   readonly aheadMaxMs: number;
-  /** What the records may take in memory, in bytes. Default: no limit. */
+  /** The maximum size of the records in memory. By default, there is no limit. */
   readonly stateBytesMax?: number;
-  /** What the records may take in the store, in bytes. Default: no limit. */
+  /** The maximum size of the records in the store. By default, there is no limit. */
   readonly storeBytesMax?: number;
 }
 
-/** What the store kept besides the records. */
+/** The data that the store saves in addition to the records. The core restores this data when it starts. */
 export interface Kept {
+  /** The last sequence number that this node has used for a record. */
   readonly sequence: number;
+  /** The wall-clock part of the greatest timestamp that this node has seen. */
   readonly wallMs: number;
+  /** The logical counter of the same timestamp. */
   readonly counter: number;
+  /** The encoded metadata, such as the list of members (see state/metadata.ts), or null if none was saved. */
   readonly metadata: Uint8Array | null;
 }
 

@@ -1,40 +1,62 @@
-/** The events that the protocol emits. Modules emit events; only observe/ knows loggers, Prometheus and streams. */
+/**
+ * Defines the events that the protocol core emits about what happens in a node. The core knows nothing about logging or
+ * metrics: node/observe turns these events into log lines, Prometheus metrics and event streams.
+ *
+ * The events are visible outside the process, so their type and field names stay unchanged for compatibility.
+ */
 import type { Digest, NodeId } from './ids.ts';
 
+/** The name of a lung, which is one of the node's two transports: libp2p or HTTP. */
 export type LungName = 'p2p' | 'http';
 
-/** What carries data now, by evidence. */
+/** The lung that currently carries data, based on the messages that arrive. `NONE` means that no lung does. */
 export type SyncMode = 'P2P' | 'HTTP' | 'NONE';
 
-/** Health of one peer over one lung. `unknown`: never heard. */
+/** The health of one peer on one lung. `unknown` means that nothing has ever been received from the peer there. */
 export type LinkState = 'unknown' | 'alive' | 'suspect' | 'dead';
 
-/** How a record reached this node. */
+/**
+ * How a record reached this node: by a local `write`, by `gossip` over P2P, by a direct `push` over HTTP, or by `sync`
+ * (anti-entropy, in which two nodes compare their states and repair the difference).
+ */
 export type Cause = 'write' | 'gossip' | 'push' | 'sync';
 
 /**
- * The ways to reconcile replicas, cheapest first: version vectors; a snapshot (the same, for most of the state); a
- * descent of the Merkle tries.
+ * The strategies of anti-entropy, from the cheapest to the most expensive:
+ * - `equal`: The states were already equal.
+ * - `delta`: The nodes compare version vectors, and transfer the missing records.
+ * - `snapshot`: This is like `delta`, but most of the state is transferred.
+ * - `descent`: The nodes compare their Merkle tries from the root downwards.
  */
 export type SyncStrategy = 'equal' | 'delta' | 'snapshot' | 'descent';
 
 /**
- * `met`: heard or admitted; `silent`: for too long; `resting`: stopped on purpose, and silent since; `left`: for good;
- * `dismissed`: it is not on the list of members any more
+ * Why a member starts or stops counting towards write quorums:
+ * - `met`: A message from the member was received, or the member was admitted.
+ * - `silent`: The member has been silent for too long.
+ * - `resting`: The member announced its shutdown, and has been silent since then.
+ * - `left`: The member has left the cluster permanently.
+ * - `dismissed`: The member is no longer on the member list.
  */
 export type CountingReason = 'met' | 'silent' | 'resting' | 'left' | 'dismissed';
 
-/** A member begins to count for `w=`, or stops. */
+/** Reports that a member has started or stopped counting towards write quorums (the `w=` parameter of a write). */
 export interface Counting {
   readonly id: NodeId;
+  /** Whether the member counts from now on. */
   readonly counts: boolean;
   readonly reason: CountingReason;
 }
 
+/** An event of a node. "Lattice" is the project's name for a cluster of nodes. */
 export type LatticeEvent =
+  /** One of this node's lungs has started or stopped. */
   | { readonly type: 'lung'; readonly lung: LungName; readonly state: 'up' | 'down'; readonly reason: string }
+  /** The lung that carries data has changed. */
   | { readonly type: 'mode'; readonly from: SyncMode; readonly to: SyncMode; readonly reason: string }
+  /** An operator has forced the use of one lung. A `mode` of null restores the automatic choice. */
   | { readonly type: 'forced'; readonly mode: 'P2P' | 'HTTP' | null }
+  /** The health of a peer on one lung has changed. */
   | {
       readonly type: 'peer';
       readonly peer: NodeId;
@@ -43,7 +65,9 @@ export type LatticeEvent =
       readonly to: LinkState;
       readonly reason: string;
     }
+  /** The Merkle root of this node's state has changed. */
   | { readonly type: 'root'; readonly root: Digest; readonly size: number; readonly cause: Cause }
+  /** A peer's Merkle root (`remote`) differs from this node's root (`local`). */
   | {
       readonly type: 'divergence';
       readonly peer: NodeId;
@@ -51,20 +75,24 @@ export type LatticeEvent =
       readonly local: Digest;
       readonly remote: Digest;
     }
+  /** An anti-entropy session with a peer has ended. */
   | {
       readonly type: 'reconciliation';
       readonly peer: NodeId;
       readonly lung: LungName;
-      /** the last strategy used; `equal`: nothing had to be moved */
+      /** The last strategy that the session used. */
       readonly strategy: SyncStrategy;
+      /** The number of records that this node received. */
       readonly pulled: number;
+      /** The number of records that this node sent. */
       readonly pushed: number;
       readonly roundTrips: number;
       readonly tookMs: number;
+      /** `unlike` means that the session finished, but the two roots still differ. */
       readonly outcome: 'equal' | 'unlike' | 'failed';
       readonly reason: string;
     }
-  /** a session changes to this strategy, and why */
+  /** An anti-entropy session has changed to another strategy. */
   | {
       readonly type: 'strategy';
       readonly peer: NodeId;
@@ -73,78 +101,106 @@ export type LatticeEvent =
       readonly reason: string;
     }
   /**
-   * since the last tick, fresh records went over HTTP to members that gossip does not reach, although the mode is P2P
+   * Although the mode is P2P, new records were pushed over HTTP to members that gossip does not reach. The two counts
+   * cover the time since the core's previous periodic tick.
    */
   | { readonly type: 'hedged'; readonly records: number; readonly members: number }
-  /**
-   * messages with this many bytes of records do not reach this member; `isRecord`: a single record, which is left out
-   */
+  /** Messages that contain `bytes` bytes of records are too large to reach this peer. */
   | {
       readonly type: 'limited';
       readonly peer: NodeId;
       readonly lung: LungName;
       readonly bytes: number;
+      /** Whether a single record has this size. Such a record is left out of later messages. */
       readonly isRecord: boolean;
     }
+  /** A key has several concurrent records. The records that do not win are called siblings. */
   | { readonly type: 'conflict'; readonly key: string; readonly siblings: number }
-  /**
-   * a key had too many siblings or writers: this many of its records were replaced by one whose author may not have
-   * seen them
-   */
-  | { readonly type: 'crowded'; readonly key: string; readonly siblings: number }
-  /** an author signed one sequence twice; the records of both statements are kept */
+  /** A key had too many siblings or writers, so some of its records were replaced. */
+  | {
+      readonly type: 'crowded';
+      readonly key: string;
+      /** The number of records that were replaced by a record whose author may not have seen them. */
+      readonly siblings: number;
+    }
+  /** An author has signed two different records with the same sequence number. Both records are kept. */
   | {
       readonly type: 'equivocation';
       readonly author: NodeId;
       readonly sequence: number;
-      /** the author's signed statements, see `evidenceOf` */
+      /** The author's two signed statements. See `evidenceOf`. */
       readonly evidence: readonly [string, string];
     }
   /**
-   * our store is a restored backup: peers have seen writes of ours that it does not have. Their sequences are not
-   * reused
+   * This node's store was restored from a backup: a peer has seen writes by this node that the store does not contain.
+   * The node does not reuse the sequence numbers of those writes.
    */
   | { readonly type: 'restored'; readonly sequence: number; readonly peer: NodeId }
-  /** a member begins to count for `w=`, or stops; `members`: how many count now, with this node */
+  /** A member has started or stopped counting towards write quorums. */
   | {
       readonly type: 'member';
       readonly peer: NodeId;
+      /** Whether the member counts from now on. */
       readonly counts: boolean;
       readonly reason: CountingReason;
+      /** The number of members that count now, including this node. */
       readonly members: number;
     }
-  /** the catch-up after a start has ended; `recoveredFrom`: the member that returned lost records, null: no loss */
-  | { readonly type: 'caught_up'; readonly recoveredFrom: NodeId | null }
-  /** this node had lost records, has caught up with this many members, and counts for quorums again */
+  /** This node has caught up with the cluster after its start. */
+  | {
+      readonly type: 'caught_up';
+      /** The member that supplied the records that this node had lost, or null if the node had lost none. */
+      readonly recoveredFrom: NodeId | null;
+    }
+  /** After losing records, this node has caught up with `members` members, and counts towards quorums again. */
   | { readonly type: 'recovered'; readonly members: number }
+  /** This node has garbage-collected tombstones (the records of deletes and expiries). */
   | { readonly type: 'collected'; readonly tombstones: number }
-  /** the scrub or a reader found this many large values damaged in the store; `unrepaired`: all that need a member */
-  | { readonly type: 'damaged'; readonly values: number; readonly unrepaired: number }
+  /** A read, or the background check of the store, has found damaged large values. */
+  | {
+      readonly type: 'damaged';
+      /** The number of damaged values that were just found. */
+      readonly values: number;
+      /** The total number of damaged values that must still be fetched from a member. */
+      readonly unrepaired: number;
+    }
   /**
-   * this member claims to have replaced or deleted values that are live here, without signed proof. The values are
-   * kept; `keys` lists some of them
+   * A peer claims to have replaced or deleted values that this node still has, but the peer has no signed proof. This
+   * node keeps the values.
    */
   | {
       readonly type: 'disputed';
       readonly peer: NodeId;
       readonly records: number;
+      /** A sample of the affected keys. */
       readonly keys: readonly string[];
     }
+  /** The result of checking this node's wall clock has changed. */
   | { readonly type: 'clock'; readonly isSane: boolean; readonly offsetMs: number }
-  /** stamps are `leadMs` ahead of a correct clock: new stamps follow the clock, and `own` records are rewritten */
-  | { readonly type: 'stamps'; readonly leadMs: number; readonly own: number }
   /**
-   * another live process has the identity of this member; `stops`: the identity is ours, and this process stops writing
-   * because it is the younger one
+   * The timestamps of existing records are `leadMs` ahead of a clock that is known to be correct. New timestamps follow
+   * the clock again, and this node rewrites its own affected records.
    */
+  | {
+      readonly type: 'stamps';
+      readonly leadMs: number;
+      /** The number of this node's own records that are rewritten. */
+      readonly own: number;
+    }
+  /** A duplicate identity was found: a second running process uses the identity of the member `peer`. */
   | {
       readonly type: 'twin';
       readonly peer: NodeId;
+      /** Identifies the second process. */
       readonly instance: string;
+      /** Since when the second process has had the identity, in ms since the epoch. */
       readonly sinceMs: number;
+      /** Whether the duplicated identity is this node's. */
       readonly isOurs: boolean;
+      /** Whether this process stops writing, because the identity is its own and the other process started first. */
       readonly stops: boolean;
     }
+  /** This node has refused a record, a message or a peer. */
   | {
       readonly type: 'refused';
       readonly peer: NodeId | null;
@@ -153,9 +209,11 @@ export type LatticeEvent =
       readonly reason: string;
     };
 
-/** An event with its time (ms since the epoch, wall clock) and a number that grows by one per event of a process. */
+/** An event together with its time and a serial number. */
 export interface DatedEvent {
+  /** Increases by one with each event of a process. */
   readonly id: number;
+  /** The wall-clock time of the event, in ms since the epoch. */
   readonly at: number;
   readonly event: LatticeEvent;
 }

@@ -1,33 +1,43 @@
 /**
- * The names of the node's failpoints, and what a test needs to use them. The core has none: they lie where its effects
- * are performed (app/failpoints.ts). The list stands here because the lab reads it, and visits each point.
+ * Lists the node's failpoints, which are named places in the code at which a test can make the node pause or crash.
+ *
+ * The protocol core contains no failpoints. They are in the code that performs the core's effects, and
+ * app/failpoints.ts activates them. The list is in this folder because the chaos tests import it, in order to trigger
+ * every failpoint.
  */
 
-/** Each point with its cause. `clients`: writes and deletes lead there. `key-change`: a changed cluster key does. */
+/**
+ * Maps each failpoint to the activity that makes a node reach it. `clients` means writes and deletes by clients, and
+ * `key-change` means a change of the cluster key.
+ */
 export const FAILPOINTS = {
-  /** of a group with this node's own writes */
+  // These two points surround a flush to disk that contains this node's own writes.
   'before-flush': 'clients',
   'after-flush': 'clients',
-  /** Before it, watchers know of the writes. After it, the writers do too, but no member does. */
+  // These two points surround the responses to the clients that wrote. At the first point, only clients that watch the
+  // keys know of the writes. At the second point, the writers know too, but no other node does.
   'before-acknowledgement': 'clients',
   'after-acknowledgement': 'clients',
-  /** around the flush that removes collected tombstones */
+  // These two points surround the flush that removes garbage-collected tombstones (the records of deletes).
   'before-purge': 'clients',
   'after-purge': 'clients',
+  // These two points surround the change of the cluster key.
   'before-key-change': 'key-change',
   'after-key-change': 'key-change',
 } as const;
 
 export type Failpoint = keyof typeof FAILPOINTS;
 
-/** Resolves when the operation that has reached this point may go on. */
+/** Reports that an operation has reached a failpoint. The promise resolves when the operation may continue. */
 export type ReachFailpoint = (point: Failpoint) => Promise<void>;
 
-/** In the state directory. */
+/** The name of the file in the node's state directory from which the node reads the failpoints to activate. */
 export const FAILPOINTS_FILE = 'failpoints';
 
-/** The messages of the log: at each start, and before each action. */
+/** The log messages about failpoints, which tests search for. */
 export const FAILPOINT_LOG = {
+  /** This message is logged at each start. */
   on: 'TEST MODE: failpoints are on, and may crash this node',
+  /** This message is logged before a failpoint pauses or crashes the node. */
   fires: 'TEST MODE: a failpoint fires',
 } as const;

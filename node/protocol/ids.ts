@@ -1,88 +1,119 @@
 /**
- * Names of nodes, records and states.
+ * Defines the identifiers of nodes, records and states, and converts between node ids and public keys.
  *
- * A node is named by its Ed25519 public key, written as libp2p writes it: base58btc of the identity multihash of
- * the protobuf-wrapped key ("12D3KooW…"). One name serves both lungs, the records and the logs.
+ * A node's id is its Ed25519 public key in the text form of a libp2p peer id ("12D3KooW…"): the key is wrapped in a
+ * protobuf message, then in an identity multihash, and is finally encoded in base58btc. The same id is used by both
+ * transports (libp2p and HTTP), in records and in logs.
  *
  * @see https://github.com/libp2p/specs/blob/master/peer-ids/peer-ids.md
  */
 import { base58btc } from 'multiformats/bases/base58';
 
-/** A node's name: the text form of its libp2p peer id, always of an Ed25519 key (52 characters). */
+/** The text form of a node's libp2p peer id. It always encodes an Ed25519 key, and has 52 characters. */
 export type NodeId = string & { readonly __brand: 'NodeId' };
 
-/** SHA-256 of a record's canonical body, 64 lower-case hex characters. */
+/** The SHA-256 hash of a record's canonical body, as 64 lower-case hex characters. */
 export type RecordId = string & { readonly __brand: 'RecordId' };
 
-/** SHA-256 digest of a subtree or of the whole state, 64 lower-case hex characters. */
+/** The SHA-256 hash of the whole state or of a subtree of its Merkle trie, as 64 lower-case hex characters. */
 export type Digest = string & { readonly __brand: 'Digest' };
 
 export const PUBLIC_KEY_BYTES = 32;
 
-/** identity multihash (0x00), 36 bytes; protobuf PublicKey { Type: Ed25519 (1), Data: 32 bytes } */
-const PREFIX = Uint8Array.from([0x00, 0x24, 0x08, 0x01, 0x12, 0x20]);
+/**
+ * The bytes that precede the public key in a peer id. The first two announce an identity multihash (0x00) of 36 bytes.
+ * The other four begin the protobuf message `PublicKey { Type: Ed25519 (1), Data: 32 bytes }`.
+ */
+const PEER_ID_PREFIX = Uint8Array.from([0x00, 0x24, 0x08, 0x01, 0x12, 0x20]);
 
-const NAME = /^[1-9A-HJ-NP-Za-km-z]{52}$/;
+/** Matches 52 characters of the base58btc alphabet. */
+const NODE_ID_PATTERN = /^[1-9A-HJ-NP-Za-km-z]{52}$/;
 
-const namesByKey = new Map<string, NodeId>();
-const keysByName = new Map<NodeId, Uint8Array>();
-const NAMES_KEPT_MAX = 10_000;
-/** The last name for each first byte of a key. Every entry of a context needs a name, and this makes no string. */
-const recentNames: { readonly key: Uint8Array; readonly id: NodeId }[] = [];
+/** An error message quotes at most this many characters of an invalid id. */
+const MAX_QUOTED_ID_LENGTH = 80;
 
-/** @param publicKey 32 bytes */
+// These two maps cache the conversions in both directions. Both are cleared when they reach `MAX_CACHED_IDS` entries.
+const idsByPublicKey = new Map<string, NodeId>();
+const publicKeysById = new Map<NodeId, Uint8Array>();
+const MAX_CACHED_IDS = 10_000;
+
+/**
+ * A faster cache in front of `idsByPublicKey`. It holds the most recently converted key for each value of a key's first
+ * byte. Decoding a record converts one key for each record that it replaces, and a hit here allocates no string.
+ */
+const recentIdsByFirstByte: { readonly publicKey: Uint8Array; readonly id: NodeId }[] = [];
+
+/** Returns the id of the node that has this 32-byte public key. */
 export function nodeIdOf(publicKey: Uint8Array): NodeId {
   if (publicKey.length !== PUBLIC_KEY_BYTES) throw new RangeError(`public key of ${publicKey.length} bytes`);
-  const place = publicKey[0] ?? 0;
-  const recent = recentNames[place];
-  if (recent !== undefined && Buffer.compare(recent.key, publicKey) === 0) return recent.id;
-  const id = nameOf(publicKey);
-  recentNames[place] = { key: new Uint8Array(publicKey), id };
+
+  const firstByte = publicKey[0] ?? 0;
+  const recentEntry = recentIdsByFirstByte[firstByte];
+  if (recentEntry !== undefined && Buffer.compare(recentEntry.publicKey, publicKey) === 0)
+    return recentEntry.id;
+
+  const id = encodeAndCacheNodeId(publicKey);
+  recentIdsByFirstByte[firstByte] = { publicKey: new Uint8Array(publicKey), id };
   return id;
 }
 
-function nameOf(publicKey: Uint8Array): NodeId {
-  const hex = Buffer.from(publicKey.buffer, publicKey.byteOffset, publicKey.length).toString('latin1');
-  const known = namesByKey.get(hex);
-  if (known !== undefined) return known;
-  const bytes = new Uint8Array(PREFIX.length + PUBLIC_KEY_BYTES);
-  bytes.set(PREFIX);
-  bytes.set(publicKey, PREFIX.length);
-  const id = base58btc.baseEncode(bytes) as NodeId;
-  if (namesByKey.size >= NAMES_KEPT_MAX) {
-    namesByKey.clear();
-    keysByName.clear();
-  }
-  namesByKey.set(hex, id);
-  keysByName.set(id, bytes.subarray(PREFIX.length));
-  return id;
-}
-
-/** The 32 bytes inside a node's name. Throws on a text that is not an Ed25519 peer id. */
+/**
+ * Returns the 32-byte public key that a node id contains.
+ *
+ * @throws RangeError if the id is not an Ed25519 peer id.
+ */
 export function publicKeyOf(id: NodeId): Uint8Array {
-  const known = keysByName.get(id);
-  if (known !== undefined) return known;
-  const key = parseNodeId(id);
-  if (key === null) throw new RangeError(`not an Ed25519 peer id: ${id.slice(0, 80)}`);
-  nameOf(key);
-  return key;
+  const cachedKey = publicKeysById.get(id);
+  if (cachedKey !== undefined) return cachedKey;
+
+  const publicKey = parseNodeId(id);
+  if (publicKey === null)
+    throw new RangeError(`not an Ed25519 peer id: ${id.slice(0, MAX_QUOTED_ID_LENGTH)}`);
+
+  // This call fills the caches for the next conversion.
+  encodeAndCacheNodeId(publicKey);
+  return publicKey;
 }
 
-/** Whether the text is the name of an Ed25519 public key. */
+/** Returns whether the text is the peer id of an Ed25519 public key. */
 export function isNodeId(text: string): text is NodeId {
-  return keysByName.has(text as NodeId) || parseNodeId(text) !== null;
+  return publicKeysById.has(text as NodeId) || parseNodeId(text) !== null;
 }
 
+function encodeAndCacheNodeId(publicKey: Uint8Array): NodeId {
+  const cacheKey = Buffer.from(publicKey.buffer, publicKey.byteOffset, publicKey.length).toString('latin1');
+  const cachedId = idsByPublicKey.get(cacheKey);
+  if (cachedId !== undefined) return cachedId;
+
+  const bytes = new Uint8Array(PEER_ID_PREFIX.length + PUBLIC_KEY_BYTES);
+  bytes.set(PEER_ID_PREFIX);
+  bytes.set(publicKey, PEER_ID_PREFIX.length);
+  const id = base58btc.baseEncode(bytes) as NodeId;
+
+  if (idsByPublicKey.size >= MAX_CACHED_IDS) {
+    idsByPublicKey.clear();
+    publicKeysById.clear();
+  }
+  idsByPublicKey.set(cacheKey, id);
+  publicKeysById.set(id, bytes.subarray(PEER_ID_PREFIX.length));
+  return id;
+}
+
+/** Returns the public key that the text encodes, or null if the text is not an Ed25519 peer id. */
 function parseNodeId(text: string): Uint8Array | null {
-  // The decoder does not refuse characters above U+00FF, which would give one key many names.
-  if (!NAME.test(text)) return null;
+  // The base58 decoder does not reject characters above U+00FF. Without this check, one key would have many ids.
+  if (!NODE_ID_PATTERN.test(text)) return null;
+
   let bytes: Uint8Array;
   try {
     bytes = base58btc.baseDecode(text);
   } catch {
     return null;
   }
-  if (bytes.length !== PREFIX.length + PUBLIC_KEY_BYTES) return null;
-  if (!PREFIX.every((byte, i) => bytes[i] === byte)) return null;
-  return bytes.subarray(PREFIX.length);
+
+  if (bytes.length !== PEER_ID_PREFIX.length + PUBLIC_KEY_BYTES) return null;
+  const hasPrefix = PEER_ID_PREFIX.every((byte, index) => bytes[index] === byte);
+  if (!hasPrefix) return null;
+
+  return bytes.subarray(PEER_ID_PREFIX.length);
 }

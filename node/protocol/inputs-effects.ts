@@ -1,9 +1,18 @@
 /**
- * The complete interface of the pure core: what goes in (`Input`) and what comes out (`Effect`).
+ * Defines the complete interface of the protocol core (core.ts), which is a pure state machine. Each step of the core
+ * takes one `Input` and returns a list of `Effect`s. The core's caller, the driver, performs the effects.
  *
- * The caller's duties, in order, for the effects of each step: make every `persist` durable, then perform the rest in
- * the order given. A flush also stores what the node knows besides its records (`ReadView.metadata`), as of the
- * flush's last step. Records in an input must have been verified (the brand says so); the core checks everything else.
+ * For the effects of each step, the driver must first make every `persist` effect durable, and then perform the other
+ * effects in the given order. Each flush to disk must also store the node's metadata (`ReadView.getMetadata`) as of the
+ * last step in that flush. The driver must verify the signatures of all records in an input, which the type
+ * `VerifiedRecord` enforces. The core checks everything else.
+ *
+ * This file uses these terms:
+ * - A lung is one of the node's two transports, P2P (libp2p) or HTTP.
+ * - A record is a signed write of one key. The root is the Merkle root of all current ("live") records.
+ * - A version vector is the set of records that a node has seen, identified by author and sequence number.
+ * - A zone is a site or rack that may fail as a whole.
+ * - An exchange is one request between two nodes, together with its response.
  */
 import type { LatticeEvent, LungName } from './events.ts';
 import type { Awaited, BatchAcknowledgement, Relayed } from './gossip/batch.ts';
@@ -26,77 +35,88 @@ import type {
 import type { SizeFailure } from './sync/page-size.ts';
 import type { SyncReply, SyncRequest } from './sync/messages.ts';
 
-/** What the driver passes with every input. The core reads no clock, so this is its only source of time. */
+/** The time and the conditions that the driver passes with every input. The core has no other source of time. */
 export interface Now {
-  /** ms since the epoch; may jump */
+  /** The wall clock, in ms since the epoch. It may jump in either direction. */
   readonly wallMs: number;
-  /** ms since some start; never goes back */
+  /** The monotonic clock, in ms since an arbitrary start. It never goes back. */
   readonly monotonicMs: number;
-  /** the store refuses writes, so all changes stay in memory; absent: it accepts them */
+  /** Whether the store refuses writes, so that all changes stay in memory. The default is false. */
   readonly isStoreFailing?: boolean;
-  /** how many other nodes the settings and DNS point to; matters only until the node has caught up. Absent: 0 */
+  /**
+   * The number of other nodes that the settings and DNS point to. It matters only until the node has caught up with the
+   * cluster. The default is 0.
+   */
   readonly seeds?: number;
 }
 
-/** What a node reports about itself with every heartbeat and in every poll. */
+/** The summary of its state that a node sends with every heartbeat and every response to a poll. */
 export interface Beacon {
   readonly root: Digest;
-  /** live records, tombstones and siblings included */
+  /** The number of the sender's live records, including tombstones (deletes) and the losing records of conflicts. */
   readonly records: number;
-  /** its wall clock, ms since the epoch; null where the lung does not carry it */
+  /** The sender's wall clock in ms since the epoch, or null if the lung does not transmit the clock. */
   readonly wallMs: number | null;
-  /** it watches us, so it wants to hear our heartbeats */
+  /** Whether the sender monitors the receiver, and therefore wants to get each of the receiver's heartbeats. */
   readonly isWatching: boolean;
-  /** the sender is resting: its heartbeats are further apart */
+  /** Whether the sender currently sends its heartbeats at the longer interval of an idle node. */
   readonly isResting: boolean;
-  /** the sender's store lost records and has not caught up since. Default false */
+  /** Whether the sender's store has lost records that the sender has not fetched again. The default is false. */
   readonly isHealing?: boolean;
-  /** the sender has not caught up since its start, or is recovering from a loss. Default false */
+  /** Whether the sender is still catching up after its start or after a loss of records. The default is false. */
   readonly isCatchingUp?: boolean;
-  /** while it catches up: it knows of a node that it does not hear. Default false */
+  /** Whether the sender is catching up and knows of a node that it cannot reach. The default is false. */
   readonly isWaiting?: boolean;
-  /** it gets gossip from others, so we need not forward any to it. Default false */
+  /**
+   * Whether the sender gets gossip from other members, so that the receiver need not forward any gossip to it. The
+   * default is false.
+   */
   readonly isLazy?: boolean;
-  /** the sender's version vector; null if the lung does not carry it, the roots are equal, or it is too long */
+  /**
+   * The sender's version vector. It is null if the lung does not transmit vectors, if the two nodes have the same root,
+   * or if the vector is too long.
+   */
   readonly vector: VersionVector | null;
 }
 
-/** How many members, this one included, must have a write on disk before it is answered. */
+/** States which members must have a write on disk before the client gets its reply. */
 export interface AckDemand {
+  /** The required number of members, including this node. */
   readonly need: number | 'majority' | 'all';
-  /** how many zones those members must span; at most `need`. Absent: anywhere */
+  /** The number of zones that those members must span. It is at most `need`. By default, zones do not matter. */
   readonly zones?: number;
   readonly timeoutMs: number;
-  /** whether the answer must have the signatures of those members. Default false */
+  /** Whether the reply must include the signatures of those members. The default is false. */
   readonly withSignatures?: boolean;
 }
 
-/** Members' signed statements that these records are on their disks (state/acknowledgement.ts). */
+/** Signed statements of members that certain records are on their disks. See state/acknowledgement.ts. */
 export interface Acknowledgement {
-  /** in the order in which they were signed; records of other writes may be among them */
+  /** The records in the order in which the signatures cover them. The list may include records of other writes. */
   readonly records: readonly RecordId[];
   readonly signatures: readonly { readonly member: NodeId; readonly signature: Uint8Array }[];
 }
 
+/** The result of a client's write. After every failure except `acks`, nothing has been written. */
 export type WriteOutcome =
   | {
       readonly ok: true;
       readonly written: readonly Written[];
-      /** members that have it on disk, this one included */
+      /** The number of members that have the write on disk, including this node. */
       readonly acks: number;
-      /** only if requested: what these members signed */
+      /** The signed acknowledgements of those members. They are present only if the client requested them. */
       readonly acknowledgements?: readonly Acknowledgement[];
     }
-  /** durable here, and it will spread; but too few members had it in time */
+  /** Too few members acknowledged the write in time. The write is durable on this node, and will still replicate. */
   | {
       readonly ok: false;
       readonly reason: 'acks';
       readonly acks: number;
       readonly need: number;
-      /** only if zones were requested: how many zones have the write */
+      /** The number of zones that have the write, and the required number. Present only if zones were required. */
       readonly zones?: { readonly have: number; readonly need: number };
     }
-  /** not written: fewer zones are reachable than were requested; both lists are sorted */
+  /** Fewer zones are reachable than the write requires. Both lists of zone names are sorted. */
   | {
       readonly ok: false;
       readonly reason: 'zones';
@@ -104,66 +124,85 @@ export type WriteOutcome =
       readonly unreachable: readonly string[];
       readonly need: number;
     }
-  /** not written: fewer members can be reached than were asked for */
+  /** Fewer members are reachable than the write requires. */
   | { readonly ok: false; readonly reason: 'members'; readonly reachable: number; readonly need: number }
-  /** not written: this node's clock is too far from its peers' */
+  /** This node's clock differs too much from the clocks of its peers. */
   | { readonly ok: false; readonly reason: 'clock'; readonly detail: string }
-  /** not written: its deadline passed before its turn came */
+  /** The write's deadline passed while the write was waiting in the queue. */
   | { readonly ok: false; readonly reason: 'late' }
-  /** not written: the operator has not admitted this node, so no member would accept the write */
+  /** The operator has not admitted this node to the cluster, so no member would accept the write. */
   | { readonly ok: false; readonly reason: 'outsider' }
-  /** not written: the store lost records, and a healing node signs nothing */
+  /** The store has lost records. The node signs nothing until it has fetched them again, which is called healing. */
   | { readonly ok: false; readonly reason: 'healing' }
-  /** not written: the write has a condition or needs a quorum, and this node is recovering from a loss of records */
+  /** The write has a precondition or needs a quorum, but this node is still recovering from a loss of records. */
   | { readonly ok: false; readonly reason: 'recovering' }
-  /** not written: an older live process has this node's identity */
+  /** An older process that is still running has the same identity as this node. */
   | { readonly ok: false; readonly reason: 'twin'; readonly detail: string }
-  /** not written: the condition does not hold, or there is nothing to delete */
+  /** The write's precondition is not met, or there is nothing to delete. */
   | Mismatch
-  /** not written: no room in memory, or in the store */
+  /** There is no space left in memory or in the store. */
   | ({
       readonly ok: false;
       readonly reason: 'full';
+      /** The resource that is full. */
       readonly of: 'memory' | 'store';
+      /** Advice for the operator on how to free space. */
       readonly remedy: string;
     } & Usage)
-  /** invalid entries: a limit, a lone surrogate */
+  /** An entry is invalid, for example because it exceeds a limit or its text has a lone surrogate. */
   | { readonly ok: false; readonly reason: 'invalid'; readonly detail: string };
 
-/** One timer per name; setting it again replaces it. */
+/**
+ * The name of a timer. Setting a timer replaces the earlier timer with the same name.
+ * - `tick`: The periodic checks and background work are due.
+ * - `beat`: The next heartbeat is due.
+ * - `gossip`: Queued records or acknowledgements must be sent.
+ * - `collect`: The garbage collection of tombstones continues.
+ * - `poll:<peer>`: The next HTTP poll of that peer is due.
+ * - `acks:<request>`: That write stops waiting for acknowledgements.
+ */
 export type TimerName = 'tick' | 'beat' | 'gossip' | 'collect' | `poll:${string}` | `acks:${number}`;
 
-/** Its entries are written all or none. */
+/** A request to write several entries atomically. */
 export interface WriteRequest {
-  /** the caller's number for this request, returned with its reply */
+  /** The driver's number for this request. The `reply` effect carries the same number. */
   readonly request: number;
   readonly entries: readonly WriteEntry[];
   readonly precondition: Precondition | null;
-  /** null: this node alone */
+  /** The acknowledgements that the write waits for, or null if storing the write on this node is enough. */
   readonly acks: AckDemand | null;
-  /** ms since the epoch; after it, the caller answers `late` and does not step the write. Absent: none */
+  /**
+   * The deadline in ms since the epoch. After it, the driver replies with the reason `late` and does not pass the write
+   * to the core. By default, there is no deadline.
+   */
   readonly deadlineMs?: number | undefined;
-  /** instead of the entries: this node signs that it stops, see members/shutdown.ts */
+  /** If present, the node writes this notice of its shutdown instead of the entries. See members/shutdown.ts. */
   readonly shutdown?: ShutdownNotice;
-  /** instead of the entries: an admission or removal of other nodes to sign, see members/certificate-index.ts */
+  /**
+   * If present, the node writes this admission or removal of other nodes instead of the entries. See
+   * members/certificate-index.ts.
+   */
   readonly verdict?: MemberVerdict;
-  /** instead of the entries: where this node's audit log ends, see members/audit-end.ts */
+  /**
+   * If present, the node writes this hash of the last line of its audit log instead of the entries. See
+   * members/audit-end.ts.
+   */
   readonly auditEnd?: string;
 }
 
-/** What is known of the time before the store lost records. */
+/** Describes a loss of records from this node's store. */
 export interface Loss {
-  /** when the loss was found, ms since the epoch */
+  /** When the loss was detected, in ms since the epoch. */
   readonly atMs: number;
-  /** the members that the node had heard by then; null: that list is lost too */
+  /** The members from which the node had received messages before the loss, or null if that list is lost too. */
   readonly members: readonly NodeId[] | null;
 }
 
 /** What a node that has lost records knows about the quorums that it was part of. See sync/recovery.ts. */
 export interface RecoveryPlan {
-  /** The other members that counted for `w=` before the loss, as far as they are known. */
+  /** The other members that counted towards write quorums before the loss, as far as they are known. */
   readonly formerMembers: readonly NodeId[];
-  /** A copy of the member list has survived, and was up to date at the time of the loss. */
+  /** Whether a copy of the member list has survived, and was up to date at the time of the loss. */
   readonly isMemberListCurrent: boolean;
 }
 
@@ -171,19 +210,26 @@ export interface RecoveryPlan {
 export interface StartConditions {
   /** What the store lost, or null if the store is intact. */
   readonly loss: Loss | null;
-  /** The node has never caught up, so the values that it has do not show that it knows the cluster. */
+  /**
+   * Whether the node has never caught up with the cluster. Having stored values then does not prove that the node knows
+   * the cluster.
+   */
   readonly isJoining?: boolean;
-  /** Present if the node has lost records in any way, including a restore, and has not recovered since. */
+  /** This is present if the node has lost records in any way, including a restore, and has not recovered since. */
   readonly recovery?: RecoveryPlan | null;
-  /** The certificates that were kept outside a store that has lost records. */
+  /** The membership certificates that were saved outside the store. They are used if the store has lost records. */
   readonly savedCertificates?: readonly VerifiedRecord[];
 }
 
+/** Something that has happened to the node. The core processes one input in each step. */
 export type Input =
-  /** always the first input */
+  /** The node has started. This is always the first input. */
   | ({ readonly type: 'start' } & StartConditions)
+  /** A timer has fired. */
   | { readonly type: 'timer'; readonly timer: TimerName }
+  /** One of this node's lungs has started or stopped. */
   | { readonly type: 'lung'; readonly lung: LungName; readonly state: 'up' | 'down'; readonly reason: string }
+  /** A lung has gained or lost its link to a peer. A link is a connection for P2P, and a known URL for HTTP. */
   | {
       readonly type: 'link';
       readonly peer: NodeId;
@@ -191,57 +237,65 @@ export type Input =
       readonly state: 'up' | 'down';
       readonly reason: string;
     }
+  /** A sign of life has arrived from a peer, such as a heartbeat or the response to a poll. */
   | {
       readonly type: 'peer-seen';
       readonly peer: NodeId;
       readonly lung: LungName;
-      /** round trip in ms where one was measured */
+      /** The round-trip time, or null if none was measured. */
       readonly rttMs: number | null;
       readonly beacon: Beacon | null;
-      /** the peer's wall clock if it came without a beacon, ms since the epoch */
+      /** The peer's wall clock in ms since the epoch, if the peer sent its clock without a beacon. */
       readonly wallMs?: number;
     }
+  /** A poll of this peer has failed. */
   | { readonly type: 'silent'; readonly peer: NodeId; readonly lung: LungName; readonly reason: string }
-  /** in the order in which they are applied */
+  /** Clients want to write. The writes are applied in the given order. */
   | { readonly type: 'write'; readonly writes: readonly WriteRequest[] }
+  /** A batch of records has arrived by gossip. */
   | {
       readonly type: 'gossip';
       readonly peer: NodeId;
       readonly records: readonly VerifiedRecord[];
-      /** absent: nobody waits for acknowledgements, or not all records were genuine */
+      /**
+       * Identifies the node that waits for acknowledgements of this batch. It is absent or null if no node waits, or if
+       * some records of the batch failed verification.
+       */
       readonly awaited?: Awaited | null;
     }
-  /** this member has all records of a batch on its disk, if the signature is genuine */
+  /** The peer states that all records of a batch are on its disk. The core verifies the signature. */
   | ({ readonly type: 'acknowledged'; readonly peer: NodeId } & BatchAcknowledgement)
-  /** this member passes on acknowledgements of others */
+  /** The peer forwards the acknowledgements of other members. */
   | ({ readonly type: 'relayed'; readonly peer: NodeId } & Relayed)
-  /** a request from this member has arrived and is still being verified; `records` are those verified so far */
+  /** A request from the peer has arrived, but its records are still being verified. */
   | {
       readonly type: 'request-arriving';
       readonly peer: NodeId;
       readonly lung: LungName;
+      /** The records that have been verified so far. */
       readonly records?: readonly VerifiedRecord[];
     }
+  /** A request from the peer has arrived, and all its records are verified. */
   | {
       readonly type: 'request-received';
       readonly peer: NodeId;
       readonly lung: LungName;
       readonly exchange: number;
       readonly message: SyncRequest<VerifiedRecord>;
-      /** the most records in the answer; default: as many as fit into a message */
+      /** The maximum number of records in the response. By default, the response has as many as fit into a message. */
       readonly recordsMax?: number;
     }
-  /**
-   * part of a page of records that continues after `after`; the rest is still being verified and comes with `response-received`
-   */
+  /** The first part of a response with a page of records has been verified. The rest follows as `response-received`. */
   | {
       readonly type: 'response-arriving';
       readonly peer: NodeId;
       readonly lung: LungName;
       readonly exchange: number;
+      /** The position (author and sequence number) after which the next page begins, or null on the last page. */
       readonly after: Dot | null;
       readonly records: readonly VerifiedRecord[];
     }
+  /** The response to a `send-request` effect has arrived. */
   | {
       readonly type: 'response-received';
       readonly peer: NodeId;
@@ -249,65 +303,77 @@ export type Input =
       readonly exchange: number;
       readonly message: SyncReply<VerifiedRecord>;
     }
+  /** The request of a `send-request` effect has failed. */
   | {
       readonly type: 'request-failed';
       readonly peer: NodeId;
       readonly lung: LungName;
       readonly exchange: number;
       readonly reason: string;
-      /** whether the message's size may have caused the failure; absent: no sign of that */
+      /** States whether the size of the message may have caused the failure. It is absent if nothing suggests that. */
       readonly doubt?: SizeFailure;
     }
-  /**
-   * another live process has the identity of this member; `isOlder`: the identity is ours, and that process started
-   * first
-   */
+  /** A duplicate identity was found: a second running process uses the identity of the member `peer`. */
   | {
       readonly type: 'twin';
       readonly peer: NodeId;
+      /** Identifies the second process. */
       readonly instance: string;
+      /** Since when the second process has had the identity, in ms since the epoch. */
       readonly sinceMs: number;
+      /** Whether the identity is this node's, and the second process started before this process. */
       readonly isOlder: boolean;
     }
-  /** certificates that the operator signed, see members/certificate.ts */
+  /** The operator has submitted signed certificates that admit or revoke members. See members/certificate.ts. */
   | { readonly type: 'certified'; readonly records: readonly VerifiedRecord[] }
+  /** The operator forces the use of one lung. A `mode` of null restores the automatic choice. */
   | { readonly type: 'force'; readonly mode: 'P2P' | 'HTTP' | null };
 
+/** An action that the driver must perform for the core. */
 export type Effect =
+  /** Writes the changes of this step to the store. */
   | {
       readonly type: 'persist';
       readonly put: readonly StoredRecord[];
+      /** The serial numbers (positions in the store) of the records to remove. */
       readonly remove: readonly number[];
-      /** one entry for each change of a key; the first of a key has its live records before this step */
+      /**
+       * Has one entry for each change of a key. The first entry for a key lists the key's live records before this
+       * step.
+       */
       readonly before: readonly Before[];
-      /** what this node signed in this step */
+      /** The commits (groups of records with one signature) that this node signed in this step. */
       readonly commits: readonly LogEntry[];
-      /** last sequence this node used, and the greatest stamp it has seen: durable before use */
+      /** The last sequence number that this node has used. It must be durable before the records leave the node. */
       readonly sequence: number;
+      /** The wall-clock part of the greatest timestamp that this node has seen. It must be durable just as early. */
       readonly wallMs: number;
+      /** The logical counter of the same timestamp. */
       readonly counter: number;
     }
+  /** Replies to a client's write. */
   | { readonly type: 'reply'; readonly request: number; readonly outcome: WriteOutcome }
-  /** fresh records to every member that gossip reaches */
+  /** Sends new records to every member that gossip reaches. */
   | {
       readonly type: 'publish';
       readonly records: readonly SignedRecord[];
-      /** this node waits for acknowledgements; null: it does not */
+      /** Identifies the batch if this node waits for acknowledgements of it, and is null otherwise. */
       readonly awaited: Awaited | null;
     }
-  /** to the author of a batch, over P2P: its records are durable here */
+  /** Notifies the author of a batch over P2P that the batch's records are durable on this node. */
   | ({ readonly type: 'acknowledge'; readonly peer: NodeId } & BatchAcknowledgement)
-  /** acknowledgements on their way to the author of a batch, over P2P; this node's own may be among them */
+  /** Forwards acknowledgements over P2P towards the author of a batch. They may include this node's own. */
   | ({ readonly type: 'relay'; readonly peer: NodeId } & Relayed)
-  /** the P2P lung must link with these members only; null: with all */
+  /** Restricts the P2P lung to links with these peers. If `peers` is null, the lung links with all members. */
   | { readonly type: 'view'; readonly peers: readonly NodeId[] | null }
-  /** a heartbeat on the direct stream of a P2P link */
+  /** Sends a heartbeat on the direct stream of a P2P link. */
   | { readonly type: 'beat'; readonly peer: NodeId; readonly beacon: Beacon }
   /**
-   * a conditional poll over HTTP: `peer-seen` when it answers, `silent` when it does not; answers early when the peer's
-   * root differs from `root`
+   * Polls a peer over HTTP. The peer may delay its response by up to `waitMs`, but responds as soon as its root differs
+   * from `root`. The result is the input `peer-seen` on success, or the input `silent` on failure.
    */
   | { readonly type: 'poll'; readonly peer: NodeId; readonly root: Digest; readonly waitMs: number }
+  /** Sends a request to a peer. The result is the input `response-received` or `request-failed`. */
   | {
       readonly type: 'send-request';
       readonly peer: NodeId;
@@ -315,10 +381,16 @@ export type Effect =
       readonly exchange: number;
       readonly message: SyncRequest;
     }
+  /** Sends the response to the `request-received` input with the same exchange number. */
   | { readonly type: 'send-response'; readonly exchange: number; readonly message: SyncReply }
-  /** give up a P2P connection that has gone silent; the lung redials on its own schedule */
+  /**
+   * Closes the connection to a peer, usually a P2P connection that has gone silent. The lung decides when to dial
+   * again.
+   */
   | { readonly type: 'reset'; readonly peer: NodeId; readonly lung: LungName }
+  /** Sets a timer, or cancels the timer if `afterMs` is null. */
   | { readonly type: 'timer'; readonly timer: TimerName; readonly afterMs: number | null }
+  /** Reports an event for logs and metrics. */
   | { readonly type: 'emit'; readonly event: LatticeEvent };
 
 export type { Precondition, RecordSummary, WriteEntry, Written };

@@ -1,71 +1,100 @@
 /**
- * The one measure of how well this node keeps up: how late its own timers fire. A node that is short of processor time
- * reads answers late, and its peers often share its machine. So it multiplies its timeouts and pauses, and does less at
- * once.
+ * Measures how overloaded this node is, by how late its own timers fire. This is the node's only measure of its load.
  *
- *   multiplier = 1 + min(8, lateMs / 200)       the excess halves every 2 s
+ * A node that is short of processor time reads responses late, and its peers often run on the same machine. The node
+ * therefore multiplies its timeouts and pauses by a "local health multiplier", and does less work concurrently.
  *
- *   timers late by, ms     0    20   100   200   400   1600 …
- *   multiplier             1   1.1   1.5     2     3      9
+ *   multiplier = 1 + min(8, timer delay in ms / 200)
+ *
+ *   timer delay in ms   0    20   100   200   400   1600 or more
+ *   multiplier          1   1.1   1.5     2     3      9
+ *
+ * After a delay, the part of the multiplier above 1 (the "score") halves every 2 seconds.
  *
  * @see Dadgar, Phillips, Currey: Lifeguard, DSN 2018 (arXiv:1707.00788), "local health multiplier"
- * @see memberlist awareness.go
+ * @see awareness.go in HashiCorp's memberlist
  */
 
-/** Adds one to the multiplier. With both cores saturated, the worst in a minute was 113 ms. */
-const LATE_MS_PER_POINT = 200;
-/** As in memberlist. Raising it delays the failover of a starved node. */
-const SCORE_MAX = 8;
-/** A guess: on a saturated machine, single timers are on time by chance. */
-const HALF_LIFE_MS = 2_000;
+/**
+ * A timer delay of this length adds one to the multiplier. With both processor cores saturated, the longest delay that
+ * was measured in one minute was 113 ms.
+ */
+const DELAY_PER_POINT_MS = 200;
 
-/** The failure detector's windows already allow for timers that are 150 ms late. */
-const ALLOWED_SCORE = 0.75;
+/** This is the same limit as in memberlist. Raising it delays the failover of a node that lacks processor time. */
+const MAX_SCORE = 8;
 
-/** From this multiplier on, a node saves work: slow heartbeats, and fewer handshakes. Timers are 100 ms late. */
+/**
+ * The score decays gradually, because some timers are punctual by chance even on a saturated machine. The value is an
+ * estimate.
+ */
+const SCORE_HALF_LIFE_MS = 2_000;
+
+/** The failure detector's timeouts already tolerate timers that are 150 ms late, which corresponds to this score. */
+const TOLERATED_SCORE = 0.75;
+
+/**
+ * At or above this multiplier, a node saves work by sending heartbeats less often and performing fewer handshakes. The
+ * value corresponds to timers that are 100 ms late.
+ */
 export const OVERLOADED = 1.5;
 
-/** Lifeguard's local health multiplier, and a clock that it slows down. Times are ms, monotonic. */
+/**
+ * Computes the local health multiplier, and provides a "scaled clock" that runs slower while the multiplier is high.
+ * The parameters `now` and `timerDueAt` are times in ms on the monotonic clock.
+ */
 export class LocalHealth {
   #multiplier = 1;
-  #lastAt: number | null = null;
+  /** The time of the latest step, or null before the first step. */
+  #lastStepAt: number | null = null;
   #scaledNow = 0;
 
   /**
-   * Call it at the start of every step.
+   * Updates the multiplier and the scaled clock. This must be called at the start of every step of the core.
    *
-   * @param dueAt when the next timer was due
+   * @param timerDueAt The time at which the earliest pending timer is or was due.
    */
-  advance(now: number, dueAt: number): void {
-    const lastAt = this.#lastAt ?? now;
-    // A longer delay means that the process was stopped, and could hear nobody.
-    const runningMs = Math.min(now, Math.max(lastAt, dueAt) + SCORE_MAX * LATE_MS_PER_POINT) - lastAt;
-    this.#multiplier = this.multiplierAt(now, dueAt);
+  advance(now: number, timerDueAt: number): void {
+    const previousStepAt = this.#lastStepAt ?? now;
+
+    // A delay that exceeds the maximum score means that the process was suspended and could not receive anything. The
+    // excess does not count as running time.
+    const presumedSuspendedAt = Math.max(previousStepAt, timerDueAt) + MAX_SCORE * DELAY_PER_POINT_MS;
+    const runningMs = Math.min(now, presumedSuspendedAt) - previousStepAt;
+
+    this.#multiplier = this.multiplierAt(now, timerDueAt);
     // mutation point: scaled-time
     this.#scaledNow += Math.max(0, runningMs) / this.dilation;
-    this.#lastAt = now;
+    this.#lastStepAt = now;
   }
 
-  /** 1 to 9, as of the current step. */
+  /** The multiplier as of the current step, from 1 to 9. */
   get multiplier(): number {
     return this.#multiplier;
   }
 
-  /** The multiplier between two steps. It includes a delay that no step has seen yet. */
-  multiplierAt(now: number, dueAt: number): number {
+  /** Computes the multiplier at a time between two steps. The result includes a delay that no step has measured yet. */
+  multiplierAt(now: number, timerDueAt: number): number {
+    const elapsedMs = now - (this.#lastStepAt ?? now);
     // mutation point: fade-health
-    const faded = (this.#multiplier - 1) * 2 ** (((this.#lastAt ?? now) - now) / HALF_LIFE_MS);
-    return 1 + Math.min(SCORE_MAX, Math.max(faded, (now - dueAt) / LATE_MS_PER_POINT));
-  }
+    const decayedScore = (this.#multiplier - 1) * 2 ** (-elapsedMs / SCORE_HALF_LIFE_MS);
+    const currentDelayScore = (now - timerDueAt) / DELAY_PER_POINT_MS;
 
-  /** How many ms make one of `scaledNow`: the part of the multiplier that exceeds the usual load. */
-  get dilation(): number {
-    return Math.max(1, this.#multiplier - ALLOWED_SCORE);
+    return 1 + Math.min(MAX_SCORE, Math.max(decayedScore, currentDelayScore));
   }
 
   /**
-   * The time since the first step, each part divided by the dilation of its moment. A timeout on this clock follows the
-   * multiplier while it runs. A stall of any length takes less than 200 ms of it.
+   * The number of real milliseconds per millisecond of the scaled clock. The factor exceeds 1 only if the load is
+   * higher than the failure detector tolerates anyway.
+   */
+  get dilation(): number {
+    return Math.max(1, this.#multiplier - TOLERATED_SCORE);
+  }
+
+  /**
+   * The time on the scaled clock, in ms since the first step. Each interval between two steps is divided by the
+   * slowdown factor of that moment, so a timeout on this clock adapts to the load while the timeout is running. A stall
+   * of any length advances this clock by less than 200 ms.
    */
   get scaledNow(): number {
     return this.#scaledNow;

@@ -1,8 +1,12 @@
 /**
- * What readers see of a node: the HTTP API, the metrics, the lab's checks. Nothing here changes anything; every change
- * is an `Input`.
+ * Defines the read-only view of the protocol core (core.ts). The HTTP API, the metrics and the test checkers use this
+ * view. Nothing here changes the core, because every change goes through an `Input`.
  *
- * All answers show the current state in memory, which may not be on disk yet. The runtime waits until it is.
+ * The view shows the current state in memory, which may not be on disk yet. The runtime waits until the state is
+ * durable before it responds to a client.
+ *
+ * In this file, a member "counts" if it is included in write quorums (the `w=` parameter of a write). A lung is one of
+ * the node's two transports (libp2p or HTTP), and a tombstone is the record of a delete or an expiry.
  */
 import type { SyncMode } from './events.ts';
 import type { Digest, NodeId } from './ids.ts';
@@ -13,51 +17,72 @@ import type { Replica } from './state/replica.ts';
 import type { Usage } from './state/write.ts';
 import type { InitialSyncState } from './sync/initial-sync.ts';
 
-/** What callers may ask the core between two steps. Changes go through `step` only. */
+/** The queries that callers may make between two steps of the core. */
 export interface ReadView {
   readonly state: StateView;
   mode(): ModeReport;
-  /** Whether this node may stamp writes. */
+  /** Reports whether this node's clock is accurate enough to timestamp writes. */
   clock(): ClockReport;
-  /** The local health multiplier, 1 to 9. @param now ms, monotonic */
+  /**
+   * Returns the factor, from 1 to 9, by which this node lengthens its timeouts because it is overloaded.
+   *
+   * @param now The time on the monotonic clock, in ms.
+   */
   healthAt(now: number): number;
-  /** Who counts for `w=`, and who is silent now: longest silent first. */
+  /** Reports how many members count, and which members are currently silent. */
   members(): MembersReport;
-  /** The zone that this node or another has; null: none that is known. */
+  /** Returns the zone (site or rack) of this node or of another node, or null if no zone is known. */
   zoneOf(id: NodeId): string | null;
-  /** The operator revoked this node, or admitted others only. All members ignore it. */
+  /** Returns whether the operator has revoked the given node or has admitted only others. All members ignore it. */
   isOutsider(id: NodeId): boolean;
-  /** Whether the state has the author's writes with these sequences, or what has replaced them. */
-  hasWrites(author: NodeId, from: number, to: number): boolean;
-  /** In the order in which they were first met. */
+  /** Returns whether the state contains the author's writes in this range, or the records that replaced them. */
+  hasWrites(author: NodeId, firstSequence: number, lastSequence: number): boolean;
+  /** Returns a report for each peer, in the order of first contact. */
   peers(): readonly PeerReport[];
-  /** What the records take, in memory and in the store. `isShort`: members have records for which there was no room. */
-  usage(): { readonly memory: Usage; readonly store: Usage; readonly isShort: boolean };
-  /** Advice for the operator of a full node, in sentences. */
+  /** Returns how much space the records occupy in memory and in the store. */
+  usage(): {
+    readonly memory: Usage;
+    readonly store: Usage;
+    /** Whether other members have records that this node refused for lack of space. */
+    readonly isShort: boolean;
+  };
+  /** Returns advice for the operator of a full node, as complete sentences. */
   howToFreeSpace(): string;
-  /** Why values outlive their time-to-live now; null: they do not. */
+  /** The reason why values currently outlive their time-to-live, or null if they expire normally. */
   readonly expirySuspension: string | null;
-  /** The absent members that hold back the collection of tombstones, if there are any. */
+  /**
+   * Lists the silent members that delay the garbage collection of tombstones. The list is empty if there are no
+   * tombstones.
+   */
   awaitedByTombstones(): readonly NodeId[];
-  /** The other members that count for `w=`. */
+  /** Lists the members that count, excluding this node. */
   counting(): readonly NodeId[];
-  /** Large values that cannot be read: `lost` ones are asked from members, `unreachable` ones lie behind a bad page. */
-  readonly damagedValues: { readonly lost: number; readonly unreachable: number };
-  /** Why this node has stopped accepting writes; null: it accepts them. */
+  /** The numbers of large values that cannot be read from the store. */
+  readonly damagedValues: {
+    /** These values are requested from other members. */
+    readonly lost: number;
+    /** These values cannot be accessed because a database page that leads to them is damaged. */
+    readonly unreachable: number;
+  };
+  /** The reason why this node has stopped accepting writes, or null if it has not stopped. */
   readonly retirement: string | null;
-  /** The store lost records that have not come back. */
+  /** Whether the store has lost records that the node has not yet fetched again. */
   readonly isHealing: boolean;
+  /** Whether this node has caught up with the cluster since its start. */
   readonly initialSync: InitialSyncState;
-  /** False while this node trusts no member, because it may lack revocations. See sync/recovery.ts. */
+  /** This is false while the node may be missing revocations, and therefore trusts no member. See sync/recovery.ts. */
   readonly hasMemberList: boolean;
-  /** False while this node recovers from a loss of records. See sync/recovery.ts. */
+  /** This is false while the node is recovering from a loss of records. See sync/recovery.ts. */
   readonly countsForQuorum: boolean;
   /** Returns what the recovery is waiting for, or null if the node is not recovering. */
   getRecoveryReport(): RecoveryReport | null;
   /** Increases whenever the result of `getMemberSnapshot` may have changed. */
   readonly memberListVersion: number;
   getMemberSnapshot(): MemberSnapshot;
-  /** What the store keeps beside the records: to be read when a flush begins, before the next step. */
+  /**
+   * Returns the metadata that the store saves in addition to the records. The caller must read it when a flush begins,
+   * before the next step.
+   */
   metadata(): CurrentMetadata;
 }
 
@@ -65,20 +90,21 @@ export interface ReadView {
 export interface RecoveryReport {
   /** What the node is fetching. */
   readonly stage: 'member_list' | 'records';
-  /** How many intact members have supplied it, and how many are enough. */
+  /** The number of members that have supplied the data and have lost no records themselves. */
   readonly received: number;
+  /** The number of such members that is enough to finish the stage. */
   readonly needed: number;
-  /** The members that have not supplied it, or that are recovering themselves. */
+  /** The members that have not supplied the data yet, or that are recovering themselves. */
   readonly awaited: readonly NodeId[];
 }
 
-/** What a node must know about its members even if its store is lost. */
+/** What a node must know about the members even if its store is lost. It is saved in a separate file. */
 export interface MemberSnapshot {
-  /** The other members that count for `w=`. */
+  /** The members that count, excluding this node. */
   readonly counting: readonly NodeId[];
-  /** The members that this node has ever heard. */
+  /** The members from which this node has ever received a message. */
   readonly heard: readonly NodeId[];
-  /** The admissions and removals that the operator signed or, without an operator, that this node signed. */
+  /** The admissions and removals that the operator signed or, if there is no operator, that this node signed. */
   readonly certificates: readonly SignedRecord[];
 }
 
@@ -106,79 +132,99 @@ export type StateView = Pick<
   | 'versionOf'
 >;
 
-/** Which lung carries the data, and why. `forced` is an operator’s choice; `lastSwitch` is null before the first. */
+/** Reports which lung carries the data, and why. */
 export interface ModeReport {
   readonly mode: SyncMode;
+  /** The mode that an operator has forced, or null if the node chooses the mode automatically. */
   readonly forced: 'P2P' | 'HTTP' | null;
-  /** ms since the epoch */
+  /** When the current mode began, in ms since the epoch. */
   readonly since: number;
+  /** The latest change of the mode, or null if the mode has never changed. */
   readonly lastSwitch: {
     readonly from: SyncMode;
     readonly to: SyncMode;
     readonly reason: string;
+    /** The time of the change, in ms since the epoch. */
     readonly at: number;
   } | null;
 }
 
-/** The verdict on this node’s wall clock (upkeep/own-clock.ts). While it is not sane, the node stamps no writes. */
+/** The result of checking this node's wall clock. See upkeep/own-clock.ts. */
 export interface ClockReport {
+  /** Whether the clock appears to be correct. The node refuses writes while this is false. */
   readonly isSane: boolean;
-  /** our clock minus what it is compared with, ms */
+  /** This node's clock minus the reference time. */
   readonly offsetMs: number;
-  /** `stamps`: compared with the stamps of the live records, as long as the peers have not confirmed our clock */
+  /**
+   * The source of the reference time. It is `peers` for the clocks of the peers. It is `stamps` for the timestamps of
+   * the stored records, which are used until the peers have confirmed this node's clock.
+   */
   readonly against: 'peers' | 'stamps';
 }
 
-/** What one peer last said about its state, and the failure detector’s verdict on it for each lung. */
+/** What one peer last reported about its state, and the peer's health on each lung. */
 export interface PeerReport {
   readonly id: NodeId;
-  /** its store lost records, as it last said; null before it said anything */
+  /** Whether the peer's store has lost records, or null if the peer has not reported its state yet. */
   readonly isHealing: boolean | null;
+  /** The Merkle root that the peer last reported, or null if it has reported none. */
   readonly root: Digest | null;
-  /** it has all that is stored here up to this serial, and we have all that it had by then (sync/stability.ts) */
+  /**
+   * The position in this node's store up to which the two nodes are known to be in sync. The peer has all records up to
+   * this position, and this node has all records that the peer had at that time. See sync/stability.ts.
+   */
   readonly stableSerial: number;
   readonly p2p: LinkHealth;
   readonly http: LinkHealth;
 }
 
-/** A member that was met and is silent now. */
+/** A known member that is currently silent. */
 export interface AbsentMember {
   readonly id: NodeId;
-  /** ms of this node's waking time */
+  /** How long the member has been silent. Only the time during which this node was running is included. */
   readonly silentMs: number;
-  /** ms since the epoch; null: not known */
+  /** When the member was last seen, in ms since the epoch, or null if that is unknown. */
   readonly heardAtMs: number | null;
   /**
-   * when it stops counting for `w=` if it stays silent and this node runs, ms since the epoch; null: it does not count
+   * When the member will stop counting if it stays silent and this node keeps running, in ms since the epoch. It is
+   * null if the member has already stopped counting.
    */
   readonly countsUntilMs: number | null;
 }
 
-/** A zone with members that count for `w=`. This node is included. */
+/** A zone (site or rack) that has members that count. The numbers include this node if it is in the zone. */
 export interface ZoneReport {
   readonly name: string;
+  /** The number of members in the zone that count. */
   readonly counted: number;
-  /** how many of them would answer now */
+  /** The number of those members that would currently respond to a request. */
   readonly reachable: number;
 }
 
-/** The numbers behind `w=`: how many members count, how many would answer now, and which are absent. */
+/** The numbers that decide whether a write can reach its quorum. */
 export interface MembersReport {
-  /** members on the list, this node included; null: nobody is admitted, everybody counts */
+  /**
+   * The number of members on the member list, including this node. It is null if there is no admission control, so that
+   * every node counts.
+   */
   readonly admitted: number | null;
-  /** this node is on the list */
+  /** Whether this node is on the member list. */
   readonly isMember: boolean;
-  /** this node included */
+  /** The number of members that count, including this node. */
   readonly counted: number;
-  /** how many of them would answer now, this node included */
+  /** The number of those members that would currently respond to a request, including this node. */
   readonly reachable: number;
-  /** what `w=majority` needs */
+  /** The number of members that a write with `w=majority` needs. */
   readonly majority: number;
+  /** The members that are currently silent, starting with the member that has been silent longest. */
   readonly absent: readonly AbsentMember[];
-  /** the members with which a node of a large cluster keeps contact; null: all */
+  /** The members with which a node of a large cluster stays in contact, or null if it stays in contact with all. */
   readonly activeView: readonly NodeId[] | null;
-  /** sorted by name */
+  /** The zones, sorted by name. */
   readonly zones: readonly ZoneReport[];
-  /** who may have invented members, and how many; see members/roster.ts */
+  /**
+   * The members that may have admitted nodes that do not exist, each with the number of such nodes. See
+   * members/roster.ts.
+   */
   readonly suspects: readonly { readonly id: NodeId; readonly members: number }[];
 }

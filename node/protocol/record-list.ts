@@ -1,14 +1,28 @@
 /**
- * Records in a message. Adjacent records of one commit share its signature. They carry only the tree hashes that cannot
- * be computed from them: none if the whole commit is present. Numbers are varints unless stated otherwise.
+ * Encodes and decodes lists of records, for messages between nodes and for backup files.
  *
- *     records   count, then groups until `count` records are read
- *     group     leaves, 32 author, first sequence, 32 previous, 64 signature, members - 1,
- *               members × (number of records left out since the one before, u8 flags, block),
- *               hashes of 32 bytes, level by level from the left
- *     block     of a member: its body from the stamp on
+ * An author signs several records together as one commit. The signature covers the root of a Merkle tree whose leaves
+ * are the commit's records. A record's seal holds the signature, the record's index in the tree, and the hashes that
+ * lead from the record to the root. To save space, adjacent records of the same commit are encoded as one group. A
+ * group contains the signature once, and only the tree hashes that cannot be computed from its records. It needs no
+ * hashes at all if it contains the whole commit.
  *
- * The same records in the same order have one encoding, so a group is as long as it can be.
+ * A list consists of the number of records, followed by as many groups as are needed for that number. Each group has
+ * this layout:
+ *
+ *   varint     number of records in the whole commit (the leaves of its tree)
+ *   32 bytes   public key of the author
+ *   varint     sequence number of the commit's first record
+ *   32 bytes   hash of the author's previous commit
+ *   64 bytes   signature
+ *   varint     number of records in this group, minus 1
+ *   for each record:
+ *     varint   number of the commit's records that were skipped before this record
+ *     u8       flags
+ *     block    varint length, followed by the record's body from its timestamp onwards
+ *   32 bytes   for each hash that cannot be computed, level by level and from left to right
+ *
+ * Every group must be as long as possible, so that the same records in the same order have only one encoding.
  */
 import { CodecError, type ByteReader, type ByteWriter } from './codec.ts';
 import { nodeIdOf, PUBLIC_KEY_BYTES, publicKeyOf } from './ids.ts';
@@ -27,220 +41,301 @@ import { receiveRecord, type ReceivedRecord } from './state/received-record.ts';
 import { bodyBytesOf, EXPIRES, flagsOf, sealOf, STAMP_AT, type SignedRecord } from './state/record.ts';
 import { SIGNATURE_BYTES } from './state/signature.ts';
 
-/** The most records in an answer. */
-const READ_MAX = 32_768;
-/** The most records that this node puts into one message, and the most that it accepts unasked. */
-export const WRITTEN_MAX = 10_000;
-/** Records read or written in one piece, and up to one whole commit more: 10,000 would block the thread for 0.1 s. */
-const PIECE_RECORDS = 256;
+/** The maximum number of records that this node accepts in a response to its own request. */
+const MAX_RECORDS_PER_RESPONSE = 32_768;
 
-interface Member {
+/** The maximum number of records that this node puts into one message, or accepts in a message it did not request. */
+export const WRITTEN_MAX = 10_000;
+
+/**
+ * The cooperative functions yield after this many records, or at the end of the commit that is in progress. Processing
+ * 10,000 records without a pause would block the thread for 0.1 seconds.
+ */
+const RECORDS_PER_YIELD = 256;
+
+/** An upper bound on the size of the numbers that are written for one record, including its share of the group's. */
+const MAX_RECORD_OVERHEAD_BYTES = 8;
+
+/** An upper bound on the size of a sequence number as a varint. */
+const MAX_SEQUENCE_BYTES = 8;
+
+const EMPTY_BYTES: Uint8Array = new Uint8Array(0);
+
+/** A record together with its parsed seal. */
+interface SealedRecord {
   readonly record: SignedRecord;
   readonly seal: Seal;
 }
 
-/** Appends a list of records. @throws CodecError beyond the writer's limit */
+/**
+ * Appends a list of records.
+ *
+ * @throws CodecError if the list exceeds the writer's size limit.
+ */
 export function writeRecords(writer: ByteWriter, records: readonly SignedRecord[]): void {
   runToEnd(writingRecords(writer, records));
 }
 
-/** `writeRecords` as a cooperative task. */
+/** Does the same as `writeRecords`, but yields regularly so that the caller can do other work. */
 export function* writingRecords(writer: ByteWriter, records: readonly SignedRecord[]): CooperativeTask<void> {
   writer.varint(records.length);
-  let group: Member[] = [];
-  let piece = 0;
+
+  let group: SealedRecord[] = [];
+  let recordsSinceYield = 0;
   for (const record of records) {
     const seal = sealOf(record);
-    const last = group.at(-1);
-    if (last !== undefined && !follows(last, record, seal)) {
+    const previous = group.at(-1);
+    if (previous !== undefined && !canFollowInGroup(previous, record, seal)) {
       writeGroup(writer, group);
       group = [];
     }
     group.push({ record, seal });
-    piece += 1;
-    if (piece < PIECE_RECORDS) continue;
-    piece = 0;
-    yield;
+
+    recordsSinceYield += 1;
+    if (recordsSinceYield >= RECORDS_PER_YIELD) {
+      recordsSinceYield = 0;
+      yield;
+    }
   }
+
   if (group.length > 0) writeGroup(writer, group);
 }
 
-/** @param bytesMax of the body of one record */
+/**
+ * Reads a list of records. The signatures are not verified.
+ *
+ * @param maxBodyBytes The size limit for the body of each record.
+ * @throws CodecError if the list is malformed or exceeds a limit.
+ */
 export function readRecords(
   reader: ByteReader,
-  bytesMax: number,
-  countMax?: number,
+  maxBodyBytes: number,
+  maxRecords?: number,
 ): readonly SignedRecord[] {
-  return runToEnd(readingRecords(reader, bytesMax, countMax));
+  return runToEnd(readingRecords(reader, maxBodyBytes, maxRecords));
 }
 
-/** `readRecords` as a cooperative task. */
+/** Does the same as `readRecords`, but yields regularly so that the caller can do other work. */
 export function* readingRecords(
   reader: ByteReader,
-  bytesMax: number,
-  countMax: number = READ_MAX,
+  maxBodyBytes: number,
+  maxRecords: number = MAX_RECORDS_PER_RESPONSE,
 ): CooperativeTask<readonly SignedRecord[]> {
-  const count = reader.varint();
-  if (count > countMax) throw new CodecError(`message of ${count} records, at most ${countMax}`);
+  const recordCount = reader.varint();
+  if (recordCount > maxRecords)
+    throw new CodecError(`message of ${recordCount} records, at most ${maxRecords}`);
+
   const records: SignedRecord[] = [];
-  let endOfPiece = PIECE_RECORDS;
-  while (records.length < count) {
-    if (records.length >= endOfPiece) {
-      endOfPiece = records.length + PIECE_RECORDS;
+  let countAtNextYield = RECORDS_PER_YIELD;
+  while (records.length < recordCount) {
+    if (records.length >= countAtNextYield) {
+      countAtNextYield = records.length + RECORDS_PER_YIELD;
       yield;
     }
-    const leaves = reader.varint();
-    const group = readGroup(reader, leaves, count - records.length, bytesMax);
-    const [last, first] = [records.at(-1), group[0]];
-    if (last !== undefined && first !== undefined && isOneGroup(last, first))
-      throw new CodecError('a group of records in two parts');
+
+    const leafCount = reader.varint();
+    const group = readGroup(reader, leafCount, recordCount - records.length, maxBodyBytes);
+
+    const previousRecord = records.at(-1);
+    const firstRecordOfGroup = group[0];
+    const continuesPreviousGroup =
+      previousRecord !== undefined &&
+      firstRecordOfGroup !== undefined &&
+      belongInSameGroup(previousRecord, firstRecordOfGroup);
+    if (continuesPreviousGroup) throw new CodecError('a group of records in two parts');
+
     records.push(...group);
   }
   return records;
 }
 
 /**
- * Reads one group without the list around it. The signature is not checked.
+ * Reads a single group without the list around it. The signature is not verified.
  *
- * @param bytesMax of the body of one record
+ * @param maxBodyBytes The size limit for the body of each record.
  */
-export function readRecordGroup(reader: ByteReader, bytesMax: number): readonly SignedRecord[] {
-  return readGroup(reader, reader.varint(), LEAVES_MAX, bytesMax);
+export function readRecordGroup(reader: ByteReader, maxBodyBytes: number): readonly SignedRecord[] {
+  const leafCount = reader.varint();
+  return readGroup(reader, leafCount, LEAVES_MAX, maxBodyBytes);
 }
 
-/** A quick test that rules out most offsets at which `readRecordGroup` would throw, and no other offset. */
-export function mayBeginGroup(bytes: Uint8Array, from: number): boolean {
-  let at = from;
+/**
+ * Checks cheaply whether a group could begin at this offset. If the result is false, `readRecordGroup` would certainly
+ * throw there. If the result is true, it may still throw.
+ */
+export function mayBeginGroup(bytes: Uint8Array, startOffset: number): boolean {
+  let offset = startOffset;
+
+  /** Reads a LEB128 number at `offset` without throwing. Returns Infinity if the number is cut off or too long. */
   const readVarint = (): number => {
     let value = 0;
-    for (let scale = 1; scale <= Number.MAX_SAFE_INTEGER && at < bytes.length; scale *= 0x80) {
-      const byte = bytes[at] ?? 0;
-      at += 1;
-      value += (byte & 0x7f) * scale;
-      if (byte < 0x80) return value;
+    for (
+      let placeValue = 1;
+      placeValue <= Number.MAX_SAFE_INTEGER && offset < bytes.length;
+      placeValue *= 0x80
+    ) {
+      const byte = bytes[offset] ?? 0;
+      offset += 1;
+      value += (byte & 0x7f) * placeValue;
+
+      const isLastByte = byte < 0x80;
+      if (isLastByte) return value;
     }
     return Infinity;
   };
 
-  const leaves = readVarint();
-  if (leaves < 1 || leaves > LEAVES_MAX) return false;
-  at += PUBLIC_KEY_BYTES;
+  const leafCount = readVarint();
+  if (leafCount < 1 || leafCount > LEAVES_MAX) return false;
+
+  offset += PUBLIC_KEY_BYTES;
   const firstSequence = readVarint();
-  at += HASH_BYTES + SIGNATURE_BYTES;
-  const members = readVarint() + 1;
-  const skipped = readVarint();
-  const flags = bytes[at] ?? Infinity;
-  return firstSequence >= 1 && members + skipped <= leaves && flags <= EXPIRES;
+  offset += HASH_BYTES + SIGNATURE_BYTES;
+  const groupSize = readVarint() + 1;
+  const skippedCount = readVarint();
+  const flags = bytes[offset] ?? Infinity;
+
+  const fitsInCommit = groupSize + skippedCount <= leafCount;
+  // The flag of an expiring value is the highest valid value of the flags.
+  const hasValidFlags = flags <= EXPIRES;
+  return firstSequence >= 1 && fitsInCommit && hasValidFlags;
 }
 
-function writeGroup(writer: ByteWriter, group: readonly Member[]): void {
-  const [first] = group;
-  if (first === undefined) return;
-  const { author, sequence } = first.record.dot;
-  const { leaves, index, previous, signature } = first.seal;
-  writer
-    .varint(leaves)
-    .bytes(publicKeyOf(author))
-    .varint(sequence - index);
-  writer
-    .bytes(previous)
-    .bytes(signature)
-    .varint(group.length - 1);
-  let next = 0;
+function writeGroup(writer: ByteWriter, group: readonly SealedRecord[]): void {
+  const [firstInGroup] = group;
+  if (firstInGroup === undefined) return;
+
+  const { author, sequence } = firstInGroup.record.dot;
+  const { leaves, index, previous, signature } = firstInGroup.seal;
+  const firstSequenceOfCommit = sequence - index;
+  writer.varint(leaves);
+  writer.bytes(publicKeyOf(author));
+  writer.varint(firstSequenceOfCommit);
+  writer.bytes(previous);
+  writer.bytes(signature);
+  writer.varint(group.length - 1);
+
+  let expectedIndex = 0;
   for (const { record, seal } of group) {
     const { bytes } = record;
-    writer.varint(seal.index - next).u8(flagsOf(record));
+    const skippedCount = seal.index - expectedIndex;
+    writer.varint(skippedCount);
+    writer.u8(flagsOf(record));
     writer.block(bytes.subarray(STAMP_AT, bodyBytesOf(bytes)));
-    next = seal.index + 1;
+    expectedIndex = seal.index + 1;
   }
-  const there = group.map(({ seal }) => seal);
-  for (const hash of lackingIn(leaves, there)) writer.bytes(hash);
+
+  const seals = group.map(({ seal }) => seal);
+  for (const hash of lackingIn(leaves, seals)) writer.bytes(hash);
 }
 
+/** Reads the rest of a group, after the caller has read its first field, `leafCount`. */
 function readGroup(
   reader: ByteReader,
-  leaves: number,
-  membersMax: number,
-  bytesMax: number,
+  leafCount: number,
+  maxGroupSize: number,
+  maxBodyBytes: number,
 ): readonly SignedRecord[] {
-  const author = reader.bytes(PUBLIC_KEY_BYTES);
-  const id = nodeIdOf(author);
-  const first = reader.varint();
-  // Copies: a record may be kept for longer than the message.
-  const previous = reader.bytes(HASH_BYTES).slice();
+  const authorKey = reader.bytes(PUBLIC_KEY_BYTES);
+  const authorId = nodeIdOf(authorKey);
+  const firstSequence = reader.varint();
+  // These two fields are copied, because a record may stay in memory for longer than the message.
+  const previousCommitHash = reader.bytes(HASH_BYTES).slice();
   const signature = reader.bytes(SIGNATURE_BYTES).slice();
-  const members = reader.varint() + 1;
-  if (members > membersMax) throw new CodecError(`group of ${members} records, at most ${membersMax}`);
-  checkPlace(leaves, 0, first);
-  const tree = new PartialTree(leaves);
-  const signed = { message: NO_BYTES as Uint8Array, signature };
+  const groupSize = reader.varint() + 1;
+  if (groupSize > maxGroupSize)
+    throw new CodecError(`group of ${groupSize} records, at most ${maxGroupSize}`);
+  checkPlace(leafCount, 0, firstSequence);
+
+  // All records of the group share this object. The signed message is filled in below, once the tree's root is known.
+  const signedCommit = { message: EMPTY_BYTES, signature };
+  const tree = new PartialTree(leafCount);
   const group: ReceivedRecord[] = [];
-  for (let index = -1; group.length < members;) {
-    index += reader.varint() + 1;
-    if (index >= leaves) throw new CodecError(`record ${index} of a commit of ${leaves}`);
-    const dot = { author: id, sequence: first + index };
-    const received = { author, dot, flags: reader.u8(), sealBytes: sealBytes(leaves, index), signed };
-    const record = receiveRecord(reader, received, bytesMax);
+  let expectedIndex = 0;
+  while (group.length < groupSize) {
+    const skippedCount = reader.varint();
+    const index = expectedIndex + skippedCount;
+    if (index >= leafCount) throw new CodecError(`record ${index} of a commit of ${leafCount}`);
+
+    const recordHeader = {
+      author: authorKey,
+      dot: { author: authorId, sequence: firstSequence + index },
+      flags: reader.u8(),
+      sealBytes: sealBytes(leafCount, index),
+      signed: signedCommit,
+    };
+    const record = receiveRecord(reader, recordHeader, maxBodyBytes);
     tree.addIn(index, record.kept, ID_AT);
     group.push(record);
+    expectedIndex = index + 1;
   }
-  const root = tree.join(() => reader.bytes(HASH_BYTES));
-  signed.message = statementOf(author, first, leaves, previous, root);
-  const head = { leaves, previous, signature };
+
+  const treeRoot = tree.join(() => reader.bytes(HASH_BYTES));
+  signedCommit.message = statementOf(authorKey, firstSequence, leafCount, previousCommitHash, treeRoot);
+
+  // Each record has reserved space for its seal at the end of its bytes. With the tree complete, it can be filled in.
+  const commitHead = { leaves: leafCount, previous: previousCommitHash, signature };
   for (const { dot, bytes } of group) {
-    const index = dot.sequence - first;
-    tree.writePath(index, bytes, writeSealHead(head, index, bytes, bytes.length - sealBytes(leaves, index)));
+    const index = dot.sequence - firstSequence;
+    const sealOffset = bytes.length - sealBytes(leafCount, index);
+    const pathOffset = writeSealHead(commitHead, index, bytes, sealOffset);
+    tree.writePath(index, bytes, pathOffset);
   }
   return group;
 }
 
-const NO_BYTES = new Uint8Array(0);
-
-/** Whether a record can follow another one in a group. */
-function follows({ record: before, seal: last }: Member, record: SignedRecord, seal: Seal): boolean {
+/** Returns whether the record belongs to the same commit as the previous record, and comes later in that commit. */
+function canFollowInGroup(previous: SealedRecord, record: SignedRecord, seal: Seal): boolean {
+  const indexDistance = seal.index - previous.seal.index;
+  const sequenceDistance = record.dot.sequence - previous.record.dot.sequence;
   return (
-    seal.index > last.index &&
-    before.dot.author === record.dot.author &&
-    record.dot.sequence - before.dot.sequence === seal.index - last.index &&
-    seal.hasHeadOf(last)
+    indexDistance > 0 &&
+    previous.record.dot.author === record.dot.author &&
+    sequenceDistance === indexDistance &&
+    seal.hasHeadOf(previous.seal)
   );
 }
 
-function isOneGroup(last: SignedRecord, next: SignedRecord): boolean {
-  return follows({ record: last, seal: sealOf(last) }, next, sealOf(next));
+function belongInSameGroup(previousRecord: SignedRecord, nextRecord: SignedRecord): boolean {
+  const previous = { record: previousRecord, seal: sealOf(previousRecord) };
+  return canFollowInGroup(previous, nextRecord, sealOf(nextRecord));
 }
 
-/** The bytes that these records take in one message. */
+/** Estimates the number of bytes that these records occupy in one message. */
 export function listBytes(records: readonly SignedRecord[]): number {
-  const list = new ListBytes();
-  return records.reduce((sum, record) => sum + list.add(record), 0);
+  const estimator = new ListBytes();
+  return records.reduce((totalBytes, record) => totalBytes + estimator.add(record), 0);
 }
 
-/** Adds up the size of records in one message, in order. It may overestimate slightly. */
+/** Estimates the encoded size of a list while records are added to it in order. The estimate may be slightly high. */
 export class ListBytes {
-  #count = 0;
-  #last: Member | null = null;
-  /** the first index of the current run of consecutive records, and how many hashes the run needs */
-  #run = { from: 0, hashes: 0 };
+  #recordCount = 0;
+  #previous: SealedRecord | null = null;
+  /** The current run of consecutive records of one commit: its first index, and the number of hashes that it needs. */
+  #run = { firstIndex: 0, hashCount: 0 };
 
-  /** @returns the bytes that this record adds: negative if it saves hashes, Infinity if the message is full */
+  /**
+   * Adds a record, and returns the number of bytes by which the list grows. The result may be negative, because a
+   * record can make tree hashes unnecessary. It is Infinity if the list exceeds the maximum number of records.
+   */
   add(record: SignedRecord): number {
-    this.#count += 1;
-    if (this.#count > WRITTEN_MAX) return Infinity;
+    this.#recordCount += 1;
+    if (this.#recordCount > WRITTEN_MAX) return Infinity;
+
     const seal = sealOf(record);
-    const last = this.#last;
-    this.#last = { record, seal };
-    const body = NUMBERS_BYTES_MAX + bodyBytesOf(record.bytes) - STAMP_AT;
-    const isNeighbour = last !== null && follows(last, record, seal);
-    if (isNeighbour && seal.index === last.seal.index + 1) {
-      const before = this.#run.hashes;
-      this.#run.hashes = lackingOfRun(seal.leaves, this.#run.from, seal.index);
-      return body + (this.#run.hashes - before) * HASH_BYTES;
+    const previous = this.#previous;
+    this.#previous = { record, seal };
+    const recordBytes = MAX_RECORD_OVERHEAD_BYTES + bodyBytesOf(record.bytes) - STAMP_AT;
+
+    const isInSameGroup = previous !== null && canFollowInGroup(previous, record, seal);
+    const extendsRun = isInSameGroup && seal.index === previous.seal.index + 1;
+    if (extendsRun) {
+      const previousHashCount = this.#run.hashCount;
+      this.#run.hashCount = lackingOfRun(seal.leaves, this.#run.firstIndex, seal.index);
+      return recordBytes + (this.#run.hashCount - previousHashCount) * HASH_BYTES;
     }
-    this.#run = { from: seal.index, hashes: seal.path.length / HASH_BYTES };
-    return body + seal.path.length + (isNeighbour ? 0 : PUBLIC_KEY_BYTES + 8 + SEAL_HEAD_BYTES);
+
+    this.#run = { firstIndex: seal.index, hashCount: seal.path.length / HASH_BYTES };
+    const groupHeaderBytes = isInSameGroup ? 0 : PUBLIC_KEY_BYTES + MAX_SEQUENCE_BYTES + SEAL_HEAD_BYTES;
+    return recordBytes + seal.path.length + groupHeaderBytes;
   }
 }
-
-/** Size limit of the numbers that go with a record and with its group. */
-const NUMBERS_BYTES_MAX = 8;

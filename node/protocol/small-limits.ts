@@ -1,66 +1,90 @@
 /**
- * Small limits for tests (`AETHEL_TEST_LIMITS_SEED`). With the defaults, only a large or old store fills a page,
- * overflows a queue or loses a member. With these, a few thousand keys do so within seconds.
+ * Generates small internal limits for tests, from the seed in the setting `AETHEL_TEST_LIMITS_SEED`. With the default
+ * limits, only a large or old store fills a page of records, overflows a queue or stops counting a member. With small
+ * limits, a few thousand keys cause these cases within seconds.
  *
- * The limits of the API and of the wire format stay, and so do the times of the failure detector. Members must collect
- * tombstones in the same rounds, so all need the same seed.
+ * The limits of the API and of the wire format are not changed, and neither are the timeouts of the failure detector.
+ * All nodes of a cluster need the same seed, because they must garbage-collect tombstones (the records of deletes) in
+ * the same rounds.
  *
- * @see etcd, tests/robustness/scenarios/scenarios.go; TigerBeetle, `test_min` in src/config.zig
+ * @see etcd, tests/robustness/scenarios/scenarios.go
+ * @see TigerBeetle, `test_min` in src/config.zig
  */
 import { createHash } from 'node:crypto';
 import type { CoreOptions } from './defaults.ts';
 
 const KIB = 1_024;
 
-/** The least and the greatest value of each limit. */
+/**
+ * The minimum and maximum of each limit. The keys are logged and are part of the hash from which each value is derived,
+ * so renaming a key changes the limits that a seed produces.
+ */
 export const SMALL_RANGES = {
-  // anti-entropy
+  // These limits apply to anti-entropy, in which two nodes compare their states and transfer the difference in pages.
   pageBytes: [4 * KIB, 64 * KIB],
   pageRecords: [8, 128],
-  /** it must hold the ids of a subtree that is listed at once */
+  /** The number of hashes in a response. It must suffice for the record ids of a subtree that is listed at once. */
   hashesMax: [256, 1_024],
   subtreesMax: [2, 32],
   snapshotMin: [16, 256],
   fetchMin: [4, 64],
   sessionsMax: [1, 3],
   fullPauseMs: [2_000, 5_000],
-  // gossip
+
+  // These limits apply to sending new records by gossip and by direct pushes.
   batchBytes: [KIB, 16 * KIB],
   queueRecords: [8, 64],
   announceMax: [2, 32],
-  // upkeep
+
+  // These limits apply to background work: collecting tombstones, correcting timestamps and checking the store.
   collectAfterMs: [1_000, 3_000],
   collectEveryMs: [1_000, 2_000],
   collectMax: [1, 16],
   restampMax: [2, 64],
-  /** far longer than a flush */
+  /** The pause in the background check of the store. It must be far longer than a flush to disk. */
   scrubPauseMs: [4_000, 8_000],
-  // members
+
+  // These limits decide how long a stopped or silent member still counts towards quorums.
   stoppedMs: [1_000, 2_000],
-  /** After a longer partition both sides have a majority, and deleted values return. The lab's cuts last up to 15 s. */
+  /**
+   * After a longer network partition, both sides would have a majority, and deleted values would return. The partitions
+   * of the chaos tests last up to 15 seconds.
+   */
   absenceMs: [60_000, 90_000],
-  // runtime
+
+  // These limits are applied by the runtime, outside the core.
   stepEntriesMax: [1, 8],
-  /** below the size of the metadata of five members, so that flushes append addenda and compact them */
+  /**
+   * The size up to which a flush rewrites the whole metadata. The range is below the size of the metadata of five
+   * members, so that flushes append incremental updates and compact them later.
+   */
   wholeBytesMax: [1, 256],
-  /** a flush that exceeds it makes even live watches start over */
+  /** The size of the log of recent changes. A larger flush forces even up-to-date watch streams to start over. */
   changeLogBytes: [512 * KIB, 1_024 * KIB],
 } as const;
 
 export type SmallLimits = Readonly<Record<keyof typeof SMALL_RANGES, number>>;
 
-/** Draws each limit on a logarithmic scale, and independently, so that a new limit changes no other. */
+/**
+ * Picks each limit from its range on a logarithmic scale. A limit depends only on the seed and on its own name, so
+ * adding a new limit changes no other limit.
+ */
 export function smallLimitsOf(seed: number): SmallLimits {
-  const drawn = Object.entries(SMALL_RANGES).map(([name, [min, max]]) => {
-    const share = createHash('sha256').update(`${seed} ${name}`).digest().readUInt32BE() / 2 ** 32;
-    return [name, Math.round(min * (max / min) ** share)];
+  const entries = Object.entries(SMALL_RANGES).map(([name, range]) => {
+    const [min, max] = range;
+    const digest = createHash('sha256').update(`${seed} ${name}`).digest();
+    const randomFraction = digest.readUInt32BE() / 2 ** 32;
+    const limit = Math.round(min * (max / min) ** randomFraction);
+    return [name, limit];
   });
-  return Object.fromEntries(drawn) as SmallLimits;
+  return Object.fromEntries(entries) as SmallLimits;
 }
 
+/** Returns a copy of the core's options in which the small limits replace the normal limits. */
 export function withSmallLimits(options: CoreOptions, limits: SmallLimits): CoreOptions {
   const { policy } = options;
-  const { pageBytes, pageRecords, batchBytes: batchBytesMax, queueRecords: waitingMax } = limits;
+  const { pageBytes, pageRecords, batchBytes, queueRecords } = limits;
+
   return {
     ...options,
     policy: {
@@ -84,9 +108,9 @@ export function withSmallLimits(options: CoreOptions, limits: SmallLimits): Core
       sessionsMax: limits.sessionsMax,
       fullPauseMinMs: limits.fullPauseMs,
       fullPauseMaxMs: 2 * limits.fullPauseMs,
-      rumors: { ...policy.rumors, batchBytesMax, waitingMax },
-      pushes: { ...policy.pushes, batchBytesMax, waitingMax },
-      announcements: { ...policy.announcements, waitingMax },
+      rumors: { ...policy.rumors, batchBytesMax: batchBytes, waitingMax: queueRecords },
+      pushes: { ...policy.pushes, batchBytesMax: batchBytes, waitingMax: queueRecords },
+      announcements: { ...policy.announcements, waitingMax: queueRecords },
       announceMax: limits.announceMax,
       collectAfterMs: limits.collectAfterMs,
       collectEveryMs: limits.collectEveryMs,

@@ -1,13 +1,17 @@
 /**
- * The current step: its time, and the effects that the modules produce in it, in order. All modules share one instance,
- * so they need not pass times and effects around, and none can act between two steps.
+ * Holds the context of the step that the protocol core is running. A step is the processing of one input. Its context
+ * is the current time and the effects (such as messages to send) that the core's modules have produced so far.
+ *
+ * All modules share one `Step` instance. They therefore need not pass times and effects to each other, and no module
+ * can act between two steps.
  */
 import type { Effect, Now, TimerName } from './inputs-effects.ts';
 import type { LatticeEvent } from './events.ts';
 import { LocalHealth } from './local-health.ts';
 
-/** The time of the current step, and its effects so far. */
+/** The time of the current step, and the effects that the step has produced so far, in order. */
 export class Step {
+  /** Measures how overloaded this node is. */
   readonly health = new LocalHealth();
   #now: Now = { wallMs: 0, monotonicMs: 0 };
   #effects: Effect[] = [];
@@ -17,34 +21,36 @@ export class Step {
     this.#effects = [];
   }
 
-  /** @returns the effects since `begin` */
+  /** Ends the step, and returns the effects that were added since `begin`. */
   end(): readonly Effect[] {
     const effects = this.#effects;
     this.#effects = [];
     return effects;
   }
 
-  /** ms, monotonic */
+  /** The time of this step on the monotonic clock, in ms. */
   get now(): number {
     return this.#now.monotonicMs;
   }
 
-  /** ms since the epoch */
+  /** The time of this step on the wall clock, in ms since the epoch. */
   get wallMs(): number {
     return this.#now.wallMs;
   }
 
+  /** The number of other nodes that the settings and DNS point to. */
   get seeds(): number {
     return this.#now.seeds ?? 0;
   }
 
+  /** Whether the store currently refuses writes. */
   get isStoreFailing(): boolean {
     return this.#now.isStoreFailing ?? false;
   }
 
-  /** A timeout or a pause, multiplied by the local health multiplier. */
-  scaledMs(ms: number): number {
-    return ms * this.health.multiplier;
+  /** Lengthens a timeout or a pause according to this node's load, by applying the local health multiplier. */
+  scaledMs(durationMs: number): number {
+    return durationMs * this.health.multiplier;
   }
 
   /** Adds an effect to the result of this step. */
@@ -56,13 +62,17 @@ export class Step {
     this.#effects.push({ type: 'emit', event });
   }
 
-  /** @param afterMs null cancels it */
+  /** Sets the timer with this name, replacing its earlier setting. If `afterMs` is null, the timer is cancelled. */
   setTimer(timer: TimerName, afterMs: number | null): void {
     this.#effects.push({ type: 'timer', timer, afterMs });
   }
 }
 
-/** @returns ms, spread evenly by ±`share` */
-export function jitter(ms: number, share: number, rng: () => number): number {
-  return ms * (1 - share + 2 * share * rng());
+/**
+ * Returns a duration that is uniformly distributed around `durationMs`.
+ *
+ * @param maxDeviation The largest deviation as a fraction of the duration. For example, 0.1 means ±10 %.
+ */
+export function jitter(durationMs: number, maxDeviation: number, rng: () => number): number {
+  return durationMs * (1 - maxDeviation + 2 * maxDeviation * rng());
 }

@@ -1,43 +1,57 @@
 /**
- * Learns a member's address for the other lung: a member met over HTTP is asked for its P2P addresses, and the other
- * way round. So one kind of address is enough to use both lungs. A member that does not listen yet is asked again for a
- * while.
+ * Finds the address of a cluster member for the second of the node's two lungs (its transports, libp2p and HTTP). When
+ * the node has reached a member over HTTP, it requests that member's P2P addresses, and vice versa. One kind of
+ * configured address is therefore enough to use both lungs. app/peer-discovery.ts creates one lookup for each
+ * direction.
  *
- * A member is asked at each new link and may lie, so only a limited number of its addresses are passed on.
+ * If the member does not listen on the other lung yet, the request is repeated for a while. Every new link causes a
+ * request, and a malicious member may return false addresses, so only a limited number of addresses is accepted from
+ * each member.
  */
 import { ADDRESS_FORGET_MS, type Clock } from '../ports.ts';
 import type { NodeId } from '../protocol/ids.ts';
 
-/** How a member is asked, and where its addresses go. */
+/** The functions that request a member's addresses and pass them to the other lung. */
 export interface AddressLookupModules {
   readonly clock: Clock;
-  /** whether the other lung already knows an address of the member */
+  /** Returns whether the other lung already knows an address of the member. */
   readonly isKnown: (peer: NodeId) => boolean;
-  /** @returns addresses for the other lung, perhaps none yet; null when the member did not answer */
+  /**
+   * Requests the member's addresses for the other lung.
+   *
+   * @returns an empty list if the member has no address yet, or null if the member did not respond
+   */
   readonly addressesOf: (peer: NodeId) => Promise<readonly string[] | null>;
+  /** Passes an address to the other lung. `source` is the member that reported the address. */
   readonly introduce: (address: string, source: NodeId) => void;
-  /** how long an overloaded node delays a question, in ms. By then it may be unnecessary. Default: no delay */
+  /**
+   * Returns the extra time for which an overloaded node delays the first request. The request may have become
+   * unnecessary by then. By default, there is no extra delay.
+   */
   readonly putOffMs?: () => number;
 }
 
-/** When a member is asked, and how often. */
+/** The timing and the number of the requests to one member. */
 export interface AddressLookupOptions {
-  /** Pause before the first question, in ms, in which the other lung may meet the member by itself. Default 0. */
+  /** The delay before the first request, during which the other lung may find the member by itself. Default 0. */
   readonly firstMs: number;
   /**
-   * Pause before a member without addresses is asked again, doubling, in ms. Default 500: P2P listens 0.4–1.5 s after
-   * HTTP.
+   * The delay before the first retry if the member returned no addresses. The delay doubles with each retry. Default
+   * 500 ms, because a node starts to listen on P2P 0.4–1.5 s after HTTP.
    */
   readonly retryMinMs: number;
-  /** Questions to one member per link. Default 8, about two minutes. A member that starts P2P later dials us itself. */
+  /**
+   * The maximum number of requests to a member for each new link. Default 8, which takes about two minutes. A member
+   * that starts P2P even later dials this node itself.
+   */
   readonly triesMax: number;
 }
 
 export const ADDRESS_LOOKUP_DEFAULTS: AddressLookupOptions = { firstMs: 0, retryMinMs: 500, triesMax: 8 };
 
 /**
- * For members met over P2P. HTTP usually meets them first: it reaches configured URLs within a second, and listens
- * before P2P.
+ * The options for finding the HTTP address of a member that was reached over P2P. The HTTP lung usually finds the
+ * member without help, because it reaches configured URLs within a second and starts to listen before P2P does.
  */
 export const ADDRESS_LOOKUP_TO_HTTP: AddressLookupOptions = {
   firstMs: 1_000,
@@ -46,72 +60,92 @@ export const ADDRESS_LOOKUP_TO_HTTP: AddressLookupOptions = {
 };
 
 /**
- * Different addresses taken from one member within `ADDRESS_FORGET_MS`: two full answers. A guess; a liar with many
- * more pushes the addresses of others out of a lung.
+ * The maximum number of distinct addresses that are accepted from one member within `ADDRESS_FORGET_MS`. The value is a
+ * guess, and equals two full responses. With a much higher limit, a malicious member could push the addresses of other
+ * members out of a lung.
  */
-const ADDRESSES_PER_MEMBER_MAX = 32;
+const MAX_ADDRESSES_PER_MEMBER = 32;
 
-/** Asks a member that was met over one lung for its addresses on the other. */
+/** Requests the addresses for one lung from members that the node has reached over the other lung. */
 export class AddressLookup {
-  readonly #modules: AddressLookupModules;
+  readonly #dependencies: AddressLookupModules;
   readonly #options: AddressLookupOptions;
-  readonly #waiting = new Map<NodeId, () => void>();
-  /** the addresses that each member has introduced since `#takenSince`, monotonic ms */
-  readonly #taken = new Map<NodeId, Set<string>>();
-  #takenSince = -Infinity;
+  /** For each member with a scheduled request, the function that cancels the request. */
+  readonly #cancelRequestByPeer = new Map<NodeId, () => void>();
+  /** The addresses that were accepted from each member in the current rate-limit window. */
+  readonly #acceptedAddresses = new Map<NodeId, Set<string>>();
+  /** The monotonic time at which the current rate-limit window began. */
+  #windowStartMs = -Infinity;
   #isStopped = false;
 
-  constructor(modules: AddressLookupModules, options: AddressLookupOptions) {
-    this.#modules = modules;
+  constructor(dependencies: AddressLookupModules, options: AddressLookupOptions) {
+    this.#dependencies = dependencies;
     this.#options = options;
   }
 
-  /** A link to this member has come up over the first lung. */
+  /** Starts to look up the member's addresses. Call this method when the first lung has a link to the member. */
   met(peer: NodeId): void {
-    const firstMs = this.#options.firstMs + (this.#modules.putOffMs?.() ?? 0);
-    if (firstMs === 0) void this.#ask(peer, 1);
-    else this.#askLater(peer, 1, firstMs);
+    const overloadDelayMs = this.#dependencies.putOffMs?.() ?? 0;
+    const delayMs = this.#options.firstMs + overloadDelayMs;
+    const firstAttempt = 1;
+
+    if (delayMs === 0) void this.#sendRequest(peer, firstAttempt);
+    else this.#scheduleRequest(peer, firstAttempt, delayMs);
   }
 
   stop(): void {
     this.#isStopped = true;
-    for (const cancel of this.#waiting.values()) cancel();
-    this.#waiting.clear();
+    for (const cancelRequest of this.#cancelRequestByPeer.values()) cancelRequest();
+    this.#cancelRequestByPeer.clear();
   }
 
-  async #ask(peer: NodeId, tries: number): Promise<void> {
-    this.#waiting.get(peer)?.();
-    this.#waiting.delete(peer);
-    if (this.#modules.isKnown(peer)) return;
-    const addresses = await this.#modules.addressesOf(peer);
+  async #sendRequest(peer: NodeId, attempt: number): Promise<void> {
+    this.#cancelScheduledRequest(peer);
+    if (this.#dependencies.isKnown(peer)) return;
+
+    const addresses = await this.#dependencies.addressesOf(peer);
     if (this.#isStopped) return;
+
     if (addresses !== null && addresses.length > 0) {
-      for (const address of addresses)
-        if (this.#mayTake(peer, address)) this.#modules.introduce(address, peer);
+      for (const address of addresses) {
+        if (this.#tryAcceptAddress(peer, address)) this.#dependencies.introduce(address, peer);
+      }
       return;
     }
-    if (tries >= this.#options.triesMax) return;
-    this.#askLater(peer, tries + 1, this.#options.retryMinMs * 2 ** (tries - 1));
+
+    if (attempt >= this.#options.triesMax) return;
+    const retryDelayMs = this.#options.retryMinMs * 2 ** (attempt - 1);
+    this.#scheduleRequest(peer, attempt + 1, retryDelayMs);
   }
 
-  #mayTake(peer: NodeId, address: string): boolean {
-    const now = this.#modules.clock.monotonicMs();
-    if (now - this.#takenSince >= ADDRESS_FORGET_MS) {
-      this.#taken.clear();
-      this.#takenSince = now;
+  /** Counts the address against the member's limit, and returns whether the address may be used. */
+  #tryAcceptAddress(peer: NodeId, address: string): boolean {
+    const nowMs = this.#dependencies.clock.monotonicMs();
+    if (nowMs - this.#windowStartMs >= ADDRESS_FORGET_MS) {
+      this.#acceptedAddresses.clear();
+      this.#windowStartMs = nowMs;
     }
-    const taken = this.#taken.get(peer) ?? new Set();
-    this.#taken.set(peer, taken);
-    if (taken.size < ADDRESSES_PER_MEMBER_MAX) taken.add(address);
-    return taken.has(address);
+
+    const peerAddresses = this.#acceptedAddresses.get(peer) ?? new Set();
+    this.#acceptedAddresses.set(peer, peerAddresses);
+    if (peerAddresses.size < MAX_ADDRESSES_PER_MEMBER) peerAddresses.add(address);
+    return peerAddresses.has(address);
   }
 
-  #askLater(peer: NodeId, tries: number, afterMs: number): void {
+  /** Schedules a request, which replaces any request that is already scheduled for the member. */
+  #scheduleRequest(peer: NodeId, attempt: number, delayMs: number): void {
     if (this.#isStopped) return;
-    this.#waiting.get(peer)?.();
-    this.#waiting.set(
-      peer,
-      this.#modules.clock.after(afterMs, () => void this.#ask(peer, tries)),
-    );
+
+    this.#cancelScheduledRequest(peer);
+    const cancelRequest = this.#dependencies.clock.after(delayMs, () => {
+      void this.#sendRequest(peer, attempt);
+    });
+    this.#cancelRequestByPeer.set(peer, cancelRequest);
+  }
+
+  #cancelScheduledRequest(peer: NodeId): void {
+    const cancelRequest = this.#cancelRequestByPeer.get(peer);
+    cancelRequest?.();
+    this.#cancelRequestByPeer.delete(peer);
   }
 }

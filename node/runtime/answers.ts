@@ -1,8 +1,13 @@
 /**
- * Answers members' questions. A member may ask for megabytes of records, so they are looked up in slices of about a
- * thousand and encoded in pieces. The thread does other work in between. The member gets one answer.
+ * Produces the responses to the anti-entropy requests of other cluster members. (In anti-entropy, two nodes compare
+ * their states and exchange the records that differ.) intake.ts passes each verified request to this file, which gets
+ * the reply from the protocol core and encodes it for the lung (the transport) that delivered the request.
  *
- * An answer stays in memory until the member has read it. So a member that leaves many unread is refused (ADR 43).
+ * A member may request megabytes of records. The records are therefore looked up in slices of about a thousand and
+ * encoded in pieces, and the main thread does other work in between. The member still receives a single response.
+ *
+ * A response stays in memory until the member has read it. The node therefore refuses requests from a member that
+ * leaves too many responses unread (see ADR 43).
  */
 import type { Clock, Logger } from '../ports.ts';
 import { CodecError } from '../protocol/codec.ts';
@@ -16,21 +21,24 @@ import { isPush, recordsOf, type SyncReply, type SyncRequest } from '../protocol
 import type { Driver } from './driver.ts';
 import { future, type Cost, type FairScheduler, type Task } from './fair-scheduler.ts';
 
-/** Records looked up in one slice: 5 to 15 ms. */
-const SLICE_RECORDS = 1_000;
+/** The number of records that are looked up without a pause, which takes 5 to 15 ms. */
+const RECORDS_PER_SLICE = 1_000;
 /**
- * The weight of answering (see `Cost`). Measured: a write takes several turns of the event loop, so with 1 the clients
- * of a snapshot's donor waited up to 200 ms. Raising it slows snapshots from a busy node.
+ * The scheduler counts the processor time for a response this many times, which leaves more time for clients. A
+ * client's write needs several turns of the event loop. With a weight of 1, the clients of a node that was sending a
+ * snapshot were measured to wait up to 200 ms. A higher weight slows down snapshots from a busy node.
  */
-const ANSWER_WEIGHT = 5;
-/** A member is refused while more than this is unread: nine of the largest pages. */
-const UNREAD_BYTES_MAX = 33_554_432;
-/** An unread answer counts for this long, because a broken connection never confirms it. A guess. */
-const UNREAD_MS = 15_000;
-/** Smaller answers fit into a socket's buffer, and are not counted. */
-const UNREAD_BYTES_MIN = 65_536;
+const RESPONSE_WEIGHT = 5;
+/** A member's requests are refused while it has more unread bytes than this, which is nine of the largest pages. */
+const MAX_UNREAD_BYTES = 33_554_432;
+/**
+ * An unread response stops counting after this time, because a broken connection never confirms that the response was
+ * read. The value is a guess.
+ */
+const UNREAD_TIMEOUT_MS = 15_000;
+/** Smaller responses fit into a socket's buffer, and are not counted as unread. */
+const MIN_COUNTED_RESPONSE_BYTES = 65_536;
 
-/** What answering needs. */
 export interface AnswersModules {
   readonly driver: Pick<Driver, 'dispatch' | 'expectAnswer'>;
   readonly scheduler: Pick<FairScheduler, 'submit'>;
@@ -38,106 +46,162 @@ export interface AnswersModules {
   readonly logger: Pick<Logger, 'error'>;
 }
 
-/** A member's request of anti-entropy, with verified records. */
+/** A member's anti-entropy request. The signatures of its records have been verified. */
 export interface Question {
   readonly peer: NodeId;
   readonly lung: LungName;
   readonly message: SyncRequest<VerifiedRecord>;
-  /** whether the member still waits for the answer */
+  /** Returns whether the member is still waiting for the response. */
   readonly isAwaited: () => boolean;
-  /** gets the bytes, or null to refuse; it calls back once the member has taken them */
-  readonly answer: (bytes: Uint8Array | null, taken?: () => void) => void;
+  /**
+   * Sends the response to the member.
+   *
+   * @param bytes the encoded response, or null to refuse the request
+   * @param onRead is called when the member has read the response
+   */
+  readonly answer: (bytes: Uint8Array | null, onRead?: () => void) => void;
 }
 
-type Page = Extract<SyncReply, { readonly type: 'missing' }>;
+/** The reply to a `delta` request: one page of the records that the requester is missing. */
+type RecordPage = Extract<SyncReply, { readonly type: 'missing' }>;
 
-/** Gets replies from the core, and encodes them for the lung. */
+/** Gets replies from the protocol core, encodes them and passes them to the lung. */
 export class Answers {
-  readonly #modules: AnswersModules;
-  /** by member; none is 0 */
-  readonly #unreadBytes = new Map<NodeId, number>();
+  readonly #dependencies: AnswersModules;
+  /** The total size of the responses that each member has not read yet. A member that has read all has no entry. */
+  readonly #unreadBytesByPeer = new Map<NodeId, number>();
 
-  constructor(modules: AnswersModules) {
-    this.#modules = modules;
+  constructor(dependencies: AnswersModules) {
+    this.#dependencies = dependencies;
   }
 
-  /** Whether this member has left so much unread that its questions must be refused. */
+  /** Returns whether the member has left so many responses unread that its requests must be refused. */
   isBehind(peer: NodeId): boolean {
-    return (this.#unreadBytes.get(peer) ?? 0) > UNREAD_BYTES_MAX;
+    const unreadBytes = this.#unreadBytesByPeer.get(peer) ?? 0;
+    return unreadBytes > MAX_UNREAD_BYTES;
   }
 
-  /** Calls `question.answer` once. For a push it does so after the task, so that a member's pushes share a flush. */
-  *answer(question: Question, cost: Cost): Task {
-    cost.weight = ANSWER_WEIGHT;
-    if (!isPush(question.message)) return yield* this.#send(question, yield* this.#find(question));
-    this.#ask(question, (reply) => {
-      if (reply === null || recordsOf(reply).length === 0) return runToEnd(this.#send(question, reply));
-      this.#modules.scheduler.submit(question.peer, {
-        lane: 'questions',
-        bytes: listBytes(recordsOf(reply)),
-        waitMsMax: Infinity,
-        handle: () => this.#send(question, reply),
-        drop: () => question.answer(null),
-      });
+  /**
+   * Returns the scheduler task that responds to the request. `request.respond` is called exactly once.
+   *
+   * A push (a request that only delivers new records) gets its response when those records are on disk. The task ends
+   * without waiting for that, so that several pushes from the same member can share one flush.
+   */
+  *answer(request: Question, cost: Cost): Task {
+    cost.weight = RESPONSE_WEIGHT;
+    if (isPush(request.message)) {
+      this.#dispatchToCore(request, (reply) => this.#sendPushReply(request, reply));
+      return;
+    }
+
+    const reply = yield* this.#computeReply(request);
+    yield* this.#sendReply(request, reply);
+  }
+
+  /** Sends the reply to a push at once if it has no records. A reply with records goes through the scheduler. */
+  #sendPushReply(request: Question, reply: SyncReply | null): void {
+    if (reply === null || recordsOf(reply).length === 0) {
+      runToEnd(this.#sendReply(request, reply));
+      return;
+    }
+
+    this.#dependencies.scheduler.submit(request.peer, {
+      lane: 'questions',
+      bytes: listBytes(recordsOf(reply)),
+      waitMsMax: Infinity,
+      handle: () => this.#sendReply(request, reply),
+      drop: () => request.answer(null),
     });
   }
 
-  *#find(question: Question): Task<SyncReply | null> {
-    const ask = (message: Question['message']): Task<SyncReply | null> =>
-      future((done) => this.#ask({ ...question, message }, done));
-    if (question.message.type !== 'delta') return yield* ask(question.message);
-    let page: Page | null = null;
-    for (let slice = question.message; ;) {
-      const reply: SyncReply | null = yield* ask(slice);
+  /**
+   * Gets the core's reply, or null if the request is refused. For a `delta` request, the core returns one slice of
+   * records at a time, and the slices are joined into one page.
+   */
+  *#computeReply(request: Question): Task<SyncReply | null> {
+    const queryCore = (message: Question['message']): Task<SyncReply | null> =>
+      future((onReply) => this.#dispatchToCore({ ...request, message }, onReply));
+    if (request.message.type !== 'delta') return yield* queryCore(request.message);
+
+    let page: RecordPage | null = null;
+    let sliceRequest = request.message;
+    for (;;) {
+      const reply: SyncReply | null = yield* queryCore(sliceRequest);
+      // If the core refuses a later slice, the member still gets the slices that were collected so far.
       if (reply?.type !== 'missing') return page ?? reply;
-      page = page === null ? reply : joined(page, reply);
-      const bytesMax: number = slice.bytesMax - listBytes(reply.records);
-      const isFull = bytesMax <= 0 || page.records.length + SLICE_RECORDS > WRITTEN_MAX;
-      if (page.after === null || isFull || !question.isAwaited()) return page;
-      slice = { ...slice, after: page.after, bytesMax, records: [] };
+      page = page === null ? reply : appendSlice(page, reply);
+
+      const remainingBytes: number = sliceRequest.bytesMax - listBytes(reply.records);
+      const isPageFull = remainingBytes <= 0 || page.records.length + RECORDS_PER_SLICE > WRITTEN_MAX;
+      const hasMoreRecords = page.after !== null;
+      if (!hasMoreRecords || isPageFull || !request.isAwaited()) return page;
+
+      // The core has already merged the records that came with the request, so they are not passed again.
+      sliceRequest = { ...sliceRequest, after: page.after, bytesMax: remainingBytes, records: [] };
       yield;
     }
   }
 
-  /** @param told called when the reply is safe to send, which may take a flush */
-  #ask({ peer, lung, message }: Question, told: (reply: SyncReply | null) => void): void {
-    const { driver } = this.#modules;
-    const exchange = driver.expectAnswer(told);
-    driver.dispatch({ type: 'request-received', peer, lung, exchange, message, recordsMax: SLICE_RECORDS });
+  /** Passes the request to the core. `onReply` is called when the reply is safe to send, which may take a flush. */
+  #dispatchToCore({ peer, lung, message }: Question, onReply: (reply: SyncReply | null) => void): void {
+    const { driver } = this.#dependencies;
+    const exchange = driver.expectAnswer(onReply);
+    driver.dispatch({
+      type: 'request-received',
+      peer,
+      lung,
+      exchange,
+      message,
+      recordsMax: RECORDS_PER_SLICE,
+    });
   }
 
-  *#send({ peer, isAwaited, answer }: Question, reply: SyncReply | null): CooperativeTask<void> {
+  /** Encodes the reply and sends it. A null reply refuses the request. */
+  *#sendReply({ peer, isAwaited, answer }: Question, reply: SyncReply | null): CooperativeTask<void> {
+    // Let other work run before the encoding starts.
     yield;
-    const bytes = reply === null || !isAwaited() ? null : yield* this.#encoding(reply);
-    if (bytes === null || bytes.length < UNREAD_BYTES_MIN) return answer(bytes);
-    answer(bytes, this.#countUnread(peer, bytes.length));
+    if (reply === null || !isAwaited()) {
+      answer(null);
+      return;
+    }
+
+    const bytes = yield* this.#encodeReply(reply);
+    if (bytes === null || bytes.length < MIN_COUNTED_RESPONSE_BYTES) {
+      answer(bytes);
+      return;
+    }
+
+    const onRead = this.#trackUnreadResponse(peer, bytes.length);
+    answer(bytes, onRead);
   }
 
-  /** @returns what to call when the member has read the answer */
-  #countUnread(peer: NodeId, bytes: number): () => void {
-    const add = (more: number): void => {
-      const sum = (this.#unreadBytes.get(peer) ?? 0) + more;
-      if (sum > 0) this.#unreadBytes.set(peer, sum);
-      else this.#unreadBytes.delete(peer);
-    };
+  /** Counts a response as unread. Returns the function to call when the member has read the response. */
+  #trackUnreadResponse(peer: NodeId, responseBytes: number): () => void {
     let isCounted = true;
-    const release = (): void => {
-      if (isCounted) add(-bytes);
+    const stopCounting = (): void => {
+      if (isCounted) this.#addUnreadBytes(peer, -responseBytes);
       isCounted = false;
-      cancel();
+      cancelTimeout();
     };
-    const cancel = this.#modules.clock.after(UNREAD_MS, release);
-    add(bytes);
-    return release;
+
+    const cancelTimeout = this.#dependencies.clock.after(UNREAD_TIMEOUT_MS, stopCounting);
+    this.#addUnreadBytes(peer, responseBytes);
+    return stopCounting;
   }
 
-  /** @returns null when no lung could carry the answer */
-  *#encoding(reply: SyncReply): CooperativeTask<Uint8Array | null> {
+  #addUnreadBytes(peer: NodeId, deltaBytes: number): void {
+    const unreadBytes = (this.#unreadBytesByPeer.get(peer) ?? 0) + deltaBytes;
+    if (unreadBytes > 0) this.#unreadBytesByPeer.set(peer, unreadBytes);
+    else this.#unreadBytesByPeer.delete(peer);
+  }
+
+  /** Encodes the reply in pieces. Returns null if the reply exceeds the limits of the wire format. */
+  *#encodeReply(reply: SyncReply): CooperativeTask<Uint8Array | null> {
     try {
       return yield* encodingReply(reply);
     } catch (error) {
       if (!(error instanceof CodecError)) throw error;
-      this.#modules.logger.error('an answer was not sent because it cannot be encoded', {
+      this.#dependencies.logger.error('an answer was not sent because it cannot be encoded', {
         reason: error.reason,
       });
       return null;
@@ -146,10 +210,13 @@ export class Answers {
 }
 
 /**
- * Joins two slices into one page. The page keeps the version vector of the first slice. Later changes belong to the
- * next page, like changes between two pages.
+ * Returns the page with the records of the next slice appended.
+ *
+ * The page keeps the version vector (the summary of the records that this node has seen) of its first slice. Changes
+ * that happen between two slices then belong to the next page, like changes between two pages. The exception is a slice
+ * with an empty vector, by which the core withholds its vector: the page then has an empty vector too.
  */
-function joined(page: Page, next: Page): Page {
-  const vector = next.vector.size === 0 ? next.vector : page.vector;
-  return { ...next, vector, records: [...page.records, ...next.records] };
+function appendSlice(page: RecordPage, slice: RecordPage): RecordPage {
+  const vector = slice.vector.size === 0 ? slice.vector : page.vector;
+  return { ...slice, vector, records: [...page.records, ...slice.records] };
 }

@@ -1,8 +1,17 @@
 /**
- * Answers the HTTP API from the driver and the core. A read is taken at once but returned only when what it shows is
- * durable, so that no reader sees what a crash could undo. While the store refuses writes, reads show what the disk
- * has. A healing node answers neither reads nor writes. A node that is catching up answers nothing that depends on
- * having all records. A recovering node refuses conditional writes and writes that need a quorum.
+ * Implements `LatticeApi`, the interface through which the HTTP routes read and change the node's state. Reads come
+ * from the protocol core, which holds the state in memory. Writes go through the driver (driver.ts), which also makes
+ * them durable.
+ *
+ * A read takes its result from memory at once, but returns only when that result is on disk. A client therefore never
+ * sees data that a crash could undo. In some states, the node serves less:
+ *
+ * - While the store refuses writes, reads return the data that is on disk.
+ * - A node is "healing" while its store lacks records that it has lost. It then serves neither reads nor writes.
+ * - A node is "catching up" from its start until it has fetched the records of the other cluster members. It then
+ *   serves no request whose result depends on having all records.
+ * - A node is "recovering" from a loss of records until it counts for quorums again. It then refuses conditional writes
+ *   and writes that need a quorum.
  */
 import { NodeCatchingUpError, NodeHealingError, NodeStoppingError } from '../errors.ts';
 import type { ChangeLog } from './change-log.ts';
@@ -43,20 +52,23 @@ import type { CommitLog } from '../protocol/state/log/commit-log.ts';
 import { isWhole } from '../protocol/state/memory/bodies.ts';
 import { proofDocument, signRoot, type ProofDocument } from '../protocol/state/proof/proof-document.ts';
 
-/** What the runtime does not know itself; read for each status. */
-interface Surroundings {
+/** Facts about the node that come from outside the runtime, such as from its settings and its transports. */
+interface NodeEnvironment {
   readonly name: string;
+  /** The number of the node's state directory on a shared volume, or null if the node has its own directory. */
   readonly slot: number | null;
   readonly p2p: () => NodeStatus['p2p'];
   readonly httpUrls: () => readonly string[];
   readonly urlOf: (peer: NodeId) => string | null;
+  /** Lists the problems that the node has now. */
   readonly conditions: () => readonly Condition[];
+  /** Subscribes to the node's events, and returns the function that unsubscribes. */
   readonly subscribe: (listener: (event: DatedEvent) => void) => () => void;
-  /** whether an address or a DNS name may lead to another node */
+  /** Returns whether a known address or a DNS name may lead to another node. */
   readonly expectsOthers: () => boolean;
-  /** signs certificates of members; null: nobody does */
+  /** The id of the operator, who signs the certificates that admit members. Null if the cluster has no operator. */
   readonly operator: NodeId | null;
-  /** why writes would be lost even though the store accepts them; null: no such failure */
+  /** Returns the reason why writes would be lost although the store accepts them, or null if there is none. */
   readonly storeFailure: () => Error | null;
 }
 
@@ -65,7 +77,7 @@ export interface ApiModules {
   readonly driver: Driver;
   readonly core: ReadView;
   readonly identity: Identity;
-  readonly surroundings: Surroundings;
+  readonly surroundings: NodeEnvironment;
   readonly reserve: DiskReserve;
   readonly leaving: Leaving;
   readonly changes: ChangeLog;
@@ -73,21 +85,26 @@ export interface ApiModules {
   readonly clock: Pick<Clock, 'after' | 'monotonicMs'>;
 }
 
-/** A request waits this long for a catch-up: until a restarted node knows that it is alone, but below clients' 2 s. */
-const CATCH_UP_WAIT = { limitMs: 1_700, everyMs: 50 };
+/**
+ * The longest time that a request waits for the node to catch up. It is long enough for a restarted node to find out
+ * that it is alone, and shorter than the 2 s that clients wait.
+ */
+const MAX_CATCH_UP_WAIT_MS = 1_700;
+const CATCH_UP_POLL_INTERVAL_MS = 50;
 
-const HEALING = 'the store lost records; waiting for a member that knew this node (see `aethel doctor`)';
+const HEALING_MESSAGE =
+  'the store lost records; waiting for a member that knew this node (see `aethel doctor`)';
 
-/** The `LatticeApi` of a running node. That interface documents each call. */
+/** The `LatticeApi` of a running node. The public methods are documented on that interface, in ports.ts. */
 export class Api implements LatticeApi {
-  readonly #modules: ApiModules;
-  readonly #listing: Listing;
-  readonly #reads: Reads;
+  readonly #dependencies: ApiModules;
+  readonly #rangeReader: Listing;
+  readonly #keyReader: Reads;
 
-  constructor(modules: ApiModules) {
-    this.#modules = modules;
-    this.#listing = new Listing(modules);
-    this.#reads = new Reads(modules);
+  constructor(dependencies: ApiModules) {
+    this.#dependencies = dependencies;
+    this.#rangeReader = new Listing(dependencies);
+    this.#keyReader = new Reads(dependencies);
   }
 
   write(
@@ -96,13 +113,14 @@ export class Api implements LatticeApi {
     acks: AckDemand | null,
     deadlineMs?: number,
   ): Promise<WriteAnswer> {
-    const { core, driver, surroundings, leaving, reserve } = this.#modules;
-    const refusal =
-      this.#damageUnder(entries) ??
-      surroundings.storeFailure() ??
-      (leaving.isUnderWay ? new NodeStoppingError({ mayBeWritten: false }) : null);
+    const { core, driver, reserve } = this.#dependencies;
+    const refusal = this.#findWriteRefusal(entries);
     if (refusal !== null) return Promise.reject(refusal);
-    if (typeof acks?.need === 'string' && this.#hasYetToJoin())
+
+    // Besides a number of acknowledgements, a client can demand "majority" or "all".
+    const dependsOnMemberCount = typeof acks?.need === 'string';
+    if (dependsOnMemberCount && this.#isWaitingToJoin()) {
+      // The size of the cluster is unknown, but the write needs at least one member besides this node.
       return Promise.resolve({
         ok: false,
         reason: 'members',
@@ -110,66 +128,105 @@ export class Api implements LatticeApi {
         need: 2,
         root: driver.durableState.root,
       });
-    const need = precondition === null ? 'absence' : 'all';
-    // "All members" and a delete's 404 depend on records too.
-    const isPlain = (): boolean =>
-      precondition === null &&
-      typeof acks?.need !== 'string' &&
-      entries.every(({ key, value }) => value !== null || core.state.hasValue(key));
-    if (!this.#knows(need) && !isPlain())
-      return this.caughtUp(need).then(() => this.write(entries, precondition, acks, deadlineMs));
-    const write = (): Promise<WriteAnswer> =>
+    }
+
+    // A node that lacks records could misjudge a precondition, the number of members, or the 404 of a delete.
+    const dependsOnRecords = (): boolean =>
+      precondition !== null || dependsOnMemberCount || this.#hasDeleteOfAbsentKey(entries);
+    const requirement = precondition === null ? 'absence' : 'all';
+    if (!this.#isCaughtUp(requirement) && dependsOnRecords()) {
+      return this.caughtUp(requirement).then(() => this.write(entries, precondition, acks, deadlineMs));
+    }
+
+    const submitWrite = (): Promise<WriteAnswer> =>
       reserve.guard(entries, () => driver.write(entries, precondition, acks, deadlineMs));
-    if (core.countsForQuorum || !needsQuorumMember({ precondition, acks })) return write();
+    const mustWaitForRecovery = !core.countsForQuorum && needsQuorumMember({ precondition, acks });
+    if (!mustWaitForRecovery) return submitWrite();
+
     // A recovery usually ends just after the catch-up. If it takes longer, the core refuses the write.
-    return this.#waitBriefly(() => core.countsForQuorum).then(write);
+    return this.#waitBrieflyUntil(() => core.countsForQuorum).then(submitWrite);
   }
 
-  async caughtUp(need: Need): Promise<void> {
-    this.#assertSound();
-    if (this.#knows(need)) return;
-    if (!(await this.#waitBriefly(() => this.#knows(need)))) throw new NodeCatchingUpError();
+  async caughtUp(requirement: Need): Promise<void> {
+    this.#assertNotHealing();
+    if (this.#isCaughtUp(requirement)) return;
+
+    const hasCaughtUp = await this.#waitBrieflyUntil(() => this.#isCaughtUp(requirement));
+    if (!hasCaughtUp) throw new NodeCatchingUpError();
   }
 
-  /** Resolves with whether the condition has become true within the time that a request may wait. */
-  async #waitBriefly(isTrue: () => boolean): Promise<boolean> {
-    const { clock } = this.#modules;
-    const deadline = clock.monotonicMs() + CATCH_UP_WAIT.limitMs;
-    while (!isTrue()) {
-      if (clock.monotonicMs() >= deadline) return false;
-      await new Promise<void>((resolve) => clock.after(CATCH_UP_WAIT.everyMs, resolve));
+  /** Polls the condition for up to `MAX_CATCH_UP_WAIT_MS`, and resolves with whether it has become true. */
+  async #waitBrieflyUntil(isSatisfied: () => boolean): Promise<boolean> {
+    const { clock } = this.#dependencies;
+    const deadlineMs = clock.monotonicMs() + MAX_CATCH_UP_WAIT_MS;
+    while (!isSatisfied()) {
+      if (clock.monotonicMs() >= deadlineMs) return false;
+      await new Promise<void>((resolve) => clock.after(CATCH_UP_POLL_INTERVAL_MS, resolve));
     }
     return true;
   }
 
-  #assertSound(): void {
-    if (this.#modules.core.isHealing) throw new NodeHealingError(HEALING);
+  #assertNotHealing(): void {
+    if (this.#dependencies.core.isHealing) throw new NodeHealingError(HEALING_MESSAGE);
   }
 
-  /** LMDB cannot remove a value behind a damaged page. That flush would fail, and all later ones with it. */
-  #damageUnder(entries: readonly WriteEntry[]): NodeHealingError | null {
-    const { isHealing, damagedValues, state } = this.#modules.core;
-    if (isHealing) return new NodeHealingError(HEALING);
-    if (damagedValues.unreachable === 0 || entries.every(({ key }) => state.live(key).every(isWhole)))
-      return null;
+  /** Returns the error with which the write must be rejected, or null if the write may proceed. */
+  #findWriteRefusal(entries: readonly WriteEntry[]): Error | null {
+    const { surroundings, leaving } = this.#dependencies;
+    const storeError = this.#findDamageError(entries) ?? surroundings.storeFailure();
+    if (storeError !== null) return storeError;
+
+    return leaving.isUnderWay ? new NodeStoppingError({ mayBeWritten: false }) : null;
+  }
+
+  /**
+   * Returns an error if damage to the store rules out the write. LMDB, the store's database, cannot remove a value that
+   * lies behind a damaged page. The flush that replaces such a value would fail, and so would all later flushes.
+   */
+  #findDamageError(entries: readonly WriteEntry[]): NodeHealingError | null {
+    const { isHealing, damagedValues, state } = this.#dependencies.core;
+    if (isHealing) return new NodeHealingError(HEALING_MESSAGE);
+    if (damagedValues.unreachable === 0) return null;
+
+    const areOldValuesIntact = entries.every(({ key }) => state.live(key).every(isWhole));
+    if (areOldValuesIntact) return null;
     return new NodeHealingError(
       'the old value is damaged in the store, and cannot be replaced (see `aethel doctor`)',
     );
   }
 
-  #knows(need: Need): boolean {
-    const { initialSync } = this.#modules.core;
-    return initialSync === 'done' || (initialSync === 'alone' && need === 'absence');
+  #hasDeleteOfAbsentKey(entries: readonly WriteEntry[]): boolean {
+    const { core } = this.#dependencies;
+    return entries.some(({ key, value }) => value === null && !core.state.hasValue(key));
   }
 
-  /** The node has addresses of others, but has never met one. It would take itself for the whole cluster. */
-  #hasYetToJoin(): boolean {
-    const { core, identity, surroundings } = this.#modules;
+  /**
+   * Returns whether the node has caught up far enough to claim that a key is absent (`absence`), or that it has all
+   * records (`all`). A node that reaches no other member may claim the first, as it would during any partition.
+   */
+  #isCaughtUp(requirement: Need): boolean {
+    const { initialSync } = this.#dependencies.core;
+    return initialSync === 'done' || (initialSync === 'alone' && requirement === 'absence');
+  }
+
+  /**
+   * Returns whether the node has addresses of other nodes, but has never met another member. Such a node would count
+   * itself as the whole cluster.
+   */
+  #isWaitingToJoin(): boolean {
+    const { core, identity, surroundings } = this.#dependencies;
+
+    // The version vector names the author of every record that the node has seen. Members admit each other with
+    // records, so the vector also names members that have left.
     const { vector } = core.state;
-    // Members admit each other with records, so the vector also remembers those that have left.
-    const knowsOtherAuthors = vector.authorCount > Number(vector.rangesOf(identity.id) > 0);
-    // The operator is an author too, but this node's own admission says nothing about the other members.
-    if ((knowsOtherAuthors && core.hasMemberList) || core.members().counted > 1) return false;
+    const isSelfAnAuthor = vector.rangesOf(identity.id) > 0;
+    const otherAuthorCount = isSelfAnAuthor ? vector.authorCount - 1 : vector.authorCount;
+
+    // The operator is an author too, and this node's own admission reveals nothing about the other members. Other
+    // authors therefore count only if the node also has the member list.
+    const hasMetMembers = otherAuthorCount > 0 && core.hasMemberList;
+    if (hasMetMembers || core.members().counted > 1) return false;
+
     return surroundings.expectsOthers();
   }
 
@@ -177,92 +234,104 @@ export class Api implements LatticeApi {
     key: string,
     options?: { readonly isForProof: boolean },
   ): ReadEntry | null | Promise<ReadEntry | null> {
-    this.#assertSound();
-    const isKnown = this.#knows('absence') || this.#modules.core.state.hasValue(key);
-    if (!isKnown) return this.caughtUp('absence').then(() => this.read(key, options));
-    return this.#reads.read(key, options?.isForProof);
+    this.#assertNotHealing();
+
+    const canReadNow = this.#isCaughtUp('absence') || this.#dependencies.core.state.hasValue(key);
+    if (!canReadNow) return this.caughtUp('absence').then(() => this.read(key, options));
+    return this.#keyReader.read(key, options?.isForProof);
   }
 
   spansOf(writes: Parameters<LatticeApi['spansOf']>[0]): readonly Span[] {
-    const { state } = this.#modules.core;
-    const spans = new Map<string, Span>();
-    for (const dot of writes.flatMap((one) => one.dot ?? state.live(one.key).map((record) => record.dot))) {
+    const { state } = this.#dependencies.core;
+    // A dot is a record's author and sequence number. A write without a dot stands for its key's current records.
+    const listCurrentDots = (key: string) => state.live(key).map((record) => record.dot);
+    const dots = writes.flatMap((write) => write.dot ?? listCurrentDots(write.key));
+
+    // Dots share a span if they belong to the same run, that is, to consecutive sequence numbers of one author.
+    const spansByRun = new Map<string, Span>();
+    for (const dot of dots) {
       const { author, sequence } = dot;
-      const run = state.vector.startOfRange(dot);
-      const { from = sequence, to = sequence } = spans.get(author + run) ?? {};
-      spans.set(author + run, { author, run, from: Math.min(from, sequence), to: Math.max(to, sequence) });
+      const runStart = state.vector.startOfRange(dot);
+      const runKey = author + runStart;
+
+      const span = spansByRun.get(runKey);
+      const from = Math.min(span?.from ?? sequence, sequence);
+      const to = Math.max(span?.to ?? sequence, sequence);
+      spansByRun.set(runKey, { author, run: runStart, from, to });
     }
-    return [...spans.values()];
+    return [...spansByRun.values()];
   }
 
   hasSpan({ author, from, to }: Span): boolean {
-    const { core, driver, identity } = this.#modules;
-    // While the store fails, reads show what the disk has. That may lack records of others.
+    const { core, driver, identity } = this.#dependencies;
+    // While the store refuses writes, reads return the data on disk, which may lack the records of other authors.
     if (driver.failure !== null && author !== identity.id) return false;
     return core.hasWrites(author, from, to);
   }
 
   isCutOff(): boolean {
-    const { core, surroundings } = this.#modules;
-    return core.mode().mode === 'NONE' && (core.members().counted > 1 || surroundings.expectsOthers());
+    const { core, surroundings } = this.#dependencies;
+    const reachesNobody = core.mode().mode === 'NONE';
+    if (!reachesNobody) return false;
+
+    return core.members().counted > 1 || surroundings.expectsOthers();
   }
 
   async proof(key: string): Promise<ProofDocument> {
-    const { driver, core, identity } = this.#modules;
-    this.#assertSound();
+    const { driver, core, identity } = this.#dependencies;
+    this.#assertNotHealing();
     core.state.live(key).forEach(assertWhole);
-    const document = proofDocument(
-      core.state,
-      key,
-      signRoot(core.state.root(), driver.now().wallMs, identity),
-    );
-    if (!(await driver.flushed()) && driver.failure !== null) throw driver.failure;
+
+    const signedRoot = signRoot(core.state.root(), driver.now().wallMs, identity);
+    const document = proofDocument(core.state, key, signedRoot);
+
+    const isDurable = await driver.flushed();
+    if (!isDurable && driver.failure !== null) throw driver.failure;
     return document;
   }
 
   commitLog(): CommitLog | null {
-    return this.#modules.storage.commitLog();
+    return this.#dependencies.storage.commitLog();
   }
 
-  async state(hasVector = false): Promise<StateSummary> {
-    const { state } = this.#modules.core;
-    const vector = hasVector ? polledVector(state.vector) : null;
-    const seen = { root: state.root(), size: state.size(), log: state.log.end, vector };
-    const { driver } = this.#modules;
-    return (await driver.flushed()) ? seen : { ...driver.durableState, log: null };
+  async state(includesVector = false): Promise<StateSummary> {
+    const { core, driver } = this.#dependencies;
+    const { state } = core;
+    const vector = includesVector ? polledVector(state.vector) : null;
+    const summary = { root: state.root(), size: state.size(), log: state.log.end, vector };
+
+    const isDurable = await driver.flushed();
+    return isDurable ? summary : { ...driver.durableState, log: null };
   }
 
   async entries(
-    listed: Listed,
+    range: Listed,
     limit: number,
     bytesMax: number,
     isLenient = false,
   ): ReturnType<LatticeApi['entries']> {
-    this.#assertSound();
-    return this.#listing.entries(listed, { limit, bytesMax, isLenient });
+    this.#assertNotHealing();
+    return this.#rangeReader.entries(range, { limit, bytesMax, isLenient });
   }
 
-  async keys(listed: Listed, limit: number): Promise<KeyPage> {
-    this.#assertSound();
-    return this.#listing.keys(listed, limit);
+  async keys(range: Listed, limit: number): Promise<KeyPage> {
+    this.#assertNotHealing();
+    return this.#rangeReader.keys(range, limit);
   }
 
   watch(prefix: string, cursor: string | null, wake: () => void, isLenient = false): Watcher {
-    this.#assertSound();
-    // A watcher sees only what is durable, so deferred records are flushed now.
-    this.#modules.driver.hurry();
-    return new Watcher(
-      { changes: this.#modules.changes, listing: this.#listing, isLenient },
-      prefix,
-      cursor,
-      wake,
-    );
+    const { driver, changes } = this.#dependencies;
+    this.#assertNotHealing();
+
+    // A watcher sees only durable changes, so records whose flush was deferred are flushed now.
+    driver.hurry();
+    return new Watcher({ changes, listing: this.#rangeReader, isLenient }, prefix, cursor, wake);
   }
 
   status(): NodeStatus {
-    const { core, identity, surroundings, driver } = this.#modules;
-    const mode = core.mode();
-    const now = driver.now().monotonicMs;
+    const { core, identity, surroundings, driver } = this.#dependencies;
+    const modeReport = core.mode();
+    const nowMs = driver.now().monotonicMs;
     return {
       name: surroundings.name,
       slot: surroundings.slot,
@@ -270,108 +339,120 @@ export class Api implements LatticeApi {
       zone: core.zoneOf(identity.id),
       p2p: surroundings.p2p(),
       httpUrls: surroundings.httpUrls(),
-      mode: mode.mode,
-      forcedMode: mode.forced,
-      modeSince: mode.since,
-      lastSwitch: mode.lastSwitch,
+      mode: modeReport.mode,
+      forcedMode: modeReport.forced,
+      modeSince: modeReport.since,
+      lastSwitch: modeReport.lastSwitch,
       root: core.state.root(),
       size: core.state.size(),
       siblings: core.state.siblingCount(),
       tombstones: core.state.tombstoneCount,
       usage: core.usage(),
-      peers: core
-        .peers()
-        .map((peer) => peerStatus(peer, core.zoneOf(peer.id), surroundings.urlOf(peer.id), now)),
+      peers: core.peers().map((peer) => this.#toPeerStatus(peer, nowMs)),
       members: { ...core.members(), counting: core.counting() },
-      localHealth: core.healthAt(now),
+      localHealth: core.healthAt(nowMs),
       conditions: this.conditions(),
     };
   }
 
+  #toPeerStatus(peer: PeerReport, nowMs: number): PeerStatus {
+    const { core, surroundings } = this.#dependencies;
+    return {
+      peerId: peer.id,
+      zone: core.zoneOf(peer.id),
+      url: surroundings.urlOf(peer.id),
+      p2p: toLinkStatus(peer.p2p, nowMs),
+      http: toLinkStatus(peer.http, nowMs),
+      root: peer.root,
+      stableSerial: peer.stableSerial,
+    };
+  }
+
   force(mode: 'P2P' | 'HTTP' | null): void {
-    this.#modules.driver.dispatch({ type: 'force', mode });
+    this.#dependencies.driver.dispatch({ type: 'force', mode });
   }
 
   async certify(certificates: readonly Uint8Array[]): ReturnType<LatticeApi['certify']> {
-    const { driver, core, surroundings } = this.#modules;
+    const { driver, core, surroundings } = this.#dependencies;
     const { operator } = surroundings;
     if (operator === null) return { ok: false, reason: 'This node has no AETHEL_OPERATOR_KEY.' };
-    const records = certificates.flatMap((bytes) => readCertificate(bytes, operator) ?? []);
-    if (records.length < certificates.length)
+
+    const records = certificates
+      .map((bytes) => readCertificate(bytes, operator))
+      .filter((record) => record !== null);
+    if (records.length < certificates.length) {
       return { ok: false, reason: 'One of these was not signed by the key in AETHEL_OPERATOR_KEY.' };
+    }
+
     driver.dispatch({ type: 'certified', records });
-    if (!(await driver.flushed()) && driver.failure !== null) throw driver.failure;
-    const isKept = records.every(({ id }) => core.state.record(id) !== null);
-    if (isKept) return { ok: true };
+    const isDurable = await driver.flushed();
+    if (!isDurable && driver.failure !== null) throw driver.failure;
+
+    const areAllAccepted = records.every(({ id }) => core.state.record(id) !== null);
+    if (areAllAccepted) return { ok: true };
     return { ok: false, reason: 'The operator signed something newer before, or its clock is wrong.' };
   }
 
-  async judge(verdict: MemberVerdict): ReturnType<LatticeApi['judge']> {
-    const { driver, identity, surroundings } = this.#modules;
-    this.#assertSound();
-    if (surroundings.operator !== null)
+  async judge(decision: MemberVerdict): ReturnType<LatticeApi['judge']> {
+    const { driver, identity, surroundings } = this.#dependencies;
+    this.#assertNotHealing();
+    if (surroundings.operator !== null) {
       return { ok: false, reason: 'Only the key in AETHEL_OPERATOR_KEY admits and revokes members here.' };
-    if (verdict.about.includes(identity.id))
+    }
+    if (decision.about.includes(identity.id)) {
       return { ok: false, reason: 'One of these is this node. To remove it, use `member leave`.' };
-    const outcome = await driver.judge(verdict);
+    }
+
+    const outcome = await driver.judge(decision);
     return outcome.ok ? { ok: true } : { ok: false, reason: 'This node cannot write now; see /ready.' };
   }
 
   async leave(): Promise<string | null> {
-    if (this.#modules.core.isHealing) return 'Its store lost records, so it has nothing to hand over.';
-    return this.#modules.leaving.leave();
+    if (this.#dependencies.core.isHealing) return 'Its store lost records, so it has nothing to hand over.';
+    return this.#dependencies.leaving.leave();
   }
 
-  backup(held: Held): AsyncGenerator<Uint8Array, void, undefined> {
-    const { driver, core, identity, clock } = this.#modules;
-    this.#assertSound();
-    return writeBackup({ driver, state: core.state, identity, clock }, held);
+  backup(resumePoint: Held): AsyncGenerator<Uint8Array, void, undefined> {
+    const { driver, core, identity, clock } = this.#dependencies;
+    this.#assertNotHealing();
+    return writeBackup({ driver, state: core.state, identity, clock }, resumePoint);
   }
 
   conditions(): readonly Condition[] {
-    return this.#modules.surroundings.conditions();
+    return this.#dependencies.surroundings.conditions();
   }
 
   subscribe(listener: (event: DatedEvent) => void): () => void {
-    return this.#modules.surroundings.subscribe(listener);
+    return this.#dependencies.surroundings.subscribe(listener);
   }
 
   sign(bytes: Uint8Array): Uint8Array {
-    return this.#modules.identity.sign(bytes);
+    return this.#dependencies.identity.sign(bytes);
   }
 
   async awaitChange(root: string, waitMs: number, signal: AbortSignal): Promise<void> {
-    const { driver, core } = this.#modules;
+    const { driver, core } = this.#dependencies;
     if (core.state.root() !== root) return;
+
     await new Promise<void>((resolve) => {
-      const end = (): void => {
+      const stopWaiting = (): void => {
         unsubscribe();
         clearTimeout(timer);
-        signal.removeEventListener('abort', end);
+        signal.removeEventListener('abort', stopWaiting);
         resolve();
       };
+
       const unsubscribe = driver.onChange(() => {
-        if (core.state.root() !== root) end();
+        if (core.state.root() !== root) stopWaiting();
       });
-      const timer = setTimeout(end, waitMs);
-      signal.addEventListener('abort', end, { once: true });
-      if (signal.aborted) end();
+      const timer = setTimeout(stopWaiting, waitMs);
+      signal.addEventListener('abort', stopWaiting, { once: true });
+      if (signal.aborted) stopWaiting();
     });
   }
 }
 
-function peerStatus(peer: PeerReport, zone: string | null, url: string | null, now: number): PeerStatus {
-  return {
-    peerId: peer.id,
-    zone,
-    url,
-    p2p: linkStatus(peer.p2p, now),
-    http: linkStatus(peer.http, now),
-    root: peer.root,
-    stableSerial: peer.stableSerial,
-  };
-}
-
-function linkStatus({ state, heardAt, rttMs }: LinkHealth, now: number): LinkStatus {
-  return { state, lastHeardMs: heardAt === null ? null : Math.max(0, Math.round(now - heardAt)), rttMs };
+function toLinkStatus({ state, heardAt, rttMs }: LinkHealth, nowMs: number): LinkStatus {
+  const timeSinceLastSeenMs = heardAt === null ? null : Math.max(0, Math.round(nowMs - heardAt));
+  return { state, lastHeardMs: timeSinceLastSeenMs, rttMs };
 }

@@ -1,11 +1,14 @@
 /**
- * Writes a backup while the node goes on working (ADR 46). It walks the live records once, a page at a time. Keys that
- * change meanwhile are sent again. The last few of them are sent in one step together with the signed root, so the file
- * has exactly the state of that moment.
+ * Streams a backup of the node's records while the node keeps serving (see ADR 46). The backup route of the HTTP API
+ * and the `salvage` command use it. protocol/backup/format.ts defines the file format.
  *
- * A value that the store cannot read is left out. The file names its key, and the signed root lacks its record.
+ * The backup scans the live records (those that no later write has replaced) once, a page at a time. Keys that change
+ * during the scan are sent again. The last few changed keys are sent without a pause, together with the signed Merkle
+ * root of the state, so the file holds exactly the state of that moment.
  *
- * Pages are small and far apart: while clients write, a backup takes a twentieth of the main thread.
+ * A value that the store cannot read is left out. The file then names its key, and the signed root excludes its record.
+ *
+ * Pages are small and far apart. While clients write, a backup uses a twentieth of the main thread's time.
  */
 import type { Clock, Identity } from '../ports.ts';
 import { BackupWriter, type Held } from '../protocol/backup/format.ts';
@@ -17,7 +20,7 @@ import type { Dot, SignedRecord } from '../protocol/state/record.ts';
 import { writeStateNote } from '../protocol/state/proof/state-note.ts';
 import type { Driver } from './driver.ts';
 
-/** What a backup reads, and the identity that signs its root. */
+/** The state that a backup reads, and the identity that signs its root. */
 export interface BackupModules {
   readonly driver: Pick<Driver, 'failure' | 'now' | 'onChange' | 'flushed'>;
   readonly state: StateView;
@@ -25,194 +28,302 @@ export interface BackupModules {
   readonly clock: Pick<Clock, 'after'>;
 }
 
-/** The sizes of a backup's pages, and the pauses between them. */
+/** The size of a backup's pages, the pauses between them, and the limits on keys that change during the backup. */
 export const BACKUP_OPTIONS = {
-  /** Size of one page: 1 to 5 ms of work. A guess; raising it delays writes for longer at a time. */
+  /** The size of one page, which takes 1 to 5 ms of work. The value is a guess. A larger page delays writes longer. */
   pageBytes: 131_072,
-  /** The pause after a page, as a multiple of the page's time: with concurrent writes, and without. */
+  /** The pause after a page while the state is changing, as a multiple of the time that the page took. */
   pauseBusy: 19,
+  /** The pause after a page while the state is not changing, as a multiple of the time that the page took. */
   pauseQuiet: 0.5,
-  /** Caps the pause after an unusually slow page. Fewer than `waitingKeys - laterKeys` keys may change during it. */
+  /**
+   * Caps the pause after an unusually slow page. The backup fails if more than `maxChangedKeys - maxDeferredKeys` keys
+   * change during one pause.
+   */
   pauseMsMax: 250,
-  /** Changed keys that are sent in one step with the root: a few ms. */
+  /** The maximum number of changed keys that are sent in the final step, with the root. They take a few ms. */
   lastKeys: 200,
-  /** Changed keys that may wait for the end of the walk. Only the part before the first of them can be resumed. */
+  /**
+   * The maximum number of changed keys that may be deferred until the end of the scan. Deferring is useful because an
+   * interrupted backup can be resumed only up to the first changed key in the file.
+   */
   laterKeys: 50_000,
-  /** Limit on waiting changed keys, about 20 MB. Above it, the backup fails: its reader is slower than the writers. */
+  /**
+   * The maximum number of changed keys that have not been sent again, which take about 20 MB. Above this limit, the
+   * backup fails, because its reader is slower than the writers.
+   */
   waitingKeys: 100_000,
   /**
-   * The backup also fails after this many pages, about 250 MB, without a new low of waiting keys. Writers who overwrite
-   * the same keys never reach `waitingKeys`. A guess; raising it lets a backup outlast longer bursts.
+   * The backup also fails if it sends this many pages, about 250 MB, and the number of unsent changed keys reaches no
+   * new minimum. This limit is needed because writers who overwrite the same keys never reach `maxChangedKeys`. The
+   * value is a guess. A higher value lets a backup outlast longer bursts of writes.
    */
   stalledPages: 2_000,
-  /** Pages that may wait for a flush, about 8 MB. A guess; with too few, a backup cannot overtake batch writers. */
+  /**
+   * The maximum number of pages, about 8 MB, that may wait until their records are on disk. The value is a guess. With
+   * too few pages, a backup cannot overtake clients that write in batches.
+   */
   heldPages: 64,
 };
 
 /**
- * The records of a commit share a signature within one part, so a damaged byte costs all of them. Each further part
- * costs about 300 bytes for the signature and the hashes of its siblings.
+ * The maximum number of records in one part (a section of the backup file). Records that were signed together share one
+ * signature within a part, so a damaged byte invalidates all of them. Smaller parts limit that loss, but each further
+ * part costs about 300 bytes for the signature and the hashes that link the records to it.
  */
-const RECORDS_PER_PART = 64;
-/** Even the longest keys then stay below the size limit of a part. */
-const OMITTED_PER_PART = 1_000;
+const MAX_RECORDS_PER_PART = 64;
+/** The maximum number of omitted keys in one part. Even the longest keys then stay below the size limit of a part. */
+const MAX_OMITTED_KEYS_PER_PART = 1_000;
+
+/** An encoded page that may be sent as soon as its records are on disk. */
+interface PendingPage {
+  readonly bytes: Uint8Array;
+  /** Whether the page's records became durable. The field holds a promise until the result is known. */
+  flushResult: boolean | Promise<boolean>;
+}
+
+/** The working state of one backup. */
+interface BackupContext {
+  readonly writer: BackupWriter;
+  readonly state: StateView;
+  readonly pageBytes: number;
+  /** The keys that have changed during the backup and must be sent again. */
+  readonly changedKeys: Set<string>;
+  /** The keys with a value that the store could not read. */
+  readonly damagedKeys: Set<string>;
+}
+
+/** The records that the scan reads in one step. */
+interface ScanPage {
+  readonly records: readonly SignedRecord[];
+  /** The dot (a record's author and sequence number) after which the scan continues, or null on the last page. */
+  readonly nextCursor: Dot | null;
+}
 
 /**
- * Returning early, as `break` does in a loop over it, ends the backup.
+ * Yields the bytes of a backup file. The backup ends if the caller stops the iteration, for example with `break`.
  *
- * @param held records that the reader already has; the walk sends only their ids
- * @throws when the node cannot complete the backup
+ * @param resumePoint for each author, the sequence number up to which the reader already has the records from an
+ *   interrupted backup. The scan sends only the ids of those records.
+ * @throws if the node cannot complete the backup
  */
 export async function* writeBackup(
-  modules: BackupModules,
-  held: Held,
+  dependencies: BackupModules,
+  resumePoint: Held,
   options = BACKUP_OPTIONS,
 ): AsyncGenerator<Uint8Array, void, undefined> {
-  const { driver } = modules;
-  // No record leaves before it is durable: after a crash, this node might sign another one with its sequence (ADR 2).
-  const waiting: HeldPage[] = [];
-  const durable = async ({ bytes, flushed }: HeldPage): Promise<Uint8Array> => {
-    if (!(await flushed)) throw driver.failure ?? new Error('the store refuses records');
-    return bytes;
-  };
-  for await (const bytes of pagesOf(modules, held, options)) {
-    const page: HeldPage = { bytes, flushed: driver.flushed() };
-    void Promise.resolve(page.flushed).then((isDurable) => (page.flushed = isDurable));
-    waiting.push(page);
-    while (typeof waiting[0]?.flushed === 'boolean' || waiting.length > options.heldPages)
-      yield* waiting.splice(0, 1).map(durable);
-  }
-  for (const page of waiting) yield durable(page);
-}
+  const { driver } = dependencies;
 
-interface HeldPage {
-  readonly bytes: Uint8Array;
-  /** whether its records became durable; a promise while that is unknown */
-  flushed: boolean | Promise<boolean>;
-}
-
-async function* pagesOf(
-  { driver, state, identity, clock }: BackupModules,
-  held: Held,
-  options: typeof BACKUP_OPTIONS,
-): AsyncGenerator<Uint8Array, void, undefined> {
-  const writer = new BackupWriter();
-  const changed = new Set<string>();
-  const damaged = new Set<string>();
-  const isReadable = (record: SignedRecord): boolean => {
-    if (!isWhole(record)) damaged.add(record.key);
-    return isWhole(record);
+  // A record must not leave the node before it is durable. After a crash, the node might otherwise sign a different
+  // record with the same sequence number (see ADR 2).
+  const waitForDurableBytes = async (page: PendingPage): Promise<Uint8Array> => {
+    const isDurable = await page.flushResult;
+    if (!isDurable) throw driver.failure ?? new Error('the store refuses records');
+    return page.bytes;
   };
-  let changes = 0;
-  let changesBefore = 0;
-  const unsubscribe = driver.onChange((keys) => {
-    changes += 1;
-    for (const key of keys) changed.add(key);
-  });
-  async function* writeChanged(keysLeft: number): AsyncGenerator<Uint8Array, void, undefined> {
-    let fewest = Infinity;
-    let stalled = 0;
-    while (changed.size > keysLeft) {
-      stalled = changed.size < fewest ? 0 : stalled + 1;
-      fewest = Math.min(fewest, changed.size);
-      if (changed.size > options.waitingKeys || stalled > options.stalledPages)
-        throw new Error('the reader of the backup is slower than the writers');
-      yield writeAnew(writer, state, changed, options.pageBytes, isReadable);
-      await new Promise<void>((resolve) => setImmediate(resolve));
+
+  const pendingPages: PendingPage[] = [];
+  const isOldestPageSettled = (): boolean => typeof pendingPages[0]?.flushResult === 'boolean';
+
+  for await (const bytes of generatePages(dependencies, resumePoint, options)) {
+    const page: PendingPage = { bytes, flushResult: driver.flushed() };
+    void Promise.resolve(page.flushResult).then((isDurable) => {
+      page.flushResult = isDurable;
+    });
+    pendingPages.push(page);
+
+    while (isOldestPageSettled() || pendingPages.length > options.heldPages) {
+      const oldestPage = pendingPages.shift();
+      if (oldestPage !== undefined) yield waitForDurableBytes(oldestPage);
     }
   }
+
+  for (const page of pendingPages) yield waitForDurableBytes(page);
+}
+
+/** Yields the encoded pages of the backup, whether or not their records are durable yet. */
+async function* generatePages(
+  dependencies: BackupModules,
+  resumePoint: Held,
+  options: typeof BACKUP_OPTIONS,
+): AsyncGenerator<Uint8Array, void, undefined> {
+  const { driver, state, clock } = dependencies;
+  const context: BackupContext = {
+    writer: new BackupWriter(),
+    state,
+    pageBytes: options.pageBytes,
+    changedKeys: new Set(),
+    damagedKeys: new Set(),
+  };
+
+  let hasChangedSinceLastPage = false;
+  const unsubscribe = driver.onChange((keys) => {
+    hasChangedSinceLastPage = true;
+    for (const key of keys) context.changedKeys.add(key);
+  });
+
   try {
-    yield writer.begin();
-    // Dots that arrive later are picked up through `onChange`.
-    const seen = state.vector.clone();
-    let after: Dot | null = null;
+    yield context.writer.begin();
+
+    // The scan covers the records that exist now. The listener above picks up records that arrive later.
+    const vectorAtStart = state.vector.clone();
+    let cursor: Dot | null = null;
     do {
-      const startedAt = performance.now();
-      const page = pageAfter(state, state.liveDots(seen, after), options.pageBytes);
-      after = page.next;
-      const bytes = appendPage(writer, page.records.filter(isReadable), held);
-      const workedMs = performance.now() - startedAt;
+      const startedAtMs = performance.now();
+      const page = readScanPage(context, state.liveDots(vectorAtStart, cursor));
+      cursor = page.nextCursor;
+      const bytes = encodeScanPage(context, page.records, resumePoint);
+      const workMs = performance.now() - startedAtMs;
       yield bytes;
-      const factor = changes > changesBefore ? options.pauseBusy : options.pauseQuiet;
-      changesBefore = changes;
-      const pauseMs = Math.min(options.pauseMsMax, Math.ceil(workedMs * factor));
+
+      const pauseFactor = hasChangedSinceLastPage ? options.pauseBusy : options.pauseQuiet;
+      hasChangedSinceLastPage = false;
+      const pauseMs = Math.min(options.pauseMsMax, Math.ceil(workMs * pauseFactor));
       await new Promise<void>((resolve) => clock.after(pauseMs, resolve));
-      yield* writeChanged(options.laterKeys);
-    } while (after !== null);
-    yield* writeChanged(options.lastKeys);
-    const parts: Uint8Array[] = [];
-    // A member may have returned some of them meanwhile.
-    for (const key of damaged) changed.add(key);
-    while (changed.size > 0) parts.push(writeAnew(writer, state, changed, options.pageBytes, isReadable));
-    const lost = [...damaged].flatMap((key) => state.live(key).filter((record) => !isWhole(record)));
-    const omitted = [...new Set(lost.map(({ key }) => key))];
-    for (let at = 0; at < omitted.length; at += OMITTED_PER_PART)
-      parts.push(writer.omitted(omitted.slice(at, at + OMITTED_PER_PART)));
-    const emptied = omitted.filter(
-      (key) => state.hasValue(key) && !hasValue(state.live(key).filter(isWhole)),
-    );
-    const [size, root, log] = [state.size() - emptied.length, state.rootWithout(lost), state.log.end];
-    const note = writeStateNote({ size, root, timestamp: driver.now().wallMs, log }, identity);
-    parts.push(writer.end(note));
-    yield Buffer.concat(parts);
+
+      yield* resendChangedKeys(context, options.laterKeys, options);
+    } while (cursor !== null);
+
+    yield* resendChangedKeys(context, options.lastKeys, options);
+    yield encodeFinalParts(context, dependencies);
   } finally {
     unsubscribe();
   }
 }
 
-/** The records of the next dots. `next` is where to continue; null: this is the last page */
-function pageAfter(
-  state: StateView,
-  dots: Iterable<Dot>,
-  pageBytes: number,
-): { readonly records: readonly SignedRecord[]; readonly next: Dot | null } {
-  const records: SignedRecord[] = [];
-  let bytes = 0;
-  for (const dot of dots) {
-    for (const record of state.recordsOf(dot)) {
-      records.push(record);
-      bytes += record.bytes.length;
+/**
+ * Yields pages with the current records of changed keys, until at most `maxRemainingKeys` changed keys are left.
+ *
+ * @throws if keys change faster than the backup can send them
+ */
+async function* resendChangedKeys(
+  context: BackupContext,
+  maxRemainingKeys: number,
+  options: typeof BACKUP_OPTIONS,
+): AsyncGenerator<Uint8Array, void, undefined> {
+  const { changedKeys } = context;
+  let lowestKeyCount = Infinity;
+  let pagesWithoutProgress = 0;
+
+  while (changedKeys.size > maxRemainingKeys) {
+    const hasMadeProgress = changedKeys.size < lowestKeyCount;
+    pagesWithoutProgress = hasMadeProgress ? 0 : pagesWithoutProgress + 1;
+    lowestKeyCount = Math.min(lowestKeyCount, changedKeys.size);
+    if (changedKeys.size > options.waitingKeys || pagesWithoutProgress > options.stalledPages) {
+      throw new Error('the reader of the backup is slower than the writers');
     }
-    if (bytes >= pageBytes) return { records, next: dot };
+
+    yield takeChangedKeysPage(context);
+    await new Promise<void>((resolve) => setImmediate(resolve));
   }
-  return { records, next: null };
 }
 
-function appendPage(writer: BackupWriter, records: readonly SignedRecord[], held: Held): Uint8Array {
-  const isHeld = ({ dot }: SignedRecord): boolean => dot.sequence <= (held.get(dot.author) ?? 0);
-  const ids = records.filter(isHeld).map(({ id }) => id);
-  const parts = ids.length === 0 ? [] : [writer.held(ids)];
-  const unheld = records.filter((record) => !isHeld(record));
-  for (let at = 0; at < unheld.length; at += RECORDS_PER_PART)
-    parts.push(writer.records(unheld.slice(at, at + RECORDS_PER_PART)));
+/**
+ * Encodes the end of the file: the remaining changed keys, the omitted keys and the signed root. This function is
+ * synchronous, so the state cannot change before the root is signed.
+ */
+function encodeFinalParts(context: BackupContext, { driver, identity }: BackupModules): Uint8Array {
+  const { writer, state, changedKeys, damagedKeys } = context;
+  const parts: Uint8Array[] = [];
+
+  // Damaged keys are tried again, because another node may have supplied their values in the meantime.
+  for (const key of damagedKeys) changedKeys.add(key);
+  while (changedKeys.size > 0) parts.push(takeChangedKeysPage(context));
+
+  const lostRecords = [...damagedKeys].flatMap((key) => state.live(key).filter((record) => !isWhole(record)));
+  const omittedKeys = [...new Set(lostRecords.map(({ key }) => key))];
+  for (let start = 0; start < omittedKeys.length; start += MAX_OMITTED_KEYS_PER_PART) {
+    parts.push(writer.omitted(omittedKeys.slice(start, start + MAX_OMITTED_KEYS_PER_PART)));
+  }
+
+  // The signed size and root describe the state without the lost records.
+  const hasReadableValue = (key: string): boolean => hasValue(state.live(key).filter(isWhole));
+  const keysWithLostValue = omittedKeys.filter((key) => state.hasValue(key) && !hasReadableValue(key));
+  const size = state.size() - keysWithLostValue.length;
+  const root = state.rootWithout(lostRecords);
+  const logEnd = state.log.end;
+  const signedNote = writeStateNote({ size, root, timestamp: driver.now().wallMs, log: logEnd }, identity);
+  parts.push(writer.end(signedNote));
+
   return Buffer.concat(parts);
 }
 
-/** Removes keys from the set, and encodes their current live records. */
-function writeAnew(
-  writer: BackupWriter,
-  state: StateView,
-  changed: Set<string>,
-  pageBytes: number,
-  isReadable: (record: SignedRecord) => boolean,
-): Uint8Array {
-  const paths: string[] = [];
+/** Reads the records of the given dots until the page is full. */
+function readScanPage({ state, pageBytes }: BackupContext, dots: Iterable<Dot>): ScanPage {
   const records: SignedRecord[] = [];
-  let bytes = 0;
-  for (const key of changed) {
-    changed.delete(key);
-    paths.push(pathOf(key));
-    for (const record of state.live(key).filter(isReadable)) {
+  let totalBytes = 0;
+  for (const dot of dots) {
+    for (const record of state.recordsOf(dot)) {
       records.push(record);
-      bytes += record.bytes.length;
+      totalBytes += record.bytes.length;
     }
-    if (bytes >= pageBytes) break;
+    if (totalBytes >= pageBytes) return { records, nextCursor: dot };
   }
-  // Records of one commit share its signature if they are adjacent.
-  records.sort((a, b) => compare(a.dot.author, b.dot.author) || a.dot.sequence - b.dot.sequence);
-  return Buffer.concat([writer.anew(paths), writer.records(records)]);
+  return { records, nextCursor: null };
 }
 
-function compare(a: string, b: string): number {
-  return a < b ? -1 : Number(a > b);
+/** Encodes a page of the scan. Records that the reader already has are sent as ids only. */
+function encodeScanPage(
+  context: BackupContext,
+  pageRecords: readonly SignedRecord[],
+  resumePoint: Held,
+): Uint8Array {
+  const { writer, damagedKeys } = context;
+  const records = excludeDamagedRecords(pageRecords, damagedKeys);
+  const isKnownToReader = ({ dot }: SignedRecord): boolean =>
+    dot.sequence <= (resumePoint.get(dot.author) ?? 0);
+  const parts: Uint8Array[] = [];
+
+  const knownIds = records.filter(isKnownToReader).map(({ id }) => id);
+  if (knownIds.length > 0) parts.push(writer.held(knownIds));
+
+  const newRecords = records.filter((record) => !isKnownToReader(record));
+  for (let start = 0; start < newRecords.length; start += MAX_RECORDS_PER_PART) {
+    parts.push(writer.records(newRecords.slice(start, start + MAX_RECORDS_PER_PART)));
+  }
+  return Buffer.concat(parts);
+}
+
+/**
+ * Removes one page's worth of keys from `changedKeys`, and encodes their current records. In the file, these records
+ * replace all earlier records of the same keys.
+ */
+function takeChangedKeysPage(context: BackupContext): Uint8Array {
+  const { writer, state, pageBytes, changedKeys, damagedKeys } = context;
+  const merklePaths: string[] = [];
+  const records: SignedRecord[] = [];
+  let totalBytes = 0;
+
+  for (const key of changedKeys) {
+    changedKeys.delete(key);
+    merklePaths.push(pathOf(key));
+    for (const record of excludeDamagedRecords(state.live(key), damagedKeys)) {
+      records.push(record);
+      totalBytes += record.bytes.length;
+    }
+    if (totalBytes >= pageBytes) break;
+  }
+
+  // Records that were signed together share one signature in the file only if they are adjacent.
+  records.sort(compareByAuthorAndSequence);
+  return Buffer.concat([writer.anew(merklePaths), writer.records(records)]);
+}
+
+/** Returns the records whose values the store can read, and adds the keys of the other records to `damagedKeys`. */
+function excludeDamagedRecords(
+  records: readonly SignedRecord[],
+  damagedKeys: Set<string>,
+): readonly SignedRecord[] {
+  const readableRecords: SignedRecord[] = [];
+  for (const record of records) {
+    if (isWhole(record)) readableRecords.push(record);
+    else damagedKeys.add(record.key);
+  }
+  return readableRecords;
+}
+
+function compareByAuthorAndSequence(a: SignedRecord, b: SignedRecord): number {
+  if (a.dot.author < b.dot.author) return -1;
+  if (a.dot.author > b.dot.author) return 1;
+  return a.dot.sequence - b.dot.sequence;
 }

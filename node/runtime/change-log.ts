@@ -1,9 +1,12 @@
 /**
- * What the last flushes changed, for watchers (ADR 48). The log is kept while there are watchers and for a while after
- * the last one leaves, up to a memory limit. Without watchers, a flush costs one comparison.
+ * Keeps the recent changes of keys in memory for watchers, the clients that follow changes as they happen (see
+ * watcher.ts and ADR 48). The log is filled after each flush to disk, so it holds only durable changes.
  *
- * A change is the difference in a key's visible value from before a flush to after it. Writes to one key that become
- * durable together are one change.
+ * A change is the difference in a key's visible value before and after a flush. Several writes to one key that become
+ * durable together are therefore one change.
+ *
+ * The log has a memory limit. It is maintained while there are watchers, and for a while after the last watcher has
+ * disconnected. Without watchers, the log costs each flush only one comparison.
  */
 import { randomBytes } from 'node:crypto';
 import { NodeHealingError } from '../errors.ts';
@@ -18,150 +21,180 @@ import { bytesOf } from './page.ts';
 
 /** How much the log keeps, and for how long. */
 export interface ChangeLogOptions {
-  /** counts keys and values, plus CHANGE_BYTES for each change */
+  /** The size limit of the log. Each change counts with its key, its values and `CHANGE_OVERHEAD_BYTES`. */
   readonly bytesMax: number;
-  /** how long changes are still kept after the last watcher has gone, so that it can come back, ms */
+  /** How long the log is maintained after the last watcher has disconnected, so that the watcher can resume. */
   readonly lingerMs: number;
 }
 
 /**
- * Guesses: 8 MiB are some ten seconds of 3,000 small writes a second. Connections that break are back within seconds.
+ * Both defaults are guesses. 8 MiB hold about ten seconds of changes at 3,000 small writes a second, and a client whose
+ * connection breaks usually reconnects within seconds.
  */
 export const CHANGE_LOG_DEFAULTS: ChangeLogOptions = { bytesMax: 8_388_608, lingerMs: 60_000 };
 
-/** Overhead of a change besides key and value, estimated from V8's object sizes. */
-const CHANGE_BYTES = 250;
+/** The memory that a change takes besides its key and values, estimated from V8's object sizes. */
+const CHANGE_OVERHEAD_BYTES = 250;
+const LOG_ID_BYTES = 9;
 
 /** The new visible state of a key after a flush. */
 export interface Change {
   readonly key: string;
-  /** null: the key has no value any more */
+  /** The new entry, or null if the key no longer has a value. */
   readonly entry: ReadEntry | null;
-  /** the value was removed because it expired */
+  /** Whether the value was removed because it expired. */
   readonly isExpired: boolean;
 }
 
-/** What the log reads. */
 export interface ChangeLogModules {
   readonly clock: Pick<Clock, 'monotonicMs'>;
-  /** a key as the disk has it */
+  /** Returns the state of a key on disk. */
   readonly durable: (key: string) => Seen;
 }
 
-/** A bounded log of durable changes, which watchers read by position. */
+/** A bounded log of durable changes. Changes have consecutive positions, by which watchers read them. */
 export class ChangeLog {
-  readonly #modules: ChangeLogModules;
+  readonly #dependencies: ChangeLogModules;
   readonly #options: ChangeLogOptions;
-  readonly #wakes = new Set<() => void>();
-  /** when the last watcher went; null: there never was one since the log began */
-  #leftAt: number | null = null;
-  #life = newLife();
-  /** valid from index `#dropped` on; earlier entries were dropped and are cut off later */
+  readonly #listeners = new Set<() => void>();
+  /** The monotonic time at which the last watcher disconnected, or null if no watcher is expected to return. */
+  #lastWatcherLeftAtMs: number | null = null;
+  #id = createLogId();
+  /** The changes, oldest first. The first `#evictedCount` elements are null, and are cut off in bulk later. */
   #changes: (Change | null)[] = [];
-  #dropped = 0;
-  /** the position of `#changes[0]` */
-  #first = 0;
-  #bytes = 0;
+  #evictedCount = 0;
+  /** The position of `#changes[0]`. */
+  #basePosition = 0;
+  #totalBytes = 0;
 
-  constructor(modules: ChangeLogModules, options: ChangeLogOptions = CHANGE_LOG_DEFAULTS) {
-    this.#modules = modules;
+  constructor(dependencies: ChangeLogModules, options: ChangeLogOptions = CHANGE_LOG_DEFAULTS) {
+    this.#dependencies = dependencies;
     this.#options = options;
   }
 
-  /** Identifies this log. Positions are only valid within one log. */
+  /** A random id, which changes whenever the log is reset. A position is valid only together with this id. */
   get life(): string {
-    return this.#life;
+    return this.#id;
   }
 
-  /** The position of the next change. */
+  /** The position that the next change will get. */
   get end(): number {
-    return this.#first + this.#changes.length;
+    return this.#basePosition + this.#changes.length;
   }
 
   get isWatched(): boolean {
-    return this.#wakes.size > 0;
+    return this.#listeners.size > 0;
   }
 
-  has(life: string, position: number): boolean {
-    return life === this.#life && position >= this.#first + this.#dropped && position <= this.end;
+  /** Returns whether the log has all changes from this position on. */
+  has(logId: string, position: number): boolean {
+    const oldestPosition = this.#basePosition + this.#evictedCount;
+    return logId === this.#id && position >= oldestPosition && position <= this.end;
   }
 
-  /** @param position see `has` */
+  /** Returns the change at this position, or null if the log has none there. */
   at(position: number): Change | null {
-    return this.#changes[position - this.#first] ?? null;
+    return this.#changes[position - this.#basePosition] ?? null;
   }
 
-  /** @param wake called after each flush that changed something. @returns a function that unsubscribes */
-  join(wake: () => void): () => void {
-    this.#wakes.add(wake);
+  /**
+   * Registers a watcher.
+   *
+   * @param listener is called after each flush that changed something
+   * @returns a function that unsubscribes
+   */
+  join(listener: () => void): () => void {
+    this.#listeners.add(listener);
     return () => {
-      if (this.#wakes.delete(wake) && this.#wakes.size === 0)
-        this.#leftAt = this.#modules.clock.monotonicMs();
+      const wasSubscribed = this.#listeners.delete(listener);
+      if (wasSubscribed && this.#listeners.size === 0) {
+        this.#lastWatcherLeftAtMs = this.#dependencies.clock.monotonicMs();
+      }
     };
   }
 
-  /** Call it when a flush is on disk, before anything else changes. */
+  /**
+   * Records the changes of a flush. Call this method as soon as the flush has ended, before the state changes again.
+   */
   onDurable(group: Pick<Group, 'before' | 'changedKeys'>): void {
-    if (!this.isWatched && !this.#isAwaited()) return;
-    const end = this.end;
+    if (!this.isWatched) {
+      if (this.#lastWatcherLeftAtMs === null) return;
+
+      const unwatchedMs = this.#dependencies.clock.monotonicMs() - this.#lastWatcherLeftAtMs;
+      if (unwatchedMs > this.#options.lingerMs) {
+        this.#reset();
+        this.#lastWatcherLeftAtMs = null;
+        return;
+      }
+    }
+
+    const previousEnd = this.end;
+    this.#appendChanges(group);
+    if (this.end === previousEnd) return;
+
+    for (const listener of this.#listeners) listener();
+  }
+
+  #appendChanges(group: Pick<Group, 'before' | 'changedKeys'>): void {
     try {
-      for (const key of group.changedKeys())
-        if (!isReserved(key)) this.#compare(key, group.before(key) ?? []);
+      for (const key of group.changedKeys()) {
+        // Reserved keys hold the cluster's own data, which watchers do not see.
+        if (!isReserved(key)) this.#appendIfChanged(key, group.before(key) ?? []);
+      }
     } catch (error) {
       if (!(error instanceof NodeHealingError)) throw error;
-      // The store lost a value of this change. Watchers start over with a snapshot.
-      this.#forget();
+      // The store has lost a changed value, so the log would be incomplete. Watchers start over with a snapshot.
+      this.#reset();
     }
-    if (this.end !== end) for (const wake of this.#wakes) wake();
   }
 
-  /** Whether a watcher that has left may still come back. */
-  #isAwaited(): boolean {
-    if (this.#leftAt === null) return false;
-    if (this.#modules.clock.monotonicMs() - this.#leftAt <= this.#options.lingerMs) return true;
-    this.#forget();
-    this.#leftAt = null;
-    return false;
-  }
-
-  #compare(key: string, before: Parameters<typeof versionOf>[0]): void {
-    const seen = this.#modules.durable(key);
+  #appendIfChanged(key: string, previousRecords: Parameters<typeof versionOf>[0]): void {
+    const snapshot = this.#dependencies.durable(key);
+    const previousVersion = versionOf(previousRecords);
     // mutation point: is-unchanged
-    if (seen.version === versionOf(before)) return;
-    const isExpired = seen.view !== null && isExpiry(seen.view.winner);
-    const change: Change = { key, entry: seen.version === null ? null : entryOf(seen), isExpired };
+    if (snapshot.version === previousVersion) return;
+
+    const isExpired = snapshot.view !== null && isExpiry(snapshot.view.winner);
+    const entry = snapshot.version === null ? null : entryOf(snapshot);
+    const change: Change = { key, entry, isExpired };
     this.#changes.push(change);
-    this.#bytes += sizeOf(change);
-    while (this.#bytes > this.#options.bytesMax) this.#dropOldest();
+    this.#totalBytes += estimateChangeBytes(change);
+
+    while (this.#totalBytes > this.#options.bytesMax) this.#evictOldest();
   }
 
-  #dropOldest(): void {
-    const oldest = this.#changes[this.#dropped];
-    if (oldest === undefined || oldest === null)
+  #evictOldest(): void {
+    const oldestChange = this.#changes[this.#evictedCount];
+    if (oldestChange === undefined || oldestChange === null) {
       throw new Error('the change log is empty, but its byte count is not zero');
-    this.#bytes -= sizeOf(oldest);
-    this.#changes[this.#dropped] = null;
-    this.#dropped += 1;
-    if (this.#dropped * 2 < this.#changes.length) return;
-    this.#changes = this.#changes.slice(this.#dropped);
-    this.#first += this.#dropped;
-    this.#dropped = 0;
+    }
+    this.#totalBytes -= estimateChangeBytes(oldestChange);
+    this.#changes[this.#evictedCount] = null;
+    this.#evictedCount += 1;
+
+    // The array is compacted only when half of it is unused, so that an eviction takes constant time on average.
+    if (this.#evictedCount * 2 < this.#changes.length) return;
+    this.#changes = this.#changes.slice(this.#evictedCount);
+    this.#basePosition += this.#evictedCount;
+    this.#evictedCount = 0;
   }
 
-  #forget(): void {
-    // The end moves on, so that watchers are woken.
-    this.#first = this.end + 1;
+  /** Discards all changes and invalidates the positions of all watchers. */
+  #reset(): void {
+    // The end position advances by one, so that `onDurable` notices a difference and notifies the watchers.
+    this.#basePosition = this.end + 1;
     this.#changes = [];
-    this.#dropped = 0;
-    this.#bytes = 0;
-    this.#life = newLife();
+    this.#evictedCount = 0;
+    this.#totalBytes = 0;
+    this.#id = createLogId();
   }
 }
 
-function newLife(): string {
-  return randomBytes(9).toString('base64url');
+function createLogId(): string {
+  return randomBytes(LOG_ID_BYTES).toString('base64url');
 }
 
-function sizeOf({ key, entry }: Change): number {
-  return CHANGE_BYTES + (entry === null ? Buffer.byteLength(key) : bytesOf(entry));
+function estimateChangeBytes({ key, entry }: Change): number {
+  const contentBytes = entry === null ? Buffer.byteLength(key) : bytesOf(entry);
+  return CHANGE_OVERHEAD_BYTES + contentBytes;
 }

@@ -1,21 +1,24 @@
 /**
- * Discovery by one DNS name whose addresses are all members, as a scaled compose service or a headless service has. The
- * name is resolved again and again. Lungs forget addresses that stop answering.
+ * Discovers the other cluster members through one DNS name that resolves to all of them, such as the name of a scaled
+ * Compose service or of a headless Kubernetes service. The name is resolved periodically, and app/peer-discovery.ts
+ * passes each address to the node's two lungs (its transports, libp2p and HTTP). Addresses are never withdrawn, because
+ * the lungs themselves forget an address that stops responding.
  *
- * If the name has IPv4 addresses, IPv6 ones are ignored; otherwise each lung would dial every member twice.
+ * If the name has IPv4 addresses, its IPv6 addresses are ignored. Each lung would otherwise dial every member twice.
  */
 import { isIPv4, isIPv6 } from 'node:net';
 import type { Clock } from '../ports.ts';
 
-/** The resolver, and where its addresses go. */
+/** The DNS resolver, and the receiver of the addresses. */
 export interface DiscoveryModules {
   readonly clock: Clock;
-  /** @returns IP addresses; rejects when the name is not known (yet) */
+  /** Resolves a name to IP addresses. Rejects if the name is unknown, which may be temporary. */
   readonly resolve: (name: string) => Promise<readonly string[]>;
-  /** addresses of this machine, which are not peers */
+  /** Returns the addresses of this machine, which must not be treated as peers. */
   readonly ownAddresses: () => ReadonlySet<string>;
+  /** Is called with the address of each other node, after every lookup. */
   readonly found: (address: string) => void;
-  /** settings that make this node listen on IPv4 only */
+  /** The names of the settings that make this node listen on IPv4 only. They appear in a failure message. */
   readonly onlyIpv4: readonly string[];
 }
 
@@ -23,78 +26,102 @@ export interface DiscoveryModules {
 export interface DiscoveryOptions {
   readonly name: string;
   /**
-   * First pause between two look-ups, in ms. Default 500. It grows ×1.5 up to `intervalMaxMs` while the answer stays
-   * the same.
+   * The initial pause between two lookups. Default 500 ms. While the addresses stay the same, the pause grows by
+   * `BACKOFF_FACTOR`, up to `maxIntervalMs`.
    */
   readonly intervalMinMs: number;
-  /** Default 5000 ms: after this time every member knows a new replica. */
+  /** The longest pause between two lookups. Default 5000 ms. Every member finds a new replica within this time. */
   readonly intervalMaxMs: number;
 }
 
-/** Resolves a DNS name again and again, and passes its addresses to the lungs. */
+const BACKOFF_FACTOR = 1.5;
+/** Matches the IPv6 addresses in fe80::/10. */
+const LINK_LOCAL_IPV6_PATTERN = /^fe[89ab]/i;
+
+/** Resolves a DNS name periodically, and reports the addresses of the other nodes. */
 export class Discovery {
-  readonly #modules: DiscoveryModules;
+  readonly #dependencies: DiscoveryModules;
   readonly #options: DiscoveryOptions;
-  #cancel: (() => void) | null = null;
-  #stopped = false;
+  #cancelNextLookup: (() => void) | null = null;
+  #isStopped = false;
   #failure: string | null = null;
   #hasResolved = false;
-  #last = '';
+  /** The sorted addresses of the previous lookup, joined into one string for comparison. */
+  #previousAddressList = '';
   #intervalMs: number;
 
-  constructor(modules: DiscoveryModules, options: DiscoveryOptions) {
-    this.#modules = modules;
+  constructor(dependencies: DiscoveryModules, options: DiscoveryOptions) {
+    this.#dependencies = dependencies;
     this.#options = options;
     this.#intervalMs = options.intervalMinMs;
   }
 
-  /** Until the name has resolved once, nothing is known about the number of members. */
+  /** Whether the name has resolved at least once. Until then, nothing is known about the number of members. */
   get hasResolved(): boolean {
     return this.#hasResolved;
   }
 
-  /** Why the last lookup was of no use; null: it was of use. */
+  /** The reason why the last lookup gave no usable result, or null if it succeeded. */
   get failure(): string | null {
     return this.#failure;
   }
 
   start(): void {
-    void this.#look();
+    void this.#lookUp();
   }
 
   stop(): void {
-    this.#stopped = true;
-    this.#cancel?.();
+    this.#isStopped = true;
+    this.#cancelNextLookup?.();
   }
 
-  async #look(): Promise<void> {
-    const { name, intervalMinMs, intervalMaxMs } = this.#options;
+  async #lookUp(): Promise<void> {
     let addresses: readonly string[] = [];
     try {
-      addresses = await this.#modules.resolve(name);
+      addresses = await this.#dependencies.resolve(this.#options.name);
       this.#failure = null;
     } catch (error) {
       this.#failure = `does not resolve: ${String(error)}`;
     }
-    if (this.#stopped) return;
-    this.#hasResolved ||= addresses.length > 0;
-    const own = this.#modules.ownAddresses();
-    const others = ofOneFamily(addresses.filter((address) => !own.has(address))).toSorted();
-    const { onlyIpv4 } = this.#modules;
-    // Members with IPv6 only cannot reach a node that listens on IPv4 only.
-    if (onlyIpv4.length > 0 && others.some(isIPv6))
+    if (this.#isStopped) return;
+    if (addresses.length > 0) this.#hasResolved = true;
+
+    const localAddresses = this.#dependencies.ownAddresses();
+    const remoteAddresses = addresses.filter((address) => !localAddresses.has(address));
+    const peerAddresses = selectOneIpFamily(remoteAddresses).toSorted();
+
+    // Members that have only IPv6 cannot reach a node that listens only on IPv4.
+    const { onlyIpv4 } = this.#dependencies;
+    if (onlyIpv4.length > 0 && peerAddresses.some(isIPv6)) {
       this.#failure = `resolves to IPv6 only, but this node listens on IPv4 only (${onlyIpv4.join(', ')})`;
-    for (const address of others) this.#modules.found(address);
-    const answer = others.join(' ');
-    this.#intervalMs =
-      answer === this.#last ? Math.min(this.#intervalMs * 1.5, intervalMaxMs) : intervalMinMs;
-    this.#last = answer;
-    this.#cancel = this.#modules.clock.after(this.#intervalMs, () => void this.#look());
+    }
+
+    for (const address of peerAddresses) this.#dependencies.found(address);
+    this.#scheduleNextLookup(peerAddresses);
+  }
+
+  #scheduleNextLookup(peerAddresses: readonly string[]): void {
+    const { intervalMinMs, intervalMaxMs } = this.#options;
+    const addressList = peerAddresses.join(' ');
+    const isUnchanged = addressList === this.#previousAddressList;
+    this.#intervalMs = isUnchanged
+      ? Math.min(this.#intervalMs * BACKOFF_FACTOR, intervalMaxMs)
+      : intervalMinMs;
+    this.#previousAddressList = addressList;
+
+    this.#cancelNextLookup = this.#dependencies.clock.after(this.#intervalMs, () => {
+      void this.#lookUp();
+    });
   }
 }
 
-/** Link-local addresses are useless without the interface, which DNS does not name. */
-function ofOneFamily(addresses: readonly string[]): readonly string[] {
-  const ipv4 = addresses.filter(isIPv4);
-  return ipv4.length > 0 ? ipv4 : addresses.filter((address) => !/^fe[89ab]/i.test(address));
+/**
+ * Returns the IPv4 addresses if there are any, and otherwise the IPv6 addresses. Link-local IPv6 addresses are left
+ * out, because they are useless without a network interface, which DNS does not name.
+ */
+function selectOneIpFamily(addresses: readonly string[]): readonly string[] {
+  const ipv4Addresses = addresses.filter(isIPv4);
+  if (ipv4Addresses.length > 0) return ipv4Addresses;
+
+  return addresses.filter((address) => !LINK_LOCAL_IPV6_PATTERN.test(address));
 }

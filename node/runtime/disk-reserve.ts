@@ -1,10 +1,15 @@
 /**
- * Refuses clients' writes and members' records shortly before the store fills its disk, so that deletes still have
- * space. A flush that finds no space is retried until it succeeds, and it blocks all later writes, deletes included
- * (group-commit.ts).
+ * Keeps a reserve of free disk space, so that deletes still work when the disk is nearly full. Shortly before the store
+ * would fill its disk, the reserve refuses new values, both from clients (api.ts) and from other cluster members
+ * (protocol/state/quotas.ts). Without the reserve, a flush that finds no space would be retried until it succeeds, and
+ * would block all later writes, including deletes (see group-commit.ts).
  *
- * LMDB's file never shrinks, and every transaction needs space behind its last page (storage/preallocation.ts). Deletes
- * only free pages inside the file. So the reserve shrinks with the pages in use, and later writes reuse the free pages.
+ * The store is an LMDB database: a B-tree in one file that consists of pages. That file never shrinks, and every
+ * transaction needs space after the last page (see storage/preallocation.ts). A delete frees only pages inside the
+ * file, and no disk space. The reserve therefore shrinks with the number of pages in use, so that writes are accepted
+ * again and reuse the free pages.
+ *
+ * A delete needs space too, because it writes a tombstone, which is garbage-collected later.
  */
 import { StorageFailedError } from '../errors.ts';
 import type { Clock, DiskSpace } from '../ports.ts';
@@ -14,200 +19,300 @@ import type { DiskQuota } from '../protocol/state/quotas.ts';
 import { isReserved } from '../protocol/state/reserved.ts';
 import type { Driver } from './driver.ts';
 
-/** A member's record also has its encoded bytes, which include its context. */
-type Entry = WriteEntry & { readonly bytes?: Uint8Array };
+/**
+ * An entry of a client's write, or a member's record. A record also has `bytes`, its complete encoded form, which
+ * includes the list of the records that it replaces.
+ */
+type IncomingEntry = WriteEntry & { readonly bytes?: Uint8Array };
 
-/** What the reserve measures. */
 export interface DiskReserveModules {
-  /** null: unknown */
+  /** Measures the store and its disk. Returns null if the space cannot be measured. */
   readonly space: () => DiskSpace | null;
+  /** Returns whether the store has a record for this key. */
   readonly hasKey: (key: string) => boolean;
+  /** Returns the advice for the operator that is added to the error message. */
   readonly howToFreeSpace: () => string;
   readonly clock: Pick<Clock, 'monotonicMs'>;
 }
 
-type Flushes = Pick<Driver, 'eventuallyFlushed' | 'flushed'>;
+type FlushWaiter = Pick<Driver, 'eventuallyFlushed' | 'flushed'>;
 
-/** From this share of a quota or of the disk on, the node warns. A guess. */
+/** The node warns when this fraction of a quota or of the disk is used. The value is a guess. */
 export const NEARLY_FULL = 0.85;
 const MIB = 1_048_576;
-/** This part of the reserve does not shrink. A guess. */
-const FIXED_BYTES = 2 * MIB;
-/** Collecting 500 tombstones may need this much. */
-const COLLECTION_BYTES = 4 * MIB;
-/**
- * Deleting small values makes a store grow at first: the tombstones need new leaves, and the old leaves stay until they
- * are nearly empty. The reserve has as much as all leaves take, up to this. A guess.
- */
-const LEAF_BYTES_MAX = 64 * MIB;
-/** The reserve grows by this share of the store. A guess. Raising it leaves more of a small disk unused. */
-const RESERVE_SHARE = 1 / 4;
-/** It grows by this much at most. Forgetting 8,192 collected tombstones at once may need 160 MiB. */
-const RESERVE_GROWTH_BYTES_MAX = 256 * MIB;
-/** A smaller store has no reserve. If its disk is full, somebody else filled it, and deletes would not help. */
-const GUARDED_BYTES_MIN = 4 * MIB;
-/** Deletes leave this much for the fixed part of a transaction (`transactionBytesMax`). */
-const TRANSACTION_BYTES = MIB / 4;
-/** Any transaction may rewrite LMDB's lists of free pages: 8 bytes for each page of the file. */
-const LISTS_SHARE = 8 / 4_096;
-/** Other programs and members' deletes also take space, so a measurement is used for this long at most. */
-const MEASUREMENT_MS_MAX = 100;
 const PAGE_BYTES = 4_096;
-/** What a stored record takes beside its key and value, in a leaf that is half full. A guess. */
-const RECORD_BYTES = 1_024;
-/** Refused records are requested again when `HEADROOM_SHARE` of the store fits, or this much. A guess. */
-const ROOMY_BYTES_MAX = 64 * MIB;
 
-/** Refuses values before the disk is so full that deletes would fail too. */
+/** The part of the reserve that does not shrink with the pages in use. The value is a guess. */
+const FIXED_RESERVE_BYTES = 2 * MIB;
+/** The part of the reserve for garbage collection. Collecting 500 tombstones may need this much. */
+const COLLECTION_RESERVE_BYTES = 4 * MIB;
+/**
+ * Deleting small values makes a store grow at first, because the tombstones need new leaf pages and the old leaf pages
+ * stay until they are nearly empty. The reserve therefore includes the size of all leaf pages, up to this limit. The
+ * value is a guess.
+ */
+const MAX_LEAF_RESERVE_BYTES = 64 * MIB;
+/**
+ * The reserve also includes this fraction of the store's size. The value is a guess. A higher value leaves more of a
+ * small disk unused.
+ */
+const PROPORTIONAL_RESERVE_RATIO = 1 / 4;
+/** The limit on the proportional part of the reserve. Removing 8,192 collected tombstones at once may need 160 MiB. */
+const MAX_PROPORTIONAL_RESERVE_BYTES = 256 * MIB;
+/** A smaller store has no reserve. If its disk is full, another program has filled it, and deletes would not help. */
+const MIN_STORE_BYTES_FOR_RESERVE = 4 * MIB;
+
+/** The space that any transaction needs, whatever its entries (see storage/preallocation.ts). */
+const TRANSACTION_OVERHEAD_BYTES = MIB / 4;
+/** Any transaction may rewrite LMDB's lists of free pages, which take 8 bytes for each page of the file. */
+const FREE_LIST_RATIO = 8 / PAGE_BYTES;
+/** The branch (inner) pages of the B-tree take at most this fraction of the file. */
+const MAX_BRANCH_PAGE_RATIO = 1 / 16;
+/** The space that a stored record takes besides its key and value, in a half-full leaf page. The value is a guess. */
+const RECORD_OVERHEAD_BYTES = 1_024;
+
+/** A measurement expires after this time, because other programs and members' deletes also take disk space. */
+const MAX_MEASUREMENT_AGE_MS = 100;
+/** The store counts as near its limit when the unmeasured writes may take this fraction of the spare space. */
+const NEAR_LIMIT_RATIO = 1 / 4;
+/**
+ * Refused records are requested again when the spare space reaches `HEADROOM_SHARE` of the store's size or this limit,
+ * whichever is less. The value is a guess.
+ */
+const MAX_REQUIRED_HEADROOM_BYTES = 64 * MIB;
+
+/** Refuses new values before the disk is so full that deletes would fail too. */
 export class DiskReserve implements DiskQuota {
-  readonly #modules: DiskReserveModules;
-  #space: DiskSpace | null = null;
+  readonly #dependencies: DiskReserveModules;
+  #driver: FlushWaiter | null = null;
+  #lastMeasurement: DiskSpace | null = null;
   #measuredAtMs = -Infinity;
-  /** what the unanswered writes, and members' records that are not durable yet, may take */
+  /** The estimated space for clients' writes that have not finished and members' records that are not durable yet. */
   #pendingBytes = 0;
-  /** what the writes that `#space` does not include may take */
-  #takenBytes = 0;
-  /** what the members' records of the current step may take */
-  #stepBytes = 0;
-  #driver: Flushes | null = null;
-  /** the last entries were near the limit, where deferred records would hold room that others need */
-  #isTight = false;
-  /** the smallest kind of members' records that was refused and not requested again; see `spareBytesOf` */
-  #refused: 'small' | 'large' | null = null;
+  /** The estimated space for all accepted entries that the last measurement does not include. */
+  #unmeasuredBytes = 0;
+  /** The estimated space for the members' records that the protocol core has accepted in its current step. */
+  #currentStepBytes = 0;
+  /** Whether the store was near its limit at the last check. */
+  #isNearLimit = false;
+  /**
+   * The size class of the smallest member's record that was refused and has not been requested again, or null if there
+   * is none. A `small` record fits into one page.
+   */
+  #smallestRefusedSize: 'small' | 'large' | null = null;
 
-  constructor(modules: DiskReserveModules) {
-    this.#modules = modules;
+  constructor(dependencies: DiskReserveModules) {
+    this.#dependencies = dependencies;
   }
 
-  /** Calls `write` if the entries fit. Otherwise it rejects with the code DISK_RESERVE, and nothing is written. */
+  /**
+   * Calls `write` if a client's entries fit on the disk. Otherwise rejects with the code DISK_RESERVE, and writes
+   * nothing.
+   */
   guard<T>(entries: readonly WriteEntry[], write: () => Promise<T>): Promise<T> {
-    const bytes = this.#reserve(entries, false);
-    if (bytes === null)
+    const canUseReserve = false;
+    const bytes = this.#estimateBytesIfFitting(entries, canUseReserve);
+    if (bytes === null) {
       return Promise.reject(
         new StorageFailedError({
           code: 'DISK_RESERVE',
-          detail: `the disk is nearly full. ${this.#modules.howToFreeSpace()}`,
+          detail: `the disk is nearly full. ${this.#dependencies.howToFreeSpace()}`,
         }),
       );
+    }
+
     this.#pendingBytes += bytes;
-    this.#takenBytes += bytes;
-    const release = (): void => {
+    this.#unmeasuredBytes += bytes;
+    const releaseBytes = (): void => {
       this.#pendingBytes -= bytes;
     };
-    const answer = write();
-    answer.then(release, release);
-    return answer;
+
+    const writeResult = write();
+    writeResult.then(releaseBytes, releaseBytes);
+    return writeResult;
   }
 
-  /** The driver is made after the core, which needs this reserve. */
-  follow(driver: Flushes): void {
+  /**
+   * Supplies the driver. The constructor cannot take it, because the driver needs the core, which needs the reserve.
+   */
+  follow(driver: FlushWaiter): void {
     this.#driver = driver;
   }
 
-  /** Reserved keys may use the reserve as deletes do, so that a full node still learns who is a member. */
-  tryReserve(record: Entry): boolean {
-    const bytes = this.#reserve([record], isReserved(record.key));
+  /** Sets space aside for a member's record, and returns false if the record does not fit. */
+  tryReserve(record: IncomingEntry): boolean {
+    // Like deletes, the cluster's own keys may use the reserve, so that a full node still learns who is a member.
+    const canUseReserve = isReserved(record.key);
+    const bytes = this.#estimateBytesIfFitting([record], canUseReserve);
     if (bytes === null) {
-      if (this.#refused !== 'small') this.#refused = fitsInPage(record) ? 'small' : 'large';
+      if (this.#smallestRefusedSize !== 'small')
+        this.#smallestRefusedSize = fitsInPage(record) ? 'small' : 'large';
       return false;
     }
-    if (this.#stepBytes === 0 && bytes > 0) queueMicrotask(() => void this.#releaseStep());
-    this.#stepBytes += bytes;
+
+    const isFirstRecordOfStep = this.#currentStepBytes === 0 && bytes > 0;
+    if (isFirstRecordOfStep) {
+      queueMicrotask(() => {
+        void this.#releaseStepBytesAfterFlush();
+      });
+    }
+    this.#currentStepBytes += bytes;
     this.#pendingBytes += bytes;
-    this.#takenBytes += bytes;
+    this.#unmeasuredBytes += bytes;
     return true;
   }
 
+  /**
+   * Returns whether there is room for the records that were refused. After a result of true, the core requests those
+   * records again, so the refusal is forgotten.
+   */
   hasHeadroom(): boolean {
     if (this.isShort) return false;
-    this.#refused = null;
+
+    this.#smallestRefusedSize = null;
     return true;
   }
 
   /** Whether members' records were refused, and there is no room for them yet. */
   get isShort(): boolean {
-    const space = this.#refused === null ? null : this.#modules.space();
-    if (space === null || space.liveBytes + this.#pendingBytes + MIB < GUARDED_BYTES_MIN) return false;
-    const roomyBytes = Math.max(MIB, Math.min(space.liveBytes * HEADROOM_SHARE, ROOMY_BYTES_MAX));
-    return spareBytesOf(space, this.#refused === 'small') - this.#pendingBytes < roomyBytes;
+    if (this.#smallestRefusedSize === null) return false;
+
+    const space = this.#dependencies.space();
+    if (space === null) return false;
+
+    const isTooSmallForReserve = space.liveBytes + this.#pendingBytes + MIB < MIN_STORE_BYTES_FOR_RESERVE;
+    if (isTooSmallForReserve) return false;
+
+    const proportionalHeadroomBytes = Math.min(space.liveBytes * HEADROOM_SHARE, MAX_REQUIRED_HEADROOM_BYTES);
+    const requiredHeadroomBytes = Math.max(MIB, proportionalHeadroomBytes);
+    const spareBytes = computeSpareBytes(space, this.#smallestRefusedSize === 'small');
+    return spareBytes - this.#pendingBytes < requiredHeadroomBytes;
   }
 
   get isNearlyFull(): boolean {
-    const space = this.#modules.space();
-    if (space === null || space.liveBytes < GUARDED_BYTES_MIN) return false;
-    return this.isShort || spareBytesOf(space) < Math.max(MIB, space.liveBytes * (1 / NEARLY_FULL - 1));
+    const space = this.#dependencies.space();
+    if (space === null || space.liveBytes < MIN_STORE_BYTES_FOR_RESERVE) return false;
+
+    // With this much spare space, the data takes exactly `NEARLY_FULL_RATIO` of the space that it could take.
+    const warningThresholdBytes = space.liveBytes * (1 / NEARLY_FULL - 1);
+    return this.isShort || computeSpareBytes(space) < Math.max(MIB, warningThresholdBytes);
   }
 
-  /** Runs after the step, when the group commit has its records. */
-  async #releaseStep(): Promise<void> {
-    const bytes = this.#stepBytes;
-    this.#stepBytes = 0;
-    await (this.#isTight ? this.#driver?.flushed() : this.#driver?.eventuallyFlushed());
+  /**
+   * Stops counting the records of a step as pending once they are on disk. This method runs after the step has ended,
+   * when the group commit has received those records.
+   */
+  async #releaseStepBytesAfterFlush(): Promise<void> {
+    const bytes = this.#currentStepBytes;
+    this.#currentStepBytes = 0;
+
+    // Near the limit, the flush is not deferred, because pending records would hold space that other writes need.
+    const flushResult = this.#isNearLimit ? this.#driver?.flushed() : this.#driver?.eventuallyFlushed();
+    await flushResult;
     this.#pendingBytes -= bytes;
   }
 
-  /** @returns how many bytes the entries may take; null: they do not fit */
-  #reserve(entries: readonly Entry[], mayUseReserve: boolean): number | null {
-    const { clock, hasKey } = this.#modules;
-    if (clock.monotonicMs() - this.#measuredAtMs > MEASUREMENT_MS_MAX) this.#measure();
-    if (this.#space === null) return 0;
-    // Far from the limit, an upper bound saves the measurement and the lookup of each key.
-    const bytesMax = bytesOf(entries, () => true);
-    this.#isTight = this.#takenBytes + bytesMax >= spareBytesOf(this.#space) / 4;
-    if (!this.#isTight) return bytesMax;
+  /**
+   * Returns the estimated disk space that the entries need, or null if they do not fit. If the disk cannot be measured,
+   * all entries are accepted with an estimate of 0.
+   */
+  #estimateBytesIfFitting(entries: readonly IncomingEntry[], canUseReserve: boolean): number | null {
+    const { clock, hasKey } = this.#dependencies;
+    if (clock.monotonicMs() - this.#measuredAtMs > MAX_MEASUREMENT_AGE_MS) this.#measure();
+    if (this.#lastMeasurement === null) return 0;
+
+    // Far from the limit, assume that every key exists. This upper bound saves a measurement and the key lookups.
+    const upperBoundBytes = estimateDiskBytes(entries, () => true);
+    const nearLimitBytes = computeSpareBytes(this.#lastMeasurement) * NEAR_LIMIT_RATIO;
+    this.#isNearLimit = this.#unmeasuredBytes + upperBoundBytes >= nearLimitBytes;
+    if (!this.#isNearLimit) return upperBoundBytes;
+
     const space = this.#measure();
     if (space === null) return 0;
-    const bytes = bytesOf(entries, hasKey);
-    const wantedBytes = this.#takenBytes + bytes;
-    if (space.liveBytes + wantedBytes < GUARDED_BYTES_MIN) return bytes;
-    if (!mayUseReserve && entries.some(({ value }) => value !== null))
-      return wantedBytes <= spareBytesOf(space, entries.every(fitsInPage)) ? bytes : null;
-    // A transaction also copies the branches above the leaves; they are at most a sixteenth of the file.
-    const branchBytes = Math.min(2 * wantedBytes, space.usedBytes / 16);
-    // Half of the room stays free for the next transaction, since this one frees its pages only afterwards.
-    return wantedBytes + branchBytes + TRANSACTION_BYTES <= usableBytesOf(space) / 2 ? bytes : null;
+
+    const entryBytes = estimateDiskBytes(entries, hasKey);
+    const requiredBytes = this.#unmeasuredBytes + entryBytes;
+    if (space.liveBytes + requiredBytes < MIN_STORE_BYTES_FOR_RESERVE) return entryBytes;
+
+    const mustKeepReserve = !canUseReserve && entries.some(({ value }) => value !== null);
+    if (mustKeepReserve) {
+      const spareBytes = computeSpareBytes(space, entries.every(fitsInPage));
+      return requiredBytes <= spareBytes ? entryBytes : null;
+    }
+    return fitsUsingReserve(space, requiredBytes) ? entryBytes : null;
   }
 
   #measure(): DiskSpace | null {
-    this.#space = this.#modules.space();
-    this.#measuredAtMs = this.#modules.clock.monotonicMs();
-    this.#takenBytes = this.#pendingBytes;
-    return this.#space;
+    this.#lastMeasurement = this.#dependencies.space();
+    this.#measuredAtMs = this.#dependencies.clock.monotonicMs();
+    this.#unmeasuredBytes = this.#pendingBytes;
+    return this.#lastMeasurement;
   }
+}
+
+/** Returns whether a transaction that may use the reserve, such as a delete, still fits on the disk. */
+function fitsUsingReserve(space: DiskSpace, requiredBytes: number): boolean {
+  // A transaction also copies the branch pages above the leaf pages that it changes.
+  const branchBytes = Math.min(2 * requiredBytes, space.usedBytes * MAX_BRANCH_PAGE_RATIO);
+  const transactionBytes = requiredBytes + branchBytes + TRANSACTION_OVERHEAD_BYTES;
+
+  // Half of the space stays free for the next transaction, because LMDB can reuse freed pages only later.
+  return transactionBytes <= computeUsableBytes(space) / 2;
 }
 
 /**
- * The room beyond the reserve; negative when part of the reserve is used.
+ * Returns the free space beyond the reserve. The result is negative if part of the reserve is already used.
  *
- * @param isSmall whether each record fits in one page, and so in any free page. Larger ones need adjacent pages
+ * @param areRecordsSmall whether each record to be written fits into one page, and thus into any free page of the file.
+ *   Larger records need adjacent pages.
  */
-function spareBytesOf(space: DiskSpace, isSmall = false): number {
+function computeSpareBytes(space: DiskSpace, areRecordsSmall = false): number {
   const { usedBytes, liveBytes, leafBytes } = space;
-  const growthBytes = Math.min(usedBytes * RESERVE_SHARE, RESERVE_GROWTH_BYTES_MAX);
-  const reserveBytes = COLLECTION_BYTES + Math.min(leafBytes, LEAF_BYTES_MAX) + growthBytes;
-  const keptBytes = (reserveBytes * liveBytes) / usedBytes;
-  const uncoveredBytes = Math.max(0, reserveBytes - (usedBytes - liveBytes));
-  return usableBytesOf(space) - FIXED_BYTES - (isSmall ? Math.min(keptBytes, uncoveredBytes) : keptBytes);
-}
+  const leafReserveBytes = Math.min(leafBytes, MAX_LEAF_RESERVE_BYTES);
+  const proportionalReserveBytes = Math.min(
+    usedBytes * PROPORTIONAL_RESERVE_RATIO,
+    MAX_PROPORTIONAL_RESERVE_BYTES,
+  );
+  const fullReserveBytes = COLLECTION_RESERVE_BYTES + leafReserveBytes + proportionalReserveBytes;
 
-function usableBytesOf({ roomBytes, usedBytes }: DiskSpace): number {
-  return roomBytes - usedBytes * LISTS_SHARE;
-}
-
-/** Leaves split in half, and large values take whole pages. Replacing a record copies its leaf and a neighbour. */
-function bytesOf(entries: readonly Entry[], hasKey: (key: string) => boolean): number {
-  let bytes = 0;
-  for (const entry of entries) {
-    const size = sizeOf(entry);
-    bytes += RECORD_BYTES + size + Math.min(size, PAGE_BYTES) + (hasKey(entry.key) ? 2 * PAGE_BYTES : 0);
+  // The reserve shrinks with the fraction of the file that holds data.
+  let reserveBytes = (fullReserveBytes * liveBytes) / usedBytes;
+  if (areRecordsSmall) {
+    // For small records, the free pages inside the file may count as part of the reserve instead.
+    const freePageBytes = usedBytes - liveBytes;
+    const reserveBeyondFreePagesBytes = Math.max(0, fullReserveBytes - freePageBytes);
+    reserveBytes = Math.min(reserveBytes, reserveBeyondFreePagesBytes);
   }
-  return bytes;
+
+  return computeUsableBytes(space) - FIXED_RESERVE_BYTES - reserveBytes;
 }
 
-function fitsInPage(entry: Entry): boolean {
-  return sizeOf(entry) + RECORD_BYTES <= PAGE_BYTES;
+/** Returns the free space that is left after LMDB has rewritten its lists of free pages. */
+function computeUsableBytes({ roomBytes, usedBytes }: DiskSpace): number {
+  return roomBytes - usedBytes * FREE_LIST_RATIO;
 }
 
-function sizeOf({ key, value, bytes }: Entry): number {
-  return bytes?.length ?? key.length + (value === null ? 0 : Buffer.byteLength(value));
+/** Estimates the disk space that a transaction needs for the entries. */
+function estimateDiskBytes(entries: readonly IncomingEntry[], hasKey: (key: string) => boolean): number {
+  let totalBytes = 0;
+  for (const entry of entries) {
+    const entryBytes = getEntryBytes(entry);
+    // Leaf pages are half empty after a split, and large values are rounded up to whole pages.
+    const paddingBytes = Math.min(entryBytes, PAGE_BYTES);
+    // Replacing a record copies its leaf page and a neighbouring page.
+    const copiedBytes = hasKey(entry.key) ? 2 * PAGE_BYTES : 0;
+    totalBytes += RECORD_OVERHEAD_BYTES + entryBytes + paddingBytes + copiedBytes;
+  }
+  return totalBytes;
+}
+
+function fitsInPage(entry: IncomingEntry): boolean {
+  return getEntryBytes(entry) + RECORD_OVERHEAD_BYTES <= PAGE_BYTES;
+}
+
+function getEntryBytes({ key, value, bytes }: IncomingEntry): number {
+  if (bytes !== undefined) return bytes.length;
+
+  const valueBytes = value === null ? 0 : Buffer.byteLength(value);
+  return key.length + valueBytes;
 }

@@ -1,8 +1,21 @@
 /**
- * Drives the pure core: steps it with every input and performs its effects.
+ * Connects the protocol core to the outside world. This is the main file of node/runtime.
  *
- * Effects that carry records or promises go through the group commit, which holds them until everything stepped before
- * them is durable. Heartbeats, polls, resets, timers and events carry no record and are performed at once.
+ * The core (node/protocol) is a pure state machine: each call of `step` takes an input, such as a client's write or a
+ * message from another cluster member, and returns effects, such as "store these records" or "send this message". The
+ * driver passes every input to the core, and performs the effects with the clock, the store and the lungs (the node's
+ * two transports, libp2p and HTTP).
+ *
+ * Effects that contain records or confirm a write go through the group commit, which holds them back until all earlier
+ * changes are on disk. Heartbeats, polls, connection resets, timers and events contain no records, and are performed at
+ * once.
+ *
+ * The folder holds the code that runs the core in a real process. Read these files next:
+ *
+ * - group-commit.ts decides when changes are flushed to disk.
+ * - intake.ts and fair-scheduler.ts turn the members' messages into inputs of the core.
+ * - api.ts serves the clients' requests.
+ * - lifecycle.ts starts and stops the node.
  */
 import type { Clock, BatchWriter, Logger, Lung, LungEffect, WriteAnswer } from '../ports.ts';
 import { NodeStoppingError } from '../errors.ts';
@@ -34,35 +47,39 @@ import {
   type RootAndSize,
 } from './group-commit.ts';
 
-/** The core, and the ports on which its effects are performed. */
+/** The core, and the collaborators that perform its effects. */
 export interface DriverModules {
   readonly core: Core;
   readonly batchWriter: BatchWriter;
   readonly clock: Clock;
   readonly logger: Logger;
   readonly lungs: Readonly<Partial<Record<LungName, Lung>>>;
-  /** every event of the core, in order */
+  /** Receives every event of the core, in order. */
   readonly emit: (event: LatticeEvent) => void;
-  /** ends the process when a step throws, before any caller can catch the error. Absent: the caller gets it */
+  /**
+   * Ends the process when a step throws, before any caller can catch the error. Without this function, the error is
+   * thrown to the caller.
+   */
   readonly crash?: (error: unknown) => never;
-  /** duration of a step */
+  /** Is called after each step of the core, with the duration of the step. */
   readonly stepped?: (seconds: number) => void;
-  /** duration of a flush */
+  /** Is called after each successful flush, with the duration of the flush. */
   readonly onFlushed?: (seconds: number) => void;
-  /** see `GroupCommitModules` */
-  readonly onDurable?: GroupCommitModules['onDurable'] & {};
+  /** Is called with each group of changes that has become durable. */
+  readonly onDurable?: NonNullable<GroupCommitModules['onDurable']>;
+  /** Lets tests pause or crash the node at named points of a flush. */
   readonly failpoint?: GroupCommitModules['failpoint'];
-  /** whether somebody follows the flushes through `onDurable`, so that none may be deferred */
+  /** Returns whether a client is watching changes through `onDurable`. If so, no flush is deferred. */
   readonly isWatched?: () => boolean;
-  /** see `Now` */
+  /** Returns the number of other nodes that the settings and DNS point to. Default 0. */
   readonly seeds?: () => number;
 }
 
-/** Time limits of the driver, and the options of its group commit. */
+/** The driver's timeout, and the options of its group commit. */
 export interface DriverOptions {
   /**
-   * How long an exchange of anti-entropy may take. Default 2000 ms. Then the session ends and starts again with another
-   * member.
+   * The timeout of a request for anti-entropy, in which two nodes compare and repair their states. Default 2000 ms.
+   * After a timeout, the core ends the session and starts a new session with another member.
    */
   readonly exchangeTimeoutMs: number;
   readonly groupCommit: GroupCommitOptions;
@@ -73,172 +90,204 @@ export const DRIVER_DEFAULTS: DriverOptions = {
   groupCommit: GROUP_COMMIT_DEFAULTS,
 };
 
-type Acknowledging = Extract<HeldEffect, { readonly type: 'acknowledge' | 'relay' }>;
+type AcknowledgementEffect = Extract<HeldEffect, { readonly type: 'acknowledge' | 'relay' }>;
+type PersistEffect = Extract<Effect, { readonly type: 'persist' }>;
+type HeartbeatEffect = Extract<Effect, { readonly type: 'beat' }>;
+type RequestEffect = Extract<Effect, { readonly type: 'send-request' }>;
 
-/** Gets the answer to a member's question; null: it is refused. */
-type Told = (reply: SyncReply | null) => void;
+/** Receives the core's reply to a member's request, or null if the request is refused. */
+type ReplyCallback = (reply: SyncReply | null) => void;
 
-interface Write {
-  readonly resolve: (answer: WriteAnswer) => void;
+/** The functions that settle the promise of an unfinished write. */
+interface PendingWrite {
+  readonly resolve: (result: WriteAnswer) => void;
   readonly reject: (error: Error) => void;
 }
 
-/** The only caller of `Core.step` in a node. It owns the timers, and the writes and questions that await answers. */
+/**
+ * The only caller of `Core.step` in a node. The driver owns the core's timers, the unfinished writes, and the members'
+ * requests that wait for a response.
+ */
 export class Driver {
-  readonly #modules: DriverModules;
+  readonly #dependencies: DriverModules;
   readonly #options: DriverOptions;
   readonly #groupCommit: GroupCommit;
-  readonly #timers = new Map<TimerName, () => void>();
+  /** For each running timer, the function that cancels it. */
+  readonly #cancelTimerByName = new Map<TimerName, () => void>();
   /**
-   * Each entry is emptied when it is answered. V8 keeps the outgrown tables of a busy map until a full collection, and
-   * they would keep every request alive that they name.
+   * The unfinished writes by request id.
+   *
+   * Each write is wrapped in an object that is set to null when the write finishes. Deleting the map entry is not
+   * enough: V8 keeps the old hash tables of a busy map until the next full garbage collection, and those tables would
+   * keep every request that they refer to alive.
    */
-  readonly #writes = new Map<number, { write: Write | null }>();
-  readonly #answers = new Map<number, Told>();
-  /** questions that brought records: their answer says that these are durable */
-  readonly #offers = new Set<number>();
+  readonly #pendingWrites = new Map<number, { write: PendingWrite | null }>();
+  /** The callbacks of the members' requests that have no response yet, by exchange id. */
+  readonly #replyCallbacks = new Map<number, ReplyCallback>();
+  /** The exchange ids of the requests that brought records. A response confirms that those records are durable. */
+  readonly #exchangesWithRecords = new Set<number>();
   readonly #changeListeners = new Set<(keys: Iterable<string>) => void>();
-  #nextRequest = 1;
-  #nextExchange = 1;
-  #acceptsWrites = true;
-  /** called whenever the last waiting write gets its answer */
-  #onWritesAnswered = (): void => undefined;
+  #nextRequestId = 1;
+  #nextExchangeId = 1;
+  #isAcceptingWrites = true;
+  /** Is called whenever the last pending write finishes. */
+  #onAllWritesFinished = (): void => undefined;
   #isStopping = false;
 
-  constructor(modules: DriverModules, options: DriverOptions) {
-    this.#modules = modules;
+  constructor(dependencies: DriverModules, options: DriverOptions) {
+    this.#dependencies = dependencies;
     this.#options = options;
     this.#groupCommit = new GroupCommit(
       {
-        ...modules,
+        ...dependencies,
         step: (writes) => this.dispatch({ type: 'write', writes }),
         perform: (effect) => this.#send(effect),
-        performDurable: (effect) => this.#sendDurable(effect),
-        refuse: (request, failure) => this.#removeWrite(request)?.reject(failure),
+        performDurable: (effect) => this.#sendWithoutUnflushedRecords(effect),
+        refuse: (requestId, failure) => this.#takePendingWrite(requestId)?.reject(failure),
       },
       options.groupCommit,
     );
   }
 
-  /** False from the moment a stop begins. */
+  /** Becomes false as soon as the node begins to stop. */
   get acceptsWrites(): boolean {
-    return this.#acceptsWrites;
+    return this.#isAcceptingWrites;
   }
 
-  /** Why the store refuses writes; null when it accepts them. Nothing was acknowledged since the failure. */
+  /**
+   * The error with which the store refuses writes, or null if the store accepts them. The node acknowledges nothing
+   * while the failure lasts.
+   */
   get failure(): Error | null {
     return this.#groupCommit.failure;
   }
 
-  /** See `GroupCommit.backlogBytes`. */
+  /** The approximate size of the records that wait for the next flush. */
   get backlogBytes(): number {
     return this.#groupCommit.backlogBytes;
   }
 
+  /** Returns the current time and the other outside facts that the core receives with every input. */
   now(): Now {
-    const { clock } = this.#modules;
+    const { clock } = this.#dependencies;
     return {
       wallMs: clock.wallMs(),
       monotonicMs: clock.monotonicMs(),
       isStoreFailing: this.failure !== null,
-      seeds: this.#modules.seeds?.() ?? 0,
+      seeds: this.#dependencies.seeds?.() ?? 0,
     };
   }
 
+  /** Passes an input to the core, and performs the resulting effects. */
   dispatch(input: Input): void {
     try {
       this.#step(input);
     } catch (error) {
-      this.#modules.crash?.(error);
+      this.#dependencies.crash?.(error);
       throw error;
     }
   }
 
   #step(input: Input): void {
-    const startedAt = performance.now();
-    if (input.type === 'request-received' && recordsOf(input.message).length > 0)
-      this.#offers.add(input.exchange);
-    const effects = this.#modules.core.step(input, this.now());
-    this.#modules.stepped?.((performance.now() - startedAt) / 1000);
-    let changes: Extract<Effect, { readonly type: 'persist' }> | null = null;
+    const startedAtMs = performance.now();
+    if (input.type === 'request-received' && recordsOf(input.message).length > 0) {
+      this.#exchangesWithRecords.add(input.exchange);
+    }
+    const effects = this.#dependencies.core.step(input, this.now());
+    this.#dependencies.stepped?.((performance.now() - startedAtMs) / 1000);
+
+    let persistEffect: PersistEffect | null = null;
     for (const effect of effects) {
-      if (effect.type === 'persist') changes = effect;
+      if (effect.type === 'persist') persistEffect = effect;
       this.#perform(effect, input);
     }
-    if (changes === null || this.#changeListeners.size === 0) return;
-    const keys = changes.before.map(([key]) => key);
-    for (const listener of this.#changeListeners) listener(keys);
+
+    if (persistEffect === null || this.#changeListeners.size === 0) return;
+    const changedKeys = persistEffect.before.map(([key]) => key);
+    for (const listener of this.#changeListeners) listener(changedKeys);
   }
 
-  /** Resolves when the records are durable here. */
+  /** Submits a client's write. A successful write resolves only when its records are on this node's disk. */
   write(
     entries: readonly WriteEntry[],
     precondition: Precondition | null,
     acks: AckDemand | null = null,
     deadlineMs?: number,
   ): Promise<WriteAnswer> {
-    return this.#write({ entries, precondition, acks, deadlineMs });
+    return this.#submitWrite({ entries, precondition, acks, deadlineMs });
   }
 
-  /** Writes a signed record saying that this node stops, and waits as for any write. */
+  /** Writes a signed record which announces that this node stops or leaves. Resolves like any other write. */
   announceShutdown(shutdown: ShutdownNotice, acks: AckDemand): Promise<WriteAnswer> {
-    return this.#write({ entries: [], precondition: null, acks, shutdown });
+    return this.#submitWrite({ entries: [], precondition: null, acks, shutdown });
   }
 
-  /** Writes a signed record of an operator's verdict about other members. */
+  /** Writes a signed record of an operator's decision to admit or remove other members. */
   judge(verdict: MemberVerdict): Promise<WriteAnswer> {
-    return this.#write({ entries: [], precondition: null, acks: null, verdict });
+    return this.#submitWrite({ entries: [], precondition: null, acks: null, verdict });
   }
 
-  /** Signs where this node's audit log ends. */
+  /** Writes a signed record that identifies the last line of this node's audit log. */
   auditEndsWith(auditEnd: string): Promise<WriteAnswer> {
-    return this.#write({ entries: [], precondition: null, acks: null, auditEnd });
+    return this.#submitWrite({ entries: [], precondition: null, acks: null, auditEnd });
   }
 
-  /** Assigns a number to a member's question. `told` gets the core's answer once it is safe to send. */
-  expectAnswer(told: Told): number {
-    const exchange = this.#nextExchange++;
-    this.#answers.set(exchange, told);
-    return exchange;
+  /**
+   * Registers a member's request before it is dispatched to the core.
+   *
+   * @param onReply receives the core's reply as soon as the reply is safe to send
+   * @returns the exchange id, which links the request to its reply
+   */
+  expectAnswer(onReply: ReplyCallback): number {
+    const exchangeId = this.#nextExchangeId;
+    this.#nextExchangeId += 1;
+    this.#replyCallbacks.set(exchangeId, onReply);
+    return exchangeId;
   }
 
-  /** See `GroupCommit.flushed`. When it is false, `durable` returns what may be shown. */
+  /**
+   * Expedites the next flush, and waits until all changes so far are on disk. Returns a promise only if it has to wait.
+   *
+   * @returns false if the store refuses writes. Readers must then use `readDurableKey` instead of the core's state.
+   */
   flushed(): boolean | Promise<boolean> {
     return this.#groupCommit.flushed();
   }
 
-  /** See `GroupCommit.hurry`. */
+  /** Makes sure that the flush of the changes so far is not deferred. */
   hurry(): void {
     this.#groupCommit.hurry();
   }
 
-  /** See `GroupCommit.eventuallyFlushed`. */
+  /** Waits like `waitForFlush`, but does not expedite a deferred flush. */
   eventuallyFlushed(): boolean | Promise<boolean> {
     return this.#groupCommit.eventuallyFlushed();
   }
 
-  /** See `GroupCommit.durableState`. */
+  /** The Merkle root and size of the state on disk. See `GroupCommit.durableState`. */
   get durableState(): RootAndSize {
     return this.#groupCommit.durableState;
   }
 
-  /** A key as the disk has it. */
+  /** Returns the state of a key on disk, without the changes that have not been flushed yet. */
   durable(key: string): Seen {
     return seenOf(key, this.#groupCommit.durable(key));
   }
 
-  /** Whether the last change of this key is durable. */
+  /** Returns whether the last change of this key is on disk. */
   isDurable(key: string): boolean {
     return this.#groupCommit.isDurable(key);
   }
 
-  /** Keys whose last change is not durable. */
+  /** Lists the keys whose last change is not on disk yet. */
   unflushedKeys(): readonly string[] {
     return this.#groupCommit.unflushedKeys();
   }
 
   /**
-   * @param listener called with the changed keys after every step that changed records, before they are durable
+   * Subscribes to changes of the state in memory.
+   *
+   * @param listener is called with the changed keys after every step that changed records, before they are durable
    * @returns a function that unsubscribes
    */
   onChange(listener: (keys: Iterable<string>) => void): () => void {
@@ -246,178 +295,247 @@ export class Driver {
     return () => this.#changeListeners.delete(listener);
   }
 
-  /** Accepts no more writes, and waits up to `limitMs` for the answers of the others. Timers go on: `w=` needs them. */
-  async finishWrites(limitMs: number): Promise<void> {
-    this.#acceptsWrites = false;
-    if (this.#writes.size === 0) return;
+  /**
+   * Stops accepting writes, and waits up to `timeoutMs` for the pending writes to finish. The core's timers keep
+   * running, because writes that wait for other members' acknowledgements need them.
+   */
+  async finishWrites(timeoutMs: number): Promise<void> {
+    this.#isAcceptingWrites = false;
+    if (this.#pendingWrites.size === 0) return;
+
     const { promise, resolve } = Promise.withResolvers<void>();
-    this.#onWritesAnswered = resolve;
-    await promise.finally(this.#modules.clock.after(limitMs, resolve));
+    this.#onAllWritesFinished = resolve;
+    const cancelTimeout = this.#dependencies.clock.after(timeoutMs, resolve);
+    await promise.finally(cancelTimeout);
   }
 
-  /** Accepts no more writes, makes durable what was stepped and performs its effects, then ends the timers. */
-  async stop(drainMs: number): Promise<void> {
-    this.#acceptsWrites = false;
+  /**
+   * Stops accepting writes, and waits up to `drainTimeoutMs` until the remaining changes are on disk and their effects
+   * are performed. Then cancels the timers and rejects everything that is still pending.
+   */
+  async stop(drainTimeoutMs: number): Promise<void> {
+    this.#isAcceptingWrites = false;
     this.#isStopping = true;
     this.#groupCommit.stop();
+    // Fire the gossip timer early, so that the core sends the records that it has collected for its next message.
     this.dispatch({ type: 'timer', timer: 'gossip' });
-    let cancel = (): void => {};
-    const tooLate = new Promise<void>((resolve) => {
-      cancel = this.#modules.clock.after(drainMs, resolve);
-    });
-    await Promise.race([this.flushed(), tooLate]);
-    cancel();
-    for (const stop of this.#timers.values()) stop();
-    this.#timers.clear();
-    for (const { write } of this.#writes.values())
+
+    const timeout = Promise.withResolvers<void>();
+    const cancelTimeout = this.#dependencies.clock.after(drainTimeoutMs, timeout.resolve);
+    await Promise.race([this.flushed(), timeout.promise]);
+    cancelTimeout();
+
+    for (const cancelTimer of this.#cancelTimerByName.values()) cancelTimer();
+    this.#cancelTimerByName.clear();
+
+    for (const { write } of this.#pendingWrites.values()) {
       write?.reject(new NodeStoppingError({ mayBeWritten: true }));
-    this.#writes.clear();
-    for (const told of this.#answers.values()) told(null);
-    this.#answers.clear();
-    this.#offers.clear();
+    }
+    this.#pendingWrites.clear();
+
+    for (const onReply of this.#replyCallbacks.values()) onReply(null);
+    this.#replyCallbacks.clear();
+    this.#exchangesWithRecords.clear();
   }
 
-  #write(write: Omit<WriteRequest, 'request'>): Promise<WriteAnswer> {
+  #submitWrite(write: Omit<WriteRequest, 'request'>): Promise<WriteAnswer> {
     return new Promise((resolve, reject) => {
-      if (!this.#acceptsWrites) throw new NodeStoppingError({ mayBeWritten: false });
+      if (!this.#isAcceptingWrites) throw new NodeStoppingError({ mayBeWritten: false });
       if (this.failure !== null) throw this.failure;
-      const request = this.#nextRequest++;
-      this.#writes.set(request, { write: { resolve, reject } });
-      this.#groupCommit.write({ request, ...write });
+
+      const requestId = this.#nextRequestId;
+      this.#nextRequestId += 1;
+      this.#pendingWrites.set(requestId, { write: { resolve, reject } });
+      this.#groupCommit.write({ request: requestId, ...write });
     });
   }
 
-  #removeWrite(request: number): Write | null {
-    const entry = this.#writes.get(request);
-    if (entry === undefined) return null;
-    const { write } = entry;
-    entry.write = null;
-    this.#writes.delete(request);
-    if (this.#writes.size === 0) this.#onWritesAnswered();
+  /** Removes a pending write and returns it, or returns null if the write has already finished. */
+  #takePendingWrite(requestId: number): PendingWrite | null {
+    const wrapper = this.#pendingWrites.get(requestId);
+    if (wrapper === undefined) return null;
+
+    const { write } = wrapper;
+    wrapper.write = null;
+    this.#pendingWrites.delete(requestId);
+    if (this.#pendingWrites.size === 0) this.#onAllWritesFinished();
     return write;
   }
 
-  #perform(effect: Effect, cause: Input): void {
+  /** Performs an effect at once, or passes it to the group commit. `input` is the input that caused the effect. */
+  #perform(effect: Effect, input: Input): void {
     switch (effect.type) {
-      case 'persist':
-        return this.#groupCommit.persist(
-          effect,
-          cause.type === 'gossip' && this.#modules.isWatched?.() !== true,
-        );
+      case 'persist': {
+        // Records that arrive by gossip are already on their author's disk, so only a watcher would wait for them.
+        const canDeferFlush = input.type === 'gossip' && this.#dependencies.isWatched?.() !== true;
+        this.#groupCommit.persist(effect, canDeferFlush);
+        return;
+      }
       case 'reply':
-        return cause.type === 'write'
-          ? this.#groupCommit.release(effect)
-          : this.#groupCommit.releaseLate(effect);
+        // A reply that a later input causes, such as a member's acknowledgement, belongs to an earlier write.
+        if (input.type === 'write') this.#groupCommit.release(effect);
+        else this.#groupCommit.releaseLate(effect);
+        return;
       case 'publish':
       case 'acknowledge':
       case 'relay':
       case 'send-request':
       case 'send-response':
-        return this.#groupCommit.release(effect);
-      case 'beat': {
-        // Members take a heartbeat's root as stored, so it may be ahead of the disk by one flush only.
-        this.#groupCommit.hurry();
-        if (this.failure === null) return this.#lung('p2p', effect);
-        // While the store refuses writes we may not claim to have seen anything.
-        const beacon = { ...effect.beacon, root: this.durableState.root, vector: null };
-        return this.#lung('p2p', { ...effect, beacon });
-      }
+        this.#groupCommit.release(effect);
+        return;
+      case 'beat':
+        this.#sendHeartbeat(effect);
+        return;
       case 'view':
-        return this.#lung('p2p', effect);
+        this.#performOnLung('p2p', effect);
+        return;
       case 'poll':
+        // Like a heartbeat, a poll contains this node's Merkle root.
         this.#groupCommit.hurry();
-        return this.#lung('http', effect);
+        this.#performOnLung('http', effect);
+        return;
       case 'reset':
-        return this.#lung(effect.lung, { type: 'reset', peer: effect.peer });
+        this.#performOnLung(effect.lung, { type: 'reset', peer: effect.peer });
+        return;
       case 'timer':
-        return this.#setTimer(effect.timer, effect.afterMs);
+        this.#setTimer(effect.timer, effect.afterMs);
+        return;
       case 'emit':
         if (effect.event.type === 'collected') this.#groupCommit.markPurge();
-        return this.#modules.emit(effect.event);
+        this.#dependencies.emit(effect.event);
+        return;
     }
   }
 
-  /** Performs an effect whose records are durable. */
+  #sendHeartbeat(effect: HeartbeatEffect): void {
+    // Members assume that the state behind a heartbeat's Merkle root is on disk. The root may therefore be ahead of the
+    // disk by one flush at most.
+    this.#groupCommit.hurry();
+    if (this.failure === null) {
+      this.#performOnLung('p2p', effect);
+      return;
+    }
+
+    // While the store refuses writes, the heartbeat has the root of the state on disk. It has no version vector (the
+    // summary of the records that this node has seen), because the vector would include unflushed records.
+    const beacon = { ...effect.beacon, root: this.durableState.root, vector: null };
+    this.#performOnLung('p2p', { ...effect, beacon });
+  }
+
+  /** Performs an effect that the group commit has released because its records are durable. */
   #send(effect: HeldEffect): void {
     switch (effect.type) {
-      case 'reply':
-        this.#removeWrite(effect.request)?.resolve({ ...effect.outcome, root: this.durableState.root });
+      case 'reply': {
+        const write = this.#takePendingWrite(effect.request);
+        write?.resolve({ ...effect.outcome, root: this.durableState.root });
         return;
+      }
       case 'send-response':
-        return this.#answer(effect.exchange, effect.message);
+        this.#respond(effect.exchange, effect.message);
+        return;
       case 'publish': {
-        const bytes = this.#encoded(() => encodeBatch(effect.records, effect.awaited));
-        if (bytes !== null) this.#lung('p2p', { type: 'publish', bytes });
+        const bytes = this.#tryEncode(() => encodeBatch(effect.records, effect.awaited));
+        if (bytes !== null) this.#performOnLung('p2p', { type: 'publish', bytes });
         return;
       }
       case 'acknowledge':
-        return this.#lung('p2p', { ...effect, bytes: encodeAcknowledgement(effect) });
+        this.#performOnLung('p2p', { ...effect, bytes: encodeAcknowledgement(effect) });
+        return;
       case 'relay':
-        return this.#lung('p2p', { type: 'acknowledge', peer: effect.peer, bytes: encodeRelayed(effect) });
-      case 'send-request': {
-        const bytes = this.#encoded(() => encodeRequest(effect.message));
-        if (bytes === null) return this.#unasked(effect, 'too_large');
-        const { peer, lung, exchange } = effect;
-        const timeoutMs = this.#options.exchangeTimeoutMs;
-        return this.#lung(lung, { type: 'send-request', peer, exchange, bytes, timeoutMs });
-      }
+        this.#performOnLung('p2p', { type: 'acknowledge', peer: effect.peer, bytes: encodeRelayed(effect) });
+        return;
+      case 'send-request':
+        this.#sendRequest(effect);
+        return;
     }
   }
 
-  /** Performs an effect without the records that are not durable. A member that offered records is refused. */
-  #sendDurable(effect: RecordEffect | Acknowledging): void {
-    if (effect.type === 'acknowledge' || effect.type === 'relay') return;
-    if (effect.type === 'send-response' && this.#offers.has(effect.exchange))
-      return this.#answer(effect.exchange, null);
-    const told = withoutUndurable(withRoot(effect, this.durableState.root), this.#groupCommit.undurable());
-    if (told !== null) this.#send(told);
-    else if (effect.type === 'send-request') this.#unasked(effect, 'not_durable');
+  #sendRequest(effect: RequestEffect): void {
+    const bytes = this.#tryEncode(() => encodeRequest(effect.message));
+    if (bytes === null) {
+      this.#reportUnsentRequest(effect, 'too_large');
+      return;
+    }
+
+    const { peer, lung, exchange } = effect;
+    const timeoutMs = this.#options.exchangeTimeoutMs;
+    this.#performOnLung(lung, { type: 'send-request', peer, exchange, bytes, timeoutMs });
   }
 
-  /** Reports an unsent question to the core as unanswered. It does so in a later turn, as a lung would. */
-  #unasked({ peer, lung, exchange }: Effect & { type: 'send-request' }, reason: string): void {
+  /**
+   * Performs as much of an effect as is safe while the store refuses writes. The node then acknowledges nothing,
+   * refuses requests that brought records, and sends no record that is not on disk.
+   */
+  #sendWithoutUnflushedRecords(effect: RecordEffect | AcknowledgementEffect): void {
+    if (effect.type === 'acknowledge' || effect.type === 'relay') return;
+    if (effect.type === 'send-response' && this.#exchangesWithRecords.has(effect.exchange)) {
+      this.#respond(effect.exchange, null);
+      return;
+    }
+
+    const effectWithDurableRoot = withRoot(effect, this.durableState.root);
+    const safeEffect = withoutUndurable(effectWithDurableRoot, this.#groupCommit.undurable());
+    if (safeEffect !== null) this.#send(safeEffect);
+    else if (effect.type === 'send-request') this.#reportUnsentRequest(effect, 'not_durable');
+  }
+
+  /** Reports to the core that a request has failed. Like a lung, it does so in a later turn of the event loop. */
+  #reportUnsentRequest({ peer, lung, exchange }: RequestEffect, reason: string): void {
     setImmediate(() => this.dispatch({ type: 'request-failed', peer, lung, exchange, reason }));
   }
 
-  #answer(exchange: number, reply: SyncReply | null): void {
-    const told = this.#answers.get(exchange);
-    this.#answers.delete(exchange);
-    this.#offers.delete(exchange);
-    told?.(reply);
+  /** Passes the reply to the callback of a member's request. A null reply refuses the request. */
+  #respond(exchangeId: number, reply: SyncReply | null): void {
+    const onReply = this.#replyCallbacks.get(exchangeId);
+    this.#replyCallbacks.delete(exchangeId);
+    this.#exchangesWithRecords.delete(exchangeId);
+    onReply?.(reply);
   }
 
-  /** @returns null when no lung could carry the message: the message is dropped, and the node keeps running */
-  #encoded(encode: () => Uint8Array): Uint8Array | null {
+  /**
+   * Encodes a message, or returns null if the message exceeds the limits of the wire format. Such a message is dropped,
+   * and the node keeps running.
+   */
+  #tryEncode(encode: () => Uint8Array): Uint8Array | null {
     try {
       return encode();
     } catch (error) {
       if (!(error instanceof CodecError)) throw error;
-      this.#modules.logger.error('a message was not sent because it cannot be encoded', {
+      this.#dependencies.logger.error('a message was not sent because it cannot be encoded', {
         reason: error.reason,
       });
       return null;
     }
   }
 
-  #lung(name: LungName, effect: LungEffect): void {
-    this.#modules.lungs[name]?.perform(effect);
+  /** Passes an effect to a lung. Does nothing if that lung is disabled. */
+  #performOnLung(lungName: LungName, effect: LungEffect): void {
+    this.#dependencies.lungs[lungName]?.perform(effect);
   }
 
-  #setTimer(timer: TimerName, afterMs: number | null): void {
-    this.#timers.get(timer)?.();
-    this.#timers.delete(timer);
-    if (afterMs === null || this.#isStopping) return;
-    const cancel = this.#modules.clock.after(afterMs, () => {
+  /** Starts a timer, which replaces any running timer of the same name. A null delay only cancels the timer. */
+  #setTimer(timer: TimerName, delayMs: number | null): void {
+    const cancelPreviousTimer = this.#cancelTimerByName.get(timer);
+    cancelPreviousTimer?.();
+    this.#cancelTimerByName.delete(timer);
+    if (delayMs === null || this.#isStopping) return;
+
+    const cancelTimer = this.#dependencies.clock.after(delayMs, () => {
       const fire = (): void => {
-        if (this.#timers.get(timer) !== cancel) return;
-        this.#timers.delete(timer);
+        const isCancelledOrReplaced = this.#cancelTimerByName.get(timer) !== cancelTimer;
+        if (isCancelledOrReplaced) return;
+
+        this.#cancelTimerByName.delete(timer);
         this.dispatch({ type: 'timer', timer });
       };
-      // Otherwise collection outruns the disk, and clients' writes wait in flushes of thousands of tombstones.
-      const flushed = timer === 'collect' ? this.flushed() : true;
-      if (typeof flushed === 'boolean') fire();
-      else void flushed.then(() => setImmediate(fire));
+
+      // The timer that garbage-collects tombstones (the records of deletes) first waits for the disk. Collection would
+      // otherwise outrun the disk, and clients' writes would wait in flushes with thousands of tombstones.
+      const flushResult = timer === 'collect' ? this.flushed() : true;
+      const mustWaitForFlush = typeof flushResult !== 'boolean';
+      if (mustWaitForFlush) void flushResult.then(() => setImmediate(fire));
+      else fire();
     });
-    this.#timers.set(timer, cancel);
+    this.#cancelTimerByName.set(timer, cancelTimer);
   }
 }

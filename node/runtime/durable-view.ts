@@ -1,8 +1,12 @@
 /**
- * What may be shown while the store refuses writes, so that nobody waits for a disk that may stay full for hours, and
- * nobody sees what a crash could undo. Readers see each key as the disk has it. Members get no record that is not
- * durable, and no version vector: from a dot in the vector without its record they would conclude that the record was
- * replaced.
+ * Limits what the node reveals while its store refuses writes. The state in memory is then ahead of the state on disk.
+ * Nobody should wait for a disk that may stay full for hours, and nobody should see data that a crash could undo. The
+ * driver (driver.ts) and the readers therefore use the functions of this file to show only the state on disk:
+ *
+ * - Clients see each key as it is on disk.
+ * - Other cluster members receive no record that is not on disk.
+ * - Other members receive no version vector (the summary of the records that this node has seen). If the vector named a
+ *   record that the node does not send, a member would conclude that a later write has replaced that record.
  */
 import type { Effect } from '../protocol/inputs-effects.ts';
 import type { Digest, RecordId } from '../protocol/ids.ts';
@@ -11,64 +15,92 @@ import { versionOf, viewOf, type KeyView } from '../protocol/state/key-view.ts';
 import { VersionVector } from '../protocol/state/version-vector.ts';
 import { recordsOf } from '../protocol/sync/messages.ts';
 
-/** A key at one moment. */
+const EMPTY_VERSION_VECTOR = new VersionVector();
+
+/** The state of a key at one moment. */
 export interface Seen {
+  /** The key's winning record and the concurrent records that lost to it, or null if the key has no records. */
   readonly view: KeyView | null;
+  /** The version that clients see, or null if the key has no value. */
   readonly version: string | null;
 }
 
-/** @param live the key's live records at that moment */
-export function seenOf(key: string, live: readonly SignedRecord[]): Seen {
-  return { view: viewOf(key, live), version: versionOf(live) };
+/** Creates the snapshot of a key from its live records, which are the records that no later write has replaced. */
+export function seenOf(key: string, liveRecords: readonly SignedRecord[]): Seen {
+  return { view: viewOf(key, liveRecords), version: versionOf(liveRecords) };
 }
 
-/** Effects that carry records, or wait for them. */
+/** An effect of the protocol core that sends a message which may contain records. */
 export type RecordEffect = Extract<Effect, { readonly type: 'publish' | 'send-request' | 'send-response' }>;
 
-/** The effect with the root that the disk has. From an equal root, a member concludes that its records are stored. */
+type RequestEffect = Extract<RecordEffect, { readonly type: 'send-request' }>;
+type ResponseEffect = Extract<RecordEffect, { readonly type: 'send-response' }>;
+
+/**
+ * Returns a copy of the effect whose message has the given Merkle root. Messages without a root stay unchanged. The
+ * caller passes the root of the state on disk, because a member with an equal root concludes that this node has stored
+ * the member's records.
+ */
 export function withRoot(effect: RecordEffect, root: Digest): RecordEffect {
+  // Requests and responses are handled in separate statements so that TypeScript can narrow the message type.
   if (effect.type === 'send-request') return { ...effect, message: { ...effect.message, root } };
   if (effect.type === 'publish' || effect.message.type === 'refused') return effect;
   return { ...effect, message: { ...effect.message, root } };
 }
 
-/** The effect without the records that are not durable; null when nothing is left to tell. */
+/** Returns the effect without the records that are not on disk, or null if the message must not be sent at all. */
 export function withoutUndurable(
   effect: RecordEffect,
-  undurable: ReadonlySet<RecordId>,
+  unflushedIds: ReadonlySet<RecordId>,
 ): RecordEffect | null {
-  const durable = <R extends SignedRecord>(records: readonly R[]): readonly R[] =>
-    records.filter(({ id }) => !undurable.has(id));
   switch (effect.type) {
     case 'publish': {
-      const records = durable(effect.records);
+      const records = selectDurableRecords(effect.records, unflushedIds);
       return records.length === 0 ? null : { ...effect, records };
     }
-    case 'send-request': {
-      const { message } = effect;
-      if (message.type === 'delta')
-        return { ...effect, message: { ...message, records: durable(message.records) } };
-      // Without its records the question would be answered as if they had been accepted.
-      const offered = recordsOf(message);
-      return durable(offered).length < offered.length ? null : effect;
-    }
-    case 'send-response': {
-      const { message } = effect;
-      switch (message.type) {
-        case 'missing': {
-          const records = durable(message.records);
-          return { ...effect, message: { ...message, vector: CLAIM_NOTHING, records } };
-        }
-        case 'transferred':
-          return { ...effect, message: { ...message, records: durable(message.records) } };
-        // From our live records the member would conclude that everything else was replaced.
-        case 'differences':
-          return { ...effect, message: { type: 'refused', reason: 'not_durable' } };
-        case 'refused':
-          return effect;
-      }
-    }
+    case 'send-request':
+      return restrictRequest(effect, unflushedIds);
+    case 'send-response':
+      return restrictResponse(effect, unflushedIds);
   }
 }
 
-const CLAIM_NOTHING = new VersionVector();
+function restrictRequest(effect: RequestEffect, unflushedIds: ReadonlySet<RecordId>): RequestEffect | null {
+  const { message } = effect;
+  if (message.type === 'delta') {
+    const records = selectDurableRecords(message.records, unflushedIds);
+    return { ...effect, message: { ...message, records } };
+  }
+
+  // Other requests are sent completely or not at all. If some records were left out, the response would look as if the
+  // member had accepted those records too.
+  const hasUnflushedRecords = recordsOf(message).some(({ id }) => unflushedIds.has(id));
+  return hasUnflushedRecords ? null : effect;
+}
+
+function restrictResponse(effect: ResponseEffect, unflushedIds: ReadonlySet<RecordId>): ResponseEffect {
+  const { message } = effect;
+  switch (message.type) {
+    case 'missing': {
+      const records = selectDurableRecords(message.records, unflushedIds);
+      return { ...effect, message: { ...message, vector: EMPTY_VERSION_VECTOR, records } };
+    }
+    case 'transferred': {
+      const records = selectDurableRecords(message.records, unflushedIds);
+      return { ...effect, message: { ...message, records } };
+    }
+    case 'differences':
+      // This response lists the live records in memory. The member would conclude that all other records were replaced,
+      // so the request is refused instead.
+      return { ...effect, message: { type: 'refused', reason: 'not_durable' } };
+    case 'refused':
+      return effect;
+  }
+}
+
+function selectDurableRecords(
+  records: readonly SignedRecord[],
+  unflushedIds: ReadonlySet<RecordId>,
+): readonly SignedRecord[] {
+  return records.filter(({ id }) => !unflushedIds.has(id));
+}

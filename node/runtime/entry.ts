@@ -1,4 +1,10 @@
-/** What readers see of a key: its value with version, author and siblings. */
+/**
+ * Converts the records of a key into the entry that clients read: the value with its version, author and siblings.
+ * Single reads, listings and watches all use this file.
+ *
+ * A key has several live (not yet replaced) records if it was written concurrently. One of them is the winner, and the
+ * others are its siblings. A record whose value is null is a tombstone, which marks a delete.
+ */
 import { NodeHealingError } from '../errors.ts';
 import type { ReadEntry } from '../ports.ts';
 import { contenders, summaryOf } from '../protocol/state/key-view.ts';
@@ -6,50 +12,63 @@ import { isWhole } from '../protocol/state/memory/bodies.ts';
 import type { SignedRecord } from '../protocol/state/record.ts';
 import { seenOf, type Seen } from './durable-view.ts';
 
-/** Entries of records without siblings: they never change, so each is made once for all readers. */
-const entries = new WeakMap<SignedRecord, ReadEntry>();
+/** An error message shows at most this many characters of a key. */
+const MAX_KEY_CHARS_IN_ERROR = 80;
 
-/** As `entryOf`, faster for a record without siblings that was read before. */
-export function entryIn(key: string, live: readonly SignedRecord[]): ReadEntry | null {
-  const known = live.length === 1 && live[0] !== undefined ? entries.get(live[0]) : undefined;
-  return known ?? entryOf(seenOf(key, live));
+/** The entries of records without siblings. Such an entry never changes, so all readers share one object. */
+const entryCache = new WeakMap<SignedRecord, ReadEntry>();
+
+/**
+ * Returns the entry for a key's live records, as `toReadEntry` does for a snapshot. This function is faster for a
+ * record without siblings that has been read before.
+ */
+export function entryIn(key: string, liveRecords: readonly SignedRecord[]): ReadEntry | null {
+  const onlyRecord = liveRecords.length === 1 ? liveRecords[0] : undefined;
+  const cachedEntry = onlyRecord === undefined ? undefined : entryCache.get(onlyRecord);
+  return cachedEntry ?? entryOf(seenOf(key, liveRecords));
 }
 
-/** A key as a client sees it; null: it has nothing to show. */
+/**
+ * Returns the entry that a client sees for a key, or null if the key has neither a value nor a conflict.
+ *
+ * @throws NodeHealingError if the store has lost one of the key's values
+ */
 export function entryOf({ view, version }: Seen): ReadEntry | null {
   if (view === null) return null;
+
   const { winner } = view;
   const siblings = contenders(view.siblings);
   assertWhole(winner);
   siblings.forEach(assertWhole);
+
   if (siblings.length === 0) {
     // A tombstone without siblings leaves nothing to show.
     if (winner.value === null) return null;
-    const known = entries.get(winner);
-    if (known !== undefined) return known;
+    const cachedEntry = entryCache.get(winner);
+    if (cachedEntry !== undefined) return cachedEntry;
   }
+
   const { key, value, expiresAt, id, dot, stamp } = winner;
   const entry: ReadEntry = {
     key,
     value,
+    // A deleted key has no version. If it is shown because of its siblings, the id of the tombstone is used.
     version: version ?? id,
     author: dot.author,
     timestamp: stamp.wallMs,
     siblings: siblings.map(summaryOf),
-    ...(expiresAt !== undefined && { expiresAt }),
+    ...(expiresAt === undefined ? undefined : { expiresAt }),
   };
-  if (siblings.length === 0) entries.set(winner, entry);
+  if (siblings.length === 0) entryCache.set(winner, entry);
   return entry;
 }
 
-/** @throws NodeHealingError where the store lost the value of this record */
+/** Throws a `NodeHealingError` if the store has lost the value of this record. */
 export function assertWhole(record: SignedRecord): void {
   if (isWhole(record)) return;
-  const key = JSON.stringify(record.key.slice(0, KEY_CHARS_MAX));
+
+  const quotedKey = JSON.stringify(record.key.slice(0, MAX_KEY_CHARS_IN_ERROR));
   throw new NodeHealingError(
-    `the value of the key ${key} is damaged in the store; waiting for a member that has it`,
+    `the value of the key ${quotedKey} is damaged in the store; waiting for a member that has it`,
   );
 }
-
-/** Characters of a key in an error. */
-const KEY_CHARS_MAX = 80;

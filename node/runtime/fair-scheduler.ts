@@ -1,33 +1,43 @@
 /**
- * Shares the main thread between the peers that send messages (ADR 43). Bytes are a poor measure of a message: a
- * question of 40 bytes can ask for megabytes of records, which takes 80 ms. So the scheduler counts processor time.
+ * Shares the main thread fairly between the peers that send messages to this node (see ADR 43). intake.ts submits the
+ * incoming messages to this scheduler. The scheduler measures processor time, because a message's size says little
+ * about its cost: a request of 40 bytes can fetch megabytes of records, which takes 80 ms.
  *
- * Each sender has a bounded inbox, whose messages are handled one at a time, in order. Handling a message is a task
- * that yields every few milliseconds. The inbox that has used the least time runs next, so a flood delays only its
- * sender. All inboxes together get one time slice in each turn of the event loop. Heartbeats, timers and clients run
- * between two slices.
+ * Waiting messages are kept in bounded inboxes. The messages of one inbox are handled one at a time, in order. Each
+ * message is handled by a task, which is a generator that yields every few milliseconds. The inbox that has used the
+ * least processor time runs next, so a flood of messages delays only its sender.
  *
- * A question waits for the disk and a page takes long, so neither may hold up fresh records. An inbox therefore has
- * three lanes, which are scheduled separately.
+ * All inboxes together get one time slice in each turn (iteration) of the event loop. Heartbeats, timers and clients'
+ * requests run between two slices.
  *
- * @see Goyal, Vin, Cheng, "Start-time Fair Queueing", SIGCOMM 1996; RFC 8290 drops from the longest queue too
+ * Each sender has three inboxes, one for each `QueueName`, which are scheduled separately. A request may wait for the
+ * disk and a response may be large, and neither should delay the gossip that spreads new records.
+ *
+ * @see Goyal, Vin, Cheng, "Start-time Fair Queueing", SIGCOMM 1996
+ * @see RFC 8290, which also drops messages from the longest queue
  */
 import type { Clock } from '../ports.ts';
 
-/** The bounds of the inboxes, and their time. */
+/** The limits on the inboxes and on their processor time. */
 export interface FairSchedulerOptions {
   /**
-   * Processor time for all inboxes in one turn of the event loop, ms. Default 20, plus 10 for the last piece. More
-   * would delay heartbeats. With 4, nodes under batch writes took seconds to converge.
+   * The processor time for all inboxes in one turn of the event loop. Default 20 ms, which the last step of a task may
+   * exceed by 10 ms. A longer slice would delay heartbeats. With 4 ms, nodes under batch writes took seconds to
+   * converge.
    */
   readonly sliceMs: number;
-  /** Messages that may wait in one inbox. Default 256, a guess: seconds of an honest member's gossip. */
+  /**
+   * The maximum number of messages that wait in one inbox. The default of 256 is a guess, and holds several seconds of
+   * an honest peer's gossip.
+   */
   readonly inboxMessagesMax: number;
-  /** Bytes that may wait in all inboxes. Default 32 MiB: eight of the largest messages. */
+  /**
+   * The maximum size of the waiting messages of all inboxes. Default 32 MiB, which is eight of the largest messages.
+   */
   readonly waitingBytesMax: number;
   /**
-   * Messages of one lane that are being handled at a time; each may hold 4 MiB of records. Default 16, a guess: as
-   * many as the members of a full mesh.
+   * The maximum number of unfinished tasks for each `QueueName`, across all senders. Each task may hold 4 MiB of
+   * records. The default of 16 is a guess, and equals the number of members in a fully connected cluster.
    */
   readonly tasksMax: number;
 }
@@ -42,230 +52,294 @@ export const FAIR_SCHEDULER_DEFAULTS: FairSchedulerOptions = {
 /** The scheduler's sources of time. */
 export interface FairSchedulerModules {
   readonly clock: Pick<Clock, 'monotonicMs'>;
-  /** processor time that this thread has used, ms. Default: the system's figure */
+  /** Returns the processor time that this thread has used so far. By default, the operating system's figure is used. */
   readonly cpuMs?: () => number;
-  /** calls back in the next turn of the event loop. Default: `setImmediate` */
-  readonly nextTurn?: (run: () => void) => void;
+  /** Runs the callback in the next turn of the event loop. The default is `setImmediate`. */
+  readonly nextTurn?: (callback: () => void) => void;
 }
 
-/** Work in pieces. `yield` lets others run. `yield promise` also pauses the inbox until the promise resolves. */
+/**
+ * Work that runs in short steps. A plain `yield` ends a step and lets other tasks run. Yielding a promise also pauses
+ * the task's inbox until the promise resolves.
+ */
 export type Task<T = void> = Generator<void | Promise<void>, T, void>;
 
-/** A task may raise its `weight`. Its time then uses up the slice that many times as fast. */
+/** Lets a task make its processor time count more. */
 export interface Cost {
+  /** The factor by which the task's time counts against the time slice. It starts at 1, and the task may raise it. */
   weight: number;
 }
 
-/** `gossip`: batches and acknowledgements. `questions`: what the sender asks. `replies`: what this node asked for. */
+/**
+ * Selects one of a sender's three inboxes:
+ *
+ * - `gossip` holds batches of new records and acknowledgements.
+ * - `questions` holds the sender's requests to this node.
+ * - `replies` holds the sender's responses to this node's requests.
+ */
 export type Lane = 'gossip' | 'questions' | 'replies';
 
-/** An entry of an inbox. The scheduler calls either `handle` or `drop`, once. */
+/** A message for an inbox. The scheduler calls either `handle` or `drop`, exactly once. */
 export interface Message {
   readonly lane: Lane;
   readonly bytes: number;
-  /** it is dropped if it has waited longer, ms */
+  /** The message is dropped if it has waited longer than this. */
   readonly waitMsMax: number;
   readonly handle: (cost: Cost) => Task;
   readonly drop: () => void;
 }
 
-/** One lane of one sender. */
+/** A task that has started and has not finished. */
+interface ActiveTask {
+  readonly task: Task;
+  readonly cost: Cost;
+}
+
+/** The messages of one sender in one queue. */
 interface Inbox {
+  /** The key of this inbox in `FairScheduler.#inboxes`. */
   readonly key: string;
   readonly lane: Lane;
-  readonly waiting: { readonly message: Message; readonly expiresAt: number }[];
+  readonly waitingMessages: { readonly message: Message; readonly expiresAtMs: number }[];
   waitingBytes: number;
-  current: { readonly task: Task; readonly cost: Cost } | null;
-  /** the current task waits for a promise */
+  activeTask: ActiveTask | null;
+  /** Whether the active task is waiting for a promise. */
   isPaused: boolean;
-  /** processor time used, ms. It starts at `#virtualMs`, so a sender saves up nothing while it is idle */
-  usedMs: number;
+  /**
+   * The processor time that the inbox has used. The value starts at the scheduler's virtual time and not at 0, so that
+   * a sender gains no credit while it is idle.
+   */
+  usedCpuMs: number;
 }
 
-/** What one turn of the event loop has used, in ms of processor time. */
-interface Turn {
-  sliceMs: number;
-  /** in `tryNow`, and by which senders */
+/** The processor time that was used in one turn of the event loop. */
+interface TurnUsage {
+  /** The weighted time of the inboxes' tasks. */
+  taskMs: number;
+  /** The time of the work that ran through `tryRunImmediately`. */
   urgentMs: number;
-  readonly urgent: Set<string>;
+  /** The senders whose work ran through `tryRunImmediately`. */
+  readonly urgentSenders: Set<string>;
 }
 
-/** The inboxes of all peers, and the order in which they run. */
+/** Holds the inboxes of all peers, and decides which inbox runs next. */
 export class FairScheduler {
   readonly #clock: FairSchedulerModules['clock'];
-  readonly #cpuMs: () => number;
-  readonly #nextTurn: (run: () => void) => void;
+  readonly #readCpuMs: () => number;
+  readonly #scheduleNextTurn: (callback: () => void) => void;
   readonly #options: FairSchedulerOptions;
-  /** only those that have work */
+  /** The inboxes that have work. An inbox is removed as soon as it is idle. */
   readonly #inboxes = new Map<string, Inbox>();
-  #waitingBytes = 0;
-  readonly #tasks: Record<Lane, number> = { gossip: 0, questions: 0, replies: 0 };
-  /** `usedMs` of the inbox that ran last, before it ran */
-  #virtualMs = 0;
-  /** null: nothing has run in this turn */
-  #turn: Turn | null = null;
+  #totalWaitingBytes = 0;
+  readonly #activeTaskCounts: Record<Lane, number> = { gossip: 0, questions: 0, replies: 0 };
+  /** The virtual time of fair queueing: the `usedCpuMs` that the most recently run inbox had before its step. */
+  #virtualTimeMs = 0;
+  /** The usage in the current turn of the event loop, or null if nothing has run in this turn. */
+  #turnUsage: TurnUsage | null = null;
   #isRunning = false;
 
-  constructor(modules: FairSchedulerModules, options: FairSchedulerOptions) {
-    this.#clock = modules.clock;
-    this.#cpuMs = modules.cpuMs ?? threadCpuMs;
-    this.#nextTurn = modules.nextTurn ?? setImmediate;
+  constructor(dependencies: FairSchedulerModules, options: FairSchedulerOptions) {
+    this.#clock = dependencies.clock;
+    this.#readCpuMs = dependencies.cpuMs ?? readThreadCpuMs;
+    this.#scheduleNextTurn = dependencies.nextTurn ?? setImmediate;
     this.#options = options;
   }
 
-  /** Adds a message to the sender's inbox. If the slice has time left, it may be handled before this returns. */
+  /**
+   * Adds a message to the sender's inbox. If the time slice is not used up, the message may be handled before this
+   * method returns.
+   */
   submit(sender: string, message: Message): void {
-    const inbox = this.#inboxOf(sender, message.lane);
-    if (inbox.waiting.length >= this.#options.inboxMessagesMax) return message.drop();
-    inbox.waiting.push({ message, expiresAt: this.#clock.monotonicMs() + message.waitMsMax });
-    this.#count(inbox, message.bytes);
-    while (this.#waitingBytes > this.#options.waitingBytesMax) this.#dropFromLongest();
-    this.#run();
+    const inbox = this.#getOrCreateInbox(sender, message.lane);
+    if (inbox.waitingMessages.length >= this.#options.inboxMessagesMax) {
+      message.drop();
+      return;
+    }
+
+    const expiresAtMs = this.#clock.monotonicMs() + message.waitMsMax;
+    inbox.waitingMessages.push({ message, expiresAtMs });
+    this.#addWaitingBytes(inbox, message.bytes);
+    while (this.#totalWaitingBytes > this.#options.waitingBytesMax) this.#dropFromLargestInbox();
+
+    this.#runReadyTasks();
   }
 
   /**
-   * Runs short work ahead of the sender's inbox, for a message that is useless when late.
+   * Runs short work at once, ahead of the sender's inboxes. This is for messages that are useless when they are late.
    *
-   * @returns false, without running it, when all such work has taken `sliceMs` in this turn and the sender has had some
+   * Such work has a budget of `sliceMs` in each turn of the event loop. Beyond that budget, each sender still gets one
+   * call in the turn.
+   *
+   * @returns whether the work was run
    */
   tryNow(sender: string, work: () => void): boolean {
-    const turn = this.#thisTurn();
-    if (turn.urgentMs >= this.#options.sliceMs && turn.urgent.has(sender)) return false;
-    turn.urgent.add(sender);
-    const before = this.#cpuMs();
+    const usage = this.#getOrStartTurnUsage();
+    const isBudgetExhausted = usage.urgentMs >= this.#options.sliceMs;
+    if (isBudgetExhausted && usage.urgentSenders.has(sender)) return false;
+
+    usage.urgentSenders.add(sender);
+    const cpuBeforeMs = this.#readCpuMs();
     work();
-    turn.urgentMs += this.#cpuMs() - before;
+    usage.urgentMs += this.#readCpuMs() - cpuBeforeMs;
     return true;
   }
 
-  #inboxOf(sender: string, lane: Lane): Inbox {
-    const key = `${sender} ${lane}`;
+  #getOrCreateInbox(sender: string, queueName: Lane): Inbox {
+    const key = `${sender} ${queueName}`;
     const inbox = this.#inboxes.get(key) ?? {
       key,
-      lane,
-      waiting: [],
+      lane: queueName,
+      waitingMessages: [],
       waitingBytes: 0,
-      current: null,
+      activeTask: null,
       isPaused: false,
-      usedMs: this.#virtualMs,
+      usedCpuMs: this.#virtualTimeMs,
     };
     this.#inboxes.set(key, inbox);
     return inbox;
   }
 
-  #count(inbox: Inbox, bytes: number): void {
-    inbox.waitingBytes += bytes;
-    this.#waitingBytes += bytes;
+  #addWaitingBytes(inbox: Inbox, deltaBytes: number): void {
+    inbox.waitingBytes += deltaBytes;
+    this.#totalWaitingBytes += deltaBytes;
   }
 
-  /** Drops the newest message of the inbox with the most bytes, so that a flood cannot push out others' messages. */
-  #dropFromLongest(): void {
-    const longest = [...this.#inboxes.values()].reduce((a, b) => (b.waitingBytes > a.waitingBytes ? b : a));
-    const { message } = longest.waiting.pop() ?? {};
-    this.#count(longest, -(message?.bytes ?? 0));
-    this.#forgetIfIdle(longest);
-    message?.drop();
+  /** Drops the newest message of the inbox with the most bytes, so that a flood cannot displace other messages. */
+  #dropFromLargestInbox(): void {
+    const inboxes = [...this.#inboxes.values()];
+    const largestInbox = inboxes.reduce((largest, inbox) =>
+      inbox.waitingBytes > largest.waitingBytes ? inbox : largest,
+    );
+
+    const newestMessage = largestInbox.waitingMessages.pop()?.message;
+    if (newestMessage !== undefined) this.#addWaitingBytes(largestInbox, -newestMessage.bytes);
+    this.#removeIfIdle(largestInbox);
+    newestMessage?.drop();
   }
 
-  /** Runs pieces until the slice is used up or nothing is ready. */
-  #run(): void {
+  /** Runs steps of tasks until the time slice is used up or no inbox is ready. */
+  #runReadyTasks(): void {
+    // A running task may submit a message, which calls this method again.
     if (this.#isRunning) return;
+
     this.#isRunning = true;
     try {
-      for (let inbox = this.#next(); inbox !== null; inbox = this.#next()) this.#runPiece(inbox);
+      let inbox = this.#pickNextInbox();
+      while (inbox !== null) {
+        this.#runStep(inbox);
+        inbox = this.#pickNextInbox();
+      }
     } finally {
       this.#isRunning = false;
     }
   }
 
-  #next(): Inbox | null {
-    if ((this.#turn?.sliceMs ?? 0) >= this.#options.sliceMs) return null;
-    let next: Inbox | null = null;
+  /** Returns the ready inbox that has used the least time, or null if none is ready or the time slice is used up. */
+  #pickNextInbox(): Inbox | null {
+    const usedSliceMs = this.#turnUsage?.taskMs ?? 0;
+    if (usedSliceMs >= this.#options.sliceMs) return null;
+
+    let nextInbox: Inbox | null = null;
     for (const inbox of this.#inboxes.values()) {
-      const mayBegin = this.#tasks[inbox.lane] < this.#options.tasksMax;
-      const isReady = inbox.current === null ? mayBegin : !inbox.isPaused;
-      if (isReady && inbox.usedMs < (next?.usedMs ?? Infinity)) next = inbox;
+      const canStartTask = this.#activeTaskCounts[inbox.lane] < this.#options.tasksMax;
+      const isReady = inbox.activeTask === null ? canStartTask : !inbox.isPaused;
+      if (isReady && inbox.usedCpuMs < (nextInbox?.usedCpuMs ?? Infinity)) nextInbox = inbox;
     }
-    return next;
+    return nextInbox;
   }
 
-  #runPiece(inbox: Inbox): void {
-    const turn = this.#thisTurn();
-    const current = (inbox.current ??= this.#begin(inbox));
-    if (current === null) return this.#forgetIfIdle(inbox);
-    this.#virtualMs = Math.max(this.#virtualMs, inbox.usedMs);
-    const before = this.#cpuMs();
-    const piece = current.task.next();
-    const usedMs = this.#cpuMs() - before;
-    inbox.usedMs += usedMs;
-    turn.sliceMs += usedMs * current.cost.weight;
-    if (piece.done === true) {
-      inbox.current = null;
-      this.#tasks[inbox.lane] -= 1;
-      this.#forgetIfIdle(inbox);
-    } else if (piece.value !== undefined) void this.#pause(inbox, piece.value);
+  /** Runs the inbox's task until its next `yield`, and charges the processor time to the inbox and to the slice. */
+  #runStep(inbox: Inbox): void {
+    const usage = this.#getOrStartTurnUsage();
+    inbox.activeTask ??= this.#startNextTask(inbox);
+    if (inbox.activeTask === null) {
+      this.#removeIfIdle(inbox);
+      return;
+    }
+
+    const { task, cost } = inbox.activeTask;
+    this.#virtualTimeMs = Math.max(this.#virtualTimeMs, inbox.usedCpuMs);
+    const cpuBeforeMs = this.#readCpuMs();
+    const step = task.next();
+    const stepCpuMs = this.#readCpuMs() - cpuBeforeMs;
+    inbox.usedCpuMs += stepCpuMs;
+    usage.taskMs += stepCpuMs * cost.weight;
+
+    if (step.done === true) {
+      inbox.activeTask = null;
+      this.#activeTaskCounts[inbox.lane] -= 1;
+      this.#removeIfIdle(inbox);
+    } else if (step.value !== undefined) {
+      void this.#pauseUntil(inbox, step.value);
+    }
   }
 
-  /** @returns the task of the oldest message; null: that message has expired */
-  #begin(inbox: Inbox): Inbox['current'] {
-    const oldest = inbox.waiting.shift();
-    if (oldest === undefined) return null;
-    const { message, expiresAt } = oldest;
-    this.#count(inbox, -message.bytes);
-    if (this.#clock.monotonicMs() > expiresAt) {
+  /** Takes the oldest message from the inbox and creates its task. Returns null if that message has expired. */
+  #startNextTask(inbox: Inbox): ActiveTask | null {
+    const oldestEntry = inbox.waitingMessages.shift();
+    if (oldestEntry === undefined) return null;
+
+    const { message, expiresAtMs } = oldestEntry;
+    this.#addWaitingBytes(inbox, -message.bytes);
+    if (this.#clock.monotonicMs() > expiresAtMs) {
       message.drop();
       return null;
     }
-    this.#tasks[inbox.lane] += 1;
+
+    this.#activeTaskCounts[inbox.lane] += 1;
     const cost = { weight: 1 };
     return { task: message.handle(cost), cost };
   }
 
-  async #pause(inbox: Inbox, until: Promise<void>): Promise<void> {
+  async #pauseUntil(inbox: Inbox, promise: Promise<void>): Promise<void> {
     inbox.isPaused = true;
-    await until;
+    await promise;
     inbox.isPaused = false;
-    inbox.usedMs = Math.max(inbox.usedMs, this.#virtualMs);
-    this.#run();
+
+    // Like an idle inbox, a paused inbox gains no credit.
+    inbox.usedCpuMs = Math.max(inbox.usedCpuMs, this.#virtualTimeMs);
+    this.#runReadyTasks();
   }
 
-  #forgetIfIdle({ key, current, waiting }: Inbox): void {
-    if (current === null && waiting.length === 0) this.#inboxes.delete(key);
+  #removeIfIdle({ key, activeTask, waitingMessages }: Inbox): void {
+    if (activeTask === null && waitingMessages.length === 0) this.#inboxes.delete(key);
   }
 
-  /** The account of this turn. Opening it arranges the next slice. */
-  #thisTurn(): Turn {
-    if (this.#turn !== null) return this.#turn;
-    this.#nextTurn(() => {
-      this.#turn = null;
-      this.#run();
+  /** Returns the usage of the current turn. The first call in a turn also schedules the next turn's time slice. */
+  #getOrStartTurnUsage(): TurnUsage {
+    if (this.#turnUsage !== null) return this.#turnUsage;
+
+    this.#scheduleNextTurn(() => {
+      this.#turnUsage = null;
+      this.#runReadyTasks();
     });
-    this.#turn = { sliceMs: 0, urgentMs: 0, urgent: new Set() };
-    return this.#turn;
+    this.#turnUsage = { taskMs: 0, urgentMs: 0, urgentSenders: new Set() };
+    return this.#turnUsage;
   }
 }
 
 /**
- * Calls `start` now. The returned task gives the value that `start` passes to its callback, and pauses only if that
- * has not happened yet.
+ * Wraps a callback-style operation in a task. `start` is called immediately, and the task returns the value that
+ * `start` passes to its callback. The task pauses only if that value has not arrived yet.
  */
-export function future<T>(start: (done: (value: T) => void) => void): Task<T> {
+export function future<T>(start: (onResult: (value: T) => void) => void): Task<T> {
   const { promise, resolve } = Promise.withResolvers<void>();
   let result: { readonly value: T } | null = null;
   start((value) => {
     result = { value };
     resolve();
   });
-  function* wait(): Task<T> {
+
+  function* waitForResult(): Task<T> {
     for (;;) {
       if (result !== null) return result.value;
       yield promise;
     }
   }
-  return wait();
+  return waitForResult();
 }
 
-function threadCpuMs(): number {
-  const { user, system } = process.threadCpuUsage();
-  return (user + system) / 1_000;
+function readThreadCpuMs(): number {
+  const { user: userMicroseconds, system: systemMicroseconds } = process.threadCpuUsage();
+  return (userMicroseconds + systemMicroseconds) / 1_000;
 }

@@ -1,21 +1,26 @@
 /**
- * The group commit: makes the core's changes durable, and only then releases the effects that depend on them: replies,
- * gossip, questions and answers (persist before send, ADR 2).
+ * The group commit writes the changes of the protocol core to disk in groups. Only when a group is on disk does it
+ * release the effects that depend on the group: replies to clients, and messages to other cluster members (see ADR 2,
+ * "persist before send"). The driver (driver.ts) is its only user.
  *
- * One group is flushed at a time, and everything that arrives meanwhile joins the next. A group begins its flush by
- * stepping the core with all waiting writes, so they share one signature (ADR 30). One rule says when:
+ * One group is flushed at a time, and everything that arrives in the meantime joins the next group. Clients' writes
+ * wait in a queue. A flush begins by passing all of them to the core in one step, so that they share one signature (see
+ * ADR 30).
  *
- *     fewer writes wait than were in flight at the last flush      `lingerMs` later, or when the others have come
- *     otherwise, if somebody waits for the group or it is large    at the end of this turn of the event loop
- *     it has only gossiped records                                 `lazyMs` after the last flush began
+ * The next flush starts at one of three times:
  *
- * Clients that wait for an answer write again soon after it, and a commit of one record costs the cluster as much as
- * one of sixteen (as with PostgreSQL's `commit_delay` and `commit_siblings`).
- * Gossiped records are on their author's disk already. A flush for each message would take up to a fifth of a cluster's
- * processor time.
+ * 1. If writes are waiting, but fewer than were in flight at the last flush, it starts after `lingerMs` or as soon as
+ *    the missing writes have arrived. Clients usually write again soon after their response, and signing and
+ *    replicating one record costs the cluster as much as sixteen. PostgreSQL's `commit_delay` and `commit_siblings`
+ *    work similarly.
+ * 2. Otherwise, if somebody waits for the group or the group is large, it starts at the end of this turn of the event
+ *    loop.
+ * 3. If the group has only records that other members sent by gossip, it is deferred until `deferredFlushIntervalMs`
+ *    after the start of the last flush. Those records are already on their author's disk, and a flush for each message
+ *    would take up to a fifth of a cluster's processor time.
  *
- * A flush that fails is tried again until it succeeds. Meanwhile its writers and all later ones are refused, and
- * members are told nothing that is not durable. A writer that was refused cannot know whether its write will take
+ * A failed flush is retried until it succeeds. In the meantime, its writes and all later writes are refused, and
+ * members receive nothing that is not on disk. A client whose write was refused cannot know whether the write will take
  * effect. A flush that takes too long counts as failed until it ends.
  */
 import { StorageFailedError } from '../errors.ts';
@@ -31,37 +36,47 @@ import type { LogEntry } from '../protocol/state/log/log-page.ts';
 import type { SignedRecord } from '../protocol/state/record.ts';
 import { Watchdog } from './watchdog.ts';
 
-/** Sizes and times of the group commit. */
+/** The size limits and delays of the group commit. */
 export interface GroupCommitOptions {
   /**
-   * This many waiting entries are stepped at once, without waiting for their flush. Default 64, a step of 2 ms. Raising
-   * it saves signatures, and blocks the event loop for longer.
+   * When the queued writes have this many entries, they are passed to the core without waiting for the next flush.
+   * Default 64, which takes the core 2 ms. A higher value saves signatures, but blocks the event loop for longer.
    */
   readonly stepEntriesMax: number;
   /**
-   * Longest wait for further writes. Default 20 ms: with 5 ms, five nodes on two cores flushed smaller groups, and took
-   * a sixth fewer writes. Raising it delays the first writes after a load has ended.
+   * The longest time that a flush waits for further writes. Default 20 ms. With 5 ms, five nodes on two cores flushed
+   * smaller groups, and their write throughput fell by a sixth. A higher value delays the first writes after a period
+   * of heavy load.
    */
   readonly lingerMs: number;
-  /** With fewer writes in flight, none waits for others. Default 4, a guess. */
+  /** A flush waits for further writes only if at least this many were in flight. The default of 4 is a guess. */
   readonly lingerWritesMin: number;
-  /** This many writes never wait for more. Default 16: a larger group saves little, and leaves the node idle. */
+  /**
+   * A flush with this many writes never waits for more. Default 16, because a larger group saves little and leaves the
+   * node idle.
+   */
   readonly lingerWritesMax: number;
   /**
-   * Time between two flushes that nobody waits for. Default 100 ms, a guess: two batches of a busy author. A node that
-   * crashes has to fetch the gossip of this time again.
+   * The time between two flushes that nobody waits for. The default of 100 ms is a guess, and covers two gossip batches
+   * of a busy author. A node that crashes has to fetch the gossip of this period again.
    */
   readonly lazyMs: number;
   /**
-   * A group of this size does not wait for `lazyMs`. Default 192 KiB, some 200 small records. Raising it delays
-   * the write or the read that ends the wait.
+   * The flush of a group of this size is never deferred. Default 192 KiB, which is about 200 small records. A higher
+   * value delays a write or read that has to wait for such a group.
    */
   readonly lazyBytesMax: number;
-  /** Pause before a failed flush is tried again. Default 500 ms. */
+  /** The pause before a failed flush is retried. Default 500 ms. */
   readonly retryMs: number;
-  /** A flush that takes longer counts as failed. Default 10 s, a guess; CockroachDB ends its process after 20 s. */
+  /**
+   * A flush that takes longer than this counts as failed. The default of 10 s is a guess. For comparison, CockroachDB
+   * ends its process after 20 s.
+   */
   readonly stallMs: number;
-  /** Default: `WHOLE_BYTES_MAX` of the state module. */
+  /**
+   * Up to this size, each flush stores the node's complete metadata. Above it, most flushes append only the changes.
+   * `MetadataLog` supplies the default.
+   */
   readonly wholeBytesMax?: number;
 }
 
@@ -76,89 +91,97 @@ export const GROUP_COMMIT_DEFAULTS: GroupCommitOptions = {
   stallMs: 10_000,
 };
 
-/** Effects that reveal records or promise something. They are held until their group is on disk. */
+/** An effect that reveals records or confirms that they are stored. It is held back until its group is on disk. */
 export type HeldEffect = Extract<
   Effect,
   { readonly type: 'reply' | 'publish' | 'acknowledge' | 'relay' | 'send-request' | 'send-response' }
 >;
 
-type Persist = Extract<Effect, { readonly type: 'persist' }>;
+type PersistEffect = Extract<Effect, { readonly type: 'persist' }>;
 
-/** What the group commit needs; the driver provides it. */
+/** The collaborators of the group commit, which the driver provides. */
 export interface GroupCommitModules {
   readonly core: ReadView;
   readonly batchWriter: BatchWriter;
   readonly clock: Clock;
   readonly logger: Logger;
-  /** Steps the core with these writes, whose effects come back through `persist` and `release`. */
+  /** Passes writes to the core. The resulting effects come back through `persist` and `performWhenDurable`. */
   readonly step: (writes: readonly WriteRequest[]) => void;
+  /** Performs an effect whose records are on disk. */
   readonly perform: (effect: HeldEffect) => void;
-  /** Performs an effect without the records that are not durable. */
+  /** Performs an effect while the store refuses writes, and leaves out the records that are not on disk. */
   readonly performDurable: (effect: Exclude<HeldEffect, { readonly type: 'reply' }>) => void;
-  readonly refuse: (request: number, failure: Error) => void;
-  /** duration of a flush */
+  /** Rejects a client's write. */
+  readonly refuse: (requestId: number, failure: Error) => void;
+  /** Is called after each successful flush, with the duration of the flush. */
   readonly onFlushed?: (seconds: number) => void;
-  /** Called when a group is durable. Everything stepped since then is in the next group. */
+  /** Is called when a group is on disk. All changes since the start of its flush are in the next group. */
   readonly onDurable?: (group: Pick<Group, 'before' | 'changedKeys'>) => void;
-  /** absent: failpoints are off */
+  /** Lets tests pause or crash the node at failpoints, which are named points of a flush. Undefined outside tests. */
   readonly failpoint?: ReachFailpoint | undefined;
 }
 
-/** A Merkle root, and the number of keys with a value under it. */
+/** The Merkle root of a state, and the number of keys that have a value in that state. */
 export interface RootAndSize {
   readonly root: Digest;
   readonly size: number;
 }
 
-/** Batches the writes and changes of one core, and writes them to its store. */
+/** The timer that starts the next flush. */
+interface FlushTimer {
+  /** `linger` waits for further writes, and `lazy` defers a group that has only gossiped records. */
+  readonly reason: 'linger' | 'lazy';
+  readonly cancel: () => void;
+}
+
+/** Batches the writes and changes of one core, and writes them to the store. */
 export class GroupCommit {
-  readonly #modules: GroupCommitModules;
+  readonly #dependencies: GroupCommitModules;
   readonly #options: GroupCommitOptions;
-  readonly #watchdog: Watchdog;
-  readonly #metadata: MetadataLog;
-  /** writes that were not stepped yet, and how many entries they have */
-  #writes: WriteRequest[] = [];
-  #entries = 0;
-  /** the group that is flushed next */
-  #open: Group | null = null;
-  #flushing: Group | null = null;
-  /** a flush is under way, or begins at the end of this turn */
-  #isBusy = false;
-  /** when the last flush began, ms monotonic */
-  #lastFlushAt = -Infinity;
-  /** writes that were stepped since the last flush began */
-  #stepped = 0;
-  /** writes that were in flight when the last flush of writes ended */
-  #inFlight = 0;
-  /** starts the next flush */
-  #timer: { readonly reason: 'linger' | 'lazy'; readonly cancel: () => void } | null = null;
-  /** tombstones were collected since the last flush began */
-  #hasPurge = false;
-  /** Changes are numbered, as in a write-ahead log. This is the number of the last one. */
-  #sequence = 0;
+  readonly #stallWatchdog: Watchdog;
+  readonly #metadataLog: MetadataLog;
+  /** The writes that have not been passed to the core yet. */
+  #queuedWrites: WriteRequest[] = [];
+  #queuedEntryCount = 0;
+  /** The group that collects new changes and is flushed next, or null if there are no new changes. */
+  #openGroup: Group | null = null;
+  #flushingGroup: Group | null = null;
+  /** Whether a flush is under way, or begins at the end of this turn of the event loop. */
+  #isFlushActive = false;
+  /** The monotonic time at which the last flush began. */
+  #lastFlushStartMs = -Infinity;
+  /** The number of writes that were passed to the core since the last flush began. */
+  #appliedWriteCount = 0;
+  /** The number of writes that were in flight at the end of the last flush that contained writes. */
+  #lastInFlightWriteCount = 0;
+  #flushTimer: FlushTimer | null = null;
+  /** Whether the next flush purges tombstones (the records of deletes) that the core has garbage-collected. */
+  #hasPendingPurge = false;
+  /** The number of the latest change. Changes are numbered consecutively, as in a write-ahead log. */
+  #lastChangeNumber = 0;
   #isStopping = false;
   #failure: Error | null = null;
   #durableState: RootAndSize;
 
-  constructor(modules: GroupCommitModules, options: GroupCommitOptions) {
-    this.#modules = modules;
+  constructor(dependencies: GroupCommitModules, options: GroupCommitOptions) {
+    this.#dependencies = dependencies;
     this.#options = options;
-    this.#metadata = new MetadataLog(options.wholeBytesMax);
-    this.#watchdog = new Watchdog(modules.clock, options.stallMs, () => {
+    this.#metadataLog = new MetadataLog(options.wholeBytesMax);
+    this.#stallWatchdog = new Watchdog(dependencies.clock, options.stallMs, () => {
       const detail = `a write to the disk has not ended within ${options.stallMs} ms`;
-      this.#fail(new StorageFailedError({ code: 'STALLED', detail }));
+      this.#handleFailure(new StorageFailedError({ code: 'STALLED', detail }));
     });
-    this.#durableState = this.#state();
+    this.#durableState = this.#computeRootAndSize();
   }
 
-  /** Why the last flush failed, while it is tried again; null when the store accepts writes. */
+  /** The error of the failed flush that is being retried, or null if the store accepts writes. */
   get failure(): Error | null {
     return this.#failure;
   }
 
   /**
-   * The state after the last flush that succeeded, or at the start. During back-to-back flushes of other members'
-   * records, it may be that of an earlier flush.
+   * The root and size after the last successful flush, or at the start if there was none. During back-to-back flushes
+   * of other members' records, the value may be that of an earlier flush.
    */
   get durableState(): RootAndSize {
     return this.#durableState;
@@ -166,364 +189,510 @@ export class GroupCommit {
 
   /** The approximate size of the records that wait for the next flush. */
   get backlogBytes(): number {
-    return this.#open?.bytes ?? 0;
+    return this.#openGroup?.bytes ?? 0;
   }
 
-  /** Adds a write to the next group. */
+  /** Queues a client's write for the next group. */
   write(request: WriteRequest): void {
-    this.#writes.push(request);
-    this.#entries += request.entries.length;
-    if (this.#entries >= this.#options.stepEntriesMax) this.#stepWrites();
-    this.#schedule();
-  }
-
-  /** Adds a step's changes to the next group. @param isLazy whether nobody waits for them */
-  persist(effect: Persist, isLazy: boolean): void {
-    const group = (this.#open ??= new Group());
-    group.add(effect);
-    group.sequence = this.#sequence += 1;
-    group.isUrgent ||= !isLazy || this.#isStopping || group.bytes >= this.#options.lazyBytesMax;
-    this.#schedule();
-  }
-
-  /** The next flush purges tombstones, and so passes the failpoints of a purge. */
-  markPurge(): void {
-    this.#hasPurge = true;
-  }
-
-  /** Somebody waits for what was stepped so far. */
-  hurry(): void {
-    if (this.#open === null) return;
-    this.#open.isUrgent = true;
-    this.#schedule();
-  }
-
-  /** Performs an effect once everything that was stepped before it is durable. */
-  release(effect: HeldEffect): void {
-    this.hurry();
-    const group = this.#open ?? this.#flushing;
-    if (group === null) this.#modules.perform(effect);
-    else if (this.#failure !== null && effect.type !== 'reply') this.#modules.performDurable(effect);
-    else {
-      always(group.sequence === this.#sequence, 'an effect waits for every change that came before it');
-      group.held.push(effect);
-    }
-  }
-
-  /** Answers a write of an earlier step once its own group is durable. Later flushes may stall or fail. */
-  releaseLate(reply: Extract<HeldEffect, { readonly type: 'reply' }>): void {
-    const group = this.#groups().find(({ requests }) => requests.has(reply.request));
-    if (group === undefined) this.#modules.perform(reply);
-    else group.held.push(reply);
+    this.#queuedWrites.push(request);
+    this.#queuedEntryCount += request.entries.length;
+    if (this.#queuedEntryCount >= this.#options.stepEntriesMax) this.#applyQueuedWrites();
+    this.#scheduleFlush();
   }
 
   /**
-   * Waits until everything stepped so far is durable. When nothing is pending, the answer is there at once.
+   * Adds the changes from one step of the core to the next group.
    *
-   * @returns false when the store refuses writes
+   * @param canDeferFlush whether nobody waits for these changes
+   */
+  persist(effect: PersistEffect, canDeferFlush: boolean): void {
+    this.#openGroup ??= new Group();
+    const group = this.#openGroup;
+    group.add(effect);
+    this.#lastChangeNumber += 1;
+    group.lastChangeNumber = this.#lastChangeNumber;
+
+    const isLarge = group.bytes >= this.#options.lazyBytesMax;
+    if (!canDeferFlush || this.#isStopping || isLarge) group.isUrgent = true;
+    this.#scheduleFlush();
+  }
+
+  /** Notes that the next flush purges tombstones, so that the flush passes the failpoints of a purge. */
+  markPurge(): void {
+    this.#hasPendingPurge = true;
+  }
+
+  /** Makes sure that the flush of the changes so far is not deferred, because somebody waits for them. */
+  hurry(): void {
+    if (this.#openGroup === null) return;
+
+    this.#openGroup.isUrgent = true;
+    this.#scheduleFlush();
+  }
+
+  /**
+   * Performs an effect as soon as all changes before it are on disk. While the store refuses writes, a message to a
+   * member does not wait, and is sent without the unflushed records.
+   */
+  release(effect: HeldEffect): void {
+    this.hurry();
+    const newestGroup = this.#openGroup ?? this.#flushingGroup;
+    if (newestGroup === null) {
+      this.#dependencies.perform(effect);
+      return;
+    }
+    if (this.#failure !== null && effect.type !== 'reply') {
+      this.#dependencies.performDurable(effect);
+      return;
+    }
+
+    always(
+      newestGroup.lastChangeNumber === this.#lastChangeNumber,
+      'an effect waits for every change that came before it',
+    );
+    newestGroup.heldEffects.push(effect);
+  }
+
+  /**
+   * Sends the reply to a write of an earlier step as soon as that write's own group is on disk. The reply does not wait
+   * for later groups, whose flushes may stall or fail.
+   */
+  releaseLate(reply: Extract<HeldEffect, { readonly type: 'reply' }>): void {
+    const group = this.#listUnflushedGroups().find(({ writesAwaitingAcks }) =>
+      writesAwaitingAcks.has(reply.request),
+    );
+    if (group === undefined) this.#dependencies.perform(reply);
+    else group.heldEffects.push(reply);
+  }
+
+  /**
+   * Expedites the next flush, and waits until all changes so far are on disk. Returns a promise only if it has to wait.
+   *
+   * @returns false if the store refuses writes
    */
   flushed(): boolean | Promise<boolean> {
     this.hurry();
     return this.eventuallyFlushed();
   }
 
-  /** Like `flushed`, but gossiped records go on waiting for others. */
+  /** Waits like `waitForFlush`, but does not expedite a deferred flush. */
   eventuallyFlushed(): boolean | Promise<boolean> {
     if (this.#failure !== null) return false;
-    const group = this.#open ?? this.#flushing;
-    if (group === null) return true;
+
+    const newestGroup = this.#openGroup ?? this.#flushingGroup;
+    if (newestGroup === null) return true;
     return new Promise((resolve) => {
-      group.waiting.push(resolve);
+      newestGroup.flushWaiters.push(resolve);
     });
   }
 
   /**
-   * The live records of a key as the disk has them, greatest first. A large one is not whole if the flush under way
-   * has just removed it from the store.
+   * Returns the live (not yet replaced) records of a key as they are on disk, with the winning record first. A large
+   * record lacks its value if the running flush has just removed that value from the store.
    */
   durable(key: string): readonly SignedRecord[] {
-    return this.#before(key)?.map(recalled) ?? this.#modules.core.state.live(key);
+    const previousRecords = this.#findRecordsBeforeUnflushedChanges(key);
+    if (previousRecords === undefined) return this.#dependencies.core.state.live(key);
+
+    // Large values of replaced records are not kept in memory, so they are read back from the store.
+    return previousRecords.map(recalled);
   }
 
-  /** Whether the last change of this key is durable. */
+  /** Returns whether the last change of this key is on disk. */
   isDurable(key: string): boolean {
-    return this.#before(key) === undefined;
+    return this.#findRecordsBeforeUnflushedChanges(key) === undefined;
   }
 
-  /** Keys whose last change is not durable. */
+  /** Lists the keys whose last change is not on disk yet. */
   unflushedKeys(): readonly string[] {
-    return [...new Set(this.#groups().flatMap((group) => [...group.changedKeys()]))];
+    const keys = this.#listUnflushedGroups().flatMap((group) => [...group.changedKeys()]);
+    return [...new Set(keys)];
   }
 
-  /** Records that are not durable. */
+  /** Returns the ids of the records that are not on disk yet. */
   undurable(): ReadonlySet<RecordId> {
-    return new Set(this.#groups().flatMap((group) => [...group.recordIds()]));
+    const recordIds = this.#listUnflushedGroups().flatMap((group) => [...group.recordIds()]);
+    return new Set(recordIds);
   }
 
-  /** Steps the last writes. From now on a flush that fails is not tried again. */
+  /** Passes the remaining writes to the core and expedites their flush. From now on, a failed flush is not retried. */
   stop(): void {
     this.#isStopping = true;
-    this.#watchdog.stop();
-    this.#stepWrites();
+    this.#stallWatchdog.stop();
+    this.#applyQueuedWrites();
     this.hurry();
   }
 
-  /** Arranges the next flush, by the rule at the top of this file. */
-  #schedule(): void {
-    if (this.#isBusy || (this.#open === null && this.#writes.length === 0)) return;
-    const { clock } = this.#modules;
-    const reason = this.#writes.length > 0 ? 'linger' : 'lazy';
-    const waitMs = this.#waitMs();
-    if (waitMs > 0 && this.#timer?.reason === reason) return;
-    this.#timer?.cancel();
-    if (waitMs > 0) this.#timer = { reason, cancel: clock.after(waitMs, () => this.#begin()) };
-    else this.#begin();
+  /** Schedules the next flush, according to the rules at the top of this file. */
+  #scheduleFlush(): void {
+    const hasWork = this.#openGroup !== null || this.#queuedWrites.length > 0;
+    if (this.#isFlushActive || !hasWork) return;
+
+    const reason = this.#queuedWrites.length > 0 ? 'linger' : 'lazy';
+    const delayMs = this.#computeFlushDelayMs();
+    // A timer that already runs for the same reason is kept, so that new arrivals do not postpone the flush.
+    if (delayMs > 0 && this.#flushTimer?.reason === reason) return;
+
+    this.#flushTimer?.cancel();
+    if (delayMs > 0) {
+      const cancel = this.#dependencies.clock.after(delayMs, () => this.#startFlush());
+      this.#flushTimer = { reason, cancel };
+    } else {
+      this.#startFlush();
+    }
   }
 
-  #waitMs(): number {
+  /** Returns the time until the next flush is due. A result of 0 or less means that the flush is due now. */
+  #computeFlushDelayMs(): number {
     const { lingerMs, lingerWritesMin, lingerWritesMax, lazyMs } = this.#options;
-    if (this.#writes.length > 0) {
-      const expected = this.#inFlight < lingerWritesMin ? 1 : Math.min(this.#inFlight, lingerWritesMax);
-      return this.#stepped + this.#writes.length < expected ? lingerMs : 0;
+    if (this.#queuedWrites.length > 0) {
+      const isLoadLight = this.#lastInFlightWriteCount < lingerWritesMin;
+      const expectedWriteCount = isLoadLight ? 1 : Math.min(this.#lastInFlightWriteCount, lingerWritesMax);
+      const arrivedWriteCount = this.#appliedWriteCount + this.#queuedWrites.length;
+      return arrivedWriteCount < expectedWriteCount ? lingerMs : 0;
     }
-    return this.#open?.isUrgent === true ? 0 : this.#lastFlushAt + lazyMs - this.#modules.clock.monotonicMs();
+
+    if (this.#openGroup?.isUrgent === true) return 0;
+    const dueAtMs = this.#lastFlushStartMs + lazyMs;
+    return dueAtMs - this.#dependencies.clock.monotonicMs();
   }
 
-  #begin(): void {
-    this.#timer = null;
-    this.#isBusy = true;
-    setImmediate(() => void this.#flush());
+  /** Starts the flush at the end of this turn of the event loop, so that the rest of the turn can join the group. */
+  #startFlush(): void {
+    this.#flushTimer = null;
+    this.#isFlushActive = true;
+    setImmediate(() => {
+      void this.#flush();
+    });
   }
 
-  /** Steps the waiting writes, makes the open group durable and releases its effects. */
+  /** Passes the queued writes to the core, writes the open group to disk, and performs the group's held effects. */
   async #flush(): Promise<void> {
-    this.#stepWrites();
-    const stepped = this.#stepped;
-    this.#stepped = 0;
-    const group = this.#open;
-    if (group !== null) {
-      this.#open = null;
-      this.#flushing = group;
-      this.#lastFlushAt = this.#modules.clock.monotonicMs();
-      const hasWriters = group.requests.size > 0 || group.held.some(({ type }) => type === 'reply');
-      // Read before the next step: a store that claimed to have seen records it lacks would refuse them for ever.
-      const batch = group.batch(this.#metadata.next(this.#modules.core.metadata()));
-      const { failpoint } = this.#modules;
-      // mutation point: store-group
-      const stored =
-        failpoint === undefined ? this.#store(batch) : this.#storeWith(failpoint, batch, hasWriters);
-      // Only writers need this root. In back-to-back flushes, as during a snapshot, computing it would take longer
-      // than storing the records.
-      const state = hasWriters ? this.#state() : null;
-      if (!(await stored)) return this.#abandon();
-      this.#durableState = state ?? (this.#open === null ? this.#state() : this.#durableState);
-      this.#flushing = null;
-      this.#modules.onDurable?.(group);
-      if (stepped > 0) this.#inFlight = stepped + this.#stepped + this.#writes.length;
-      await this.#performAll(group.held);
-      for (const resolve of group.waiting) resolve(true);
-    }
-    this.#isBusy = false;
-    this.#schedule();
-  }
+    this.#applyQueuedWrites();
+    const flushedWriteCount = this.#appliedWriteCount;
+    this.#appliedWriteCount = 0;
 
-  #stepWrites(): void {
-    const writes = this.#writes.filter((write) => !this.#refuseIfLate(write));
-    this.#writes = [];
-    this.#entries = 0;
-    if (writes.length === 0) return;
-    if (this.#failure !== null) {
-      for (const { request } of writes) this.#modules.refuse(request, this.#failure);
+    const group = this.#openGroup;
+    if (group === null) {
+      this.#finishFlush();
       return;
     }
-    this.#stepped += writes.length;
-    this.#modules.step(writes);
-    for (const { request, acks } of writes) if (acks !== null) this.#open?.requests.add(request);
+    this.#openGroup = null;
+    this.#flushingGroup = group;
+    this.#lastFlushStartMs = this.#dependencies.clock.monotonicMs();
+
+    // The metadata lists the records that the node has seen, so it must be read before the core's next step. A store
+    // that claimed to have seen records that it lacks would refuse those records forever.
+    const { core, failpoint } = this.#dependencies;
+    const batch = group.batch(this.#metadataLog.next(core.metadata()));
+    const hasWrites = group.hasClientWrites();
+    // mutation point: store-group
+    const storeResult =
+      failpoint === undefined ? this.#store(batch) : this.#storeWithFailpoints(failpoint, batch, hasWrites);
+
+    // Only the replies to writes need the Merkle root of exactly this group. In back-to-back flushes, such as during
+    // the transfer of a snapshot, computing the root would take longer than storing the records.
+    const stateOfGroup = hasWrites ? this.#computeRootAndSize() : null;
+    const isStored = await storeResult;
+    if (!isStored) {
+      this.#abandonUnflushedGroups();
+      return;
+    }
+
+    this.#updateDurableState(stateOfGroup);
+    this.#flushingGroup = null;
+    this.#dependencies.onDurable?.(group);
+    if (flushedWriteCount > 0) {
+      this.#lastInFlightWriteCount = flushedWriteCount + this.#appliedWriteCount + this.#queuedWrites.length;
+    }
+
+    await this.#performHeldEffects(group.heldEffects);
+    for (const notifyWaiter of group.flushWaiters) notifyWaiter(true);
+    this.#finishFlush();
+  }
+
+  #finishFlush(): void {
+    this.#isFlushActive = false;
+    this.#scheduleFlush();
+  }
+
+  /** Updates `durableState` after a flush. `stateOfGroup` is null if it was not computed when the flush began. */
+  #updateDurableState(stateOfGroup: RootAndSize | null): void {
+    const isMemoryEqualToDisk = this.#openGroup === null;
+    if (stateOfGroup !== null) this.#durableState = stateOfGroup;
+    else if (isMemoryEqualToDisk) this.#durableState = this.#computeRootAndSize();
+  }
+
+  /** Passes the queued writes to the core in one step, or rejects them if the store refuses writes. */
+  #applyQueuedWrites(): void {
+    const writes: WriteRequest[] = [];
+    for (const write of this.#queuedWrites) {
+      if (this.#isPastDeadline(write)) this.#replyWithTimeout(write);
+      else writes.push(write);
+    }
+    this.#queuedWrites = [];
+    this.#queuedEntryCount = 0;
+    if (writes.length === 0) return;
+
+    if (this.#failure !== null) {
+      for (const { request } of writes) this.#dependencies.refuse(request, this.#failure);
+      return;
+    }
+
+    this.#appliedWriteCount += writes.length;
+    this.#dependencies.step(writes);
+    for (const { request, acks } of writes) {
+      if (acks !== null) this.#openGroup?.writesAwaitingAcks.add(request);
+    }
   }
 
   /**
-   * A write may wait for any time, in a socket or behind a stalled flush, and gets its stamp only when it is stepped.
-   * Meanwhile its client may have given up and written newer values at another node.
+   * Returns whether it is too late to apply a write. A write may wait for any length of time, in a socket or behind a
+   * stalled flush, and gets its timestamp only when the core applies it. In the meantime, its client may have given up
+   * and written newer values to another node, and the late write would override them.
    */
-  #refuseIfLate({ request, deadlineMs }: WriteRequest): boolean {
-    const { clock, perform } = this.#modules;
-    if (deadlineMs === undefined || clock.wallMs() <= deadlineMs) return false;
-    perform({ type: 'reply', request, outcome: { ok: false, reason: 'late' } });
-    return true;
+  #isPastDeadline({ deadlineMs }: WriteRequest): boolean {
+    return deadlineMs !== undefined && this.#dependencies.clock.wallMs() > deadlineMs;
   }
 
-  /** Writers get their answers first, because sending to members takes up to a millisecond. */
-  async #performAll(held: readonly HeldEffect[]): Promise<void> {
-    const { perform } = this.#modules;
-    const others = held.filter(({ type }) => type !== 'reply');
-    const failpoint = others.length < held.length ? this.#modules.failpoint : undefined;
+  #replyWithTimeout({ request }: WriteRequest): void {
+    this.#dependencies.perform({ type: 'reply', request, outcome: { ok: false, reason: 'late' } });
+  }
+
+  /** Performs a group's effects. Clients get their replies first, because sending to members takes up to 1 ms. */
+  async #performHeldEffects(effects: readonly HeldEffect[]): Promise<void> {
+    const { perform } = this.#dependencies;
+    const messagesToMembers = effects.filter(({ type }) => type !== 'reply');
+    const hasReplies = messagesToMembers.length < effects.length;
+    const failpoint = hasReplies ? this.#dependencies.failpoint : undefined;
+
     if (failpoint !== undefined) await failpoint('before-acknowledgement');
-    for (const effect of held) if (effect.type === 'reply') perform(effect);
+    for (const effect of effects) {
+      if (effect.type === 'reply') perform(effect);
+    }
     if (failpoint !== undefined) await failpoint('after-acknowledgement');
-    if (others.length > 0 && others.length < held.length)
+
+    // A reply only resolves a promise. This pause lets the code that awaits those promises run first.
+    if (hasReplies && messagesToMembers.length > 0) {
       await new Promise<void>((resolve) => process.nextTick(resolve));
-    for (const effect of others) perform(effect);
+    }
+    for (const effect of messagesToMembers) perform(effect);
   }
 
-  /** `#store` between its failpoints. */
-  async #storeWith(failpoint: ReachFailpoint, batch: RecordBatch, hasWriters: boolean): Promise<boolean> {
-    const isPurge = this.#hasPurge;
-    this.#hasPurge = false;
-    if (hasWriters) await failpoint('before-flush');
+  /** Calls `#store`, and passes the failpoints before and after it. */
+  async #storeWithFailpoints(
+    failpoint: ReachFailpoint,
+    batch: RecordBatch,
+    hasWrites: boolean,
+  ): Promise<boolean> {
+    const isPurge = this.#hasPendingPurge;
+    this.#hasPendingPurge = false;
+    if (hasWrites) await failpoint('before-flush');
     if (isPurge) await failpoint('before-purge');
-    if (!(await this.#store(batch))) return false;
-    if (hasWriters) await failpoint('after-flush');
+
+    const isStored = await this.#store(batch);
+    if (!isStored) return false;
+
+    if (hasWrites) await failpoint('after-flush');
     if (isPurge) await failpoint('after-purge');
     return true;
   }
 
-  /** Tries until the store accepts the group. @returns false when the store refuses it and the node is stopping */
+  /**
+   * Writes the batch, and retries until the store accepts it.
+   *
+   * @returns false if the store refuses the batch while the node is stopping
+   */
   async #store(batch: RecordBatch): Promise<boolean> {
-    const { batchWriter, clock, logger, onFlushed } = this.#modules;
+    const { batchWriter, clock, logger, onFlushed } = this.#dependencies;
     for (;;) {
-      const startedAt = performance.now();
+      const startedAtMs = performance.now();
       try {
-        this.#watchdog.begin();
+        this.#stallWatchdog.begin();
         await batchWriter.writeRecords(batch);
-        this.#watchdog.end();
-        onFlushed?.((performance.now() - startedAt) / 1000);
+        this.#stallWatchdog.end();
+        onFlushed?.((performance.now() - startedAtMs) / 1000);
+
         if (this.#failure !== null) logger.info('the store accepts writes again');
         this.#failure = null;
         return true;
       } catch (error) {
-        this.#watchdog.end();
-        this.#fail(error instanceof Error ? error : new Error(String(error)));
+        this.#stallWatchdog.end();
+        this.#handleFailure(error instanceof Error ? error : new Error(String(error)));
         if (this.#isStopping) return false;
+
         await new Promise<void>((resolve) => clock.after(this.#options.retryMs, resolve));
       }
     }
   }
 
-  /**
-   * Refuses the writers and lets everybody else continue without what is not durable. Fresh records are published once
-   * they are durable.
-   */
-  #fail(failure: Error): void {
+  /** Rejects all unflushed writes, and lets everybody else continue without the unflushed records. */
+  #handleFailure(failure: Error): void {
     if (this.#failure === null) {
-      this.#modules.logger.error('a flush failed, writes are refused until it succeeds', {
+      this.#dependencies.logger.error('a flush failed, writes are refused until it succeeds', {
         error: failure.message,
       });
     }
     this.#failure = failure;
-    this.#stepWrites();
-    for (const group of this.#groups()) {
-      const { held, waiting } = group;
-      group.held = held.filter(({ type }) => type === 'publish');
-      group.waiting = [];
-      for (const request of group.requests) this.#modules.refuse(request, failure);
-      for (const effect of held) {
-        if (effect.type === 'reply') this.#modules.refuse(effect.request, failure);
-        else if (effect.type !== 'publish') this.#modules.performDurable(effect);
-      }
-      for (const resolve of waiting) resolve(false);
+
+    // Now that `#failure` is set, this call rejects the queued writes.
+    this.#applyQueuedWrites();
+    for (const group of this.#listUnflushedGroups()) this.#releaseGroupAfterFailure(group, failure);
+  }
+
+  #releaseGroupAfterFailure(group: Group, failure: Error): void {
+    const { heldEffects, flushWaiters } = group;
+    // Only the gossip of new records stays in the group. It is sent when a retry has stored those records.
+    group.heldEffects = heldEffects.filter(({ type }) => type === 'publish');
+    group.flushWaiters = [];
+
+    for (const requestId of group.writesAwaitingAcks) this.#dependencies.refuse(requestId, failure);
+    for (const effect of heldEffects) {
+      if (effect.type === 'reply') this.#dependencies.refuse(effect.request, failure);
+      else if (effect.type !== 'publish') this.#dependencies.performDurable(effect);
     }
+    for (const notifyWaiter of flushWaiters) notifyWaiter(false);
   }
 
   /**
-   * The node stops while the store refuses writes. Held effects are dropped, and no later flush may claim to know
-   * their records.
+   * Drops the held effects because the node stops while the store refuses writes. `#isFlushActive` stays true, because
+   * the metadata of any later flush would claim records that were never stored.
    */
-  #abandon(): void {
-    for (const group of this.#groups()) {
-      group.held = [];
-      for (const resolve of group.waiting.splice(0)) resolve(false);
+  #abandonUnflushedGroups(): void {
+    for (const group of this.#listUnflushedGroups()) {
+      const { flushWaiters } = group;
+      group.heldEffects = [];
+      group.flushWaiters = [];
+      for (const notifyWaiter of flushWaiters) notifyWaiter(false);
     }
   }
 
-  #before(key: string): ReturnType<Group['before']> {
-    return this.#flushing?.before(key) ?? this.#open?.before(key);
+  /** Returns the records that a key had before its unflushed changes, or undefined if it has no such changes. */
+  #findRecordsBeforeUnflushedChanges(key: string): ReturnType<Group['before']> {
+    return this.#flushingGroup?.before(key) ?? this.#openGroup?.before(key);
   }
 
-  #groups(): readonly Group[] {
-    return [this.#flushing, this.#open].filter((group) => group !== null);
+  #listUnflushedGroups(): readonly Group[] {
+    return [this.#flushingGroup, this.#openGroup].filter((group) => group !== null);
   }
 
-  #state(): RootAndSize {
-    const { state } = this.#modules.core;
+  #computeRootAndSize(): RootAndSize {
+    const { state } = this.#dependencies.core;
     return { root: state.root(), size: state.size() };
   }
 }
 
-/** What a waiting record takes in memory beside its encoded bytes. A guess. */
-const RECORD_BYTES = 512;
+/** The memory that an unflushed record takes besides its encoded bytes. The value is a guess. */
+const RECORD_OVERHEAD_BYTES = 512;
 
-/** What one flush makes durable, and what waits for it. */
+/**
+ * The changes that one flush writes to disk, and everything that waits for that flush. Records are identified by their
+ * serial number, which is their key in the store.
+ */
 export class Group {
-  readonly #put = new Map<number, SignedRecord>();
-  readonly #remove = new Set<number>();
-  /** serials in `#put` that the store has already, with damaged bytes */
-  readonly #repaired = new Set<number>();
-  /** records that were put and then removed again. Their signatures are not durable either */
-  readonly #dropped: RecordId[] = [];
-  /** Only watchers and readers need this map, so it is filled when they ask. */
-  readonly #before = new Map<string, readonly FormerRecord[]>();
-  /** of the steps that are not in that map yet */
-  readonly #unread: Persist['before'][] = [];
-  readonly #commits: LogEntry[] = [];
+  readonly #recordsToPut = new Map<number, SignedRecord>();
+  readonly #serialsToRemove = new Set<number>();
+  /** The serials in `#recordsToPut` that already exist in the store, with damaged bytes. */
+  readonly #repairedSerials = new Set<number>();
+  /**
+   * The records that were added and removed again within this group. They are never stored, but still count as
+   * unflushed, because their signatures are not durable either.
+   */
+  readonly #supersededRecordIds: RecordId[] = [];
+  /**
+   * The records that each changed key had before this group. Only watchers and readers need this map, so it is filled
+   * on demand from `#unindexedSteps`.
+   */
+  readonly #previousRecordsByKey = new Map<string, readonly FormerRecord[]>();
+  /** For each step of the core that is not in `#previousRecordsByKey` yet, the changed keys and their old records. */
+  readonly #unindexedSteps: PersistEffect['before'][] = [];
+  /** The entries for the log of the commits that this node has signed. */
+  readonly #commitLogEntries: LogEntry[] = [];
+  /** The node's last sequence number and its hybrid logical clock after the latest step. */
   #meta: Omit<StoreMeta, 'metadata'> = { sequence: 0, wallMs: 0, counter: 0 };
   #bytes = 0;
-  /** somebody waits for it, or it is large */
+  /** Whether the flush must not be deferred, because somebody waits for the group or the group is large. */
   isUrgent = false;
-  /** in the order of the steps */
-  held: HeldEffect[] = [];
-  /** the writes with `w=` whose records are in this group; the core answers them in a later step */
-  readonly requests = new Set<number>();
-  /** the number of its last change */
-  sequence = 0;
-  /** called at the end of the flush */
-  waiting: ((isDurable: boolean) => void)[] = [];
+  /** The effects to perform after the flush, in the order in which the core produced them. */
+  heldEffects: HeldEffect[] = [];
+  /**
+   * The request ids of the writes in this group that wait for other members' acknowledgements. The core replies to
+   * these writes in a later step.
+   */
+  readonly writesAwaitingAcks = new Set<number>();
+  /** The number of the group's latest change. */
+  lastChangeNumber = 0;
+  /** The callbacks to call when the flush has succeeded or failed. */
+  flushWaiters: ((isDurable: boolean) => void)[] = [];
 
-  /** The approximate size of all added records. Replaced ones count too, because `before` may still hold them. */
+  /**
+   * The approximate size of all added records. Replaced records count too, because the group may still refer to them as
+   * the previous records of a key.
+   */
   get bytes(): number {
     return this.#bytes;
   }
 
-  /** Adds what one step changed. */
-  add({ put, remove, before, commits, sequence, wallMs, counter }: Persist): void {
+  /** Adds the changes from one step of the core. */
+  add(effect: PersistEffect): void {
+    const { sequence, wallMs, counter } = effect;
     this.#meta = { sequence, wallMs, counter };
-    this.#commits.push(...commits);
-    for (const { serial, record, isRepair } of put) {
-      this.#put.set(serial, record);
-      this.#bytes += RECORD_BYTES + record.bytes.length;
-      if (isRepair) this.#repaired.add(serial);
+    this.#commitLogEntries.push(...effect.commits);
+    this.#unindexedSteps.push(effect.before);
+
+    for (const { serial, record, isRepair } of effect.put) {
+      this.#recordsToPut.set(serial, record);
+      this.#bytes += RECORD_OVERHEAD_BYTES + record.bytes.length;
+      if (isRepair) this.#repairedSerials.add(serial);
     }
-    this.#unread.push(before);
-    // A record that comes and goes within one group is never stored.
-    for (const serial of remove) {
-      const dropped = this.#put.get(serial);
-      if (dropped === undefined || this.#repaired.has(serial)) this.#remove.add(serial);
-      else this.#dropped.push(dropped.id);
-      this.#put.delete(serial);
+
+    // A record that is added and removed within one group never reaches the store.
+    for (const serial of effect.remove) {
+      const unstoredRecord = this.#recordsToPut.get(serial);
+      const existsInStore = unstoredRecord === undefined || this.#repairedSerials.has(serial);
+      if (existsInStore) this.#serialsToRemove.add(serial);
+      else this.#supersededRecordIds.push(unstoredRecord.id);
+      this.#recordsToPut.delete(serial);
     }
+  }
+
+  hasClientWrites(): boolean {
+    return this.writesAwaitingAcks.size > 0 || this.heldEffects.some(({ type }) => type === 'reply');
   }
 
   batch(metadata: MetadataUpdate): RecordBatch {
     const meta = { ...this.#meta, ...metadata };
-    return { put: this.#put, remove: [...this.#remove], meta, commits: this.#commits };
+    return {
+      put: this.#recordsToPut,
+      remove: [...this.#serialsToRemove],
+      meta,
+      commits: this.#commitLogEntries,
+    };
   }
 
-  /** The live records of a key before this group; undefined when the group does not change the key. */
+  /** Returns the records that a key had before this group, or undefined if the group does not change the key. */
   before(key: string): readonly FormerRecord[] | undefined {
-    return this.#byKey().get(key);
+    return this.#indexPreviousRecords().get(key);
   }
 
   changedKeys(): Iterable<string> {
-    return this.#byKey().keys();
+    return this.#indexPreviousRecords().keys();
   }
 
+  /** Yields the ids of all records that were added to this group. */
   *recordIds(): Generator<RecordId, void, undefined> {
-    for (const { id } of this.#put.values()) yield id;
-    yield* this.#dropped;
+    for (const { id } of this.#recordsToPut.values()) yield id;
+    yield* this.#supersededRecordIds;
   }
 
-  #byKey(): ReadonlyMap<string, readonly FormerRecord[]> {
-    for (const step of this.#unread.splice(0))
-      for (const [key, live] of step) if (!this.#before.has(key)) this.#before.set(key, live);
-    return this.#before;
+  /** Brings `#previousRecordsByKey` up to date, and returns it. For each key, the earliest step counts. */
+  #indexPreviousRecords(): ReadonlyMap<string, readonly FormerRecord[]> {
+    const steps = this.#unindexedSteps.splice(0);
+    for (const step of steps) {
+      for (const [key, previousRecords] of step) {
+        if (!this.#previousRecordsByKey.has(key)) this.#previousRecordsByKey.set(key, previousRecords);
+      }
+    }
+    return this.#previousRecordsByKey;
   }
 }

@@ -1,6 +1,10 @@
 /**
- * Turns what a lung delivers into inputs of the core: decodes it, has every signature verified, and refuses the rest.
- * Messages with records wait in their sender's inbox (fair-scheduler.ts).
+ * Turns the events of the lungs (the node's two transports, libp2p and HTTP) into inputs of the protocol core. The
+ * intake decodes each message from a peer, has the signatures of its records verified, and refuses whatever is
+ * malformed or forged. lifecycle.ts connects the intake to the lungs when the node starts.
+ *
+ * Cheap events go to the core at once. Messages that may contain records first wait in their sender's inbox (see
+ * fair-scheduler.ts), and are then handled by the generator methods of this class.
  */
 import type { LungEvent, LungSink } from '../ports.ts';
 import type { Input } from '../protocol/inputs-effects.ts';
@@ -22,203 +26,295 @@ import type { Driver } from './driver.ts';
 import type { Cost, FairScheduler, Task } from './fair-scheduler.ts';
 import { Verification, type VerificationModules, type VerificationOptions } from './verification.ts';
 
-/** An unsolicited message that has waited this long is dropped, in ms: whoever asked has given up by then. */
-const WAIT_MS_MAX = 2_000;
+/** An unsolicited message that has waited this long in an inbox is dropped, because its sender has given up by then. */
+const MAX_INBOX_WAIT_MS = 2_000;
 
-/** What the intake needs. */
 export interface IntakeModules extends VerificationModules, AnswersModules {
   readonly driver: Pick<Driver, 'backlogBytes' | 'dispatch' | 'expectAnswer' | 'failure'>;
   readonly scheduler: Pick<FairScheduler, 'submit' | 'tryNow'>;
-  /** a member was met over this lung */
+  /** Is called when a lung has established a link to a peer. */
   readonly met: (peer: NodeId, lung: LungName) => void;
 }
 
-type EventOf<T extends LungEvent['type']> = Extract<LungEvent, { readonly type: T }>;
+type LungEventByType<T extends LungEvent['type']> = Extract<LungEvent, { readonly type: T }>;
 
-/** The one way from the lungs into the core. */
+/** The only path by which the lungs' events reach the core. */
 export class Intake {
-  readonly #modules: IntakeModules;
-  readonly #verification: Verification;
-  readonly #answers: Answers;
+  readonly #dependencies: IntakeModules;
+  readonly #messageVerifier: Verification;
+  readonly #responseSender: Answers;
 
-  constructor(modules: IntakeModules, options: VerificationOptions) {
-    this.#modules = modules;
-    this.#verification = new Verification(modules, options);
-    this.#answers = new Answers(modules);
+  constructor(dependencies: IntakeModules, options: VerificationOptions) {
+    this.#dependencies = dependencies;
+    this.#messageVerifier = new Verification(dependencies, options);
+    this.#responseSender = new Answers(dependencies);
   }
 
-  /** The sink to start a lung with. */
+  /** Creates the callback to which a lung reports its events. */
   sinkOf(lung: LungName): LungSink {
-    return (event) => this.#receive(lung, event);
+    return (event) => this.#handleEvent(lung, event);
   }
 
-  #receive(lung: LungName, event: LungEvent): void {
-    const { driver, scheduler } = this.#modules;
+  #handleEvent(lung: LungName, event: LungEvent): void {
+    const { driver } = this.#dependencies;
     switch (event.type) {
-      case 'link': {
-        const reason = event.state === 'up' ? event.address : event.reason;
-        if (event.state === 'up') this.#modules.met(event.peer, lung);
-        return driver.dispatch({ type: 'link', peer: event.peer, lung, state: event.state, reason });
-      }
-      case 'peer-seen': {
-        const dispatch = (): void => driver.dispatch({ ...event, lung });
-        // Over HTTP the request itself costs more than this step. A dropped heartbeat follows one that was heard.
-        return lung === 'http' ? dispatch() : void scheduler.tryNow(event.peer, dispatch);
-      }
+      case 'link':
+        this.#handleLinkChange(lung, event);
+        return;
+      case 'peer-seen':
+        this.#handlePeerSeen(lung, event);
+        return;
       case 'silent':
-        return driver.dispatch({ type: 'silent', peer: event.peer, lung, reason: event.reason });
+        driver.dispatch({ type: 'silent', peer: event.peer, lung, reason: event.reason });
+        return;
       case 'gossip':
-        return scheduler.submit(event.peer, {
-          lane: 'gossip',
-          bytes: event.bytes.length,
-          waitMsMax: WAIT_MS_MAX,
-          handle: () => this.#gossip(lung, event),
-          // Anti-entropy brings its records later.
-          drop: () => this.#refuse(lung, event.peer, 'too_much_gossip'),
-        });
+        this.#submitGossip(lung, event);
+        return;
       case 'acknowledged':
-        // A client waits for it, so it goes ahead of the inbox if it can.
-        if (scheduler.tryNow(event.peer, () => runToEnd(this.#acknowledged(lung, event)))) return;
-        return scheduler.submit(event.peer, {
-          lane: 'gossip',
-          bytes: event.bytes.length,
-          waitMsMax: WAIT_MS_MAX,
-          handle: () => this.#acknowledged(lung, event),
-          // The writer asks again for an acknowledgement that it misses.
-          drop: () => undefined,
-        });
+        this.#submitAcknowledgement(lung, event);
+        return;
       case 'request-received':
-        return scheduler.submit(event.peer, {
-          lane: 'questions',
-          bytes: event.bytes.length,
-          waitMsMax: WAIT_MS_MAX,
-          handle: (cost) => this.#asked(lung, event, cost),
-          drop: () => this.#refuseQuestion(lung, event),
-        });
+        this.#submitRequest(lung, event);
+        return;
       case 'response-received':
-        return scheduler.submit(event.peer, {
-          lane: 'replies',
-          bytes: event.bytes.length,
-          waitMsMax: Infinity,
-          handle: () => this.#answered(lung, event),
-          drop: () => this.#unanswered(lung, event, 'too_many_records_waiting'),
-        });
+        this.#submitResponse(lung, event);
+        return;
       case 'request-failed': {
         const { peer, exchange, reason, doubt = null } = event;
-        return driver.dispatch({ type: 'request-failed', peer, lung, exchange, reason, doubt });
+        driver.dispatch({ type: 'request-failed', peer, lung, exchange, reason, doubt });
+        return;
       }
       case 'twin':
-        return driver.dispatch(event);
-      case 'refused':
-        return this.#modules.emit({
-          type: 'refused',
-          peer: event.peer,
-          lung,
-          what: event.what,
-          reason: event.reason,
-        });
+        // The lung has found two running processes with the same node identity.
+        driver.dispatch(event);
+        return;
+      case 'refused': {
+        const { peer, what, reason } = event;
+        this.#dependencies.emit({ type: 'refused', peer, lung, what, reason });
+        return;
+      }
     }
   }
 
-  *#gossip(lung: LungName, { peer, bytes }: EventOf<'gossip'>): Task {
-    const batch = yield* this.#decoding(lung, peer, decodingBatch(bytes));
-    if (batch === null) return;
-    const merge = (records: readonly VerifiedRecord[], awaited = batch.awaited): void =>
-      this.#modules.driver.dispatch({ type: 'gossip', peer, records, awaited });
-    const merged: VerifiedRecord[] = [];
-    const received = { lung, peer, isRequested: false, records: batch.records };
-    const rest = yield* this.#verification.verify(received, (records) => {
-      merged.push(...records);
-      merge(records, null);
+  #handleLinkChange(lung: LungName, event: LungEventByType<'link'>): void {
+    const reason = event.state === 'up' ? event.address : event.reason;
+    if (event.state === 'up') this.#dependencies.met(event.peer, lung);
+    this.#dependencies.driver.dispatch({ type: 'link', peer: event.peer, lung, state: event.state, reason });
+  }
+
+  /** Passes on a sign of life from a peer, such as a heartbeat. */
+  #handlePeerSeen(lung: LungName, event: LungEventByType<'peer-seen'>): void {
+    const { driver, scheduler } = this.#dependencies;
+    const dispatchToCore = (): void => driver.dispatch({ ...event, lung });
+    if (lung === 'http') {
+      // The HTTP request has already cost more than the core's step will, so a limit would save little.
+      dispatchToCore();
+      return;
+    }
+
+    // Under load, the scheduler may drop the heartbeat. That is harmless, because the scheduler does so only if it has
+    // just accepted another urgent message from the same peer.
+    scheduler.tryNow(event.peer, dispatchToCore);
+  }
+
+  #submitGossip(lung: LungName, event: LungEventByType<'gossip'>): void {
+    this.#dependencies.scheduler.submit(event.peer, {
+      lane: 'gossip',
+      bytes: event.bytes.length,
+      waitMsMax: MAX_INBOX_WAIT_MS,
+      handle: () => this.#handleGossip(lung, event),
+      // Anti-entropy, in which two nodes compare their states, fetches the records of dropped gossip later.
+      drop: () => this.#reportRefusedMessage(lung, event.peer, 'too_much_gossip'),
     });
-    if (rest === null) return;
-    const isWhole = merged.length + rest.length === batch.records.length;
-    // An acknowledgement is about the whole batch.
-    if (isWhole && batch.awaited !== null) merge([...merged, ...rest]);
-    else if (rest.length > 0 || merged.length === 0) merge(rest, null);
   }
 
-  *#acknowledged(lung: LungName, { peer, bytes }: EventOf<'acknowledged'>): CooperativeTask<void> {
-    const input = yield* this.#decoding(lung, peer, decodingAcknowledgements(bytes, peer));
-    if (input !== null) this.#modules.driver.dispatch(input);
+  #submitAcknowledgement(lung: LungName, event: LungEventByType<'acknowledged'>): void {
+    const { scheduler } = this.#dependencies;
+    // A client is waiting for the acknowledgement, so it bypasses the inbox if possible.
+    const wasHandled = scheduler.tryNow(event.peer, () => runToEnd(this.#handleAcknowledgement(lung, event)));
+    if (wasHandled) return;
+
+    scheduler.submit(event.peer, {
+      lane: 'gossip',
+      bytes: event.bytes.length,
+      waitMsMax: MAX_INBOX_WAIT_MS,
+      handle: () => this.#handleAcknowledgement(lung, event),
+      // Nothing needs to be done, because the writing node requests a missing acknowledgement again.
+      drop: () => undefined,
+    });
   }
 
-  *#asked(lung: LungName, event: EventOf<'request-received'>, cost: Cost): Task {
-    const { driver } = this.#modules;
+  #submitRequest(lung: LungName, event: LungEventByType<'request-received'>): void {
+    this.#dependencies.scheduler.submit(event.peer, {
+      lane: 'questions',
+      bytes: event.bytes.length,
+      waitMsMax: MAX_INBOX_WAIT_MS,
+      handle: (cost) => this.#handleRequest(lung, event, cost),
+      drop: () => this.#refuseExcessRequest(lung, event),
+    });
+  }
+
+  #submitResponse(lung: LungName, event: LungEventByType<'response-received'>): void {
+    this.#dependencies.scheduler.submit(event.peer, {
+      lane: 'replies',
+      bytes: event.bytes.length,
+      waitMsMax: Infinity,
+      handle: () => this.#handleResponse(lung, event),
+      drop: () => this.#reportFailedRequest(lung, event, 'too_many_records_waiting'),
+    });
+  }
+
+  /** Handles a batch of new records. The core merges a long batch in parts while the rest is still being verified. */
+  *#handleGossip(lung: LungName, { peer, bytes }: LungEventByType<'gossip'>): Task {
+    const { driver } = this.#dependencies;
+    const batch = yield* this.#tryDecode(lung, peer, decodingBatch(bytes));
+    if (batch === null) return;
+
+    const mergeWithoutAcknowledging = (records: readonly VerifiedRecord[]): void =>
+      driver.dispatch({ type: 'gossip', peer, records, awaited: null });
+    const mergedRecords: VerifiedRecord[] = [];
+    const receivedRecords = { lung, peer, isRequested: false, records: batch.records };
+    const remainingRecords = yield* this.#messageVerifier.verify(receivedRecords, (records) => {
+      mergedRecords.push(...records);
+      mergeWithoutAcknowledging(records);
+    });
+    if (remainingRecords === null) return;
+
+    const areAllRecordsValid = mergedRecords.length + remainingRecords.length === batch.records.length;
+    const isAcknowledgementRequested = batch.awaited !== null;
+    if (areAllRecordsValid && isAcknowledgementRequested) {
+      // An acknowledgement covers the whole batch, so the core gets all records, including the merged ones.
+      const records = [...mergedRecords, ...remainingRecords];
+      driver.dispatch({ type: 'gossip', peer, records, awaited: batch.awaited });
+      return;
+    }
+
+    const hasCoreSeenEverything = mergedRecords.length > 0 && remainingRecords.length === 0;
+    if (!hasCoreSeenEverything) mergeWithoutAcknowledging(remainingRecords);
+  }
+
+  *#handleAcknowledgement(
+    lung: LungName,
+    { peer, bytes }: LungEventByType<'acknowledged'>,
+  ): CooperativeTask<void> {
+    const input = yield* this.#tryDecode(lung, peer, decodeAcknowledgementInput(bytes, peer));
+    if (input !== null) this.#dependencies.driver.dispatch(input);
+  }
+
+  /** Handles a peer's anti-entropy request, which may also bring records for this node. */
+  *#handleRequest(lung: LungName, event: LungEventByType<'request-received'>, cost: Cost): Task {
+    const { driver } = this.#dependencies;
     const { peer, bytes, answer, isAwaited = () => true } = event;
-    if (this.#answers.isBehind(peer)) return this.#refuseQuestion(lung, event);
-    const message = yield* this.#decoding(lung, peer, decodingRequest(bytes));
-    if (message === null) return answer(versionRefusal(bytes));
-    const offered = recordsOf(message);
-    if (offered.length > 0 && !isPush(message)) driver.dispatch({ type: 'request-arriving', peer, lung });
-    const merged: VerifiedRecord[] = [];
-    const received = { lung, peer, isRequested: false, records: offered };
-    const rest = yield* this.#verification.verify(received, (records) => {
-      merged.push(...records);
+    if (this.#responseSender.isBehind(peer)) {
+      this.#refuseExcessRequest(lung, event);
+      return;
+    }
+
+    const message = yield* this.#tryDecode(lung, peer, decodingRequest(bytes));
+    if (message === null) {
+      // A peer with another protocol version gets a refusal that it can decode. Other malformed requests get null.
+      answer(versionRefusal(bytes));
+      return;
+    }
+
+    // Verification may take a while, so the core is notified in advance. A push only delivers new records outside of
+    // any anti-entropy session, and needs no such notice.
+    const offeredRecords = recordsOf(message);
+    if (offeredRecords.length > 0 && !isPush(message))
+      driver.dispatch({ type: 'request-arriving', peer, lung });
+
+    const mergedRecords: VerifiedRecord[] = [];
+    const receivedRecords = { lung, peer, isRequested: false, records: offeredRecords };
+    const remainingRecords = yield* this.#messageVerifier.verify(receivedRecords, (records) => {
+      mergedRecords.push(...records);
       driver.dispatch({ type: 'request-arriving', peer, lung, records });
     });
-    const records = [...merged, ...(rest ?? [])];
-    // The answer refers to records by position, and it would claim to have taken one that was refused.
-    if (rest === null || records.length < offered.length) return answer(null);
-    const verified = 'records' in message ? { ...message, records } : message;
-    yield* this.#answers.answer({ peer, lung, message: verified, isAwaited, answer }, cost);
+
+    // One invalid record refuses the whole request. The response refers to records by their position, so it would
+    // otherwise claim that the node has accepted the invalid record.
+    const validRecords = [...mergedRecords, ...(remainingRecords ?? [])];
+    if (remainingRecords === null || validRecords.length < offeredRecords.length) {
+      answer(null);
+      return;
+    }
+
+    const verifiedMessage = 'records' in message ? { ...message, records: validRecords } : message;
+    yield* this.#responseSender.answer({ peer, lung, message: verifiedMessage, isAwaited, answer }, cost);
   }
 
-  *#answered(lung: LungName, event: EventOf<'response-received'>): Task {
-    const { driver } = this.#modules;
+  /** Handles a peer's response to an anti-entropy request of this node. */
+  *#handleResponse(lung: LungName, event: LungEventByType<'response-received'>): Task {
+    const { driver } = this.#dependencies;
     const { peer, exchange, bytes } = event;
-    const message = yield* this.#decoding(lung, peer, decodingReply(bytes));
-    if (message === null) return this.#unanswered(lung, event, 'broken_reply');
+    const message = yield* this.#tryDecode(lung, peer, decodingReply(bytes));
+    if (message === null) {
+      this.#reportFailedRequest(lung, event, 'broken_reply');
+      return;
+    }
+
+    // A `missing` response is a page of the records that this node lacks. Only such a page is merged in parts.
     const page = message.type === 'missing' ? message : null;
-    const part = (records: readonly VerifiedRecord[]): void =>
-      driver.dispatch({
-        type: 'response-arriving',
-        peer,
-        lung,
-        exchange,
-        after: page?.after ?? null,
-        records,
-      });
-    // The core asks for the next page while this one is verified.
-    if (page !== null && page.after !== null) part([]);
-    const received = { lung, peer, isRequested: true, records: recordsOf(message) };
-    const records = yield* this.#verification.verify(received, page === null ? undefined : part);
-    if (records === null) return this.#unanswered(lung, event, 'too_many_records_waiting');
-    const verified = 'records' in message ? { ...message, records } : message;
-    driver.dispatch({ type: 'response-received', peer, lung, exchange, message: verified });
+    const nextPageCursor = page?.after ?? null;
+    const mergePart = (records: readonly VerifiedRecord[]): void =>
+      driver.dispatch({ type: 'response-arriving', peer, lung, exchange, after: nextPageCursor, records });
+    // An empty first part lets the core request the next page while this page is being verified.
+    if (nextPageCursor !== null) mergePart([]);
+
+    const receivedRecords = { lung, peer, isRequested: true, records: recordsOf(message) };
+    const onPartVerified = page === null ? undefined : mergePart;
+    const remainingRecords = yield* this.#messageVerifier.verify(receivedRecords, onPartVerified);
+    if (remainingRecords === null) {
+      this.#reportFailedRequest(lung, event, 'too_many_records_waiting');
+      return;
+    }
+
+    const verifiedMessage = 'records' in message ? { ...message, records: remainingRecords } : message;
+    driver.dispatch({ type: 'response-received', peer, lung, exchange, message: verifiedMessage });
   }
 
-  #unanswered(lung: LungName, { peer, exchange }: EventOf<'response-received'>, reason: string): void {
-    this.#modules.driver.dispatch({ type: 'request-failed', peer, lung, exchange, reason });
+  /** Reports to the core that its request has failed, because the response cannot be used. */
+  #reportFailedRequest(
+    lung: LungName,
+    { peer, exchange }: LungEventByType<'response-received'>,
+    reason: string,
+  ): void {
+    this.#dependencies.driver.dispatch({ type: 'request-failed', peer, lung, exchange, reason });
   }
 
-  #refuseQuestion(lung: LungName, { peer, answer }: EventOf<'request-received'>): void {
-    this.#refuse(lung, peer, 'too_many_questions');
+  #refuseExcessRequest(lung: LungName, { peer, answer }: LungEventByType<'request-received'>): void {
+    this.#reportRefusedMessage(lung, peer, 'too_many_questions');
     answer(null);
   }
 
-  #refuse(lung: LungName, peer: NodeId, reason: string): void {
-    this.#modules.emit({ type: 'refused', peer, lung, what: 'message', reason });
+  #reportRefusedMessage(lung: LungName, peer: NodeId, reason: string): void {
+    this.#dependencies.emit({ type: 'refused', peer, lung, what: 'message', reason });
   }
 
-  /** @returns null when the message is broken, which is reported */
-  *#decoding<T>(lung: LungName, peer: NodeId, decoding: CooperativeTask<T>): CooperativeTask<T | null> {
+  /** Runs a decoding task. If the message is malformed, reports the message as refused and returns null. */
+  *#tryDecode<T>(lung: LungName, peer: NodeId, decodeTask: CooperativeTask<T>): CooperativeTask<T | null> {
     try {
-      return yield* decoding;
+      return yield* decodeTask;
     } catch (error) {
       if (!(error instanceof CodecError)) throw error;
-      this.#refuse(lung, peer, error.reason);
+      this.#reportRefusedMessage(lung, peer, error.reason);
       return null;
     }
   }
 }
 
-/** @throws CodecError */
-function* decodingAcknowledgements(bytes: Uint8Array, peer: NodeId): CooperativeTask<Input> {
-  const input: Input =
-    bytes.length > ACKNOWLEDGEMENT_BYTES_MAX
-      ? { type: 'relayed', peer, ...decodeRelayed(bytes) }
-      : { type: 'acknowledged', peer, ...decodeAcknowledgement(bytes) };
+/**
+ * Decodes either the peer's own acknowledgement, or acknowledgements of other members that the peer relays. The length
+ * of the message distinguishes the two.
+ *
+ * @throws CodecError if the message is malformed
+ */
+function* decodeAcknowledgementInput(bytes: Uint8Array, peer: NodeId): CooperativeTask<Input> {
+  const isRelayed = bytes.length > ACKNOWLEDGEMENT_BYTES_MAX;
+  const input: Input = isRelayed
+    ? { type: 'relayed', peer, ...decodeRelayed(bytes) }
+    : { type: 'acknowledged', peer, ...decodeAcknowledgement(bytes) };
+
+  // Let other work run before the core handles the input.
   yield;
   return input;
 }

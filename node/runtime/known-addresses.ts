@@ -1,9 +1,13 @@
 /**
- * Keeps the last addresses of each member that counts, and gives them to a lung that does not reach the member. The
- * lungs forget an address after ten silent minutes and at each restart, and the configured addresses may belong to
- * nodes that have left. Without this, the remaining members would never meet again.
+ * Remembers the last addresses of each cluster member in a file, and gives them to a lung (one of the node's two
+ * transports, libp2p or HTTP) that does not reach the member. app/peer-discovery.ts sets this up.
  *
- * Addresses are only hints: whoever answers there must prove that it is a member. So a lost file costs no data.
+ * The lungs forget an address after ten minutes without a response, and at every restart. The configured addresses may
+ * belong to nodes that have left the cluster. Without the remembered addresses, the remaining members would then never
+ * find each other again.
+ *
+ * Addresses are only hints, because the node at an address must still prove that it is a member. Losing the file
+ * therefore loses no data.
  *
  * @see Serf's snapshot file, from which an agent rejoins its cluster
  */
@@ -15,94 +19,114 @@ import type { LungName } from '../protocol/events.ts';
 import { isNodeId, type NodeId } from '../protocol/ids.ts';
 import { repeat } from '../system/timers.ts';
 
-/** What this module needs from one lung. */
+/** The operations that this file needs from one lung. */
 export interface AddressedLung {
-  /** where the member has answered, or says that it listens; best first. Never what others say about it */
+  /**
+   * Lists the addresses at which the member has responded, or which the member itself has announced, best first.
+   * Addresses that other nodes have reported for the member are never included.
+   */
   readonly addressesOf: (member: NodeId) => readonly string[];
-  /** whether this lung should reach the member, and does not */
+  /** Returns whether this lung should reach the member, but does not. */
   readonly isMissing: (member: NodeId) => boolean;
   readonly addAddress: (address: string) => void;
 }
 
 export interface KnownAddressesModules {
   readonly clock: Pick<Clock, 'after'>;
-  /** `read` throws if there is no file */
+  /** The file in which the addresses are kept. `read` throws if the file does not exist. */
   readonly file: { read(): string; write(text: string): Promise<void> };
   readonly lungs: ReadonlyMap<LungName, AddressedLung>;
-  /** the other members that count for `w=` */
+  /** Lists the other members that count towards the quorum of a write. Only their addresses are remembered. */
   readonly counting: () => readonly NodeId[];
 }
 
-/** A node that is killed sooner after it met a member has not stored that member's addresses. */
-const UPDATE_EVERY_MS = 1_000;
-/** For each member and lung. A machine may listen on several networks. */
-const ADDRESSES_MAX = 3;
+/** If a node is killed within this time after it first reached a member, that member's addresses may not be stored. */
+const UPDATE_INTERVAL_MS = 1_000;
+/** The maximum number of addresses for each member and lung. A machine may listen on several networks. */
+const MAX_ADDRESSES = 3;
 
-const Addresses = z.array(z.string()).max(ADDRESSES_MAX).optional();
-const Stored = z.record(z.string(), z.object({ http: Addresses, p2p: Addresses }));
-type Stored = z.infer<typeof Stored>;
+const AddressListSchema = z.array(z.string()).max(MAX_ADDRESSES).optional();
+/** The content of the file: for each member's id, the addresses for each lung. */
+const AddressBookSchema = z.record(z.string(), z.object({ http: AddressListSchema, p2p: AddressListSchema }));
+type AddressBook = z.infer<typeof AddressBookSchema>;
 
-/** The members' addresses, in a file of the state directory. */
+/** Keeps the members' addresses in a file of the node's state directory, and offers them to the lungs. */
 export class KnownAddresses {
-  readonly #modules: KnownAddressesModules;
-  #known: Stored = {};
-  /** what the file has */
-  #stored: Stored = {};
-  /** A node that has lost its store knows no member yet, and needs the addresses all the more. */
-  #hasMembers = false;
+  readonly #dependencies: KnownAddressesModules;
+  #addressBook: AddressBook = {};
+  /** The content that the file has now. */
+  #savedAddressBook: AddressBook = {};
+  /** Whether the node has known any other member since its start. */
+  #hasKnownMembers = false;
   #isWriting = false;
   #failure: string | null = null;
-  #cancel = (): void => undefined;
+  #cancelUpdates = (): void => undefined;
 
-  constructor(modules: KnownAddressesModules) {
-    this.#modules = modules;
+  constructor(dependencies: KnownAddressesModules) {
+    this.#dependencies = dependencies;
   }
 
-  /** Why the file is out of date; null: it is not. */
+  /** The error code of the failed write that left the file out of date, or null if there is no such failure. */
   get failure(): string | null {
     return this.#failure;
   }
 
   start(): void {
     try {
-      this.#known = this.#stored = Stored.parse(JSON.parse(this.#modules.file.read()));
+      this.#savedAddressBook = AddressBookSchema.parse(JSON.parse(this.#dependencies.file.read()));
+      this.#addressBook = this.#savedAddressBook;
     } catch {
-      // A missing or damaged file is written anew when a member is met.
+      // A missing or damaged file is ignored. It is written again as soon as the node reaches a member.
     }
+
     this.#update();
-    this.#cancel = repeat(this.#modules.clock, UPDATE_EVERY_MS, () => this.#update());
+    this.#cancelUpdates = repeat(this.#dependencies.clock, UPDATE_INTERVAL_MS, () => this.#update());
   }
 
   stop(): void {
-    this.#cancel();
+    this.#cancelUpdates();
   }
 
   #update(): void {
-    const counting = this.#modules.counting();
-    this.#hasMembers ||= counting.length > 0;
-    const members = this.#hasMembers ? counting : Object.keys(this.#known).filter(isNodeId);
-    this.#known = Object.fromEntries(members.map((member) => [member, this.#refresh(member)]));
+    const currentMembers = this.#dependencies.counting();
+    if (currentMembers.length > 0) this.#hasKnownMembers = true;
+
+    // A node that has lost its store knows no members yet. It needs the addresses to find them, so it keeps them all.
+    const members = this.#hasKnownMembers ? currentMembers : Object.keys(this.#addressBook).filter(isNodeId);
+    this.#addressBook = Object.fromEntries(
+      members.map((member) => [member, this.#exchangeAddressesWithLungs(member)]),
+    );
+
     if (this.#isWriting) return;
-    if (isDeepStrictEqual(this.#known, this.#stored)) this.#failure = null;
-    else void this.#write(this.#known);
+    const isFileUpToDate = isDeepStrictEqual(this.#addressBook, this.#savedAddressBook);
+    if (isFileUpToDate) this.#failure = null;
+    else void this.#save(this.#addressBook);
   }
 
-  /** Offers the member's last addresses to each lung that misses it. @returns the addresses to keep */
-  #refresh(member: NodeId): Stored[string] {
-    const kept = { ...this.#known[member] };
-    for (const [name, lung] of this.#modules.lungs) {
-      const current = lung.addressesOf(member);
-      if (current.length > 0) kept[name] = current.slice(0, ADDRESSES_MAX);
-      if (lung.isMissing(member)) for (const address of kept[name] ?? []) lung.addAddress(address);
+  /**
+   * Takes the member's current addresses from each lung, and offers the last known addresses to each lung that does not
+   * reach the member.
+   *
+   * @returns the addresses to remember for the member
+   */
+  #exchangeAddressesWithLungs(member: NodeId): AddressBook[string] {
+    const addressesByLung = { ...this.#addressBook[member] };
+    for (const [lungName, lung] of this.#dependencies.lungs) {
+      const currentAddresses = lung.addressesOf(member);
+      if (currentAddresses.length > 0) addressesByLung[lungName] = currentAddresses.slice(0, MAX_ADDRESSES);
+
+      if (lung.isMissing(member)) {
+        for (const address of addressesByLung[lungName] ?? []) lung.addAddress(address);
+      }
     }
-    return kept;
+    return addressesByLung;
   }
 
-  async #write(known: Stored): Promise<void> {
+  async #save(addressBook: AddressBook): Promise<void> {
     this.#isWriting = true;
     try {
-      await this.#modules.file.write(`${JSON.stringify(known, null, 2)}\n`);
-      this.#stored = known;
+      await this.#dependencies.file.write(`${JSON.stringify(addressBook, null, 2)}\n`);
+      this.#savedAddressBook = addressBook;
     } catch (error) {
       this.#failure = codeOf(error);
     }

@@ -1,7 +1,16 @@
 /**
- * Takes this node out of the cluster for good: it stops taking writes, waits until most other members have all its
- * data, writes a signed record that it has left, and exits. If that fails, it stays and takes writes again. In a large
- * lattice it waits for most of its neighbours, because it sees no other roots.
+ * Removes this node from its cluster permanently, when an operator runs `aethel member leave`. The node takes these
+ * steps:
+ *
+ * 1. It stops accepting writes.
+ * 2. It waits until a majority of the other members has all its data on disk.
+ * 3. It writes a signed record which states that it has left.
+ * 4. It exits.
+ *
+ * If a step fails, the node stays in the cluster and accepts writes again.
+ *
+ * In a large cluster, a node keeps links only to a few neighbours (its active view), and does not know the state of the
+ * other members. It then waits for a majority of those neighbours.
  */
 import { messageOf, NodeStoppingError } from '../errors.ts';
 import type { Clock } from '../ports.ts';
@@ -10,116 +19,161 @@ import type { NodeId } from '../protocol/ids.ts';
 import type { ReadView } from '../protocol/read-view.ts';
 import type { Driver } from './driver.ts';
 
-/** What leaving needs; `end` ends the process. */
 export interface LeavingModules {
   readonly driver: Pick<Driver, 'announceShutdown' | 'flushed'>;
   readonly core: Pick<ReadView, 'members' | 'peers' | 'state'>;
   readonly clock: Clock;
-  /** ends the process; the caller's response is sent first */
+  /** Ends the process gracefully, so that the operator's request still gets its response. */
   readonly end: () => void;
 }
 
-/** Members report their root with each heartbeat: twice a second when idle. */
-const LOOK_EVERY_MS = 100;
-/** Longest wait for the others, ms. A guess. */
-const HAND_OVER_MS = 30_000;
-/** Longest wait for the members' acknowledgements, ms. */
-const TOLD_MS = 5_000;
-const UNCONFIRMED = 'Too few members confirm that its data is on their disks; see /ready on each node.';
+/**
+ * The pause between two checks of the members' progress. Members report their state with each heartbeat, which is twice
+ * a second when they are idle.
+ */
+const POLL_INTERVAL_MS = 100;
+/** The longest time to wait until the other members have this node's data. The value is a guess. */
+const HANDOVER_TIMEOUT_MS = 30_000;
+/** The longest time to wait until the members acknowledge an announcement. */
+const ACKNOWLEDGEMENT_TIMEOUT_MS = 5_000;
+const UNCONFIRMED_MESSAGE =
+  'Too few members confirm that its data is on their disks; see /ready on each node.';
 
-/** Removes this node from its cluster once most members have its data. */
+/** Removes this node from its cluster once a majority of the other members has its data. */
 export class Leaving {
-  readonly #modules: LeavingModules;
-  #isUnderWay = false;
+  readonly #dependencies: LeavingModules;
+  #isInProgress = false;
 
-  constructor(modules: LeavingModules) {
-    this.#modules = modules;
+  constructor(dependencies: LeavingModules) {
+    this.#dependencies = dependencies;
   }
 
-  /** This node takes no writes any more. */
+  /** Whether the node is leaving or has left. It then accepts no writes. */
   get isUnderWay(): boolean {
-    return this.#isUnderWay;
+    return this.#isInProgress;
   }
 
-  /** @returns why the node stays; null: it has left, and exits */
+  /** Resolves with null if the node has left and is about to exit, and otherwise with the reason why it stays. */
   async leave(): Promise<string | null> {
-    if (this.#isUnderWay) return 'The node is leaving already.';
-    this.#isUnderWay = true;
-    const reason = await this.#handOver().catch((error: unknown) => `It cannot write: ${messageOf(error)}`);
-    if (reason === null) this.#modules.end();
-    else this.#isUnderWay = false;
-    return reason;
-  }
+    if (this.#isInProgress) return 'The node is leaving already.';
+    this.#isInProgress = true;
 
-  async #handOver(): Promise<string | null> {
-    const { driver, core, clock } = this.#modules;
-    const { counted, activeView } = core.members();
-    const others = Math.min(counted - 1, activeView?.length ?? Infinity);
-    if (others === 0) return 'No other member is known that could keep the data.';
-    await driver.flushed();
-    const majority = needOf('majority', others);
-    const giveUpAt = clock.monotonicMs() + HAND_OVER_MS;
-    const [having, storing] = [new Set<NodeId>(), new Set<NodeId>()];
-    let lastSerial: number | null = null;
-    while (storing.size < majority) {
-      if (clock.monotonicMs() >= giveUpAt)
-        return having.size < majority
-          ? `Only ${having.size} of ${others} other members have all its data.`
-          : UNCONFIRMED;
-      await this.#pause();
-      const root = core.state.root();
-      lastSerial ??= core.state.lastSerial;
-      // While the others take writes, roots are never equal. Only a later serial shows that the member's report is new.
-      for (const peer of core.peers())
-        if (peer.root === root || peer.stableSerial > lastSerial) having.add(peer.id);
-      if (having.size < majority) continue;
-      const flushed = await this.#flush(majority);
-      if (flushed === null) return UNCONFIRMED;
-      for (const id of flushed) if (having.has(id)) storing.add(id);
-    }
-    return (await this.#signLeft()) ? null : 'Too few members can be reached.';
+    const reasonToStay = await this.#handOverAndLeave().catch(
+      (error: unknown) => `It cannot write: ${messageOf(error)}`,
+    );
+    if (reasonToStay === null) this.#dependencies.end();
+    else this.#isInProgress = false;
+    return reasonToStay;
   }
 
   /**
-   * A store that refuses this record may still take it later, and the members then dismiss this node. So after such a
-   * failure it must not take writes again, and tries until it succeeds or is stopped.
-   *
-   * @returns false if nothing was written
+   * Waits until enough members have stored this node's data, and then records that the node has left. Returns null on
+   * success, and otherwise the reason for the failure.
    */
-  async #signLeft(): Promise<boolean> {
-    for (let mayBeWritten = false; ; mayBeWritten = true) {
+  async #handOverAndLeave(): Promise<string | null> {
+    const { driver, core, clock } = this.#dependencies;
+    const { counted, activeView } = core.members();
+    const otherMemberCount = Math.min(counted - 1, activeView?.length ?? Infinity);
+    if (otherMemberCount === 0) return 'No other member is known that could keep the data.';
+
+    await driver.flushed();
+    const majority = needOf('majority', otherMemberCount);
+    const deadlineMs = clock.monotonicMs() + HANDOVER_TIMEOUT_MS;
+    // A member first has the data in memory, and then confirms that the data is on its disk.
+    const membersWithData = new Set<NodeId>();
+    const membersWithDataOnDisk = new Set<NodeId>();
+    // The serial number (the position in this node's store) of the last record that must be handed over.
+    let lastSerial: number | null = null;
+
+    while (membersWithDataOnDisk.size < majority) {
+      if (clock.monotonicMs() >= deadlineMs) {
+        if (membersWithData.size >= majority) return UNCONFIRMED_MESSAGE;
+        return `Only ${membersWithData.size} of ${otherMemberCount} other members have all its data.`;
+      }
+      await this.#waitForPollInterval();
+
+      lastSerial ??= core.state.lastSerial;
+      for (const member of this.#listMembersWithAllData(lastSerial)) membersWithData.add(member);
+      if (membersWithData.size < majority) continue;
+
+      const flushedMembers = await this.#requestFlushConfirmations(majority);
+      if (flushedMembers === null) return UNCONFIRMED_MESSAGE;
+      for (const member of flushedMembers) {
+        if (membersWithData.has(member)) membersWithDataOnDisk.add(member);
+      }
+    }
+
+    const hasLeft = await this.#writeDepartureRecord();
+    return hasLeft ? null : 'Too few members can be reached.';
+  }
+
+  /**
+   * Lists the members whose last report shows that they have all of this node's data, at least in memory.
+   *
+   * An equal Merkle root proves that. While other members accept writes, however, the roots are never equal. A member
+   * therefore also qualifies if it is known to have this node's records beyond `lastSerial`. Only a greater serial
+   * shows that the member's report is recent.
+   */
+  #listMembersWithAllData(lastSerial: number): readonly NodeId[] {
+    const { core } = this.#dependencies;
+    const localRoot = core.state.root();
+    const completePeers = core
+      .peers()
+      .filter((peer) => peer.root === localRoot || peer.stableSerial > lastSerial);
+    return completePeers.map((peer) => peer.id);
+  }
+
+  /**
+   * Writes the signed record which states that this node has left.
+   *
+   * A store that refuses the record may still write it later, and the members then remove this node. After such a
+   * failure, the node must never accept writes again. It therefore retries until it succeeds or is stopped.
+   *
+   * @returns false if the record was certainly not written
+   */
+  async #writeDepartureRecord(): Promise<boolean> {
+    let hasUncertainAttempt = false;
+    for (;;) {
       try {
-        const told = await this.#modules.driver.announceShutdown('left', {
+        const outcome = await this.#dependencies.driver.announceShutdown('left', {
           need: 'majority',
-          timeoutMs: TOLD_MS,
+          timeoutMs: ACKNOWLEDGEMENT_TIMEOUT_MS,
         });
-        if (told.ok || told.reason === 'acks') return true;
-        if (!mayBeWritten) return false;
+        // With too few acknowledgements, the record is still on this node's disk.
+        const isWritten = outcome.ok || outcome.reason === 'acks';
+        if (isWritten) return true;
+        if (!hasUncertainAttempt) return false;
       } catch (error) {
         if (error instanceof NodeStoppingError) throw error;
+        hasUncertainAttempt = true;
       }
-      await this.#pause();
+      await this.#waitForPollInterval();
     }
   }
 
   /**
-   * A member's root may be ahead of its disk. Its acknowledgement of one more write waits for all earlier flushes.
+   * Makes members confirm that their data is on disk, because the state that a member reports may be ahead of its disk.
+   * This node writes one more record, and a member acknowledges that record only after all its earlier flushes.
    *
-   * @returns who signed; null: fewer than `others` did
+   * @returns the members that signed an acknowledgement, or null if fewer than `requiredCount` other members did
    */
-  async #flush(others: number): Promise<readonly NodeId[] | null> {
-    const answer = await this.#modules.driver.announceShutdown('leaving', {
-      need: 1 + others,
-      timeoutMs: TOLD_MS,
+  async #requestFlushConfirmations(requiredCount: number): Promise<readonly NodeId[] | null> {
+    const outcome = await this.#dependencies.driver.announceShutdown('leaving', {
+      // This node's own acknowledgement counts too.
+      need: 1 + requiredCount,
+      timeoutMs: ACKNOWLEDGEMENT_TIMEOUT_MS,
       withSignatures: true,
     });
-    if (!answer.ok) return null;
-    return (answer.acknowledgements ?? []).flatMap(({ signatures }) =>
-      signatures.map(({ member }) => member),
-    );
+    if (!outcome.ok) return null;
+
+    const acknowledgements = outcome.acknowledgements ?? [];
+    const signatures = acknowledgements.flatMap((acknowledgement) => acknowledgement.signatures);
+    return signatures.map(({ member }) => member);
   }
 
-  #pause(): Promise<void> {
-    return new Promise((resolve) => void this.#modules.clock.after(LOOK_EVERY_MS, resolve));
+  #waitForPollInterval(): Promise<void> {
+    return new Promise((resolve) => {
+      this.#dependencies.clock.after(POLL_INTERVAL_MS, resolve);
+    });
   }
 }

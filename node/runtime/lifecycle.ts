@@ -1,7 +1,11 @@
 /**
- * The order in which a node starts and stops. HTTP serves first, then the HTTP lung starts, then the P2P lung, for a
- * limited time; if that fails the node is up without it. A stop ends writes first, and everything acknowledged is
- * durable.
+ * Starts and stops the parts of a node in the right order. app/assemble.ts creates the parts.
+ *
+ * At the start, the HTTP server serves clients first. Then the two lungs start, which are the transports to the other
+ * cluster members: first HTTP, then P2P. The P2P lung has a limited time to start, and if it fails, the node runs
+ * without it.
+ *
+ * A stop ends the writes first. Every write that the node has acknowledged is on disk when the stop completes.
  */
 import { messageOf } from '../errors.ts';
 import type { Logger, Lung, Storage } from '../ports.ts';
@@ -11,136 +15,165 @@ import type { Discovery } from './discovery.ts';
 import type { Driver } from './driver.ts';
 import type { Intake } from './intake.ts';
 
-/** Longest wait until the others have heard that this node stops, ms. Usually a few ms. */
-const STOP_ACKS_MS = 1_000;
-/** Longest wait for the acknowledgements of running writes, ms. It runs beside the wait above. */
-const WRITES_ANSWERED_MS = STOP_ACKS_MS;
-/** Minimum time for the last flush, ms, even if members and clients used up `drainMs`. A flush takes a few ms. */
-const DRAIN_MS_MIN = 500;
+/** The longest wait until the other members acknowledge that this node stops. They usually take a few ms. */
+const STOP_ANNOUNCEMENT_TIMEOUT_MS = 1_000;
+/** The longest wait for the acknowledgements of unfinished writes. This wait runs in parallel with the wait above. */
+const PENDING_WRITES_TIMEOUT_MS = STOP_ANNOUNCEMENT_TIMEOUT_MS;
+/** The time that the last flush gets even if members and clients have used up `drainMs`. A flush takes a few ms. */
+const MIN_FINAL_FLUSH_MS = 500;
 
-/** The parts that are started and stopped. */
+/** The node's HTTP server, which is already listening when the lifecycle starts. */
+interface ListeningServer {
+  /** Starts to route requests to this node, and returns the server's port. */
+  serve(): number;
+  /** Waits up to `timeoutMs` until clients have stopped sending writes. */
+  awaitDrained(timeoutMs: number): Promise<void>;
+  close(): Promise<void>;
+}
+
+/** The parts that are started and stopped, and what the node found in its state directory (`StartConditions`). */
 export interface LifecycleModules extends StartConditions {
   readonly driver: Driver;
   readonly intake: Intake;
   readonly storage: Storage;
-  /** It listens already. `serve` connects it to this node and returns the port. */
-  readonly server: { serve(): number; awaitDrained(limitMs: number): Promise<void>; close(): Promise<void> };
+  readonly server: ListeningServer;
   readonly http: Lung;
-  /** null where P2P is disabled */
+  /** The P2P lung, or null if P2P is disabled. */
   readonly p2p: Lung | null;
+  /** The lookups of members' addresses. They start by themselves when a link comes up, and only need to be stopped. */
   readonly lookups: readonly { readonly stop: () => void }[];
-  /** members that would answer now, this node included */
+  /** Returns the number of members that would respond now, including this node. */
   readonly reachable: () => number;
-  /** poll the state directory, the files with secrets, the members' addresses and the node's conditions */
+  /** The periodic checks of the state directory, the secret files, the members' addresses and the node's health. */
   readonly watches: readonly { start(): void; stop(): void }[];
+  /** The discovery of members by DNS, or null if no DNS name is configured. */
   readonly discovery: Discovery | null;
   readonly logger: Logger;
 }
 
-/** What the start logs, and how long a stop may take. */
+/** The facts that the start logs, and the time limit of a stop. */
 export interface LifecycleOptions {
   readonly peerId: string;
-  /** HTTP peers by configuration */
+  /** The number of HTTP peers in the configuration. */
   readonly httpPeers: number;
+  /** The DNS name by which members are discovered, or null if there is none. */
   readonly discoveryName: string | null;
   /**
-   * How long a stop waits for other members, flushes, their effects and clients that still write, in ms. Default 2000,
-   * within the five seconds of the contract.
+   * How long a stop waits in total for other members, for clients that still write, and for flushes and their effects.
+   * Default 2000 ms, which keeps the whole stop within the promised five seconds.
    */
   readonly drainMs: number;
 }
 
 /** Starts and stops the parts of a node in order. */
 export class Lifecycle {
-  readonly #modules: LifecycleModules;
+  readonly #dependencies: LifecycleModules;
   readonly #options: LifecycleOptions;
   #p2pError: string | null = null;
-  #stopping: Promise<void> | null = null;
+  /** The promise of the stop, or null if no stop has begun. */
+  #stopPromise: Promise<void> | null = null;
 
-  constructor(modules: LifecycleModules, options: LifecycleOptions) {
-    this.#modules = modules;
+  constructor(dependencies: LifecycleModules, options: LifecycleOptions) {
+    this.#dependencies = dependencies;
     this.#options = options;
   }
 
-  /** Why P2P is not up, as a code (`p2p_start_timeout`, …); null when it is, or is disabled. */
+  /** The code of the error that keeps P2P down, such as `p2p_start_timeout`. Null if P2P is up or disabled. */
   get p2pError(): string | null {
     return this.#p2pError;
   }
 
-  /** Resolves when both lungs have started or failed. */
+  /** Starts the node. Resolves when the HTTP lung has started, and the P2P lung has started or failed. */
   async start(): Promise<void> {
-    const {
-      driver,
-      intake,
-      server,
-      http,
-      p2p,
-      discovery,
-      loss,
-      isJoining = false,
-      recovery = null,
-      savedCertificates = [],
-      watches,
-    } = this.#modules;
+    const { intake, server, http, p2p, discovery, watches } = this.#dependencies;
     const { peerId, httpPeers, discoveryName } = this.#options;
-    driver.dispatch({ type: 'start', loss, isJoining, recovery, savedCertificates });
-    for (const watch of watches) watch.start();
-    this.#say('STARTUP', `HTTP serving on port ${server.serve()}`);
-    this.#say('STARTUP', `peer_id: ${peerId}`);
+
+    this.#startCore();
+    for (const monitor of watches) monitor.start();
+
+    const port = server.serve();
+    this.#logInfo('STARTUP', `HTTP serving on port ${port}`);
+    this.#logInfo('STARTUP', `peer_id: ${peerId}`);
+
     await http.start(intake.sinkOf('http'));
-    this.#lung('http', 'up', 'started');
-    this.#say('HTTP_SYNC', 'Heartbeat activated (secondary lung)');
-    this.#say('HTTP_SYNC', `Monitoring ${httpPeers} peer node(s)`);
+    this.#reportLungState('http', 'up', 'started');
+    this.#logInfo('HTTP_SYNC', 'Heartbeat activated (secondary lung)');
+    this.#logInfo('HTTP_SYNC', `Monitoring ${httpPeers} peer node(s)`);
+
     discovery?.start();
-    if (discoveryName !== null) this.#say('STARTUP', `Discovering members by DNS name ${discoveryName}`);
-    if (p2p === null) this.#say('STARTUP', 'P2P disabled by configuration');
+    if (discoveryName !== null) this.#logInfo('STARTUP', `Discovering members by DNS name ${discoveryName}`);
+
+    if (p2p === null) this.#logInfo('STARTUP', 'P2P disabled by configuration');
     else await this.#startP2p(p2p);
-    const carries = p2p !== null && this.#p2pError === null ? 'Hybrid' : 'HTTP';
-    this.#say('STARTUP', `LATTICE READY - ${carries} Sync Active`);
+
+    const isP2pUp = p2p !== null && this.#p2pError === null;
+    const syncKind = isP2pUp ? 'Hybrid' : 'HTTP';
+    this.#logInfo('STARTUP', `LATTICE READY - ${syncKind} Sync Active`);
   }
 
-  /** A later attempt to start the P2P lung ended. */
+  /** Handles the result of a repeated attempt to start the P2P lung. `error` is null if the attempt succeeded. */
   p2pRestarted(error: Error | null): void {
-    if (this.#stopping !== null) return;
-    if (error === null) this.#p2pUp();
-    else
-      this.#modules.logger.debug('P2P still fails to start', { tag: 'LATTICE_P2P', reason: codeOf(error) });
+    if (this.#stopPromise !== null) return;
+
+    if (error === null) {
+      this.#handleP2pStarted();
+      return;
+    }
+    this.#dependencies.logger.debug('P2P still fails to start', {
+      tag: 'LATTICE_P2P',
+      reason: getP2pErrorCode(error),
+    });
   }
 
-  /** Idempotent. Resolves when nothing of the node is left running. */
+  /** Stops the node, and resolves when no part of it is running. Repeated calls return the same promise. */
   stop(): Promise<void> {
-    this.#stopping ??= this.#stop();
-    return this.#stopping;
+    this.#stopPromise ??= this.#stopAllParts();
+    return this.#stopPromise;
   }
 
-  async #stop(): Promise<void> {
-    const { driver, server, http, p2p, lookups, discovery, storage, watches } = this.#modules;
-    this.#say('STARTUP', 'Stopping');
+  #startCore(): void {
+    const { driver, loss, isJoining = false, recovery = null, savedCertificates = [] } = this.#dependencies;
+    driver.dispatch({ type: 'start', loss, isJoining, recovery, savedCertificates });
+  }
+
+  async #stopAllParts(): Promise<void> {
+    const { driver, server, http, p2p, lookups, discovery, storage, watches } = this.#dependencies;
+    this.#logInfo('STARTUP', 'Stopping');
     discovery?.stop();
-    for (const each of lookups) each.stop();
-    for (const watch of watches) watch.stop();
-    const endsAt = performance.now() + this.#options.drainMs;
-    // In this order, because telling the members is the last write.
-    await Promise.all([this.#rest(), driver.finishWrites(WRITES_ANSWERED_MS)]);
-    // Heartbeats go on meanwhile, or the members would take the open links for a black hole.
-    await server.awaitDrained(endsAt - performance.now());
-    await driver.stop(Math.max(DRAIN_MS_MIN, endsAt - performance.now()));
+    for (const lookup of lookups) lookup.stop();
+    for (const monitor of watches) monitor.stop();
+
+    // The announcement is itself a write, so it must be submitted before `finishWrites` stops accepting writes.
+    const deadlineMs = performance.now() + this.#options.drainMs;
+    await Promise.all([this.#announceStop(), driver.finishWrites(PENDING_WRITES_TIMEOUT_MS)]);
+
+    // The driver keeps sending heartbeats while the server drains. The members would otherwise conclude that the open
+    // links are losing their packets.
+    await server.awaitDrained(deadlineMs - performance.now());
+    const finalFlushMs = Math.max(MIN_FINAL_FLUSH_MS, deadlineMs - performance.now());
+    await driver.stop(finalFlushMs);
+
     await Promise.allSettled([server.close(), http.stop(), p2p?.stop()]);
     await storage.close();
-    this.#say('STARTUP', 'Stopped');
+    this.#logInfo('STARTUP', 'Stopped');
   }
 
   /**
-   * Tells every reachable member that this node stops on purpose. Telling just one is not enough: that member may be
-   * stopping too. A node that reaches nobody skips this.
+   * Notifies every reachable member that this node stops on purpose. Notifying one member is not enough, because that
+   * member may be stopping too.
    */
-  async #rest(): Promise<void> {
-    const { driver, logger, reachable } = this.#modules;
-    const need = reachable();
-    if (need < 2) return;
+  async #announceStop(): Promise<void> {
+    const { driver, logger, reachable } = this.#dependencies;
+    const reachableCount = reachable();
+    const reachesOtherMembers = reachableCount > 1;
+    if (!reachesOtherMembers) return;
+
     try {
-      const answer = await driver.announceShutdown('stopped', { need, timeoutMs: STOP_ACKS_MS });
-      logger.debug('said that this node stops', { tag: 'STARTUP', heard: answer.ok });
+      const outcome = await driver.announceShutdown('stopped', {
+        need: reachableCount,
+        timeoutMs: STOP_ANNOUNCEMENT_TIMEOUT_MS,
+      });
+      logger.debug('said that this node stops', { tag: 'STARTUP', heard: outcome.ok });
     } catch (error) {
       logger.debug('stopping without notifying the members', { tag: 'STARTUP', reason: String(error) });
     }
@@ -148,38 +181,40 @@ export class Lifecycle {
 
   async #startP2p(p2p: Lung): Promise<void> {
     try {
-      await p2p.start(this.#modules.intake.sinkOf('p2p'));
+      await p2p.start(this.#dependencies.intake.sinkOf('p2p'));
     } catch (error) {
-      if (this.#stopping !== null) return;
+      if (this.#stopPromise !== null) return;
+
       // mutation point: p2p-failed
-      this.#p2pError = codeOf(error);
-      this.#modules.logger.warn(`P2P failed to start: ${this.#p2pError}`, {
+      this.#p2pError = getP2pErrorCode(error);
+      this.#dependencies.logger.warn(`P2P failed to start: ${this.#p2pError}`, {
         tag: 'STARTUP',
         error: messageOf(error),
       });
-      this.#say('STARTUP', 'HTTP carries the data; the node retries P2P in the background');
-      this.#lung('p2p', 'down', this.#p2pError);
+      this.#logInfo('STARTUP', 'HTTP carries the data; the node retries P2P in the background');
+      this.#reportLungState('p2p', 'down', this.#p2pError);
       return;
     }
-    this.#p2pUp();
+    this.#handleP2pStarted();
   }
 
-  #p2pUp(): void {
+  #handleP2pStarted(): void {
     this.#p2pError = null;
-    this.#lung('p2p', 'up', 'started');
-    this.#say('STARTUP', 'P2P started successfully');
+    this.#reportLungState('p2p', 'up', 'started');
+    this.#logInfo('STARTUP', 'P2P started successfully');
   }
 
-  #lung(lung: LungName, state: 'up' | 'down', reason: string): void {
-    this.#modules.driver.dispatch({ type: 'lung', lung, state, reason });
+  /** Reports to the protocol core that a lung is up or down. */
+  #reportLungState(lung: LungName, state: 'up' | 'down', reason: string): void {
+    this.#dependencies.driver.dispatch({ type: 'lung', lung, state, reason });
   }
 
-  #say(tag: string, line: string): void {
-    this.#modules.logger.info(line, { tag });
+  #logInfo(tag: string, message: string): void {
+    this.#dependencies.logger.info(message, { tag });
   }
 }
 
-function codeOf(error: unknown): string {
+function getP2pErrorCode(error: unknown): string {
   if (error instanceof Error && 'code' in error && typeof error.code === 'string') return error.code;
   return 'p2p_start_failed';
 }

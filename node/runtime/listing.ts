@@ -1,6 +1,9 @@
 /**
- * Listings of a range of keys. A page shows one moment; when that moment cannot become durable, it shows what the disk
- * has.
+ * Reads a range of keys one page at a time, for the listings of the HTTP API (api.ts) and for the initial snapshot of a
+ * watch (watcher.ts).
+ *
+ * A page shows the state of one moment. It is read from memory, and returned when that state is on disk. If the store
+ * refuses writes, the page shows the state on disk instead.
  */
 import { NodeHealingError } from '../errors.ts';
 import type { KeyPage, Listed } from '../ports.ts';
@@ -12,72 +15,98 @@ import { seenOf } from './durable-view.ts';
 import { entryOf } from './entry.ts';
 import { compareBytes, keyPageOf, mergedKeys, pageOf, type Page, type PageLimits } from './page.ts';
 
-/** The state, and the driver that knows what is durable. */
+/** The protocol core, which has the state in memory, and the driver, which knows what is on disk. */
 export interface ListingModules {
   readonly core: Pick<ReadView, 'state'>;
   readonly driver: Pick<Driver, 'durable' | 'flushed' | 'unflushedKeys'>;
 }
 
-/** Lists keys and entries, and shows only what is durable. */
+/** Lists keys and entries, and shows only what is on disk. */
 export class Listing {
-  readonly #modules: ListingModules;
+  readonly #dependencies: ListingModules;
 
-  constructor(modules: ListingModules) {
-    this.#modules = modules;
+  constructor(dependencies: ListingModules) {
+    this.#dependencies = dependencies;
   }
 
-  async entries(listed: Listed, limits: PageLimits): Promise<Page> {
-    const { driver, core } = this.#modules;
+  /** Returns the first page of the entries in the range. */
+  async entries(range: Listed, limits: PageLimits): Promise<Page> {
+    const { driver, core } = this.#dependencies;
     const { state } = core;
-    const page = pageOf(this.#keys(listed), limits, (key) => entryOf(seenOf(key, state.live(key))));
-    return (await driver.flushed()) ? page : this.durableEntries(listed, limits);
+    const readEntry = (key: string) => entryOf(seenOf(key, state.live(key)));
+    const page = pageOf(this.#iterateKeysInMemory(range), limits, readEntry);
+
+    const isDurable = await driver.flushed();
+    return isDurable ? page : this.durableEntries(range, limits);
   }
 
-  /** Keys that have a value. No value is read. */
-  async keys(listed: Listed, limit: number): Promise<KeyPage> {
-    const { driver, core } = this.#modules;
+  /** Returns the first page of the keys in the range that have a value, without reading the values. */
+  async keys(range: Listed, limit: number): Promise<KeyPage> {
+    const { driver, core } = this.#dependencies;
     const { state } = core;
-    const page = keyPageOf(this.#keys(listed), limit, (key) => state.hasValue(key));
-    if (await driver.flushed()) return page;
-    return keyPageOf(this.#durableKeys(listed), limit, (key) => driver.durable(key).version !== null);
+    const page = keyPageOf(this.#iterateKeysInMemory(range), limit, (key) => state.hasValue(key));
+
+    const isDurable = await driver.flushed();
+    if (isDurable) return page;
+
+    const hasValueOnDisk = (key: string): boolean => driver.durable(key).version !== null;
+    return keyPageOf(this.#iterateKeysPossiblyOnDisk(range), limit, hasValueOnDisk);
   }
 
-  /** What the disk has now. */
-  durableEntries(listed: Listed, limits: PageLimits): Page {
-    return pageOf(this.#durableKeys(listed), limits, (key) => entryOf(this.#modules.driver.durable(key)));
+  /** Returns the first page of the entries in the range as they are on disk now, without waiting for a flush. */
+  durableEntries(range: Listed, limits: PageLimits): Page {
+    const readEntryOnDisk = (key: string) => entryOf(this.#dependencies.driver.durable(key));
+    return pageOf(this.#iterateKeysPossiblyOnDisk(range), limits, readEntryOnDisk);
   }
 
   /**
-   * Like `durableEntries`, for callers that ask during a flush. The store drops a replaced large value a moment
-   * before it reports the flush, and meanwhile neither the old value nor the new one can be shown.
+   * Works like `listDurableEntries`, but may be called during a flush. The store drops a replaced large value a moment
+   * before it reports the end of the flush. In that moment, neither the old value nor the new value can be shown, and
+   * the old value looks damaged.
    *
-   * @returns null: ask again when `retry` is called
+   * @returns null if the page cannot be read now. The caller should try again when `onRetry` is called.
    */
-  durableEntriesOrLater(listed: Listed, limits: PageLimits, retry: () => void): Page | null {
+  durableEntriesOrLater(range: Listed, limits: PageLimits, onRetry: () => void): Page | null {
     try {
-      return this.durableEntries(listed, { ...limits, isLenient: false });
+      // This first attempt is strict, so that a value that only looks damaged is not reported as unreadable.
+      return this.durableEntries(range, { ...limits, isLenient: false });
     } catch (error) {
       if (!(error instanceof NodeHealingError)) throw error;
-      const flushed = this.#modules.driver.flushed();
-      if (typeof flushed === 'boolean') return this.durableEntries(listed, limits);
-      void flushed.then(retry);
+
+      // If there is no flush to wait for, the damage is real, and the caller's own `limits` decide what happens.
+      const flushResult = this.#dependencies.driver.flushed();
+      const isFlushPending = typeof flushResult !== 'boolean';
+      if (!isFlushPending) return this.durableEntries(range, limits);
+
+      void flushResult.then(onRetry);
       return null;
     }
   }
 
-  /** A queue or a mass delete leaves long runs of tombstones, and one page may have to pass them all. */
-  #keys(listed: Listed): Iterable<string> {
-    return this.#modules.core.state.keysIn(listed, { ...listed, skipsDeleted: true });
+  #iterateKeysInMemory(range: Listed): Iterable<string> {
+    // The core skips deleted keys cheaply. A mass delete, or a client that uses keys as a queue, leaves long runs of
+    // deleted keys, and one page may have to pass them all.
+    const walkOptions = { ...range, skipsDeleted: true };
+    return this.#dependencies.core.state.keysIn(range, walkOptions);
   }
 
-  /** Some keys of the state are not on disk yet, and some exist only on disk. */
-  #durableKeys(listed: Listed): Iterable<string> {
-    const { driver } = this.#modules;
-    const { isReverse = false, areReserved = false } = listed;
-    const order = isReverse ? (a: string, b: string): number => compareBytes(b, a) : compareBytes;
-    const unflushed = driver
-      .unflushedKeys()
-      .filter((key) => isReserved(key) === areReserved && isWithin(key, listed));
-    return mergedKeys(this.#keys(listed), unflushed.toSorted(order), order);
+  /**
+   * Yields the keys in memory together with the keys that have unflushed changes. A key that was deleted in memory may
+   * still have a value on disk. The caller must check which keys have a value there.
+   */
+  #iterateKeysPossiblyOnDisk(range: Listed): Iterable<string> {
+    const { driver } = this.#dependencies;
+    const { isReverse = false, areReserved = false } = range;
+    const compareKeys = isReverse ? compareKeysDescending : compareBytes;
+
+    // A listing shows either the clients' keys or the reserved keys, which hold the cluster's own data.
+    const belongsToListing = (key: string): boolean =>
+      isReserved(key) === areReserved && isWithin(key, range);
+    const unflushedKeys = driver.unflushedKeys().filter(belongsToListing);
+    return mergedKeys(this.#iterateKeysInMemory(range), unflushedKeys.toSorted(compareKeys), compareKeys);
   }
+}
+
+function compareKeysDescending(a: string, b: string): number {
+  return compareBytes(b, a);
 }

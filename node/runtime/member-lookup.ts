@@ -1,41 +1,50 @@
 /**
- * Asks members, one at a time, which members they know, and dials those that this node does not reach. So two members
- * that both know a third one find each other, even when both have moved.
+ * Finds cluster members through other members. The node requests the list of known members from one peer at a time, and
+ * dials the listed members that it does not reach yet. Two members that both know a third member thus find each other,
+ * even if the addresses of both have changed. app/peer-discovery.ts sets this up.
  *
- * Addresses are only hints: whoever answers there must prove that it is a member. Both costs are limited. A liar can
- * make this node dial a limited number of addresses per answer and per minute, each a few times. Questions are sent
- * every few seconds while a member is new or missing, and once a minute otherwise.
+ * Addresses are only hints, because the node at an address must still prove that it is a member. The cost of the lookup
+ * is limited in two respects:
+ *
+ * - A malicious member can make this node dial only a limited number of addresses per response and per minute, and each
+ *   address only a few times.
+ * - Requests are sent every few seconds while a member is new or unreachable, and otherwise once a minute.
  */
 import type { Clock, ToldMember } from '../ports.ts';
 import type { NodeId } from '../protocol/ids.ts';
 
-/** Whom to ask, and where the addresses go. */
+/** The functions that list the peers, send the requests and receive the addresses. */
 export interface MemberLookupModules {
   readonly clock: Clock;
-  /** in [0, 1) */
+  /** Returns a random number from 0 (inclusive) to 1 (exclusive). */
   readonly rng: () => number;
   readonly self: NodeId;
-  /** members that at least one lung reaches now */
+  /** Lists the members that this node reaches now over at least one transport. */
   readonly reached: () => readonly NodeId[];
-  /** members whose address is known although this node keeps no contact with them. Default: none */
+  /**
+   * Lists the members whose address is known, but with which this node deliberately keeps no link, as in a large
+   * cluster. By default, there are none.
+   */
   readonly passive?: () => readonly NodeId[];
-  /** whether a known member is not reached */
+  /** Returns whether any known member is unreachable. */
   readonly isMissing: () => boolean;
-  /** @returns null when the member did not answer */
+  /** Requests the members that a peer knows. Resolves with null if the peer did not respond. */
   readonly ask: (peer: NodeId) => Promise<readonly ToldMember[] | null>;
+  /** Passes an address to the matching transport. `source` is the member that reported the address. */
   readonly introduce: (address: string, source: NodeId) => void;
 }
 
-/** How often members are asked, and how much of an answer is used. */
+/** How often requests are sent, and how much of a response is used. All delays vary randomly by ±25 %. */
 export interface MemberLookupOptions {
-  /** Pause between two questions while a member is new or missing, in ms, ±25 %. Default 5000. */
+  /** The pause between two requests while a member is new or unreachable. Default 5000 ms. */
   readonly askEveryMs: number;
-  /** The pause otherwise. Default 60000. */
+  /** The pause between two requests at all other times. Default 60000 ms. */
   readonly idleEveryMs: number;
-  /** Pause after a member was met, in ms, ±25 %, so that discovery comes first. Default 2000. */
+  /** The delay between a new link and the next request, which lets discovery by DNS go first. Default 2000 ms. */
   readonly firstMs: number;
-  /** Addresses accepted from one answer, and within a minute. Default 16 and 64: each costs at most three dials. */
+  /** The maximum number of addresses that are accepted from one response. Default 16. */
   readonly addressesPerAnswerMax: number;
+  /** The maximum number of addresses that are accepted in a minute. Default 64. Each costs at most three dials. */
   readonly addressesPerMinuteMax: number;
 }
 
@@ -47,85 +56,109 @@ export const MEMBER_LOOKUP_DEFAULTS: MemberLookupOptions = {
   addressesPerMinuteMax: 64,
 };
 
-/** Finds members' addresses by asking other members. */
-export class MemberLookup {
-  readonly #modules: MemberLookupModules;
-  readonly #options: MemberLookupOptions;
-  /** members that were not asked since they were met */
-  readonly #fresh = new Set<NodeId>();
-  #cancel: (() => void) | null = null;
-  #dueAt = Infinity;
-  #askedAt = -Infinity;
-  #isAsking = false;
-  #isStopped = false;
-  #taken = { addresses: 0, since: 0 };
+const MINUTE_MS = 60_000;
 
-  constructor(modules: MemberLookupModules, options: MemberLookupOptions) {
-    this.#modules = modules;
+/** Periodically requests the addresses of other members from one peer. */
+export class MemberLookup {
+  readonly #dependencies: MemberLookupModules;
+  readonly #options: MemberLookupOptions;
+  /** The peers that have received no request since their link came up, oldest first. */
+  readonly #newPeers = new Set<NodeId>();
+  #cancelNextRequest: (() => void) | null = null;
+  /** The monotonic time of the scheduled request, or Infinity if none is scheduled. */
+  #nextRequestAtMs = Infinity;
+  #lastRequestAtMs = -Infinity;
+  #isRequestInFlight = false;
+  #isStopped = false;
+  /** The current one-minute window of the rate limit, and the number of addresses that were offered in it. */
+  #rateWindow = { addressCount: 0, startMs: 0 };
+
+  constructor(dependencies: MemberLookupModules, options: MemberLookupOptions) {
+    this.#dependencies = dependencies;
     this.#options = options;
   }
 
-  /** A link to this member has come up. */
+  /** Notes that a link to a peer has come up, and schedules a request soon. */
   met(peer: NodeId): void {
-    this.#fresh.add(peer);
+    this.#newPeers.add(peer);
+
     const { askEveryMs, firstMs } = this.#options;
-    const sinceMs = this.#modules.clock.monotonicMs() - this.#askedAt;
-    this.#askIn(Math.max(firstMs, askEveryMs - sinceMs));
+    const sinceLastRequestMs = this.#dependencies.clock.monotonicMs() - this.#lastRequestAtMs;
+    const remainingIntervalMs = askEveryMs - sinceLastRequestMs;
+    this.#scheduleRequest(Math.max(firstMs, remainingIntervalMs));
   }
 
   stop(): void {
     this.#isStopped = true;
-    this.#cancel?.();
+    this.#cancelNextRequest?.();
   }
 
-  /** Reschedules the next question, but only to an earlier time. */
-  #askIn(ms: number): void {
-    const { clock, rng } = this.#modules;
-    const afterMs = ms * (0.75 + rng() / 2);
-    const dueAt = clock.monotonicMs() + afterMs;
-    if (this.#isStopped || this.#isAsking || dueAt >= this.#dueAt) return;
-    this.#cancel?.();
-    this.#dueAt = dueAt;
-    this.#cancel = clock.after(afterMs, () => void this.#ask());
+  /** Schedules the next request, unless a request is in flight or is already scheduled for an earlier time. */
+  #scheduleRequest(baseDelayMs: number): void {
+    const { clock, rng } = this.#dependencies;
+    // The factor lies between 0.75 and 1.25.
+    const jitterFactor = 0.75 + rng() / 2;
+    const delayMs = baseDelayMs * jitterFactor;
+    const dueAtMs = clock.monotonicMs() + delayMs;
+    if (this.#isStopped || this.#isRequestInFlight || dueAtMs >= this.#nextRequestAtMs) return;
+
+    this.#cancelNextRequest?.();
+    this.#nextRequestAtMs = dueAtMs;
+    this.#cancelNextRequest = clock.after(delayMs, () => {
+      void this.#sendRequest();
+    });
   }
 
-  async #ask(): Promise<void> {
-    this.#dueAt = Infinity;
-    this.#isAsking = true;
-    this.#askedAt = this.#modules.clock.monotonicMs();
-    const peer = this.#choose();
-    const told = peer === null ? null : await this.#modules.ask(peer);
-    this.#isAsking = false;
+  async #sendRequest(): Promise<void> {
+    this.#nextRequestAtMs = Infinity;
+    this.#isRequestInFlight = true;
+    this.#lastRequestAtMs = this.#dependencies.clock.monotonicMs();
+
+    const peer = this.#pickPeer();
+    const reportedMembers = peer === null ? null : await this.#dependencies.ask(peer);
+    this.#isRequestInFlight = false;
     if (this.#isStopped) return;
-    if (peer !== null && told !== null) this.#addAll(told, peer);
+    if (peer !== null && reportedMembers !== null) this.#addAddressesOfUnknownMembers(reportedMembers, peer);
+
     const { askEveryMs, idleEveryMs } = this.#options;
-    this.#askIn(this.#fresh.size > 0 || this.#modules.isMissing() ? askEveryMs : idleEveryMs);
+    const isSearchUrgent = this.#newPeers.size > 0 || this.#dependencies.isMissing();
+    this.#scheduleRequest(isSearchUrgent ? askEveryMs : idleEveryMs);
   }
 
-  /** New members first, then all others. */
-  #choose(): NodeId | null {
-    const reached = this.#modules.reached();
-    for (const peer of this.#fresh) if (!reached.includes(peer)) this.#fresh.delete(peer);
-    const [first] = this.#fresh;
-    const peer = first ?? reached[Math.floor(this.#modules.rng() * reached.length)] ?? null;
-    if (peer !== null) this.#fresh.delete(peer);
-    return peer;
+  /** Picks the oldest new peer, or else a random peer. Returns null if no peer is reachable. */
+  #pickPeer(): NodeId | null {
+    const reachablePeers = this.#dependencies.reached();
+    for (const peer of this.#newPeers) {
+      if (!reachablePeers.includes(peer)) this.#newPeers.delete(peer);
+    }
+
+    const [oldestNewPeer] = this.#newPeers;
+    if (oldestNewPeer !== undefined) {
+      this.#newPeers.delete(oldestNewPeer);
+      return oldestNewPeer;
+    }
+
+    const randomIndex = Math.floor(this.#dependencies.rng() * reachablePeers.length);
+    return reachablePeers[randomIndex] ?? null;
   }
 
-  #addAll(told: readonly ToldMember[], source: NodeId): void {
-    const { self, reached, passive = () => [] } = this.#modules;
-    const known = new Set([self, ...reached(), ...passive()]);
-    const addresses = told.flatMap((member) => (known.has(member.peer) ? [] : member.addresses));
-    for (const address of addresses.slice(0, this.#options.addressesPerAnswerMax))
-      if (this.#mayTake()) this.#modules.introduce(address, source);
+  #addAddressesOfUnknownMembers(reportedMembers: readonly ToldMember[], source: NodeId): void {
+    const { self, reached, passive = () => [] } = this.#dependencies;
+    const knownMembers = new Set([self, ...reached(), ...passive()]);
+    const unknownMembers = reportedMembers.filter((member) => !knownMembers.has(member.peer));
+    const addresses = unknownMembers.flatMap((member) => member.addresses);
+
+    for (const address of addresses.slice(0, this.#options.addressesPerAnswerMax)) {
+      if (this.#tryConsumeRateLimit()) this.#dependencies.introduce(address, source);
+    }
   }
 
-  #mayTake(): boolean {
-    const now = this.#modules.clock.monotonicMs();
-    if (now - this.#taken.since >= MINUTE_MS) this.#taken = { addresses: 0, since: now };
-    this.#taken.addresses += 1;
-    return this.#taken.addresses <= this.#options.addressesPerMinuteMax;
+  /** Counts one address against the limit per minute, and returns whether the address may be used. */
+  #tryConsumeRateLimit(): boolean {
+    const nowMs = this.#dependencies.clock.monotonicMs();
+    if (nowMs - this.#rateWindow.startMs >= MINUTE_MS) this.#rateWindow = { addressCount: 0, startMs: nowMs };
+
+    this.#rateWindow.addressCount += 1;
+    return this.#rateWindow.addressCount <= this.#options.addressesPerMinuteMax;
   }
 }
-
-const MINUTE_MS = 60_000;

@@ -1,104 +1,126 @@
 /**
- * One page of a listing, in the order of the keys' UTF-8 bytes. Values are read one by one, so that a page never takes
- * more memory than it may show.
+ * Builds one page of a listing from a sequence of keys, for range-reader.ts. Keys are ordered by their UTF-8 bytes.
+ * Values are read one at a time, so a page never takes much more memory than it is allowed to return.
  */
 import { NodeHealingError } from '../errors.ts';
 import type { KeyPage, ReadEntry } from '../ports.ts';
 
+/** One page of entries. */
 export interface Page {
   readonly entries: readonly ReadEntry[];
-  /** keys of this page whose values the store cannot read; only with `isLenient` */
+  /** The keys of this page whose values the store cannot read. Present only if there are any, and with `isLenient`. */
   readonly unreadable?: readonly string[];
-  /** the last key of the page when more keys follow, else null */
+  /** The last key of the page if more keys follow, and otherwise null. */
   readonly next: string | null;
 }
 
 export interface PageLimits {
+  /** The maximum number of keys on the page. */
   readonly limit: number;
-  /** of keys and values, siblings included; the first entry may be larger */
+  /** The maximum total size of the page's entries (see `computeEntryBytes`). The first entry may exceed it. */
   readonly bytesMax: number;
-  /** a damaged value is named, and does not fail the page */
+  /** If true, the key of a damaged value is listed in `unreadable`. If false, a damaged value fails the whole page. */
   readonly isLenient?: boolean;
 }
 
-/** @param entryOf returns null when the key has no value */
+/**
+ * Collects the entries of the keys that have a value, until the page is full.
+ *
+ * @param readEntry returns the entry of a key, or null if the key has no value. It throws a `NodeHealingError` if the
+ *   value is damaged.
+ */
 export function pageOf(
   keys: Iterable<string>,
   { limit, bytesMax, isLenient = false }: PageLimits,
-  entryOf: (key: string) => ReadEntry | null,
+  readEntry: (key: string) => ReadEntry | null,
 ): Page {
   const entries: ReadEntry[] = [];
-  const unreadable: string[] = [];
-  const endingAt = (next: string | null): Page => ({
-    entries,
-    next,
-    ...(unreadable.length > 0 && { unreadable }),
-  });
-  let bytes = 0;
-  let last: string | null = null;
+  const unreadableKeys: string[] = [];
+  const finishPage = (next: string | null): Page =>
+    unreadableKeys.length > 0 ? { entries, next, unreadable: unreadableKeys } : { entries, next };
+
+  let totalBytes = 0;
+  let lastKey: string | null = null;
   for (const key of keys) {
-    let entry: ReadEntry | null | undefined;
+    // The entry stays null if the value is damaged.
+    let entry: ReadEntry | null = null;
     try {
-      entry = entryOf(key);
+      entry = readEntry(key);
+      const hasValue = entry !== null && entry.value !== null;
+      if (!hasValue) continue;
     } catch (error) {
-      if (!isLenient || !(error instanceof NodeHealingError)) throw error;
+      const isToleratedDamage = isLenient && error instanceof NodeHealingError;
+      if (!isToleratedDamage) throw error;
     }
-    if (entry === null || entry?.value === null) continue;
-    bytes += entry === undefined ? Buffer.byteLength(key) : bytesOf(entry);
-    if (last !== null && (entries.length + unreadable.length >= limit || bytes > bytesMax))
-      return endingAt(last);
-    if (entry === undefined) unreadable.push(key);
+
+    totalBytes += entry === null ? Buffer.byteLength(key) : bytesOf(entry);
+    const exceedsLimits = entries.length + unreadableKeys.length >= limit || totalBytes > bytesMax;
+    const isFirstKey = lastKey === null;
+    if (exceedsLimits && !isFirstKey) return finishPage(lastKey);
+
+    if (entry === null) unreadableKeys.push(key);
     else entries.push(entry);
-    last = key;
+    lastKey = key;
   }
-  return endingAt(null);
+  return finishPage(null);
 }
 
-/** The first `limit` keys that have a value. */
+/** Collects the first `limit` keys that have a value. */
 export function keyPageOf(
   keys: Iterable<string>,
   limit: number,
   hasValue: (key: string) => boolean,
 ): KeyPage {
-  const shown: string[] = [];
+  const pageKeys: string[] = [];
   for (const key of keys) {
     if (!hasValue(key)) continue;
-    if (shown.length >= limit) return { keys: shown, next: shown.at(-1) ?? null };
-    shown.push(key);
+    if (pageKeys.length >= limit) return { keys: pageKeys, next: pageKeys.at(-1) ?? null };
+    pageKeys.push(key);
   }
-  return { keys: shown, next: null };
+  return { keys: pageKeys, next: null };
 }
 
-/** The size of the key and its values, siblings included. */
+/** Returns the size of an entry's key and values, including the siblings (the values of conflicting writes). */
 export function bytesOf({ key, value, siblings }: ReadEntry): number {
   let bytes = Buffer.byteLength(key) + Buffer.byteLength(value ?? '');
   for (const sibling of siblings) bytes += Buffer.byteLength(sibling.value ?? '');
   return bytes;
 }
 
-/** Merges two sequences of keys that are sorted in the same order. */
+/** Merges two sequences of keys that are both sorted by `compare`. A key that is in both is yielded once. */
 export function* mergedKeys(
-  some: Iterable<string>,
-  others: readonly string[],
+  mainKeys: Iterable<string>,
+  extraKeys: readonly string[],
   compare: (a: string, b: string) => number = compareBytes,
 ): Generator<string, void, undefined> {
-  let at = 0;
-  for (const key of some) {
-    for (let other = others[at]; other !== undefined; other = others[at]) {
-      const order = compare(other, key);
+  let extraIndex = 0;
+  for (const mainKey of mainKeys) {
+    // First yield the extra keys that sort before the main key, and skip an extra key that equals it.
+    let extraKey = extraKeys[extraIndex];
+    while (extraKey !== undefined) {
+      const order = compare(extraKey, mainKey);
       if (order > 0) break;
-      at += 1;
-      if (order < 0) yield other;
+      if (order < 0) yield extraKey;
+
+      extraIndex += 1;
+      extraKey = extraKeys[extraIndex];
     }
-    yield key;
+    yield mainKey;
   }
-  yield* others.slice(at);
+  yield* extraKeys.slice(extraIndex);
 }
 
-/** Orders well-formed strings by their UTF-8 bytes, which is the order of their code points. */
+/**
+ * Compares two strings by their UTF-8 bytes. For well-formed strings, this is the order of their code points. It
+ * differs from JavaScript's default order, which compares UTF-16 code units.
+ */
 export function compareBytes(a: string, b: string): number {
-  const length = Math.min(a.length, b.length);
-  let at = 0;
-  while (at < length && a.charCodeAt(at) === b.charCodeAt(at)) at += 1;
-  return (a.codePointAt(at) ?? -1) - (b.codePointAt(at) ?? -1);
+  const sharedLength = Math.min(a.length, b.length);
+  let index = 0;
+  while (index < sharedLength && a.charCodeAt(index) === b.charCodeAt(index)) index += 1;
+
+  // A string that has ended counts as -1, so a prefix sorts first.
+  const codePointA = a.codePointAt(index) ?? -1;
+  const codePointB = b.codePointAt(index) ?? -1;
+  return codePointA - codePointB;
 }

@@ -1,45 +1,65 @@
 /**
- * The number of this container among the replicas of its service. Compose numbers them, `<project>-<service>-3`, and
- * removes the highest numbers when it scales down. A container does not learn its number from Compose, but the engine's
- * resolver returns the container's name for its own address.
+ * Finds the number of this container among the replicas of its Docker Compose service. app/open-state.ts uses the
+ * number to choose the replica's state directory on a shared volume.
+ *
+ * Compose gives containers names such as `<project>-<service>-3`, and removes the highest numbers when it scales down.
+ * Compose does not pass the number to the container. However, a reverse DNS lookup of the container's own address
+ * returns the container's name from Docker's resolver.
  */
 import { isIPv4 } from 'node:net';
 
 export interface ReplicaNumberModules {
-  /** the names of an IPv4 address (reverse DNS); may hang or fail */
+  /** Looks up the names of an IPv4 address by reverse DNS. The lookup may hang or fail. */
   readonly namesOf: (address: string) => Promise<readonly string[]>;
+  /** The IP addresses of this machine. */
   readonly addresses: readonly string[];
 }
 
-/** The engine's resolver answers within 1–2 ms. Other resolvers do not know the answer. */
-const BUDGET_MS = 300;
+/** Docker's resolver responds within 1–2 ms. A longer wait is useless, because other resolvers do not know the name. */
+const LOOKUP_TIMEOUT_MS = 300;
 
-/** @returns the number, counted from 1; null: unknown */
+/** Matches a container name, and captures the part before the replica number and the number. */
+const CONTAINER_NAME_PATTERN = /^(.*)[-_]([1-9]\d{0,3})$/;
+
+/** Resolves with this container's replica number, which starts at 1, or with null if the number cannot be found. */
 export async function replicaNumber(
   { namesOf, addresses }: ReplicaNumberModules,
   service: string,
 ): Promise<number | null> {
   let timer: NodeJS.Timeout | undefined;
-  const late = new Promise<null>((resolve) => {
-    timer = setTimeout(resolve, BUDGET_MS, null);
+  const timeout = new Promise<null>((resolve) => {
+    timer = setTimeout(() => resolve(null), LOOKUP_TIMEOUT_MS);
   });
-  const reachable = addresses.filter((address) => isIPv4(address) && !address.startsWith('127.'));
-  const asked = reachable.map(async (address) => {
-    const names = await namesOf(address).catch(() => []);
-    return names.map((name) => numberIn(name, service)).find((number) => number !== null) ?? null;
+
+  const nonLoopbackAddresses = addresses.filter((address) => isIPv4(address) && !address.startsWith('127.'));
+  const lookups = nonLoopbackAddresses.map(async (address) => {
+    const hostNames = await namesOf(address).catch(() => []);
+    return findFirstNumber(hostNames.map((hostName) => parseReplicaNumber(hostName, service)));
   });
-  const first = Promise.all(asked).then((numbers) => numbers.find((number) => number !== null) ?? null);
+  const lookupResult = Promise.all(lookups).then(findFirstNumber);
+
   try {
-    return await Promise.race([first, late]);
+    return await Promise.race([lookupResult, timeout]);
   } finally {
     clearTimeout(timer);
   }
 }
 
-/** `aethel-node-3.aethel_lattice` is 3 of the service `node`; so is `aethel_node_3`. */
-function numberIn(name: string, service: string): number | null {
-  const label = name.split('.')[0] ?? '';
-  const match = /^(.*)[-_]([1-9]\d{0,3})$/.exec(label);
-  const isOurs = match?.[1]?.endsWith(`-${service}`) === true || match?.[1]?.endsWith(`_${service}`) === true;
-  return isOurs ? Number(match?.[2]) : null;
+function findFirstNumber(candidates: readonly (number | null)[]): number | null {
+  return candidates.find((candidate) => candidate !== null) ?? null;
+}
+
+/**
+ * Returns the replica number in a host name, or null if the name is not that of a replica of the service. For the
+ * service `node`, both `aethel-node-3.aethel_lattice` and `aethel_node_3` give 3.
+ */
+function parseReplicaNumber(hostName: string, service: string): number | null {
+  const containerName = hostName.split('.')[0] ?? '';
+  const match = CONTAINER_NAME_PATTERN.exec(containerName);
+  if (match === null) return null;
+
+  const [, projectAndService = '', digits] = match;
+  const isReplicaOfService =
+    projectAndService.endsWith(`-${service}`) || projectAndService.endsWith(`_${service}`);
+  return isReplicaOfService ? Number(digits) : null;
 }

@@ -1,46 +1,58 @@
 /**
- * Starts a lung again when it failed to start, because its port was taken or it took too long. So a node that came up
- * with one lung gets the other one without a restart.
+ * Wraps a lung (a transport to the other cluster members), and retries its start if the start fails, for example
+ * because the port was taken or the start timed out. app/lungs.ts wraps the P2P lung with it. A node that came up with
+ * only its HTTP lung thus gains the P2P lung later, without a restart of the process.
  */
 import type { Clock, Lung, LungEffect, LungSink } from '../ports.ts';
 import type { NodeId } from '../protocol/ids.ts';
 import type { LungName } from '../protocol/events.ts';
 
 export interface RestartingLungModules<L extends Lung> {
-  /** returns a new lung for each attempt */
+  /** Creates a new lung for each attempt. */
   readonly make: () => L;
   readonly clock: Clock;
-  /** called after each attempt except the first, whose outcome `start` returns */
+  /**
+   * Is called after each retry with the retry's error, or with null on success. The outcome of the first attempt is
+   * reported by `start` instead.
+   */
   readonly restarted: (error: Error | null) => void;
 }
 
 export interface RestartingLungOptions {
   readonly name: LungName;
-  /** Pause between two attempts, in ms. Default 5000. An attempt costs little: a listen, and the import once. */
+  /**
+   * The pause between two attempts. Default 5000 ms. An attempt is cheap: it tries to listen on a port, and the lung's
+   * libraries are imported only once.
+   */
   readonly retryMs: number;
 }
 
-const ADDRESSES_KEPT_MAX = 1_024;
+const MAX_REMEMBERED_ADDRESSES = 1_024;
 
-/** A lung that is made and started anew until a start succeeds. */
+/** A lung that is created and started again until a start succeeds. */
 export class RestartingLung<L extends Lung> implements Lung {
   readonly name: LungName;
-  readonly #modules: RestartingLungModules<L>;
+  readonly #dependencies: RestartingLungModules<L>;
   readonly #options: RestartingLungOptions;
-  readonly #addresses = new Map<string, NodeId | undefined>();
-  /** the core sends the view only when it changes, so it is replayed to each new lung */
-  #view: LungEffect | null = null;
+  /** The addresses to pass to each new lung. The value is the member that reported the address, if any. */
+  readonly #sourceByAddress = new Map<string, NodeId | undefined>();
+  /**
+   * The last `view` effect, which lists the members that the lung should link with. The protocol core sends this effect
+   * only when the list changes, so it is replayed to each new lung.
+   */
+  #lastViewEffect: LungEffect | null = null;
   #lung: L;
+  /** The callback for the lung's events, or null before `start` is called. */
   #sink: LungSink | null = null;
   #isStarted = false;
   #isStopped = false;
   #cancelRetry: (() => void) | null = null;
 
-  constructor(modules: RestartingLungModules<L>, options: RestartingLungOptions) {
+  constructor(dependencies: RestartingLungModules<L>, options: RestartingLungOptions) {
     this.name = options.name;
-    this.#modules = modules;
+    this.#dependencies = dependencies;
     this.#options = options;
-    this.#lung = modules.make();
+    this.#lung = dependencies.make();
   }
 
   /** The lung of the current attempt. */
@@ -52,14 +64,14 @@ export class RestartingLung<L extends Lung> implements Lung {
     return this.#isStarted;
   }
 
-  /** The first attempt. Rejects with the lung's error; further attempts follow by themselves. */
+  /** Makes the first attempt. If it fails, rejects with the lung's error, and keeps retrying in the background. */
   async start(sink: LungSink): Promise<void> {
     this.#sink = sink;
     try {
       await this.#lung.start(sink);
       this.#isStarted = true;
     } catch (error) {
-      this.#retryLater();
+      this.#scheduleRetry();
       throw error;
     }
   }
@@ -71,36 +83,53 @@ export class RestartingLung<L extends Lung> implements Lung {
   }
 
   perform(effect: LungEffect): void {
-    if (effect.type === 'view') this.#view = effect;
+    if (effect.type === 'view') this.#lastViewEffect = effect;
     this.#lung.perform(effect);
   }
 
-  addAddress(address: string, isTold = false, source?: NodeId): void {
-    if (isTold) return this.#lung.addAddress(address, true, source);
-    const isKept = this.#addresses.size < ADDRESSES_KEPT_MAX && !this.#addresses.has(address);
-    if (isKept) this.#addresses.set(address, source);
-    this.#lung.addAddress(address, false, source);
+  /**
+   * Passes an address to the current lung, and remembers it for later lungs. An address that one member has reported
+   * for another member (`isSecondHand`) is only a short-lived hint, and is not remembered.
+   */
+  addAddress(address: string, isSecondHand = false, source?: NodeId): void {
+    const hasRoom = this.#sourceByAddress.size < MAX_REMEMBERED_ADDRESSES;
+    const shouldRemember = !isSecondHand && hasRoom && !this.#sourceByAddress.has(address);
+    if (shouldRemember) this.#sourceByAddress.set(address, source);
+
+    this.#lung.addAddress(address, isSecondHand, source);
   }
 
-  #retryLater(): void {
+  #scheduleRetry(): void {
     if (this.#isStopped) return;
-    this.#cancelRetry = this.#modules.clock.after(this.#options.retryMs, () => void this.#retry());
+
+    this.#cancelRetry = this.#dependencies.clock.after(this.#options.retryMs, () => {
+      void this.#retry();
+    });
   }
 
   async #retry(): Promise<void> {
-    const { make, restarted } = this.#modules;
+    const { make, restarted } = this.#dependencies;
     await this.#lung.stop();
     if (this.#isStopped || this.#sink === null) return;
+
     this.#lung = make();
-    if (this.#view !== null) this.#lung.perform(this.#view);
-    for (const [address, source] of this.#addresses) this.#lung.addAddress(address, false, source);
+    this.#replayViewAndAddresses();
+
     try {
       await this.#lung.start(this.#sink);
       this.#isStarted = true;
       restarted(null);
     } catch (error) {
       restarted(error instanceof Error ? error : new Error(String(error)));
-      this.#retryLater();
+      this.#scheduleRetry();
     }
+  }
+
+  #replayViewAndAddresses(): void {
+    if (this.#lastViewEffect !== null) this.#lung.perform(this.#lastViewEffect);
+
+    const isSecondHand = false;
+    for (const [address, source] of this.#sourceByAddress)
+      this.#lung.addAddress(address, isSecondHand, source);
   }
 }

@@ -1,8 +1,9 @@
 /**
- * Loads the store into a new core. Signatures are not checked again: records were verified before they were stored, and
- * checksums protect their bytes.
+ * Loads the stored records into a new protocol core (the in-memory state machine) when the node starts, and describes
+ * any damage that the load finds. app/open-state.ts is the caller.
  *
- * Loading many records takes seconds. The event loop continues meanwhile.
+ * Signatures are not checked again, because the records were verified before they were stored, and checksums protect
+ * their bytes. Loading many records takes seconds, so the load pauses regularly to let the event loop run.
  */
 import type { Clock, Storage, StoreFault } from '../ports.ts';
 import type { Core } from '../protocol/core.ts';
@@ -11,55 +12,68 @@ import { canonicalOf } from '../protocol/state/kept-record.ts';
 import { keyHint } from '../protocol/state/record-key.ts';
 
 /**
- * Loading pauses for the event loop at this interval, in ms, so that requests are answered meanwhile. V8 needs the
- * pauses too: a garbage collection that is almost finished waits for the end of a turn. With 20 ms the heap grows by 18
- * MB until then, with 4 ms by 9 MB, with 2 ms by 2 MB, and it never shrinks again.
+ * The load yields to the event loop at this interval, so that requests are served in the meantime.
+ *
+ * V8 needs the pauses too, because an almost finished garbage collection waits for the end of the current turn of the
+ * event loop. The heap grows while it waits, and never shrinks again. The growth is 18 MB with an interval of 20 ms, 9
+ * MB with 4 ms, and 2 MB with 2 ms.
  */
-const TURN_EVERY_MS = 2;
+const YIELD_INTERVAL_MS = 2;
 
-/** The store to load, and how to make a core for it. */
 export interface RestoreModules {
-  /** used by nobody else */
+  /** The store to load. Nobody else may use it during the load. */
   readonly storage: Storage;
   readonly newCore: () => Core;
   readonly clock: Clock;
-  /** resolves after a turn of the event loop */
+  /** Resolves after a turn of the event loop. */
   readonly turn: () => Promise<void>;
 }
 
-/** A core with the sound records of the store, and the faults that kept others out. Rejects as the store's `load`. */
+/**
+ * Creates a core with the intact records of the store.
+ *
+ * @returns the core, and the damage that kept other records from being loaded
+ * @throws the errors of `Storage.load`
+ */
 export async function restore(
-  modules: RestoreModules,
+  dependencies: RestoreModules,
 ): Promise<{ readonly core: Core; readonly faults: readonly StoreFault[] }> {
   const faults: StoreFault[] = [];
-  const { meta, records } = modules.storage.load((fault) => faults.push(fault));
-  const core = modules.newCore();
-  await runInPieces(core.loading(meta, records, modules.clock.wallMs()), modules);
+  const { meta, records } = dependencies.storage.load((fault) => faults.push(fault));
+
+  const core = dependencies.newCore();
+  const loadTask = core.loading(meta, records, dependencies.clock.wallMs());
+  await runWithPauses(loadTask, dependencies);
   return { core, faults };
 }
 
-async function runInPieces(pieces: CooperativeTask<void>, { clock, turn }: RestoreModules): Promise<void> {
-  let since = clock.monotonicMs();
-  while (pieces.next().done !== true) {
-    if (clock.monotonicMs() - since < TURN_EVERY_MS) continue;
+/** Runs a task to its end, and yields to the event loop every `YIELD_INTERVAL_MS`. */
+async function runWithPauses(task: CooperativeTask<void>, { clock, turn }: RestoreModules): Promise<void> {
+  let lastPauseAtMs = clock.monotonicMs();
+  while (task.next().done !== true) {
+    if (clock.monotonicMs() - lastPauseAtMs < YIELD_INTERVAL_MS) continue;
+
     await turn();
-    since = clock.monotonicMs();
+    lastPauseAtMs = clock.monotonicMs();
   }
 }
 
-/** A fault as fields of the log. The key is read from damaged bytes. */
+/** Converts damage in the store to log fields. The record's key is read from the damaged bytes, and may be wrong. */
 export function describeFault({ serial, detail, bytes }: StoreFault): {
   readonly serial: number | null;
   readonly record_key: string | null;
   readonly detail: string;
 } {
-  return { serial, record_key: bytes === null ? null : keyHint(canonicalOf(bytes)), detail };
+  const recordKey = bytes === null ? null : keyHint(canonicalOf(bytes));
+  return { serial, record_key: recordKey, detail };
 }
 
-/** A fault as a sentence. */
+/** Describes damage in the store in one line, with the record's serial number and key if they are known. */
 export function describeLoss(fault: StoreFault): string {
-  const { serial, record_key: key, detail } = describeFault(fault);
-  const where =
-    serial === null ? '' : `serial ${serial}${key === null ? '' : `, key ${JSON.stringify(key)}`}: `;
-  return where + detail;
+  const { serial, record_key: recordKey, detail } = describeFault(fault);
+  if (serial === null) return detail;
+
+  const keyText = recordKey === null ? '' : `, key ${JSON.stringify(recordKey)}`;
+  const location = `serial ${serial}${keyText}: `;
+  return location + detail;
 }

@@ -1,6 +1,10 @@
 /**
- * Has the signatures of a message's records verified, in batches, so that a large message does not delay heartbeats.
- * Records that this node has already are not verified again.
+ * Verifies the signatures of the records in a peer's message, before intake.ts passes the records to the protocol core.
+ * The records go to the verifier (see node/signing) in batches, so that a large message does not delay heartbeats.
+ * Records that this node already has are not verified again.
+ *
+ * An author signs several records together, as one commit. Adjacent records of a commit share one signature object,
+ * `record.signed`, so the cost of a batch depends on its number of signatures rather than its number of records.
  */
 import type { Verifier } from '../ports.ts';
 import type { LatticeEvent, LungName } from '../protocol/events.ts';
@@ -10,34 +14,42 @@ import { trustStored, type SignedRecord, type VerifiedRecord } from '../protocol
 import type { Driver } from './driver.ts';
 import { future, type Task } from './fair-scheduler.ts';
 
-/** What verification needs. */
 export interface VerificationModules {
   readonly driver: Pick<Driver, 'backlogBytes' | 'failure'>;
   readonly core: { readonly state: Pick<StateView, 'record'> };
   readonly verifier: Verifier;
+  /** Reports refused messages and records to the node's event log. */
   readonly emit: (event: LatticeEvent) => void;
 }
 
-/** The sizes in which a message is verified and merged. */
+/** The sizes of the batches in which a message is verified, and of the parts in which the core merges it. */
 export interface VerificationOptions {
-  /** Signatures that go to the verifier at once. Default 64: 4 ms, in its thread or in place. */
+  /**
+   * The maximum number of signatures that go to the verifier in one batch. Default 64, which takes 4 ms in a worker
+   * thread or in the main thread.
+   */
   readonly batchSignatures: number;
-  /** Batches of one message that the verifier has at a time. Default 8: its threads stay busy during a merge. */
+  /**
+   * The maximum number of batches of one message that are with the verifier at the same time. Default 8, which keeps
+   * the verifier's threads busy while the core merges a part.
+   */
   readonly batchesAhead: number;
   /**
-   * Records of a page that are merged at once. Default 1024: 20 ms. Fewer mean more flushes, each of which computes a
-   * root.
+   * The number of requested records that the core merges at once. Default 1024, which takes 20 ms. Smaller parts cause
+   * more flushes, and each flush computes a Merkle root.
    */
   readonly partRecords: number;
   /**
-   * The same for what a member sends unasked. Default 128: 5 ms, and 40 when the code is not optimised yet or the
-   * records contradict each other. Honest batches are rarely longer.
+   * The number of unsolicited records that the core merges at once. Default 128, which takes 5 ms, or 40 ms if the code
+   * is not optimised yet or the records contradict each other. Messages of honest peers are rarely longer.
    */
   readonly unaskedPartRecords: number;
   /**
-   * While more bytes than this wait for the next flush, unsolicited records are refused; anti-entropy brings them
-   * later. Requested ones need no limit, because the next request waits for the disk. Default 16 MiB, a guess.
-   * Flushing a backlog takes four times its size in memory.
+   * Unsolicited records are refused while more bytes than this wait for the next flush. The node fetches them later,
+   * when it compares its state with a peer. Requested records need no limit, because the next request waits for the
+   * disk.
+   *
+   * The default of 16 MiB is a guess. Flushing a backlog takes four times its size in memory.
    */
   readonly backlogBytesMax: number;
 }
@@ -50,107 +62,139 @@ export const VERIFICATION_DEFAULTS: VerificationOptions = {
   backlogBytesMax: 16_777_216,
 };
 
-interface Received {
+/** The records of one message, and their origin. */
+interface ReceivedRecords {
+  /** The transport that delivered the message. */
   readonly lung: LungName;
   readonly peer: NodeId;
-  /** whether this node asked for the records */
+  /** Whether the records are the response to a request of this node. */
   readonly isRequested: boolean;
   readonly records: readonly SignedRecord[];
 }
 
-/** Turns signed records into verified ones, and reports forgeries. */
+/** A task with one result for each record of a batch: the verified record, or null if its signature is invalid. */
+type BatchTask = Task<readonly (VerifiedRecord | null)[]>;
+
+/** Turns signed records into verified records, and reports forged records. */
 export class Verification {
-  readonly #modules: VerificationModules;
+  readonly #dependencies: VerificationModules;
   readonly #options: VerificationOptions;
 
-  constructor(modules: VerificationModules, options: VerificationOptions) {
-    this.#modules = modules;
+  constructor(dependencies: VerificationModules, options: VerificationOptions) {
+    this.#dependencies = dependencies;
     this.#options = options;
   }
 
   /**
-   * Passes the genuine records on in the order of the message: acknowledgements and answers depend on it. While the
-   * store refuses writes, nothing new is accepted: it would only fill the memory.
+   * Verifies the records of a message. The valid records keep their order, because acknowledgements and responses
+   * depend on it.
    *
-   * @param part receives verified records before the rest is verified; merging a whole page at once would delay
-   *   heartbeats
-   * @returns the genuine records that `part` did not get; null: the whole message is refused
+   * @param onPartVerified receives valid records in parts while the rest is still being verified. Merging a large
+   *   message at once would delay heartbeats.
+   * @returns the valid records that were not passed to `onPartVerified`, or null if the whole message is refused
    */
   *verify(
-    { lung, peer, isRequested, records }: Received,
-    part?: (records: readonly VerifiedRecord[]) => void,
+    { lung, peer, isRequested, records }: ReceivedRecords,
+    onPartVerified?: (records: readonly VerifiedRecord[]) => void,
   ): Task<readonly VerifiedRecord[] | null> {
     if (records.length === 0) return [];
-    const { driver, emit } = this.#modules;
+    const { driver, emit } = this.#dependencies;
     const { batchesAhead, backlogBytesMax, partRecords, unaskedPartRecords } = this.#options;
+
+    // While the store refuses writes, new records would only fill the memory.
     if (driver.failure !== null) return null;
     if (!isRequested && driver.backlogBytes > backlogBytesMax) {
       emit({ type: 'refused', peer, lung, what: 'message', reason: 'disk_behind' });
       return null;
     }
-    const recordsMax = isRequested ? partRecords : unaskedPartRecords;
-    const started: Task<readonly (VerifiedRecord | null)[]>[] = [];
-    let genuine: VerifiedRecord[] = [];
-    for (let from = 0; ;) {
-      while (from < records.length && started.length < batchesAhead) {
-        const to = this.#endOfBatch(records, from, recordsMax);
-        started.push(this.#start(records.slice(from, to)));
-        from = to;
+
+    const partSize = isRequested ? partRecords : unaskedPartRecords;
+    const batchesInFlight: BatchTask[] = [];
+    let validRecords: VerifiedRecord[] = [];
+    let batchStart = 0;
+    for (;;) {
+      // Keep the verifier supplied with batches.
+      while (batchStart < records.length && batchesInFlight.length < batchesAhead) {
+        const batchEnd = this.#findBatchEnd(records, batchStart, partSize);
+        batchesInFlight.push(this.#startBatch(records.slice(batchStart, batchEnd)));
+        batchStart = batchEnd;
         yield;
       }
-      const oldest = started.shift();
-      if (oldest === undefined) return genuine;
-      if (part !== undefined && genuine.length >= recordsMax) {
-        part(genuine);
-        genuine = [];
+
+      const oldestBatch = batchesInFlight.shift();
+      if (oldestBatch === undefined) return validRecords;
+
+      // Hand over a full part while the verifier works on the batches in flight.
+      if (onPartVerified !== undefined && validRecords.length >= partSize) {
+        onPartVerified(validRecords);
+        validRecords = [];
         yield;
       }
-      for (const verdict of yield* oldest) {
-        if (verdict !== null) genuine.push(verdict);
+
+      const results = yield* oldestBatch;
+      for (const verifiedRecord of results) {
+        if (verifiedRecord !== null) validRecords.push(verifiedRecord);
         else emit({ type: 'refused', peer, lung, what: 'record', reason: 'bad_signature' });
       }
     }
   }
 
-  /** Records of one commit share a signature. @returns where the next batch begins */
-  #endOfBatch(records: readonly SignedRecord[], from: number, recordsMax: number): number {
-    const end = Math.min(records.length, from + recordsMax);
-    let signatures = 0;
-    let last: SignedRecord['signed'];
-    for (let at = from; at < end; at += 1) {
-      const signed = records[at]?.signed;
-      if (signed === undefined || signed !== last) signatures += 1;
-      if (signatures > this.#options.batchSignatures) return at;
-      last = signed;
+  /** Returns the index after the last record of the batch that begins at `start`. */
+  #findBatchEnd(records: readonly SignedRecord[], start: number, maxRecords: number): number {
+    const maxEnd = Math.min(records.length, start + maxRecords);
+    let signatureCount = 0;
+    let previousSignature: SignedRecord['signed'];
+
+    for (let index = start; index < maxEnd; index += 1) {
+      const signature = records[index]?.signed;
+      const isSharedWithPrevious = signature !== undefined && signature === previousSignature;
+      if (!isSharedWithPrevious) signatureCount += 1;
+      if (signatureCount > this.#options.batchSignatures) return index;
+      previousSignature = signature;
     }
-    return end;
+    return maxEnd;
   }
 
-  /** Hands the unknown records of a batch to the verifier. @returns a verdict for each record; null: forged */
-  #start(records: readonly SignedRecord[]): Task<readonly (VerifiedRecord | null)[]> {
-    /** the signature of the last unknown record. It must be verified anyway, and adjacent records may share it */
-    let needed: SignedRecord['signed'];
-    const known = records.map((record) => {
-      const found = record.signed !== undefined && record.signed === needed ? null : this.#known(record);
-      if (found === null) needed = record.signed;
-      return found;
-    });
-    const unknown = records.filter((_record, at) => known[at] === null);
-    return future((done) => {
-      if (unknown.length === 0) return done(known);
-      this.#modules.verifier.verify(unknown, (verdicts) => {
-        const next = verdicts.values();
-        done(known.map((found) => found ?? next.next().value ?? null));
+  /** Passes the records of a batch that this node does not have yet to the verifier, which starts work at once. */
+  #startBatch(records: readonly SignedRecord[]): BatchTask {
+    const localCopies = this.#findLocalCopies(records);
+    const recordsToVerify = records.filter((_record, index) => localCopies[index] === null);
+
+    return future((onResults) => {
+      if (recordsToVerify.length === 0) {
+        onResults(localCopies);
+        return;
+      }
+
+      this.#dependencies.verifier.verify(recordsToVerify, (verifierResults) => {
+        // The verifier's results fill the gaps between the local copies, in order.
+        const resultIterator = verifierResults.values();
+        const takeNextResult = (): VerifiedRecord | null => resultIterator.next().value ?? null;
+        onResults(localCopies.map((localCopy) => localCopy ?? takeNextResult()));
       });
     });
   }
 
+  /** Returns, for each record, this node's verified copy of it, or null if the record goes to the verifier. */
+  #findLocalCopies(records: readonly SignedRecord[]): readonly (VerifiedRecord | null)[] {
+    let lastSignatureToVerify: SignedRecord['signed'];
+    return records.map((record) => {
+      // If the record's signature has to be verified anyway for an earlier record, the lookup would save nothing.
+      const isVerifiedAnyway = record.signed !== undefined && record.signed === lastSignatureToVerify;
+      if (isVerifiedAnyway) return null;
+
+      const localCopy = this.#findLocalCopy(record);
+      if (localCopy === null) lastSignatureToVerify = record.signed;
+      return localCopy;
+    });
+  }
+
   /**
-   * A record in the local state was verified when it arrived. Another one with its id is the same fact, whatever its
-   * signature.
+   * Returns the record with the same id from the local state, which was verified when it arrived, or null if there is
+   * none. Records with the same id have the same content, whatever their signatures are.
    */
-  #known({ id }: SignedRecord): VerifiedRecord | null {
-    const known = this.#modules.core.state.record(id);
-    return known === null ? null : trustStored(known);
+  #findLocalCopy({ id }: SignedRecord): VerifiedRecord | null {
+    const localRecord = this.#dependencies.core.state.record(id);
+    return localRecord === null ? null : trustStored(localRecord);
   }
 }

@@ -1,53 +1,65 @@
 /**
- * Notices a task that does not end. It counts its own timers instead of reading the clock, so the time in which the
- * process was frozen does not count. All tasks share one timer, because there may be thousands in a second.
+ * Detects a task that does not finish in time. group-commit.ts uses the watchdog to detect a stalled write to the disk.
+ *
+ * The watchdog counts the ticks of its own timer instead of reading the clock, so time during which the process was
+ * frozen does not count. Consecutive tasks share one timer, because there may be thousands of tasks in a second.
  */
 import type { Clock } from '../ports.ts';
 
-const CHECK_EVERY_MS = 1_000;
+const CHECK_INTERVAL_MS = 1_000;
 
-/** Calls back when a task takes longer than its limit. */
+/** Watches one task at a time, and calls a callback if the task takes too long. */
 export class Watchdog {
   readonly #clock: Pick<Clock, 'after'>;
-  readonly #limitMs: number;
-  readonly #onOverdue: () => void;
-  /** null: no task is being watched */
-  #leftMs: number | null = null;
-  #cancel: (() => void) | null = null;
+  readonly #timeoutMs: number;
+  readonly #onTimeout: () => void;
+  /** The time that the current task has left, or null if no task is running. */
+  #remainingMs: number | null = null;
+  /** Cancels the next check. The field is null if no check is scheduled. */
+  #cancelCheck: (() => void) | null = null;
   #isStopped = false;
 
-  /** @param onOverdue called once for a task that exceeds `limitMs`, up to a second late */
-  constructor(clock: Pick<Clock, 'after'>, limitMs: number, onOverdue: () => void) {
+  /** @param onTimeout is called once for a task that exceeds `timeoutMs`, up to a second late */
+  constructor(clock: Pick<Clock, 'after'>, timeoutMs: number, onTimeout: () => void) {
     this.#clock = clock;
-    this.#limitMs = limitMs;
-    this.#onOverdue = onOverdue;
+    this.#timeoutMs = timeoutMs;
+    this.#onTimeout = onTimeout;
   }
 
-  /** One task at a time. */
+  /** Starts to watch a task. The previous task must have ended. */
   begin(): void {
-    this.#leftMs = this.#limitMs;
-    this.#checkLater();
+    this.#remainingMs = this.#timeoutMs;
+    this.#scheduleCheck();
   }
 
+  /** Notes that the current task has ended. The timer keeps running, so that the next task can reuse it. */
   end(): void {
-    this.#leftMs = null;
+    this.#remainingMs = null;
   }
 
-  /** Ends the timer for good. */
+  /** Stops the watchdog permanently. */
   stop(): void {
     this.#isStopped = true;
-    this.#cancel?.();
+    this.#cancelCheck?.();
   }
 
-  #checkLater(): void {
-    if (!this.#isStopped) this.#cancel ??= this.#clock.after(CHECK_EVERY_MS, () => this.#check());
+  #scheduleCheck(): void {
+    const isAlreadyScheduled = this.#cancelCheck !== null;
+    if (this.#isStopped || isAlreadyScheduled) return;
+
+    this.#cancelCheck = this.#clock.after(CHECK_INTERVAL_MS, () => this.#check());
   }
 
   #check(): void {
-    this.#cancel = null;
-    if (this.#leftMs === null) return;
-    if (this.#leftMs <= 0) return this.#onOverdue();
-    this.#leftMs -= CHECK_EVERY_MS;
-    this.#checkLater();
+    this.#cancelCheck = null;
+    if (this.#remainingMs === null) return;
+
+    // The test comes before the subtraction, because the first tick may come right after the task began.
+    if (this.#remainingMs <= 0) {
+      this.#onTimeout();
+      return;
+    }
+    this.#remainingMs -= CHECK_INTERVAL_MS;
+    this.#scheduleCheck();
   }
 }

@@ -1,10 +1,16 @@
 /**
- * One reader of the changes under a prefix (ADR 48). All that it keeps is its cursor:
+ * Produces the events for one client that watches the keys under a prefix (see ADR 48). api.ts creates the watcher, and
+ * the HTTP route pulls events from it. A watcher first sends a snapshot of the existing entries, page by page, and then
+ * the changes from the change log (change-log.ts). A client that resumes from a valid cursor needs no snapshot.
  *
- *   position   the next change to send
- *   last       in a snapshot, the last key that was sent; the changes of later keys are left to later pages
+ * A watcher buffers nothing. Its whole state is its cursor, which has two parts:
  *
- * So a reader gets each key in order, its memory does not depend on its speed, and it can resume from any cursor.
+ * - The position in the change log of the next change to send.
+ * - During a snapshot, the last key that was sent. Changes of keys up to this key are sent from the log. Changes of
+ *   later keys are skipped, because later pages of the snapshot will include them.
+ *
+ * The client therefore receives the changes of each key in order, a slow client takes no extra memory, and a client can
+ * resume from any cursor.
  */
 import { hash } from 'node:crypto';
 import type { Watch, Watched } from '../ports.ts';
@@ -16,127 +22,177 @@ import { bytesOf, compareBytes } from './page.ts';
 export interface WatcherModules {
   readonly changes: ChangeLog;
   readonly listing: Pick<Listing, 'durableEntriesOrLater'>;
-  /** see `PageLimits` */
+  /** If true, the snapshot reports the key of a damaged value as `unreadable`. If false, a damaged value fails it. */
   readonly isLenient?: boolean;
 }
 
-/** Entries of one page of a snapshot. */
-const PAGE_ENTRIES = 1_000;
+const MAX_ENTRIES_PER_SNAPSHOT_PAGE = 1_000;
+const SCOPE_HASH_LENGTH = 16;
 
-/** The `Watch` of one client: a snapshot if needed, then changes from the log. */
+/** Matches a cursor: `w1.<scope hash>.<position>`, followed during a snapshot by `.<last key in base64url>`. */
+const CURSOR_PATTERN = /^w1\.([\w-]{16})\.(\d{1,15})(?:\.([\w-]*))?$/;
+
+/** The parts of a cursor. The fields of the same names in `Watcher` describe them. */
+interface ParsedCursor {
+  readonly scopeHash: string;
+  readonly position: number;
+  readonly lastSnapshotKey: string | null;
+}
+
+/** The `Watch` of one client, which yields a snapshot if one is needed, and then the changes from the log. */
 export class Watcher implements Watch {
-  readonly #modules: WatcherModules;
+  readonly #dependencies: WatcherModules;
   readonly #prefix: string;
-  readonly #wake: () => void;
-  readonly #leave: () => void;
-  #life = '';
-  /** a hash of `#life` and the prefix */
-  #mark = '';
+  readonly #onEventsAvailable: () => void;
+  readonly #unsubscribe: () => void;
+  /**
+   * The id of the change log that `#position` refers to. No log has the empty id, so a watcher without a valid cursor
+   * begins with a snapshot.
+   */
+  #logId = '';
+  /** A hash of the log's id and the prefix, which ties a cursor to both. */
+  #scopeHash = '';
+  /** The position in the change log of the next change to send. */
   #position = 0;
-  /** null: the snapshot is complete */
-  #last: string | null = null;
+  /** The last key that the snapshot has sent. It is empty at the start of a snapshot, and null outside a snapshot. */
+  #lastSnapshotKey: string | null = null;
 
   /**
-   * @param cursor of an earlier watcher, or `now`; null: begin with a snapshot
-   * @param wake called when there may be more events
+   * @param cursor the cursor of an earlier watcher to resume from, `now` to receive only future changes, or null to
+   *   begin with a snapshot. An invalid or outdated cursor has the same effect as null.
+   * @param onEventsAvailable is called when there may be more events
    */
-  constructor(modules: WatcherModules, prefix: string, cursor: string | null, wake: () => void) {
-    const { changes } = modules;
-    this.#modules = modules;
+  constructor(
+    dependencies: WatcherModules,
+    prefix: string,
+    cursor: string | null,
+    onEventsAvailable: () => void,
+  ) {
+    const { changes } = dependencies;
+    this.#dependencies = dependencies;
     this.#prefix = prefix;
-    this.#wake = wake;
-    this.#leave = changes.join(wake);
-    const known = cursor === null ? null : read(cursor);
-    if (cursor === 'now') this.#begin(changes.end, null);
-    else if (known !== null && known.mark === markOf(changes.life, prefix))
+    this.#onEventsAvailable = onEventsAvailable;
+    this.#unsubscribe = changes.join(onEventsAvailable);
+
+    const endOfLog = changes.end;
+    const resumePoint = cursor === null ? null : parseCursor(cursor);
+    if (cursor === 'now') {
+      this.#moveTo(endOfLog, null);
+    } else if (resumePoint !== null && resumePoint.scopeHash === computeScopeHash(changes.life, prefix)) {
       // mutation point: resume-watch
-      this.#begin(known.position, known.last);
-  }
-
-  /** Where another watcher of this prefix would resume. */
-  get cursor(): string {
-    const place = `w1.${this.#mark}.${this.#position}`;
-    return this.#last === null ? place : `${place}.${Buffer.from(this.#last).toString('base64url')}`;
-  }
-
-  next(bytesMax: number): readonly Watched[] {
-    const { changes } = this.#modules;
-    const told: Watched[] = [];
-    if (!changes.has(this.#life, this.#position)) {
-      this.#begin(changes.end, '');
-      told.push({ type: 'snapshot', cursor: this.cursor });
+      this.#moveTo(resumePoint.position, resumePoint.lastSnapshotKey);
     }
-    const left = this.#appendChanges(told, bytesMax);
-    if (this.#last !== null && left > 0) this.#appendPage(told, this.#last, left);
-    return told;
+  }
+
+  /** The cursor from which a new watcher of the same prefix would continue where this watcher is now. */
+  get cursor(): string {
+    const logCursor = `w1.${this.#scopeHash}.${this.#position}`;
+    if (this.#lastSnapshotKey === null) return logCursor;
+
+    const encodedKey = Buffer.from(this.#lastSnapshotKey).toString('base64url');
+    return `${logCursor}.${encodedKey}`;
+  }
+
+  next(maxBytes: number): readonly Watched[] {
+    const { changes } = this.#dependencies;
+    const events: Watched[] = [];
+
+    const needsSnapshot = !changes.has(this.#logId, this.#position);
+    if (needsSnapshot) {
+      this.#moveTo(changes.end, '');
+      events.push({ type: 'snapshot', cursor: this.cursor });
+    }
+
+    const remainingBytes = this.#appendChanges(events, maxBytes);
+    if (this.#lastSnapshotKey !== null && remainingBytes > 0) {
+      this.#appendSnapshotPage(events, this.#lastSnapshotKey, remainingBytes);
+    }
+    return events;
   }
 
   close(): void {
-    this.#leave();
+    this.#unsubscribe();
   }
 
-  #begin(position: number, last: string | null): void {
-    this.#life = this.#modules.changes.life;
-    this.#mark = markOf(this.#life, this.#prefix);
+  /** Sets the cursor to a position in the current change log. */
+  #moveTo(position: number, lastSnapshotKey: string | null): void {
+    this.#logId = this.#dependencies.changes.life;
+    this.#scopeHash = computeScopeHash(this.#logId, this.#prefix);
     this.#position = position;
-    this.#last = last;
+    this.#lastSnapshotKey = lastSnapshotKey;
   }
 
-  /** @returns how many bytes are left; 0: there may be more changes */
-  #appendChanges(told: Watched[], bytesMax: number): number {
-    const { changes } = this.#modules;
-    let left = bytesMax;
+  /**
+   * Appends the changes from the log to `events`, up to about `maxBytes`.
+   *
+   * @returns the unused part of `maxBytes`. If the result is 0, the log may have more changes.
+   */
+  #appendChanges(events: Watched[], maxBytes: number): number {
+    const { changes } = this.#dependencies;
+    let remainingBytes = maxBytes;
+
     while (this.#position < changes.end) {
-      if (left <= 0) return 0;
+      if (remainingBytes <= 0) return 0;
+
       const change = changes.at(this.#position);
       this.#position += 1;
       if (change === null || !change.key.startsWith(this.#prefix)) continue;
+
       const { key, entry, isExpired } = change;
-      if (this.#last !== null && compareBytes(key, this.#last) > 0) continue;
-      left -= entry === null ? key.length : bytesOf(entry);
+      const isInLaterSnapshotPage =
+        this.#lastSnapshotKey !== null && compareBytes(key, this.#lastSnapshotKey) > 0;
+      if (isInLaterSnapshotPage) continue;
+
+      remainingBytes -= entry === null ? key.length : bytesOf(entry);
       const { cursor } = this;
-      if (entry !== null) told.push({ type: 'put', entry, cursor });
-      else told.push({ type: 'delete', key, cursor, ...(isExpired && { isExpired }) });
+      if (entry !== null) events.push({ type: 'put', entry, cursor });
+      else if (isExpired) events.push({ type: 'delete', key, cursor, isExpired });
+      else events.push({ type: 'delete', key, cursor });
     }
-    return Math.max(left, 0);
+    return Math.max(remainingBytes, 0);
   }
 
-  /** All changes so far have been sent, so the page shows the state after them. */
-  #appendPage(told: Watched[], last: string, bytesMax: number): void {
-    const range = inBoth(keysWithPrefix(this.#prefix), keysBehind(last));
-    const limits = { limit: PAGE_ENTRIES, bytesMax, isLenient: this.#modules.isLenient ?? false };
-    const page = this.#modules.listing.durableEntriesOrLater(range, limits, this.#wake);
+  /**
+   * Appends the next page of the snapshot to `events`, and a `live` event after the last page. The caller must have
+   * appended all changes from the log first, because the page shows the state after those changes.
+   */
+  #appendSnapshotPage(events: Watched[], lastKey: string, maxBytes: number): void {
+    const { listing, isLenient = false } = this.#dependencies;
+    const remainingRange = inBoth(keysWithPrefix(this.#prefix), keysBehind(lastKey));
+    const limits = { limit: MAX_ENTRIES_PER_SNAPSHOT_PAGE, bytesMax: maxBytes, isLenient };
+    const page = listing.durableEntriesOrLater(remainingRange, limits, this.#onEventsAvailable);
+    // The page cannot be read until the running flush has ended. `#onEventsAvailable` is called then.
     if (page === null) return;
-    for (const key of page.unreadable ?? []) told.push({ type: 'unreadable', key, cursor: this.cursor });
+
+    for (const key of page.unreadable ?? []) events.push({ type: 'unreadable', key, cursor: this.cursor });
     for (const entry of page.entries) {
-      this.#last = entry.key;
-      told.push({ type: 'put', entry, cursor: this.cursor });
+      this.#lastSnapshotKey = entry.key;
+      events.push({ type: 'put', entry, cursor: this.cursor });
     }
-    this.#last = page.next;
-    if (page.next !== null) return;
-    told.push({ type: 'live', cursor: this.cursor });
+
+    this.#lastSnapshotKey = page.next;
+    const isSnapshotComplete = page.next === null;
+    if (isSnapshotComplete) events.push({ type: 'live', cursor: this.cursor });
   }
 }
 
-/** Binds a cursor to a log and a prefix: with another prefix, it would skip changes that were never sent. */
-function markOf(life: string, prefix: string): string {
-  return hash('sha256', `${life}\0${prefix}`, 'base64url').slice(0, 16);
+/**
+ * Returns the hash that ties a cursor to one change log and one prefix. With a different prefix, the cursor would skip
+ * changes that were never sent.
+ */
+function computeScopeHash(logId: string, prefix: string): string {
+  return hash('sha256', `${logId}\0${prefix}`, 'base64url').slice(0, SCOPE_HASH_LENGTH);
 }
 
-interface Place {
-  readonly mark: string;
-  readonly position: number;
-  readonly last: string | null;
-}
+/** Splits a cursor into its parts, or returns null if the text is not a well-formed cursor. */
+function parseCursor(cursor: string): ParsedCursor | null {
+  const match = CURSOR_PATTERN.exec(cursor);
+  if (match === null) return null;
 
-/** @returns null for a cursor that no node made */
-function read(cursor: string): Place | null {
-  const found = /^w1\.([\w-]{16})\.(\d{1,15})(?:\.([\w-]*))?$/.exec(cursor);
-  if (found === null) return null;
-  const [, mark = '', position = '', last] = found;
+  const [, scopeHash = '', position = '', encodedKey] = match;
   return {
-    mark,
+    scopeHash,
     position: Number(position),
-    last: last === undefined ? null : Buffer.from(last, 'base64url').toString(),
+    lastSnapshotKey: encodedKey === undefined ? null : Buffer.from(encodedKey, 'base64url').toString(),
   };
 }

@@ -1,112 +1,135 @@
 /**
- * A thread that receives batches and sends them back in order. It starts when it is first needed, and nobody waits for
- * that: until it is up, and after it has died, the caller does the work itself.
+ * Manages one worker thread that verifies batches of signatures for verifying-threads.ts. Each batch is a buffer that
+ * is transferred to the worker, and the worker returns the buffers in the same order, with the results written into
+ * them.
+ *
+ * The worker is started only when it is first needed, and nobody waits for its start. Until the worker is ready, and
+ * after it has died, the caller verifies the signatures itself.
  */
 import assert from 'node:assert/strict';
 import { Worker } from 'node:worker_threads';
 import type { Logger } from '../ports.ts';
 
-/** Size of the memory that is reused for later batches. Larger pieces are not reused. */
-const KEPT_BYTES = 65_536;
-/** Maximum number of buffers kept for reuse: half a MiB. */
-const KEPT_MAX = 8;
-const DIED = 'a verifier thread died; other threads verify its records';
+/** The size of the buffers that are reused for later batches. A larger batch gets a buffer that is not reused. */
+const POOLED_BUFFER_BYTES = 65_536;
+/** The maximum number of buffers that are kept for reuse, which together take half a MiB. */
+const MAX_POOLED_BUFFERS = 8;
+const THREAD_DIED_MESSAGE = 'a verifier thread died; other threads verify its records';
 
 export interface BatchThreadModules {
   readonly logger: Logger;
-  /** the thread's program */
+  /** The script that the worker runs. */
   readonly program: URL;
 }
 
-/** One worker thread of the verifier. It never keeps the process alive. */
+/** Receives a batch's buffer back from the worker, or null if the worker has died. */
+type BatchCallback = (buffer: ArrayBuffer | null) => void;
+
+/** One worker thread of the verifier. The thread never keeps the process alive. */
 export class BatchThread {
-  readonly #modules: BatchThreadModules;
-  #thread: Worker | null = null;
+  readonly #dependencies: BatchThreadModules;
+  #worker: Worker | null = null;
+  /** The state is `asleep` until `start` is called, and `up` once the worker can take batches. */
   #state: 'asleep' | 'starting' | 'up' | 'dead' = 'asleep';
   #failure: string | null = null;
-  /** callbacks of the batches that the thread has, oldest first */
-  #away: ((memory: ArrayBuffer | null) => void)[] = [];
-  readonly #memory: ArrayBuffer[] = [];
+  /** The callbacks of the batches that the worker has not returned yet, oldest first. */
+  #pendingCallbacks: BatchCallback[] = [];
+  readonly #bufferPool: ArrayBuffer[] = [];
 
-  constructor(modules: BatchThreadModules) {
-    this.#modules = modules;
+  constructor(dependencies: BatchThreadModules) {
+    this.#dependencies = dependencies;
   }
 
+  /** Whether the worker can take batches. */
   get isUp(): boolean {
     return this.#state === 'up';
   }
 
-  /** Why the thread died; null: it did not. */
+  /** The reason why the worker died, or null if it has not died. */
   get failure(): string | null {
     return this.#failure;
   }
 
-  /** Number of batches that the thread has. */
+  /** The number of batches that the worker has not returned yet. */
   get away(): number {
-    return this.#away.length;
+    return this.#pendingCallbacks.length;
   }
 
-  /** Starts the thread; later calls do nothing. */
+  /** Starts the worker. Later calls do nothing. */
   wake(): void {
     if (this.#state !== 'asleep') return;
+
     this.#state = 'starting';
     try {
-      this.#spawn();
+      this.#spawnWorker();
     } catch (error) {
-      // The system may allow no more threads.
-      this.#died(String(error));
+      // The operating system may refuse to create more threads.
+      this.#handleWorkerDeath(String(error));
     }
   }
 
-  #spawn(): void {
-    const thread = new Worker(this.#modules.program, {
+  #spawnWorker(): void {
+    const worker = new Worker(this.#dependencies.program, {
       execArgv: [],
       env: {},
       resourceLimits: { maxYoungGenerationSizeMb: 8, maxOldGenerationSizeMb: 32 },
     });
-    this.#thread = thread;
-    thread.on('message', (memories: readonly ArrayBuffer[] | null) => {
-      if (memories !== null) for (const memory of memories) this.#back(memory);
-      else if (this.#state === 'starting') this.#state = 'up';
-    });
-    thread.once('error', (error) => this.#died(error.message));
-    thread.once('exit', (code) => this.#died(`it ended with ${code}`));
-    // An idle thread must not keep the process alive.
-    thread.unref();
+    this.#worker = worker;
+
+    worker.on('message', (buffers: readonly ArrayBuffer[] | null) => this.#handleWorkerMessage(buffers));
+    worker.once('error', (error) => this.#handleWorkerDeath(error.message));
+    worker.once('exit', (code) => this.#handleWorkerDeath(`it ended with ${code}`));
+    // An idle worker must not keep the process alive.
+    worker.unref();
   }
 
-  /** Memory for the next batch. @returns a buffer of at least this size, not cleared */
-  memoryOf(bytes: number): ArrayBuffer {
-    if (bytes > KEPT_BYTES) return new ArrayBuffer(bytes);
-    return this.#memory.pop() ?? new ArrayBuffer(KEPT_BYTES);
+  /** Returns a buffer of at least `minBytes` for the next batch. The buffer may contain data from an earlier batch. */
+  memoryOf(minBytes: number): ArrayBuffer {
+    if (minBytes > POOLED_BUFFER_BYTES) return new ArrayBuffer(minBytes);
+    return this.#bufferPool.pop() ?? new ArrayBuffer(POOLED_BUFFER_BYTES);
   }
 
   /**
-   * Call only while the thread is up.
+   * Sends a batch to the worker. Call this method only while `isReady` is true.
    *
-   * @param memory belongs to the thread from now on
-   * @param back gets the memory back and must read it at once; null when the thread died
+   * @param buffer is transferred to the worker, so the caller can no longer use it
+   * @param onReturned receives the buffer with the results, or null if the worker has died. The callback must read the
+   *   buffer at once, because the buffer is reused afterwards.
    */
-  send(memory: ArrayBuffer, back: (memory: ArrayBuffer | null) => void): void {
-    assert(this.#thread !== null && this.isUp, 'batches are sent to a thread that is up');
-    this.#away.push(back);
-    this.#thread.postMessage(memory, [memory]);
+  send(buffer: ArrayBuffer, onReturned: BatchCallback): void {
+    assert(this.#worker !== null && this.isUp, 'batches are sent to a thread that is up');
+    this.#pendingCallbacks.push(onReturned);
+    this.#worker.postMessage(buffer, [buffer]);
   }
 
-  #back(memory: ArrayBuffer): void {
-    const back = this.#away.shift();
-    back?.(memory);
-    if (memory.byteLength === KEPT_BYTES && this.#memory.length < KEPT_MAX) this.#memory.push(memory);
+  /** Handles a message from the worker, which sends null once when it is ready, and then the finished batches. */
+  #handleWorkerMessage(buffers: readonly ArrayBuffer[] | null): void {
+    if (buffers === null) {
+      if (this.#state === 'starting') this.#state = 'up';
+      return;
+    }
+    for (const buffer of buffers) this.#handleReturnedBatch(buffer);
   }
 
-  #died(why: string): void {
+  #handleReturnedBatch(buffer: ArrayBuffer): void {
+    const onReturned = this.#pendingCallbacks.shift();
+    onReturned?.(buffer);
+
+    const canReuse =
+      buffer.byteLength === POOLED_BUFFER_BYTES && this.#bufferPool.length < MAX_POOLED_BUFFERS;
+    if (canReuse) this.#bufferPool.push(buffer);
+  }
+
+  #handleWorkerDeath(reason: string): void {
     if (this.#state === 'dead') return;
-    this.#failure = `${DIED} (${why})`;
-    this.#modules.logger.warn(DIED, { reason: why });
+
+    this.#failure = `${THREAD_DIED_MESSAGE} (${reason})`;
+    this.#dependencies.logger.warn(THREAD_DIED_MESSAGE, { reason });
     this.#state = 'dead';
-    this.#thread = null;
-    const away = this.#away;
-    this.#away = [];
-    for (const back of away) back(null);
+    this.#worker = null;
+
+    const callbacks = this.#pendingCallbacks;
+    this.#pendingCallbacks = [];
+    for (const onReturned of callbacks) onReturned(null);
   }
 }

@@ -1,56 +1,75 @@
 /**
- * The messages to and from a thread that verifies signatures. The memory is transferred, not copied:
+ * Defines the binary format in which verifying-threads.ts sends a batch of signatures to a worker thread, and in which
+ * the worker (verifying-worker.ts) returns the results. The buffer is transferred between the threads, not copied.
  *
- *     u32 signatures
- *     signatures × (64 bytes, u32 length, message)
+ *     batch = number of entries (uint32), entries
+ *     entry = signature (64 bytes), length of the message (uint32), signed message
  *
- * The answer is the same memory with a verdict in the first byte of each signature: 1 when it is the author's.
+ * The worker returns the same buffer. It overwrites the first byte of each signature with the result, which is 1 if the
+ * signature is valid and 0 if it is not.
  */
 import { verifySigned, type Signed } from '../protocol/state/record.ts';
 import { SIGNATURE_BYTES } from '../protocol/state/signature.ts';
 
-const COUNT_BYTES = 4;
-const HEAD_BYTES = SIGNATURE_BYTES + 4;
+const ENTRY_COUNT_BYTES = 4;
+const MESSAGE_LENGTH_BYTES = 4;
+const ENTRY_HEADER_BYTES = SIGNATURE_BYTES + MESSAGE_LENGTH_BYTES;
 
-/** The size of the message for these signatures. */
-export function batchBytes(signed: readonly Signed[]): number {
-  let bytes = COUNT_BYTES;
-  for (const { message } of signed) bytes += HEAD_BYTES + message.length;
+const RESULT_VALID = 1;
+const RESULT_INVALID = 0;
+
+/** Returns the size of the buffer that `writeBatch` needs for these messages. */
+export function batchBytes(signedMessages: readonly Signed[]): number {
+  let bytes = ENTRY_COUNT_BYTES;
+  for (const { message } of signedMessages) bytes += ENTRY_HEADER_BYTES + message.length;
   return bytes;
 }
 
-/** @param memory of `batchBytes` at least */
-export function writeBatch(memory: ArrayBuffer, signed: readonly Signed[]): void {
-  const batch = Buffer.from(memory);
-  let at = batch.writeUInt32LE(signed.length, 0);
-  for (const { signature, message } of signed) {
-    batch.set(signature, at);
-    at = batch.writeUInt32LE(message.length, at + SIGNATURE_BYTES);
-    batch.set(message, at);
-    at += message.length;
+/** Encodes the messages and their signatures into the buffer, which must have at least `computeBatchBytes` bytes. */
+export function writeBatch(buffer: ArrayBuffer, signedMessages: readonly Signed[]): void {
+  const batch = Buffer.from(buffer);
+  batch.writeUInt32LE(signedMessages.length, 0);
+
+  let offset = ENTRY_COUNT_BYTES;
+  for (const { signature, message } of signedMessages) {
+    batch.set(signature, offset);
+    batch.writeUInt32LE(message.length, offset + SIGNATURE_BYTES);
+    batch.set(message, offset + ENTRY_HEADER_BYTES);
+    offset += ENTRY_HEADER_BYTES + message.length;
   }
 }
 
-/** In the thread: puts the verdicts into the batch. */
-export function verifyBatch(memory: ArrayBuffer): void {
-  const batch = Buffer.from(memory);
-  let at = COUNT_BYTES;
-  for (let left = batch.readUInt32LE(0); left > 0; left -= 1) {
-    const from = at + HEAD_BYTES;
-    const end = from + batch.readUInt32LE(from - 4);
-    const signature = batch.subarray(at, at + SIGNATURE_BYTES);
-    signature[0] = verifySigned({ signature, message: batch.subarray(from, end) }) ? 1 : 0;
-    at = end;
+/** Verifies each signature of the batch, and writes the results into the buffer. This function runs in the worker. */
+export function verifyBatch(buffer: ArrayBuffer): void {
+  const batch = Buffer.from(buffer);
+  const entryCount = batch.readUInt32LE(0);
+
+  let offset = ENTRY_COUNT_BYTES;
+  for (let index = 0; index < entryCount; index += 1) {
+    const signature = batch.subarray(offset, offset + SIGNATURE_BYTES);
+    const messageLength = batch.readUInt32LE(offset + SIGNATURE_BYTES);
+    const messageStart = offset + ENTRY_HEADER_BYTES;
+    const message = batch.subarray(messageStart, messageStart + messageLength);
+
+    signature[0] = verifySigned({ signature, message }) ? RESULT_VALID : RESULT_INVALID;
+    offset = messageStart + messageLength;
   }
 }
 
-/** @returns one verdict for each signature of the batch */
-export function readVerdicts(memory: ArrayBuffer, signed: readonly Signed[]): readonly boolean[] {
-  const batch = new Uint8Array(memory);
-  let at = COUNT_BYTES;
-  return signed.map(({ message }) => {
-    const verdict = batch[at];
-    at += HEAD_BYTES + message.length;
-    return verdict === 1;
-  });
+/**
+ * Reads the results from a buffer that the worker has returned.
+ *
+ * @param signedMessages the messages that were written into the buffer
+ * @returns for each message, whether its signature is valid
+ */
+export function readVerdicts(buffer: ArrayBuffer, signedMessages: readonly Signed[]): readonly boolean[] {
+  const batch = new Uint8Array(buffer);
+  const results: boolean[] = [];
+
+  let offset = ENTRY_COUNT_BYTES;
+  for (const { message } of signedMessages) {
+    results.push(batch[offset] === RESULT_VALID);
+    offset += ENTRY_HEADER_BYTES + message.length;
+  }
+  return results;
 }

@@ -1,72 +1,85 @@
 /**
- * Deduplicates the signatures of records: all records of a commit share one. Recently verified commit signatures are
- * cached, because the records of a commit may arrive in several messages.
+ * Saves verifying-threads.ts from verifying the same signature twice. An author signs several records together, as one
+ * commit, so all records of a commit share one signature. This file finds the distinct signatures in a list of records.
+ * It also caches recently verified signatures, because the records of a commit may arrive in several messages.
  */
 import { bufferOf } from '../protocol/state/kept-record.ts';
 import { signedOf, type Signed, type SignedRecord } from '../protocol/state/record.ts';
 
-/** Commits remembered, half a MiB. A guess: what a busy cluster writes in some seconds. */
-const GENUINE_MAX = 1_024;
+/**
+ * The maximum number of cached commits, which take half a MiB. The value is a guess, and covers what a busy cluster
+ * writes in a few seconds.
+ */
+const MAX_CACHED_COMMITS = 1_024;
 
 /** The distinct signatures of a list of records. */
 export interface Signatures {
-  /** without duplicates */
+  /** The signatures, each with the message that it signs, without duplicates. */
   readonly signed: readonly Signed[];
-  /** for each record the position of its signature */
+  /** For each record, the index of its signature in `signedMessages`. */
   readonly of: readonly number[];
 }
 
-/** Finds the distinct signatures, so that each is verified once. */
+/** Finds the distinct signatures of the records, so that each signature needs to be verified only once. */
 export function signaturesOf(records: readonly SignedRecord[]): Signatures {
-  const signed: Signed[] = [];
-  const positions = new Map<string, number>();
-  let last: Signed | null = null;
-  let at = -1;
-  const positionOf = (one: Signed): number => {
-    const name = textOf(one.signature);
-    const known = positions.get(name);
-    if (known !== undefined && isSame(signed[known], one)) return known;
-    positions.set(name, signed.length);
-    return signed.push(one) - 1;
+  const distinctMessages: Signed[] = [];
+  const indexBySignature = new Map<string, number>();
+
+  const findOrAddIndex = (signedMessage: Signed): number => {
+    const signatureKey = toBinaryString(signedMessage.signature);
+    const existingIndex = indexBySignature.get(signatureKey);
+    // An attacker could copy a signature onto another message, so the messages are compared too.
+    if (existingIndex !== undefined && hasSameMessage(distinctMessages[existingIndex], signedMessage)) {
+      return existingIndex;
+    }
+
+    const newIndex = distinctMessages.length;
+    distinctMessages.push(signedMessage);
+    indexBySignature.set(signatureKey, newIndex);
+    return newIndex;
   };
-  const of = records.map((record) => {
-    const one = signedOf(record);
-    // Records that came together have the same object.
-    if (one !== last) at = positionOf(one);
-    last = one;
-    return at;
-  });
-  return { signed, of };
+
+  const indexes: number[] = [];
+  let previousMessage: Signed | null = null;
+  let currentIndex = -1;
+  for (const record of records) {
+    const signedMessage = signedOf(record);
+    // Records of one commit that arrived together share the same object, which saves the lookup.
+    if (signedMessage !== previousMessage) currentIndex = findOrAddIndex(signedMessage);
+    previousMessage = signedMessage;
+    indexes.push(currentIndex);
+  }
+  return { signed: distinctMessages, of: indexes };
 }
 
-/** The commit signatures that were last found genuine, with their messages. */
+/** Remembers the commits whose signatures were most recently found valid. When full, it evicts the oldest commit. */
 export class VerifiedCommitCache {
   /**
-   * Messages by their signatures, oldest first. Both are texts, because a small buffer would keep alive the 64 KiB that
-   * it shares with others.
+   * The signed messages by their signatures, oldest first. Both are stored as strings, because a small buffer would
+   * keep alive the whole 64 KiB block that it shares with other buffers.
    */
-  readonly #known = new Map<string, string>();
+  readonly #messageBySignature = new Map<string, string>();
 
   has({ signature, message }: Signed): boolean {
-    const known = this.#known.get(textOf(signature));
-    return known !== undefined && known === textOf(message);
+    const cachedMessage = this.#messageBySignature.get(toBinaryString(signature));
+    return cachedMessage !== undefined && cachedMessage === toBinaryString(message);
   }
 
   add({ signature, message }: Signed): void {
-    if (this.#known.size >= GENUINE_MAX)
-      for (const oldest of this.#known.keys()) {
-        this.#known.delete(oldest);
-        break;
-      }
-    this.#known.set(textOf(signature), textOf(message));
+    if (this.#messageBySignature.size >= MAX_CACHED_COMMITS) {
+      const [oldestSignature] = this.#messageBySignature.keys();
+      if (oldestSignature !== undefined) this.#messageBySignature.delete(oldestSignature);
+    }
+    this.#messageBySignature.set(toBinaryString(signature), toBinaryString(message));
   }
 }
 
-function textOf(bytes: Uint8Array): string {
+/** Converts bytes to a string with one character for each byte. */
+function toBinaryString(bytes: Uint8Array): string {
   return bufferOf(bytes).toString('latin1');
 }
 
-/** A signature could be copied onto another message, so the messages are compared too. */
-function isSame(known: Signed | undefined, signed: Signed): boolean {
-  return known === signed || (known !== undefined && Buffer.compare(known.message, signed.message) === 0);
+function hasSameMessage(existing: Signed | undefined, candidate: Signed): boolean {
+  if (existing === undefined) return false;
+  return existing === candidate || Buffer.compare(existing.message, candidate.message) === 0;
 }

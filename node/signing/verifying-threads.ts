@@ -1,9 +1,17 @@
 /**
- * Verifies members' signatures in threads of their own. One signature takes 60 µs, and a page of anti-entropy may hold
- * thousands of commits with one record each. Sending a signature to a thread costs 2 µs.
+ * Verifies the signatures on the records that other cluster members send, and uses worker threads when there are many.
+ * One signature takes 60 µs, and a response to a node that is catching up may hold thousands of separately signed
+ * records. Sending a signature to a worker costs only 2 µs.
  *
- * Few signatures are verified in place, which is faster. So is everything while no thread is up. The threads start only
- * when there is more work than their start costs. The verdicts are the same everywhere: one function, one library.
+ * A small batch is verified in the main thread, which is faster. So is every batch while no worker is ready. The
+ * workers start only when there is more work than their start costs. The results do not depend on the thread, because
+ * all threads call the same function of the same library.
+ *
+ * This is the main file of node/signing, and runtime/message-verifier.ts is its user. Read these files next:
+ *
+ * - signatures.ts removes duplicate signatures.
+ * - batch-thread.ts manages one worker, which runs verifying-worker.ts.
+ * - signature-batch.ts defines the messages between the threads.
  */
 import type { Logger, Verifier } from '../ports.ts';
 import { sharedBy } from '../protocol/state/log/commit.ts';
@@ -17,18 +25,19 @@ import { BatchThread } from './batch-thread.ts';
 import { batchBytes, readVerdicts, writeBatch } from './signature-batch.ts';
 import { VerifiedCommitCache, signaturesOf } from './signatures.ts';
 
-/** How many threads there are, and when they are used. */
+/** The number of worker threads, and when they are used. */
 export interface VerifyingThreadsOptions {
-  /** At least 1. More help only when processors are idle. */
+  /** The number of workers, at least 1. More workers help only if processors are idle. */
   readonly threads: number;
   /**
-   * Fewer signatures are verified in place. Default 16: a millisecond, like the round trip to a thread on a busy
-   * machine.
+   * A batch with fewer signatures is verified in the main thread. Default 16, which takes a millisecond, as does the
+   * round trip to a worker on a busy machine.
    */
   readonly awayMin: number;
   /**
-   * This many signatures in large batches within a second start the threads. Default 1024: 60 ms of work, which is less
-   * than the start of a thread costs. Healing a short partition brings a few hundred.
+   * The workers start when large batches have brought this many signatures within one second. Default 1024, which is 60
+   * ms of work and less than the start of a worker costs. Catching up after a short network partition brings only a few
+   * hundred signatures.
    */
   readonly wakePerSecond: number;
 }
@@ -38,93 +47,135 @@ export const VERIFYING_DEFAULTS: Omit<VerifyingThreadsOptions, 'threads'> = {
   wakePerSecond: 1_024,
 };
 
-/** The worker's path, whether it runs from the sources or from the bundle. */
-const PROGRAM = new URL(
+const LOAD_WINDOW_MS = 1_000;
+
+/** The worker's script is a `.ts` file when the node runs from the sources, and a `.mjs` file in the bundle. */
+const WORKER_SCRIPT_URL = new URL(
   import.meta.url.endsWith('.ts') ? './verifying-worker.ts' : './verifying-worker.mjs',
   import.meta.url,
 );
 
 export interface VerifyingThreadsModules {
   readonly logger: Logger;
-  /** the program of the threads; default verifying-worker */
+  /** The script that the workers run. The default is verifying-worker.ts. */
   readonly program?: URL;
 }
 
-type SignatureVerdict = VerifiedRecord | null;
+/** The verified record, or null if the record's signature is invalid. */
+type VerificationResult = VerifiedRecord | null;
 
-/** The `Verifier` of a node. A call may block for 60 µs a signature, so the caller keeps its batches small. */
+/** The `Verifier` of a node. A call may block for 60 µs per signature, so callers must keep their batches small. */
 export class VerifyingThreads implements Verifier {
   readonly #options: VerifyingThreadsOptions;
   readonly #threads: readonly BatchThread[];
-  readonly #genuine = new VerifiedCommitCache();
-  /** signatures in large batches since this moment, monotonic ms */
-  #recent = { since: -Infinity, signatures: 0 };
-  #hasWoken = false;
+  readonly #verifiedCommits = new VerifiedCommitCache();
+  /** The monotonic start time of the current one-second window, and the signatures in large batches since then. */
+  #loadWindow = { startMs: -Infinity, signatureCount: 0 };
+  #hasStartedThreads = false;
 
-  constructor({ logger, program = PROGRAM }: VerifyingThreadsModules, options: VerifyingThreadsOptions) {
+  constructor(dependencies: VerifyingThreadsModules, options: VerifyingThreadsOptions) {
+    const { logger, program = WORKER_SCRIPT_URL } = dependencies;
     this.#options = options;
     this.#threads = Array.from({ length: options.threads }, () => new BatchThread({ logger, program }));
   }
 
-  /** Why a thread died; null: none did. */
+  /** The reason why a worker died, or null if no worker has died. */
   get failure(): string | null {
-    return this.#threads.find(({ failure }) => failure !== null)?.failure ?? null;
+    const deadThread = this.#threads.find(({ failure }) => failure !== null);
+    return deadThread?.failure ?? null;
   }
 
-  /** Whether the threads were told to start. */
+  /** Whether the start of the workers has been triggered. They may not be ready yet. */
   get hasWoken(): boolean {
-    return this.#hasWoken;
+    return this.#hasStartedThreads;
   }
 
-  verify(records: readonly SignedRecord[], told: (verdicts: readonly SignatureVerdict[]) => void): void {
+  verify(
+    records: readonly SignedRecord[],
+    onResults: (results: readonly VerificationResult[]) => void,
+  ): void {
     const { signed, of } = signaturesOf(records);
-    const isGenuine = signed.map((one) => this.#genuine.has(one));
-    const unknown = signed.filter((_one, at) => isGenuine[at] === false);
-    this.#judge(unknown, (verdicts) => {
-      const judged = verdicts.values();
-      for (const [at, one] of signed.entries()) {
-        if (isGenuine[at] === true) continue;
-        isGenuine[at] = judged.next().value === true;
-        if (isGenuine[at] && sharedBy(one) > 1) this.#genuine.add(one);
+    // Cached signatures are valid. The other elements of this array are filled in after the verification.
+    const isSignatureValid = signed.map((signedMessage) => this.#verifiedCommits.has(signedMessage));
+    const uncachedMessages = signed.filter((_signedMessage, index) => isSignatureValid[index] === false);
+
+    this.#verifySignatures(uncachedMessages, (uncachedResults) => {
+      const resultIterator = uncachedResults.values();
+      for (const [index, signedMessage] of signed.entries()) {
+        const wasCached = isSignatureValid[index] === true;
+        if (wasCached) continue;
+
+        const isValid = resultIterator.next().value === true;
+        isSignatureValid[index] = isValid;
+        // Only a signature that covers several records can come again with other records.
+        if (isValid && sharedBy(signedMessage) > 1) this.#verifiedCommits.add(signedMessage);
       }
-      told(records.map((record, at) => (isGenuine[of[at] ?? -1] === true ? genuine(record) : null)));
+
+      const results = records.map((record, recordIndex) => {
+        const signatureIndex = of[recordIndex];
+        const isValid = signatureIndex !== undefined && isSignatureValid[signatureIndex] === true;
+        return isValid ? markAsVerified(record) : null;
+      });
+      onResults(results);
     });
   }
 
-  #judge(signed: readonly Signed[], told: (verdicts: readonly boolean[]) => void): void {
-    if (signed.length < this.#options.awayMin) return told(signed.map(verifySigned));
-    if (!this.#hasWoken && this.#isWorthThreads(signed.length)) this.#wake();
-    const thread = this.#idlest();
-    if (thread === null) return told(signed.map(verifySigned));
-    const memory = thread.memoryOf(batchBytes(signed));
-    writeBatch(memory, signed);
-    thread.send(memory, (verified) =>
-      told(verified === null ? signed.map(verifySigned) : readVerdicts(verified, signed)),
-    );
+  /** Verifies the signatures in a worker or in the main thread. `onResults` receives whether each one is valid. */
+  #verifySignatures(
+    signedMessages: readonly Signed[],
+    onResults: (results: readonly boolean[]) => void,
+  ): void {
+    if (signedMessages.length < this.#options.awayMin) {
+      onResults(verifyInMainThread(signedMessages));
+      return;
+    }
+
+    this.#startThreadsIfLoadIsHigh(signedMessages.length);
+    const thread = this.#findLeastBusyThread();
+    if (thread === null) {
+      onResults(verifyInMainThread(signedMessages));
+      return;
+    }
+
+    const buffer = thread.memoryOf(batchBytes(signedMessages));
+    writeBatch(buffer, signedMessages);
+    thread.send(buffer, (returnedBuffer) => {
+      const hasWorkerDied = returnedBuffer === null;
+      if (hasWorkerDied) onResults(verifyInMainThread(signedMessages));
+      else onResults(readVerdicts(returnedBuffer, signedMessages));
+    });
   }
 
-  #isWorthThreads(signatures: number): boolean {
-    const now = performance.now();
-    if (now - this.#recent.since > 1_000) this.#recent = { since: now, signatures: 0 };
-    this.#recent.signatures += signatures;
-    return this.#recent.signatures >= this.#options.wakePerSecond;
-  }
+  /** Counts the signatures of a large batch, and starts the workers once the load justifies them. */
+  #startThreadsIfLoadIsHigh(signatureCount: number): void {
+    if (this.#hasStartedThreads) return;
 
-  #wake(): void {
-    this.#hasWoken = true;
+    const nowMs = performance.now();
+    if (nowMs - this.#loadWindow.startMs > LOAD_WINDOW_MS)
+      this.#loadWindow = { startMs: nowMs, signatureCount: 0 };
+    this.#loadWindow.signatureCount += signatureCount;
+    if (this.#loadWindow.signatureCount < this.#options.wakePerSecond) return;
+
+    this.#hasStartedThreads = true;
     for (const thread of this.#threads) thread.wake();
   }
 
-  /** The running thread with the fewest batches. */
-  #idlest(): BatchThread | null {
-    let idlest: BatchThread | null = null;
-    for (const thread of this.#threads)
-      if (thread.isUp && thread.away < (idlest?.away ?? Infinity)) idlest = thread;
-    return idlest;
+  /** Returns the ready worker with the fewest pending batches, or null if no worker is ready. */
+  #findLeastBusyThread(): BatchThread | null {
+    let leastBusyThread: BatchThread | null = null;
+    for (const thread of this.#threads) {
+      const fewestBatches: number = leastBusyThread?.away ?? Infinity;
+      if (thread.isUp && thread.away < fewestBatches) leastBusyThread = thread;
+    }
+    return leastBusyThread;
   }
 }
 
-/** A record whose signature was verified. */
-function genuine(record: SignedRecord): VerifiedRecord {
+function verifyInMainThread(signedMessages: readonly Signed[]): readonly boolean[] {
+  return signedMessages.map(verifySigned);
+}
+
+/** Gives a record the type `VerifiedRecord`. Call this function only after the record's signature was found valid. */
+function markAsVerified(record: SignedRecord): VerifiedRecord {
   return record as VerifiedRecord;
 }

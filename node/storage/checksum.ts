@@ -1,74 +1,106 @@
 /**
- * A checksum in front of every stored value, so that damage is found on reading. CRC-32 over the serial number and the
- * bytes also finds a value under the wrong serial. It protects against bad disks, not against forgers; records carry
- * signatures.
+ * Puts a checksum in front of every value in the store, so that damage is detected when the value is read.
  *
- *   stored = crc32(serial as float64, bytes) as uint32 big-endian ++ bytes
+ *     stored value = checksum (uint32, big-endian), content
+ *     checksum     = CRC-32 of the serial (float64, big-endian) followed by the content
+ *
+ * The serial is the number under which the value is stored. Because the checksum covers the serial, it also detects a
+ * value under the wrong serial. The checksum protects against bad disks. Protection against forgery comes from the
+ * signatures of the records.
  */
 import { crc32 } from 'node:zlib';
 
 export const CHECKSUM_BYTES = 4;
-/** Damaged content changes so few bits of its checksum in one case of 100,000. */
-const FLIPPED_BITS_MAX = 4;
+/**
+ * If the stored checksum differs from the computed checksum in at most this many bits, the stored checksum is assumed
+ * to be the damaged part. Damaged content changes so few bits of its checksum in only one case out of 100,000.
+ */
+const MAX_FLIPPED_BITS = 4;
 
-/** The value to store under this serial: a new buffer. */
-export function withChecksum(serial: number, bytes: Uint8Array): Buffer {
-  const stored = Buffer.allocUnsafe(CHECKSUM_BYTES + bytes.length);
-  stored.writeUInt32BE(checksum(serial, bytes));
-  stored.set(bytes, CHECKSUM_BYTES);
-  return stored;
+/** The CRC-32 polynomial of ISO 3309, with the lowest bit first. */
+const CRC_POLYNOMIAL = 0xedb8_8320;
+const CRC_INITIAL_VALUE = 0xffff_ffff;
+/** The standard lookup table for computing a CRC-32 one byte at a time. */
+const CRC_TABLE = Int32Array.from({ length: 256 }, (_, byte) => computeCrcTableEntry(byte));
+
+/** Holds the serial as a float64 while its checksum is computed. The buffer is reused to avoid an allocation. */
+const serialBuffer = Buffer.alloc(Float64Array.BYTES_PER_ELEMENT);
+
+/** Returns a new buffer with the checksum and the content, ready to be stored under this serial. */
+export function withChecksum(serial: number, content: Uint8Array): Buffer {
+  const storedValue = Buffer.allocUnsafe(CHECKSUM_BYTES + content.length);
+  storedValue.writeUInt32BE(computeChecksum(serial, content));
+  storedValue.set(content, CHECKSUM_BYTES);
+  return storedValue;
 }
 
-/** @returns the content, or null when it is not what was stored under this serial */
-export function checkedContent(serial: number, stored: Uint8Array): Uint8Array | null {
-  if (stored.length < CHECKSUM_BYTES) return null;
-  const bytes = contentOf(stored);
-  return storedChecksumOf(stored) === checksum(serial, bytes) ? bytes : null;
+/** Returns the content of a stored value, or null if the value is damaged or belongs to another serial. */
+export function checkedContent(serial: number, storedValue: Uint8Array): Uint8Array | null {
+  if (storedValue.length < CHECKSUM_BYTES) return null;
+
+  const content = contentOf(storedValue);
+  const isIntact = storedChecksumOf(storedValue) === computeChecksum(serial, content);
+  return isIntact ? content : null;
 }
 
-/** The checksum of a stored value, unchecked. */
-export function storedChecksumOf(stored: Uint8Array): number {
-  let sum = 0;
-  for (let at = 0; at < CHECKSUM_BYTES; at++) sum = sum * 256 + (stored[at] ?? 0);
-  return stored.length < CHECKSUM_BYTES ? 0 : sum;
+/** Returns the checksum at the start of a stored value without verifying it, or 0 if the value is too short. */
+export function storedChecksumOf(storedValue: Uint8Array): number {
+  if (storedValue.length < CHECKSUM_BYTES) return 0;
+
+  let checksum = 0;
+  for (let index = 0; index < CHECKSUM_BYTES; index++) checksum = checksum * 256 + (storedValue[index] ?? 0);
+  return checksum;
 }
 
 /**
- * The checksum that a value was stored with, although it may be damaged. If the stored checksum and that of the content
- * differ in a few bits, those bits of the stored one have flipped. If they differ in many, the content is damaged.
+ * Returns the checksum with which a value was originally stored, even if the value is damaged now. If the stored
+ * checksum and the content's checksum differ in only a few bits, those bits of the stored checksum have flipped. If
+ * they differ in many bits, the content is damaged and the stored checksum is right.
  */
-export function originalChecksumOf(serial: number, stored: Uint8Array): number {
-  const claimed = storedChecksumOf(stored);
-  const computed = checksum(serial, contentOf(stored));
-  let flipped = 0;
-  for (let bits = claimed ^ computed; bits !== 0; bits >>>= 1) flipped += bits & 1;
-  return flipped <= FLIPPED_BITS_MAX ? computed : claimed;
+export function originalChecksumOf(serial: number, storedValue: Uint8Array): number {
+  const storedChecksum = storedChecksumOf(storedValue);
+  const contentChecksum = computeChecksum(serial, contentOf(storedValue));
+  const differingBitCount = countSetBits(storedChecksum ^ contentChecksum);
+  return differingBitCount <= MAX_FLIPPED_BITS ? contentChecksum : storedChecksum;
 }
 
-/** The content of a stored value, unchecked. */
-export function contentOf(stored: Uint8Array): Uint8Array {
-  return stored.subarray(CHECKSUM_BYTES);
+/** Returns the content of a stored value without verifying its checksum. */
+export function contentOf(storedValue: Uint8Array): Uint8Array {
+  return storedValue.subarray(CHECKSUM_BYTES);
 }
 
-const head = Buffer.alloc(8);
-
-function checksum(serial: number, bytes: Uint8Array): number {
-  head.writeDoubleBE(serial);
-  return crc32(bytes, headChecksum());
+function computeChecksum(serial: number, content: Uint8Array): number {
+  // The second argument of `crc32` is the CRC of the bytes that come before the content.
+  return crc32(content, computeSerialCrc(serial));
 }
 
-/** As `crc32(head)`. For eight bytes the call into zlib takes longer than the sum. */
-function headChecksum(): number {
-  let crc = 0xffff_ffff;
-  for (let i = 0; i < head.length; i++) {
-    crc = (crc >>> 8) ^ (CRC_OF_BYTE[(crc ^ (head[i] ?? 0)) & 0xff] ?? 0);
+/**
+ * Computes the CRC-32 of the serial's eight bytes. For so few bytes, a call into zlib would be slower than this loop.
+ */
+function computeSerialCrc(serial: number): number {
+  serialBuffer.writeDoubleBE(serial);
+
+  let crc = CRC_INITIAL_VALUE;
+  for (let index = 0; index < serialBuffer.length; index++) {
+    const tableIndex = (crc ^ (serialBuffer[index] ?? 0)) & 0xff;
+    crc = (crc >>> 8) ^ (CRC_TABLE[tableIndex] ?? 0);
   }
+  // The result of a CRC-32 is the inverted register, as an unsigned number.
   return ~crc >>> 0;
 }
 
-/** CRC-32 as in ISO 3309, bit by bit, the lowest bit first. */
-const CRC_OF_BYTE = Int32Array.from({ length: 256 }, (_, byte) => {
+function computeCrcTableEntry(byte: number): number {
   let crc = byte;
-  for (let bit = 0; bit < 8; bit++) crc = (crc & 1) === 1 ? (crc >>> 1) ^ 0xedb8_8320 : crc >>> 1;
+  for (let bit = 0; bit < 8; bit++) {
+    const isLowestBitSet = (crc & 1) === 1;
+    crc >>>= 1;
+    if (isLowestBitSet) crc ^= CRC_POLYNOMIAL;
+  }
   return crc;
-});
+}
+
+function countSetBits(value: number): number {
+  let count = 0;
+  for (let bits = value; bits !== 0; bits >>>= 1) count += bits & 1;
+  return count;
+}

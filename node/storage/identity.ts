@@ -1,6 +1,9 @@
 /**
- * The node's key in its state directory: `identity.key`, the 32 bytes of the Ed25519 seed, mode 0600. It is created
- * once, atomically, and never replaced: a node that loses its key comes back as another node.
+ * Loads the node's private key from its state directory, or creates the key at the first start. The key is the file
+ * `identity.key`, which has mode 0600 and holds the 32 bytes of an Ed25519 seed.
+ *
+ * The file is created once, atomically, and is never replaced. The node's id derives from the key, so a node that loses
+ * its key comes back as a different node.
  */
 import { randomBytes } from 'node:crypto';
 import { link, mkdir, open, readFile, rename, rm } from 'node:fs/promises';
@@ -10,96 +13,119 @@ import { identityFromSeed, SEED_BYTES } from '../protocol/state/signature.ts';
 import { IdentityError, StorageFailedError, StorageLockedError } from '../errors.ts';
 import { lockDirectory } from './directory-lock.ts';
 
-/** In the state directory. */
+/** The name of the key file in the state directory. */
 export const IDENTITY_FILE = 'identity.key';
-const WAYS_OUT =
+const LOST_KEY_ADVICE =
   `restore it from a backup, or create an empty file ${ACCEPT_LOSS_FILE} beside it ` +
   'to start as a new node with what the store holds';
 
 export interface IdentityOptions {
-  /** Whether a missing key may be created. Default true. False if the directory had a key: that is a loss. */
+  /**
+   * Whether a missing key may be created. Default true. Pass false if the directory is known to have had a key, so that
+   * the missing key is reported as a loss.
+   */
   readonly mayCreate: boolean;
 }
 
-/** @throws IdentityError */
+/**
+ * Returns the identity whose key is in the directory, and creates the key if there is none.
+ *
+ * @throws IdentityError if the key is lost or malformed, or cannot be read or created
+ * @throws StorageLockedError or StorageFailedError if the directory had to be locked, and could not be
+ */
 export async function loadOrCreateIdentity(
   dir: string,
   { mayCreate }: IdentityOptions = { mayCreate: true },
 ): Promise<Identity> {
   const file = join(dir, IDENTITY_FILE);
   try {
-    const found = await read(file);
-    if (found === null && !mayCreate) {
-      const detail = `is missing, although this directory has a store that belongs to it; ${WAYS_OUT}`;
+    const existingSeed = await readSeedIfPresent(file);
+    if (existingSeed === null && !mayCreate) {
+      const detail = `is missing, although this directory has a store that belongs to it; ${LOST_KEY_ADVICE}`;
       throw new IdentityError({ code: 'GONE', file, detail });
     }
-    const seed = found ?? (await create(file));
+
+    const seed = existingSeed ?? (await createKeyFile(file));
     if (seed.length !== SEED_BYTES) {
       const detail =
         `holds ${seed.length} bytes where the node's key has ${SEED_BYTES}; ` +
-        `${WAYS_OUT}, once this one is removed`;
+        `${LOST_KEY_ADVICE}, once this one is removed`;
       throw new IdentityError({ code: 'SIZE', file, detail });
     }
     return identityFromSeed(seed);
   } catch (error) {
-    if (error instanceof IdentityError || isOfLock(error)) throw error;
-    const code = codeOf(error) ?? 'UNKNOWN';
+    if (error instanceof IdentityError || isLockError(error)) throw error;
+
+    const code = findErrorCode(error) ?? 'UNKNOWN';
     throw new IdentityError({ code, file, detail: `cannot be read or made (${code})` }, { cause: error });
   }
 }
 
-function isOfLock(error: unknown): boolean {
+/** Returns whether the error is one that `lockDirectory` throws. */
+function isLockError(error: unknown): boolean {
   return error instanceof StorageLockedError || error instanceof StorageFailedError;
 }
 
-async function read(file: string): Promise<Uint8Array | null> {
+async function readSeedIfPresent(file: string): Promise<Uint8Array | null> {
   try {
     return new Uint8Array(await readFile(file));
   } catch (error) {
-    if (codeOf(error) === 'ENOENT') return null;
+    if (findErrorCode(error) === 'ENOENT') return null;
     throw error;
   }
 }
 
-/** Written and flushed under another name, then renamed, so that the file is whole or absent. */
-async function create(file: string): Promise<Uint8Array> {
+/**
+ * Creates the key file with a random seed, and returns the seed that the file holds. The seed is first written and
+ * flushed under a temporary name, so that a crash leaves either a complete key file or none.
+ */
+async function createKeyFile(file: string): Promise<Uint8Array> {
   const dir = dirname(file);
   await mkdir(dir, { recursive: true, mode: 0o700 });
+
   const seed = new Uint8Array(randomBytes(SEED_BYTES));
-  const draft = `${file}.${randomBytes(8).toString('hex')}.tmp`;
+  const temporaryFile = `${file}.${randomBytes(8).toString('hex')}.tmp`;
   try {
-    await writeFlushed(draft, seed);
-    return (await putInPlace(draft, file)) ? seed : ((await read(file)) ?? seed);
+    await writeAndFlush(temporaryFile, seed);
+    const wasInstalled = await installUnlessPresent(temporaryFile, file);
+    if (wasInstalled) return seed;
+
+    const seedFromOtherProcess = await readSeedIfPresent(file);
+    return seedFromOtherProcess ?? seed;
   } finally {
-    await rm(draft, { force: true });
+    await rm(temporaryFile, { force: true });
     await flushDirectory(dir);
   }
 }
 
 /**
- * A hard link, unlike a rename, never replaces the file of another process that starts at the same time. Without hard
- * links, the process locks the directory and then renames.
+ * Gives the temporary file its final name, without replacing the key of another process that starts at the same time.
  *
- * @returns false when another process made the file
+ * @returns false if another process has created the file first
  */
-async function putInPlace(draft: string, file: string): Promise<boolean> {
+async function installUnlessPresent(temporaryFile: string, file: string): Promise<boolean> {
+  // Unlike a rename, a hard link fails if the file already exists.
   try {
-    await link(draft, file);
+    await link(temporaryFile, file);
     return true;
   } catch (error) {
-    if (codeOf(error) === 'EEXIST') return false;
+    if (findErrorCode(error) === 'EEXIST') return false;
   }
+
+  // The file system does not support hard links. A rename is safe while the directory is locked.
   const unlock = lockDirectory(dirname(file));
   try {
-    if ((await read(file)) !== null) return false;
-    await rename(draft, file);
+    const existingSeed = await readSeedIfPresent(file);
+    if (existingSeed !== null) return false;
+
+    await rename(temporaryFile, file);
     return true;
   } finally {
     unlock();
   }
 }
 
-async function writeFlushed(file: string, bytes: Uint8Array): Promise<void> {
+async function writeAndFlush(file: string, bytes: Uint8Array): Promise<void> {
   const handle = await open(file, 'wx', 0o600);
   try {
     await handle.writeFile(bytes);
@@ -109,8 +135,10 @@ async function writeFlushed(file: string, bytes: Uint8Array): Promise<void> {
   }
 }
 
+/** Makes the directory's entries durable. Does nothing on Windows, which cannot open a directory. */
 async function flushDirectory(dir: string): Promise<void> {
   if (process.platform === 'win32') return;
+
   const handle = await open(dir, 'r');
   try {
     await handle.sync();
@@ -119,9 +147,11 @@ async function flushDirectory(dir: string): Promise<void> {
   }
 }
 
-/** Checked by shape, because an error of Node's own may come from another realm. */
-function codeOf(error: unknown): string | null {
-  return typeof error === 'object' && error !== null && 'code' in error && typeof error.code === 'string'
-    ? error.code
-    : null;
+/**
+ * Returns the error's `code`, or null if it has none. This function avoids `instanceof Error`, which is false for
+ * Node's own errors if this code runs in another JavaScript realm, such as a test sandbox.
+ */
+function findErrorCode(error: unknown): string | null {
+  if (typeof error !== 'object' || error === null || !('code' in error)) return null;
+  return typeof error.code === 'string' ? error.code : null;
 }

@@ -1,5 +1,9 @@
 /**
- * The LMDB environment of a store: the keys of its entries beside the records, and how it is opened.
+ * Opens the LMDB database (an "environment" in LMDB's terms) that holds a node's store, and defines the layout of its
+ * keys. The other files of this folder use it to access the database.
+ *
+ * Each record is stored under its serial number, which is 0 or greater. The entries that describe the store itself have
+ * negative keys. They sort before all records, so the last page of the B-tree is only ever appended to.
  */
 import { mkdirSync } from 'node:fs';
 import { dirname } from 'node:path';
@@ -10,34 +14,39 @@ import { failureOfSync } from './lmdb-failure.ts';
 import { withChecksum, checkedContent } from './checksum.ts';
 import { decodeHeader, encodeHeader, type StoreHeader } from './store-meta.ts';
 
-/** In a store's directory; LMDB gives the name. */
+/** The name that LMDB gives to the data file in a store's directory. */
 export const FILE_NAME = 'data.mdb';
 
-/** An open LMDB environment: checksummed values under numbers. */
+/** An open LMDB database, which maps numbers to values that begin with a checksum. */
 export type Database = RootDatabase<Buffer, number>;
 
-/**
- * Serials are ≥ 0. Entries that describe the store have negative keys, so that the rightmost page stays append-only.
- */
+/** The key of the store's header (see store-meta.ts). */
 export const META_KEY = -1;
+/** The key of the text that identifies the version of the store's format. */
 export const FORMAT_KEY = -2;
-/** present if an older version, which had a journal beside LMDB, ended with writes in that journal */
+/** Older versions kept a journal beside LMDB. This key exists if such a version ended with writes in its journal. */
 export const JOURNAL_KEY = -4;
-/** the newest page of the log of own commits, and the first key of the ring of older ones (stored-log.ts) */
+/** The key of the newest page in the log of the commits that this node has signed (see stored-log.ts). */
 export const LOG_KEY = -5;
+/** The first key of the ring buffer that holds the older pages of that log. */
 export const LOG_RING_KEY = -(2 ** 30);
 
 /**
- * Returns each value without copying it, valid until the next one is read. By default lmdb copies every value: a
- * million copies at a start, all of them garbage at once.
+ * Makes the lmdb package return values without copying them. A value is then valid only until the next read. By
+ * default, the package copies every value, so a start could create a million copies that become garbage at once.
  */
-const IN_PLACE = {
+const ZERO_COPY_ENCODER = {
   encode: (value: Buffer): Buffer => value,
-  /** @param bytes the value's memory; lmdb has set `length` to the length of the value */
-  decode: (bytes: Buffer): Buffer => bytes.subarray(0, bytes.length),
+  // The package passes a larger, shared buffer, and overrides its `length` with the length of the value. `subarray`
+  // turns that buffer into an ordinary view of just the value.
+  decode: (sharedBuffer: Buffer): Buffer => sharedBuffer.subarray(0, sharedBuffer.length),
 };
 
-/** @throws StorageFailedError */
+/**
+ * Opens the database in `dir`, and creates it if necessary. lmdb-storage.ts explains the last two options.
+ *
+ * @throws StorageFailedError if the database cannot be opened
+ */
 export function openDatabase(dir: string): Database {
   try {
     mkdirSync(dir, { recursive: true, mode: 0o700 });
@@ -45,47 +54,57 @@ export function openDatabase(dir: string): Database {
       path: dir,
       noSubdir: false,
       encoding: 'binary',
-      encoder: IN_PLACE,
+      encoder: ZERO_COPY_ENCODER,
       cache: false,
       // mutation point: flush-store
       overlappingSync: false,
       eventTurnBatching: false,
     });
-    // the directory entries have to be durable too
-    for (const path of [dir, dirname(dir)]) flushDirectory(path);
+
+    // A new file survives a power loss only if the directory entries that lead to it are durable too.
+    flushDirectory(dir);
+    flushDirectory(dirname(dir));
     return db;
   } catch (error) {
     throw failureOfSync(error);
   }
 }
 
-/** @returns null in a new store. @throws StorageCorruptError when its checksum is wrong */
+/**
+ * Reads the store's header, or returns null if the store is new.
+ *
+ * @throws StorageCorruptError if the header's checksum is wrong
+ */
 export function readHeader(db: Database): StoreHeader | null {
-  const stored = db.get(META_KEY);
-  if (stored === undefined) return null;
-  const bytes = checkedContent(META_KEY, stored);
-  if (bytes === null) throw new StorageCorruptError({ serial: null, detail: 'checksum mismatch' });
-  return decodeHeader(bytes);
+  const storedValue = db.get(META_KEY);
+  if (storedValue === undefined) return null;
+
+  const content = checkedContent(META_KEY, storedValue);
+  if (content === null) throw new StorageCorruptError({ serial: null, detail: 'checksum mismatch' });
+  return decodeHeader(content);
 }
 
-/** The header as the value under `META_KEY`. */
+/** Encodes the header with its checksum, ready to be stored under `HEADER_KEY`. */
 export function storedHeader(header: StoreHeader): Buffer {
   return withChecksum(META_KEY, encodeHeader(header));
 }
 
-/** The greatest serial in use; -1 when there is none. */
+/** Returns the greatest serial number in use, or a negative number if the store has no records. */
 export function serialMaxOf(db: Database): number {
-  return [...db.getKeys({ reverse: true, limit: 1 })][0] ?? -1;
+  const keysFromEnd = [...db.getKeys({ reverse: true, limit: 1 })];
+  return keysFromEnd[0] ?? -1;
 }
 
-interface Stats {
+/** The fields of LMDB's statistics that the store uses. The lmdb package declares no type for them. */
+interface DatabaseStats {
   readonly pageSize: number;
   readonly lastPageNumber: number;
   readonly treeBranchPageCount: number;
   readonly treeLeafPageCount: number;
+  /** The number of pages that hold values which are too large for a leaf page. */
   readonly overflowPages: number;
 }
 
-export function statsOf(db: Database): Stats {
-  return db.getStats() as Stats;
+export function statsOf(db: Database): DatabaseStats {
+  return db.getStats() as DatabaseStats;
 }

@@ -1,22 +1,33 @@
-/** Measures how far a store is from filling its disk. */
+/**
+ * Measures the size of the store's LMDB database and the free space on its disk. runtime/disk-reserve.ts uses the
+ * result to refuse writes before the disk is full.
+ */
 import { statfsSync, statSync } from 'node:fs';
 import type { DiskSpace } from '../ports.ts';
 import { statsOf, type Database } from './lmdb-environment.ts';
 
-/** @returns null when the file system has no size, or cannot be asked. The next transaction reports a broken one. */
+/**
+ * Measures the database, whose data file is `file`. Returns null if the file system reports no size or cannot be
+ * queried.
+ */
 export function spaceOf(db: Database, file: string): DiskSpace | null {
   try {
-    const { blocks, bavail, bsize } = statfsSync(file);
-    if (blocks === 0) return null;
+    const { blocks: totalBlocks, bavail: availableBlocks, bsize: blockBytes } = statfsSync(file);
+    if (totalBlocks === 0) return null;
+
     const stats = statsOf(db);
     const usedBytes = (stats.lastPageNumber + 1) * stats.pageSize;
+    const livePageCount = stats.treeBranchPageCount + stats.treeLeafPageCount + stats.overflowPages;
+    // The file is extended in advance, so the part after its last page is available too.
+    const preallocatedBytes = statSync(file).size - usedBytes;
     return {
-      roomBytes: bavail * bsize + statSync(file).size - usedBytes,
+      roomBytes: availableBlocks * blockBytes + preallocatedBytes,
       usedBytes,
-      liveBytes: (stats.treeBranchPageCount + stats.treeLeafPageCount + stats.overflowPages) * stats.pageSize,
+      liveBytes: livePageCount * stats.pageSize,
       leafBytes: stats.treeLeafPageCount * stats.pageSize,
     };
   } catch {
+    // If the file system is broken, the next transaction reports the error.
     return null;
   }
 }

@@ -1,17 +1,23 @@
 /**
- * The durable store: one LMDB environment per node, with the records under sequential serial numbers.
+ * The node's durable store: one LMDB database, which holds the records under sequential serial numbers. No write blocks
+ * the event loop, because LMDB waits for the disk in its own thread. A node with a stalled disk therefore still
+ * responds.
  *
- * Why transactions are durable: `overlappingSync: false`. With lmdb's default a promise resolves once the transaction
- * is visible, before it is flushed. With `false` LMDB writes the data pages, calls fdatasync, writes the meta page
- * through a descriptor opened with O_DSYNC, and only then resolves the promise (seen with strace, in this order). A
- * crash at any point leaves the previous meta page, and so the previous state, whole.
+ * The database is opened with two options that differ from the defaults of the lmdb package:
  *
- * `eventTurnBatching: false`, because with it a failed transaction rejects a second promise that nobody can reach,
- * which ends the process. For the same reason the asynchronous `transaction()` is not used: after a failed transaction
- * it never settles.
+ * - `overlappingSync: false` makes transactions durable. By default, a transaction's promise resolves as soon as the
+ *   transaction is visible, before it is flushed. With `false`, LMDB writes the data pages, calls fdatasync, writes the
+ *   meta page through a descriptor that was opened with O_DSYNC, and only then resolves the promise. (This order was
+ *   confirmed with strace.) A crash at any point leaves the previous meta page intact, and with it the previous state.
+ * - `eventTurnBatching: false` avoids a crash. With batching, a failed transaction rejects a second promise that no
+ *   caller can reach, which ends the process. The package's asynchronous `transaction()` is not used for a similar
+ *   reason: after a failed transaction, its promise never settles.
  *
- * No write blocks the event loop: LMDB waits for the disk in its own thread. So a node with a stalled disk still
- * answers.
+ * This is the main file of node/storage, which manages everything in a node's state directory. Read these files next:
+ *
+ * - lmdb-writer.ts turns a batch into a transaction.
+ * - checksum.ts, control-total.ts and store-check.ts detect damage.
+ * - state-directory.ts and identity.ts manage the files beside the database.
  */
 import { existsSync } from 'node:fs';
 import { join, resolve as resolvePath } from 'node:path';
@@ -49,79 +55,99 @@ import { StoredLog } from './stored-log.ts';
 import { faultOfTotal, RunningTotal, TOTAL_LOST, TOTAL_ZERO } from './control-total.ts';
 import { STORAGE_OPTIONS } from './options.ts';
 
-/** The version of the store. Any other is refused. */
-const FORMAT = 'aethel-store/10';
+/** The version of the store's format. A store with any other format is refused. */
+const STORE_FORMAT = 'aethel-store/10';
+/** An error message shows at most this many characters of an unknown format. */
+const MAX_FORMAT_CHARS_IN_ERROR = 80;
 
-/** The header of a store that has lost everything. The node must not rely on its sequence and clock. */
+/**
+ * The header of a new store that replaces a lost store. Its control total makes every load report the loss. The node
+ * must not rely on the sequence number and the clock in this header.
+ */
 const HEADER_AFTER_LOSS = storedHeader({
   meta: { sequence: 0, wallMs: 0, counter: 0, metadata: null },
   total: TOTAL_LOST,
 });
 
 export interface LmdbStorageOptions {
-  /** Whether a damaged file may be set aside. Default false: the file stays, and opening it fails. */
+  /**
+   * Whether a damaged data file may be set aside under another name and replaced with an empty store. By default, the
+   * file stays in place and opening the store fails.
+   */
   readonly maySetAside?: boolean;
-  /** Whether a store was created here once, so that a missing one is a loss. Default false. */
+  /** Whether the directory is known to have had a store, so that a missing store means lost data. Default false. */
   readonly isExpected?: boolean;
-  /** Gets warnings about the log of commits. Default: nobody. */
+  /** Receives reports of damage to the commit log (see stored-log.ts). By default, nothing is logged. */
   readonly logger?: Logger;
 }
 
-/** The store of one node. It takes one batch at a time, in the order of the calls. */
+/** The resources that `LmdbStorage.open` acquires. */
+interface StoreResources {
+  readonly dir: string;
+  readonly db: Database;
+  readonly writer: LmdbWriter;
+  readonly commitLog: StoredLog;
+  readonly unlock: Unlock;
+}
+
+/**
+ * The store of one node. It writes one batch at a time, in the order of the calls. The interfaces that it implements
+ * are documented in ports.ts.
+ */
 export class LmdbStorage implements Storage, BatchWriter {
   readonly #db: Database;
   readonly #dir: string;
   readonly #unlock: Unlock;
   readonly #writer: LmdbWriter;
-  readonly #log: StoredLog;
-  /** resolves when the last batch that was requested has ended */
-  #tail: Promise<unknown> = Promise.resolve();
+  readonly #commitLog: StoredLog;
+  /** Resolves when the last queued batch has been written or has failed. */
+  #writeQueueTail: Promise<unknown> = Promise.resolve();
   #lastFailure: StorageFailedError | null = null;
-  /** a load found other records than were written last */
+  /** Whether a load has found records that differ from those written last. The commit log may then have gaps too. */
   #mayLackCommits = false;
-  #survey: Survey | undefined;
-  #closing: Promise<void> | null = null;
-  /** What was wrong with the file and what was done about it before it was opened, as sentences. */
+  /** The result of the last complete load, or undefined if there has been none. */
+  #lastLoadSummary: Survey | undefined;
+  /** The promise of `close`, or null while the store is open. */
+  #closePromise: Promise<void> | null = null;
+  /** Messages that describe any damage that was found in the data file before it was opened, and what was done. */
   readonly repairs: readonly string[];
 
-  private constructor(
-    opened: {
-      readonly dir: string;
-      readonly db: Database;
-      readonly writer: LmdbWriter;
-      readonly log: StoredLog;
-      readonly unlock: Unlock;
-    },
-    repairs: readonly string[],
-  ) {
-    this.#dir = opened.dir;
-    this.#db = opened.db;
-    this.#unlock = opened.unlock;
+  private constructor(resources: StoreResources, repairs: readonly string[]) {
+    this.#dir = resources.dir;
+    this.#db = resources.db;
+    this.#unlock = resources.unlock;
+    this.#writer = resources.writer;
+    this.#commitLog = resources.commitLog;
     this.repairs = repairs;
-    this.#writer = opened.writer;
-    this.#log = opened.log;
   }
 
   /**
-   * Opens the store in `dir`, creating it (mode 0700) if there is none.
+   * Opens the store in `dir`. If there is none, it is created in a directory with mode 0700.
    *
-   * @throws StorageLockedError when another process uses it; StorageFormatError when another version wrote it;
-   *   StorageCorruptError when it is damaged; StorageFailedError when the disk refuses
+   * @throws StorageLockedError if another process uses the store
+   * @throws StorageFormatError if the store has the format of another version
+   * @throws StorageCorruptError if the store is damaged
+   * @throws StorageFailedError if the file system reports an error
    */
   static async open(dir: string, options: LmdbStorageOptions = {}): Promise<LmdbStorage> {
-    const path = resolvePath(dir);
+    const absoluteDir = resolvePath(dir);
     const { maySetAside = false, isExpected = false, logger = null } = options;
-    const check = () => checkStore(path, { maySetAside, isExpected });
-    // A start that is refused must not leave a new directory in the place of the lost one.
-    if (!maySetAside && !existsSync(path)) await check();
-    const unlock = lockDirectory(path);
+
+    // Locking creates the directory. A missing directory is therefore checked first, so that a refused start does not
+    // leave a new directory in place of the lost one.
+    if (!maySetAside && !existsSync(absoluteDir)) await checkStore(absoluteDir, { maySetAside, isExpected });
+
+    const unlock = lockDirectory(absoluteDir);
     let db: Database | undefined;
     try {
-      const repairs = await check();
-      db = openDatabase(path);
-      checkFormat(db, path, isExpected || setAsideIn(path).length > 0);
-      const log = new StoredLog(db, logger);
-      return new LmdbStorage({ dir: path, db, writer: new LmdbWriter(db, path), log, unlock }, repairs);
+      const repairs = await checkStore(absoluteDir, { maySetAside, isExpected });
+      db = openDatabase(absoluteDir);
+      const hadStoreBefore = isExpected || setAsideIn(absoluteDir).length > 0;
+      checkOrInitializeFormat(db, absoluteDir, hadStoreBefore);
+
+      const commitLog = new StoredLog(db, logger);
+      const writer = new LmdbWriter(db, absoluteDir);
+      return new LmdbStorage({ dir: absoluteDir, db, writer, commitLog, unlock }, repairs);
     } catch (error) {
       await db?.close();
       unlock();
@@ -129,36 +155,42 @@ export class LmdbStorage implements Storage, BatchWriter {
     }
   }
 
-  /** The file that holds the records. */
+  /** The path of the data file that holds the records. */
   get file(): string {
     return join(this.#dir, FILE_NAME);
   }
 
-  load(damaged?: (fault: StoreFault) => void): ReturnType<Storage['load']> {
+  load(onDamage: (fault: StoreFault) => void = throwCorruptError): ReturnType<Storage['load']> {
     this.#assertOpen();
-    return { meta: readHeader(this.#db)?.meta ?? null, records: this.#records(damaged ?? raise) };
+    const meta = readHeader(this.#db)?.meta ?? null;
+    return { meta, records: this.#readRecords(onDamage) };
   }
 
   read(serial: number): Uint8Array | null {
+    if (this.#closePromise !== null) return null;
+
     try {
-      const stored = this.#closing === null ? this.#db.get(serial) : undefined;
-      return stored === undefined ? null : checkedContent(serial, stored);
+      const storedValue = this.#db.get(serial);
+      return storedValue === undefined ? null : checkedContent(serial, storedValue);
     } catch (error) {
-      // After a damaged page of its tree, LMDB refuses every further read in this transaction.
+      // After LMDB has hit a damaged page, it refuses every further read in the same transaction.
       this.#db.resetReadTxn();
       throw error;
     }
   }
 
-  /** The log of this node's own commits in LMDB, valid in this turn of the event loop; null: it has none. */
+  /**
+   * Returns the log of the commits that this node has signed, or null if it has none. The result is valid only in this
+   * turn of the event loop.
+   */
   commitLog(): CommitLog | null {
     this.#assertOpen();
-    return this.#log.read();
+    return this.#commitLog.read();
   }
 
-  /** See `spaceOf`. */
+  /** Measures the store and the free space on its disk. Returns null if that fails or the store is closed. */
   space(): DiskSpace | null {
-    return this.#closing === null ? spaceOf(this.#db, this.file) : null;
+    return this.#closePromise === null ? spaceOf(this.#db, this.file) : null;
   }
 
   write(batch: StoreBatch): Promise<void> {
@@ -172,102 +204,130 @@ export class LmdbStorage implements Storage, BatchWriter {
   }
 
   dropDamaged(meta: StoreMeta): Promise<void> {
-    // With commits missing from its log, the node could sign a second root for a size.
-    if (this.#mayLackCommits) this.#log.end();
-    return this.#enqueue({ put: [], remove: [], meta }, this.#survey);
+    // If a log with missing commits were continued, the node could sign two different Merkle roots for the same log
+    // length. The node starts a new log instead.
+    if (this.#mayLackCommits) this.#commitLog.end();
+    return this.#enqueue({ put: [], remove: [], meta }, this.#lastLoadSummary);
   }
 
   close(): Promise<void> {
-    this.#closing ??= this.#close();
-    return this.#closing;
+    this.#closePromise ??= this.#releaseResources();
+    return this.#closePromise;
   }
 
-  *#records(
-    damaged: (fault: StoreFault) => void,
+  /** Yields the intact records in the order of their serials, and reports damaged and missing records. */
+  *#readRecords(
+    onDamage: (fault: StoreFault) => void,
   ): Iterable<{ readonly serial: number; readonly bytes: Uint8Array }> {
-    // The total and the records share a snapshot: the range begins in the same turn of the event loop and keeps its
-    // snapshot to the end.
-    const claimed = readHeader(this.#db)?.total ?? TOTAL_ZERO;
-    const bad: number[] = [];
-    const found = new RunningTotal();
+    // The control total and the records come from the same snapshot of the database, because the range below starts in
+    // the same turn of the event loop and keeps its snapshot to the end.
+    const expectedTotal = readHeader(this.#db)?.total ?? TOTAL_ZERO;
+    const intactTotal = new RunningTotal();
+    const damagedSerials: number[] = [];
+
     // mutation point: read-records
     for (const { key: serial, value } of this.#db.getRange({ start: 0 })) {
       const bytes = checkedContent(serial, value);
       if (bytes === null) {
-        bad.push(serial);
-        const start = Buffer.from(contentOf(value).subarray(0, STORAGE_OPTIONS.faultBytesMax));
-        damaged({ serial, isTotal: false, detail: 'checksum mismatch', bytes: start });
+        damagedSerials.push(serial);
+        const firstBytes = Buffer.from(contentOf(value).subarray(0, STORAGE_OPTIONS.faultBytesMax));
+        onDamage({ serial, isTotal: false, detail: 'checksum mismatch', bytes: firstBytes });
       } else {
-        found.add(storedChecksumOf(value));
+        intactTotal.add(storedChecksumOf(value));
         yield { serial, bytes };
       }
     }
-    this.#survey = { damaged: bad, total: { records: found.records, sum: found.sum } };
-    const fault = faultOfTotal(claimed, found, bad.length);
-    if (fault === null) return;
+    this.#lastLoadSummary = {
+      damaged: damagedSerials,
+      total: { records: intactTotal.records, sum: intactTotal.sum },
+    };
+
+    const mismatch = faultOfTotal(expectedTotal, intactTotal, damagedSerials.length);
+    if (mismatch === null) return;
+
     this.#mayLackCommits = true;
-    damaged({
-      serial: null,
-      isTotal: claimed.records < 0,
-      detail: [fault, ...this.repairs].join('; '),
-      bytes: null,
-    });
+    // Only `HEADER_AFTER_LOSS` gives a store a negative record count.
+    const isWholeStoreLost = expectedTotal.records < 0;
+    const detail = [mismatch, ...this.repairs].join('; ');
+    onDamage({ serial: null, isTotal: isWholeStoreLost, detail, bytes: null });
   }
 
   /**
-   * When a batch fails, all that were requested before the failure was known fail too, so that no batch is stored whose
-   * predecessor was lost. Later requests try the disk again: a failed write leaves nothing behind.
+   * Writes a batch after all earlier batches.
+   *
+   * When a batch fails, all batches that were queued before the failure was known fail too, so that no batch is stored
+   * without its predecessor. Batches that are queued later try the disk again, because a failed write leaves nothing
+   * behind.
+   *
+   * @param loadSummary if given, the batch also removes the damaged records that this load has found
    */
-  #enqueue(batch: StoreBatch, survey?: Survey): Promise<void> {
-    if (this.#closing !== null) return Promise.reject(closed());
-    const knownFailure = this.#lastFailure;
-    const written = this.#tail.then(async () => {
-      if (this.#lastFailure !== knownFailure) throw this.#lastFailure;
+  #enqueue(batch: StoreBatch, loadSummary?: Survey): Promise<void> {
+    if (this.#closePromise !== null) return Promise.reject(createClosedError());
+
+    const failureWhenQueued = this.#lastFailure;
+    const writePromise = this.#writeQueueTail.then(async () => {
+      const hasPredecessorFailed = this.#lastFailure !== failureWhenQueued;
+      if (hasPredecessorFailed) throw this.#lastFailure;
+
       try {
-        await this.#writer.write(batch, survey);
+        await this.#writer.write(batch, loadSummary);
       } catch (error) {
         this.#lastFailure = await failureOf(error, this.#dir);
         throw this.#lastFailure;
       }
-      this.#log.add(batch.commits ?? []);
+      this.#commitLog.add(batch.commits ?? []);
     });
-    this.#tail = written.catch(() => undefined);
-    return written;
+
+    this.#writeQueueTail = writePromise.catch(() => undefined);
+    return writePromise;
   }
 
-  async #close(): Promise<void> {
-    await this.#tail;
+  async #releaseResources(): Promise<void> {
+    await this.#writeQueueTail;
     await this.#writer.close();
     await this.#db.close();
     this.#unlock();
   }
 
   #assertOpen(): void {
-    if (this.#closing !== null) throw closed();
+    if (this.#closePromise !== null) throw createClosedError();
   }
 }
 
-/** Gives a new store its format. @param isLoss whether a new store replaces one that had records */
-function checkFormat(db: Database, dir: string, isLoss: boolean): void {
-  const found = db.get(FORMAT_KEY)?.toString('utf8');
-  if (found === FORMAT && db.doesExist(JOURNAL_KEY)) {
+/**
+ * Checks the format of an existing store, or writes the format into a new store.
+ *
+ * @param hadStoreBefore whether the directory had a store before. If so, a new store is marked as replacing a lost one.
+ */
+function checkOrInitializeFormat(db: Database, dir: string, hadStoreBefore: boolean): void {
+  const storedFormat = db.get(FORMAT_KEY)?.toString('utf8');
+  if (storedFormat === STORE_FORMAT) {
+    if (!db.doesExist(JOURNAL_KEY)) return;
+
     const detail = `${dir} has writes in the journal of an older version. Start that version, and stop it normally`;
     throw new StorageFailedError({ code: 'OLD_JOURNAL', detail });
   }
-  if (found === FORMAT) return;
-  const isNew =
-    found === undefined && db.get(META_KEY) === undefined && db.getKeysCount({ start: 0, limit: 1 }) === 0;
-  if (!isNew) throw new StorageFormatError({ dir, found: found?.slice(0, 80) ?? 'none', known: FORMAT });
+
+  const isNewStore = storedFormat === undefined && !hasHeaderOrRecords(db);
+  if (!isNewStore) {
+    const formatForMessage = storedFormat?.slice(0, MAX_FORMAT_CHARS_IN_ERROR) ?? 'none';
+    throw new StorageFormatError({ dir, found: formatForMessage, known: STORE_FORMAT });
+  }
+
   db.transactionSync(() => {
-    db.putSync(FORMAT_KEY, Buffer.from(FORMAT));
-    if (isLoss) db.putSync(META_KEY, HEADER_AFTER_LOSS);
+    db.putSync(FORMAT_KEY, Buffer.from(STORE_FORMAT));
+    if (hadStoreBefore) db.putSync(META_KEY, HEADER_AFTER_LOSS);
   });
 }
 
-function raise({ serial, detail }: StoreFault): never {
+function hasHeaderOrRecords(db: Database): boolean {
+  return db.get(META_KEY) !== undefined || db.getKeysCount({ start: 0, limit: 1 }) !== 0;
+}
+
+function throwCorruptError({ serial, detail }: StoreFault): never {
   throw new StorageCorruptError({ serial, detail });
 }
 
-function closed(): StorageFailedError {
+function createClosedError(): StorageFailedError {
   return new StorageFailedError({ code: 'CLOSED', detail: 'it has been closed' });
 }

@@ -1,6 +1,9 @@
 /**
- * Writes each batch to LMDB as one transaction, together with the store's header: the caller's meta and the control
- * total of all records.
+ * Writes batches of records to the LMDB database for lmdb-storage.ts. Each batch becomes one transaction, which also
+ * updates the commit log (stored-log.ts) and the store's header. The header holds the caller's metadata and the control
+ * total, which is the count and checksum of all records (see control-total.ts).
+ *
+ * A record's key in the database is its serial number, called its "serial".
  */
 import assert from 'node:assert/strict';
 import { join } from 'node:path';
@@ -27,157 +30,195 @@ import { metaAfter, type StoreHeader } from './store-meta.ts';
 import { logChanges } from './stored-log.ts';
 import { TOTAL_ZERO, withoutRecord, withRecord, type ControlTotal } from './control-total.ts';
 
-/** What a load found: the serials that hold damaged bytes, and the control total of all others. */
+/** The result of loading all records of a store. */
 export interface Survey {
+  /** The serials whose values are damaged. */
   readonly damaged: readonly number[];
+  /** The control total of all intact records. */
   readonly total: ControlTotal;
 }
 
-/** The result of a batch: each serial's last value (null: none), and the store's header after it. */
-interface Plan {
-  readonly serials: ReadonlyMap<number, Buffer | null>;
+/** The new value for each key that a transaction changes. Null removes the key. */
+type KeyUpdates = ReadonlyMap<number, Buffer | null>;
+
+/** The changes that a batch makes to the records, and the store's header after those changes. */
+interface WritePlan {
+  readonly recordUpdates: KeyUpdates;
   readonly header: StoreHeader;
 }
 
-/** Turns batches into durable transactions of LMDB. */
+/** Turns batches into durable LMDB transactions. */
 export class LmdbWriter {
   readonly #db: Database;
   readonly #preallocation: Preallocation;
-  readonly #file: OpenFile;
-  #mustProbe = false;
-  /** the store's header; undefined: not read yet */
-  #header: StoreHeader | null | undefined = undefined;
-  /** the greatest serial in use */
-  #serialMax = -1;
-  /** an upper bound for the last page in use; asking LMDB costs as much as ten records */
-  #usedBytesMax = Infinity;
+  readonly #dataFile: OpenFile;
+  #hasLastWriteFailed = false;
+  /** The store's header. It is null if the store is new, and undefined if it must be read from the database. */
+  #cachedHeader: StoreHeader | null | undefined = undefined;
+  /** The greatest serial in use. */
+  #maxSerial = -1;
+  /**
+   * An upper bound for the end of the last page in use. It avoids querying LMDB's statistics, which costs as much as
+   * writing ten records. Infinity forces a query.
+   */
+  #usedBytesUpperBound = Infinity;
   #pageBytes = 4_096;
 
   constructor(db: Database, dir: string) {
     this.#db = db;
-    this.#file = new OpenFile(join(dir, FILE_NAME));
-    this.#preallocation = new Preallocation(this.#file.path);
+    this.#dataFile = new OpenFile(join(dir, FILE_NAME));
+    this.#preallocation = new Preallocation(this.#dataFile.path);
   }
 
   /**
-   * All or nothing; one call at a time. Resolves when it is durable.
+   * Writes the batch atomically, and resolves when it is durable. Calls must not overlap.
    *
-   * @param survey if given, the batch also drops the damaged records
-   * @throws what `failureOf` names
+   * @param loadSummary if given, the transaction also removes the damaged records that this load has found
+   * @throws errors of LMDB and of the operating system, which `diagnoseTransactionError` can convert
    */
-  async write(batch: StoreBatch, survey?: Survey): Promise<void> {
-    const header = this.#begin();
-    const serialMax = this.#serialMax;
-    const plan = this.#plan(batch, header, survey);
-    const meta = storedHeader(plan.header);
+  async write(batch: StoreBatch, loadSummary?: Survey): Promise<void> {
+    const previousHeader = this.#prepareForWrite();
+    const previousMaxSerial = this.#maxSerial;
+    const plan = this.#planWrite(batch, previousHeader, loadSummary);
+
+    const encodedHeader = storedHeader(plan.header);
     const commits = batch.commits ?? [];
-    const others = new Map<number, Buffer | null>(logChanges(this.#db, commits));
-    others.set(META_KEY, meta);
-    const size = {
-      ...sizesOf(plan.serials, serialMax),
-      metaBytes: meta.length,
+    const logAndHeaderUpdates = new Map<number, Buffer | null>(logChanges(this.#db, commits));
+    logAndHeaderUpdates.set(META_KEY, encodedHeader);
+
+    const transactionSize = {
+      ...listValueSizes(plan.recordUpdates, previousMaxSerial),
+      metaBytes: encodedHeader.length,
       logEntries: commits.length,
     };
     try {
-      const room = this.#roomFor(size);
-      this.#usedBytesMax += room.needBytes;
-      await this.#preallocation.extend(room);
-      await this.#transact(plan.serials, others);
-      this.#file.assertLinked();
+      const requiredSpace = this.#computeRequiredSpace(transactionSize);
+      this.#usedBytesUpperBound += requiredSpace.needBytes;
+      await this.#preallocation.extend(requiredSpace);
+      await this.#runTransaction(plan.recordUpdates, logAndHeaderUpdates);
+
+      // A write to a deleted file succeeds, but is not durable.
+      this.#dataFile.assertLinked();
     } catch (error) {
-      this.#mustProbe = true;
+      this.#hasLastWriteFailed = true;
       throw error;
     }
-    this.#header = plan.header;
-  }
-
-  /** @returns the store's header */
-  #begin(): StoreHeader | null {
-    this.#file.assertLinked();
-    if (this.#mustProbe) {
-      probe(this.#db);
-      // a transaction that failed may still have reached the disk
-      this.#header = undefined;
-      this.#mustProbe = false;
-    }
-    if (this.#header === undefined) {
-      this.#header = readHeader(this.#db);
-      this.#serialMax = serialMaxOf(this.#db);
-      this.#usedBytesMax = Infinity;
-    }
-    return this.#header;
+    this.#cachedHeader = plan.header;
   }
 
   async close(): Promise<void> {
-    this.#file.close();
+    this.#dataFile.close();
     await this.#preallocation.close();
   }
 
-  /** What the next transaction needs of the file. LMDB is asked for its size only if the estimate does not fit. */
-  #roomFor(size: TransactionSize): SpaceNeeded {
-    const estimate = this.#estimate(size);
-    if (this.#preallocation.has(estimate)) return estimate;
-    const { lastPageNumber, pageSize } = statsOf(this.#db);
-    this.#pageBytes = pageSize;
-    this.#usedBytesMax = (lastPageNumber + 1) * pageSize;
-    return this.#estimate(size);
+  /** Checks that the database can be written, refreshes the cached values if necessary, and returns the header. */
+  #prepareForWrite(): StoreHeader | null {
+    this.#dataFile.assertLinked();
+
+    if (this.#hasLastWriteFailed) {
+      assertDatabaseIsUsable(this.#db);
+      // A failed transaction may still have reached the disk, so the cached header may be out of date.
+      this.#cachedHeader = undefined;
+      this.#hasLastWriteFailed = false;
+    }
+
+    if (this.#cachedHeader === undefined) {
+      this.#cachedHeader = readHeader(this.#db);
+      this.#maxSerial = serialMaxOf(this.#db);
+      this.#usedBytesUpperBound = Infinity;
+    }
+    return this.#cachedHeader;
   }
 
-  #estimate(size: TransactionSize): SpaceNeeded {
-    const usedBytes = this.#usedBytesMax;
-    const needBytes = transactionBytesMax(size, { usedBytes, pageBytes: this.#pageBytes });
+  /**
+   * Returns the space that the transaction needs in the data file. LMDB is queried for its exact size only if the file
+   * is too short for the estimate.
+   */
+  #computeRequiredSpace(transactionSize: TransactionSize): SpaceNeeded {
+    const estimate = this.#estimateRequiredSpace(transactionSize);
+    if (this.#preallocation.has(estimate)) return estimate;
+
+    const { lastPageNumber, pageSize } = statsOf(this.#db);
+    this.#pageBytes = pageSize;
+    this.#usedBytesUpperBound = (lastPageNumber + 1) * pageSize;
+    return this.#estimateRequiredSpace(transactionSize);
+  }
+
+  #estimateRequiredSpace(transactionSize: TransactionSize): SpaceNeeded {
+    const usedBytes = this.#usedBytesUpperBound;
+    const needBytes = transactionBytesMax(transactionSize, { usedBytes, pageBytes: this.#pageBytes });
     return { usedBytes, needBytes };
   }
 
-  /** Resolves when all of it is durable. */
-  async #transact(...entries: readonly ReadonlyMap<number, Buffer | null>[]): Promise<void> {
+  /** Applies all updates in one transaction, and resolves when the transaction is durable. */
+  async #runTransaction(...updateGroups: readonly KeyUpdates[]): Promise<void> {
     const db = this.#db;
     await db.batch(() => {
-      for (const list of entries) {
-        for (const [key, value] of list) {
-          // oxlint-disable-next-line typescript/no-floating-promises -- the promise of the whole batch is awaited
+      for (const updates of updateGroups) {
+        for (const [key, value] of updates) {
+          // oxlint-disable-next-line typescript/no-floating-promises -- The promise of the whole batch is awaited.
           if (value === null) db.remove(key);
-          // oxlint-disable-next-line typescript/no-floating-promises -- as above
+          // oxlint-disable-next-line typescript/no-floating-promises -- The promise of the whole batch is awaited.
           else db.put(key, value);
         }
       }
     });
   }
 
-  #plan(batch: StoreBatch, before: StoreHeader | null, survey?: Survey): Plan {
-    const serials = new Map<number, Buffer | null>(survey?.damaged.map((serial) => [serial, null]));
-    let total = survey?.total ?? before?.total ?? TOTAL_ZERO;
-    const set = (serial: number, stored: Buffer | null): void => {
-      const replaced = this.#stored(serialKey(serial), serials);
-      if (replaced !== null) total = withoutRecord(total, originalChecksumOf(serial, replaced));
-      if (stored !== null) total = withRecord(total, storedChecksumOf(stored));
-      serials.set(serial, stored);
-      this.#serialMax = Math.max(this.#serialMax, serial);
+  /** Computes the final value of each serial that the batch changes, and the new header. Also updates `#maxSerial`. */
+  #planWrite(batch: StoreBatch, previousHeader: StoreHeader | null, loadSummary?: Survey): WritePlan {
+    const recordUpdates = new Map<number, Buffer | null>();
+    for (const serial of loadSummary?.damaged ?? []) recordUpdates.set(serial, null);
+    // The total of a load already excludes the damaged records.
+    let total = loadSummary?.total ?? previousHeader?.total ?? TOTAL_ZERO;
+
+    const planUpdate = (serial: number, newValue: Buffer | null): void => {
+      assertValidSerial(serial);
+      const oldValue = this.#findCurrentValue(serial, recordUpdates);
+      if (oldValue !== null) total = withoutRecord(total, originalChecksumOf(serial, oldValue));
+      if (newValue !== null) total = withRecord(total, storedChecksumOf(newValue));
+
+      recordUpdates.set(serial, newValue);
+      this.#maxSerial = Math.max(this.#maxSerial, serial);
     };
-    for (const { serial, bytes } of batch.put) set(serial, withChecksum(serial, bytes));
-    for (const serial of batch.remove) set(serial, null);
-    return { serials, header: { meta: metaAfter(before?.meta ?? null, batch.meta), total } };
+    for (const { serial, bytes } of batch.put) planUpdate(serial, withChecksum(serial, bytes));
+    for (const serial of batch.remove) planUpdate(serial, null);
+
+    const meta = metaAfter(previousHeader?.meta ?? null, batch.meta);
+    return { recordUpdates, header: { meta, total } };
   }
 
-  #stored(serial: number, planned: ReadonlyMap<number, Buffer | null>): Buffer | null {
-    const value = planned.get(serial);
-    if (value !== undefined) return value;
-    return serial > this.#serialMax ? null : (this.#db.get(serial) ?? null);
+  /** Returns the value that a serial has after the updates that are planned so far, or null if it has no value. */
+  #findCurrentValue(serial: number, plannedUpdates: KeyUpdates): Buffer | null {
+    const plannedValue = plannedUpdates.get(serial);
+    if (plannedValue !== undefined) return plannedValue;
+
+    // Most records get a new serial, which needs no lookup.
+    if (serial > this.#maxSerial) return null;
+    return this.#db.get(serial) ?? null;
   }
 }
 
-function sizesOf(
-  serials: ReadonlyMap<number, Buffer | null>,
-  serialMax: number,
+/** Lists the sizes of the new values, separately for the serials above `previousMaxSerial` and for the others. */
+function listValueSizes(
+  recordUpdates: KeyUpdates,
+  previousMaxSerial: number,
 ): Pick<TransactionSize, 'appended' | 'scattered'> {
   const appended: number[] = [];
   const scattered: number[] = [];
-  for (const [serial, value] of serials) (serial > serialMax ? appended : scattered).push(value?.length ?? 0);
+  for (const [serial, value] of recordUpdates) {
+    const valueBytes = value?.length ?? 0;
+    if (serial > previousMaxSerial) appended.push(valueBytes);
+    else scattered.push(valueBytes);
+  }
   return { appended, scattered };
 }
 
-/** After a fatal error LMDB refuses even an empty transaction. Its own writer thread would hang instead. */
-function probe(db: Database): void {
+/**
+ * Throws if LMDB has suffered a fatal error. LMDB then refuses even an empty synchronous transaction, whereas an
+ * asynchronous write would hang in LMDB's writer thread.
+ */
+function assertDatabaseIsUsable(db: Database): void {
   try {
     db.transactionSync(() => undefined);
   } catch (cause) {
@@ -188,7 +229,7 @@ function probe(db: Database): void {
   }
 }
 
-function serialKey(serial: number): number {
-  if (Number.isSafeInteger(serial) && serial >= 0) return serial;
-  return assert.fail(`a serial is a whole number from 0 on, not ${serial}`);
+function assertValidSerial(serial: number): void {
+  const isValid = Number.isSafeInteger(serial) && serial >= 0;
+  if (!isValid) assert.fail(`a serial is a whole number from 0 on, not ${serial}`);
 }

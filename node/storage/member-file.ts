@@ -1,9 +1,11 @@
 /**
- * A copy of the member list outside the store, so that revocations survive the loss of the store (ADR 90). The file
- * `members.json` holds the signed certificates that decide the list, and the members that this node knew.
+ * Keeps a copy of the cluster's member list outside the store, so that the node still knows which members were revoked
+ * if the store is lost (see ADR 90). The file `members.json` in the state directory holds the signed certificates that
+ * admit and revoke members, and the ids of the members that this node knew. app/open-state.ts reads the file at the
+ * start, and app/assemble.ts saves it together with each flush of the store.
  *
- * The file also records when `identity.key` was created on this disk. If that time has changed, the directory was put
- * back from a copy, and both the store and this file may be out of date.
+ * The file also records when the node's key file, `identity.key`, was created on this disk. If that time has changed,
+ * the directory was restored from a copy, and both the store and this file may be out of date.
  */
 import { lstatSync, readFileSync, statSync } from 'node:fs';
 import { open, readFile, rename, rm, writeFile } from 'node:fs/promises';
@@ -16,31 +18,37 @@ import { IDENTITY_FILE } from './identity.ts';
 
 const MEMBER_FILE = 'members.json';
 
-/** The content of the file. */
+/** The member list as it was read from the file. */
 export interface SavedMembers extends Omit<MemberSnapshot, 'certificates'> {
-  /** Encoded records whose signatures have not been checked. */
+  /** The encoded certificates. Their signatures have not been checked. */
   readonly certificates: readonly Uint8Array[];
-  /** The state directory is a copy of the directory in which the file was written. */
+  /** Whether the state directory is a copy of the directory in which the file was written. */
   readonly isCopy: boolean;
 }
 
-/** A list of node ids in a file of the state directory. */
+/** The schema of a list of node ids in a file of the state directory. */
 export const NodeIdList = z.array(z.custom<NodeId>((id) => typeof id === 'string' && isNodeId(id)));
 
-const MemberFileContent = z.object({
+const MemberFileSchema = z.object({
+  /** The creation time of `identity.key`, or null if the file system keeps no creation times. */
   identityCreatedNs: z.string().nullable(),
+  /** The other members that count towards the quorum of a write. */
   counting: NodeIdList,
+  /** The members from which this node has ever received a message. */
   heard: NodeIdList,
   certificates: z.array(z.base64()),
 });
 
-/** Returns null if the file is missing or damaged. */
+/** Reads the member file. Returns null if the file is missing or damaged. */
 export function readSavedMembers(stateDir: string): SavedMembers | null {
   try {
     const text = readFileSync(join(stateDir, MEMBER_FILE), 'utf8');
-    const { identityCreatedNs, counting, heard, certificates } = MemberFileContent.parse(JSON.parse(text));
+    const content = MemberFileSchema.parse(JSON.parse(text));
+
+    const { identityCreatedNs } = content;
     const isCopy = identityCreatedNs !== null && identityCreatedNs !== readIdentityCreationTime(stateDir);
-    return { counting, heard, certificates: certificates.map((one) => Buffer.from(one, 'base64')), isCopy };
+    const certificates = content.certificates.map((certificate) => Buffer.from(certificate, 'base64'));
+    return { counting: content.counting, heard: content.heard, certificates, isCopy };
   } catch {
     return null;
   }
@@ -48,50 +56,51 @@ export function readSavedMembers(stateDir: string): SavedMembers | null {
 
 type MemberListView = Pick<ReadView, 'hasMemberList' | 'memberListVersion' | 'getMemberSnapshot'>;
 
-/** Keeps the file up to date while the node runs. */
+/** Keeps the member file up to date while the node runs. */
 export class MemberFile {
   readonly #stateDir: string;
   readonly #core: MemberListView;
-  /** The members that the file named as heard at the start. A restored store does not know that the node met them. */
-  readonly #heardEarlier: ReadonlySet<NodeId>;
+  /**
+   * The members that this node had seen before its start, according to the file. A store that was restored from a
+   * backup does not know about them.
+   */
+  readonly #membersSeenBeforeStart: ReadonlySet<NodeId>;
+  /** The version of the member list that was last saved or queued, or null if the list must be saved again. */
   #savedVersion: number | null = null;
-  #writing: Promise<void> = Promise.resolve();
+  #lastWrite: Promise<void> = Promise.resolve();
   #failure: string | null = null;
 
   constructor(core: MemberListView, stateDir: string) {
     this.#core = core;
     this.#stateDir = stateDir;
-    this.#heardEarlier = new Set(readSavedMembers(stateDir)?.heard);
+    this.#membersSeenBeforeStart = new Set(readSavedMembers(stateDir)?.heard);
   }
 
-  /** Why the last write failed, or null if it succeeded. */
+  /** The error code of the last write, or null if that write succeeded. */
   get failure(): string | null {
     return this.#failure;
   }
 
-  /** Resolves when the current list is durable, or when the write has failed. The next call then tries again. */
+  /**
+   * Saves the current member list if it has changed. Resolves when the list is durable, and also when the write has
+   * failed. After a failure, the next call tries again.
+   */
   save(): Promise<void> {
     const version = this.#core.memberListVersion;
-    // An incomplete list must not replace the copy, because the next start would trust that list.
-    if (version === this.#savedVersion || !this.#core.hasMemberList) return this.#writing;
+    if (version === this.#savedVersion) return this.#lastWrite;
+    // An incomplete list must not replace the file, because the next start would trust that list.
+    if (!this.#core.hasMemberList) return this.#lastWrite;
 
     this.#savedVersion = version;
     const snapshot = this.#core.getMemberSnapshot();
-    this.#writing = this.#writing.then(() => this.#write(snapshot));
-    return this.#writing;
+    this.#lastWrite = this.#lastWrite.then(() => this.#write(snapshot));
+    return this.#lastWrite;
   }
 
-  async #write({ counting, heard, certificates }: MemberSnapshot): Promise<void> {
+  async #write(snapshot: MemberSnapshot): Promise<void> {
     const file = join(this.#stateDir, MEMBER_FILE);
-    const everHeard = new Set([...heard, ...counting.filter((id) => this.#heardEarlier.has(id))]);
     try {
-      const content = {
-        identityCreatedNs: hasCreationTimes(this.#stateDir) ? readIdentityCreationTime(this.#stateDir) : null,
-        counting: counting.toSorted(),
-        heard: [...everHeard].toSorted(),
-        certificates: certificates.map(({ bytes }) => Buffer.from(bytes).toString('base64')).toSorted(),
-      };
-      const text = `${JSON.stringify(content, null, 2)}\n`;
+      const text = this.#formatFile(snapshot);
 
       // A file that is up to date is not written again, so a start on a full disk does not lose the file.
       const savedText = await readFile(file, 'utf8').catch(() => null);
@@ -104,24 +113,50 @@ export class MemberFile {
     } catch (error) {
       this.#failure = codeOf(error);
       this.#savedVersion = null;
-      // After a loss, the node would trust an outdated file. Without the file, it fetches the list from the members.
+
+      // After a loss of the store, the node would trust the outdated file. Without the file, it fetches the list from
+      // the other members.
       await rm(file, { force: true }).catch(() => undefined);
     }
   }
+
+  #formatFile(snapshot: MemberSnapshot): string {
+    const quorumMembersSeenEarlier = snapshot.counting.filter((id) => this.#membersSeenBeforeStart.has(id));
+    const membersEverSeen = new Set([...snapshot.heard, ...quorumMembersSeenEarlier]);
+    const certificates = snapshot.certificates.map(({ bytes }) => Buffer.from(bytes).toString('base64'));
+
+    const content = {
+      identityCreatedNs: hasCreationTimes(this.#stateDir) ? readIdentityCreationTime(this.#stateDir) : null,
+      counting: snapshot.counting.toSorted(),
+      heard: [...membersEverSeen].toSorted(),
+      certificates: certificates.toSorted(),
+    };
+    return `${JSON.stringify(content, null, 2)}\n`;
+  }
 }
 
-/** A link is not followed, because its target may be a mounted secret that is created at each start. */
+/**
+ * Returns the creation time of the key file in nanoseconds. A symbolic link is not followed, because its target may be
+ * a mounted secret that is created at each start.
+ */
 function readIdentityCreationTime(stateDir: string): string {
-  return String(lstatSync(join(stateDir, IDENTITY_FILE), { bigint: true }).birthtimeNs);
+  const { birthtimeNs } = lstatSync(join(stateDir, IDENTITY_FILE), { bigint: true });
+  return String(birthtimeNs);
 }
 
-/** Where a file system keeps no creation times, Node reports 0 or the time of the last change instead. */
+/**
+ * Returns whether the file system keeps creation times. If it does not, Node reports 0 or the time of the last change
+ * instead.
+ */
 function hasCreationTimes(stateDir: string): boolean {
   const { birthtimeNs, ctimeNs } = statSync(stateDir, { bigint: true });
   return birthtimeNs !== 0n && birthtimeNs !== ctimeNs;
 }
 
-/** Unlike `flushDirectory`, this function does not block the event loop. Windows cannot open a directory. */
+/**
+ * Makes the directory's entries durable. Unlike `flushDirectory` in system/files.ts, this function does not block the
+ * event loop. It does nothing on Windows, which cannot open a directory.
+ */
 async function syncDirectory(path: string): Promise<void> {
   if (process.platform === 'win32') return;
 

@@ -1,37 +1,49 @@
-/** The options of the store. Those of the group commit are in runtime/group-commit.ts. */
+/**
+ * The sizes and intervals that tune the files of node/storage. The options that decide when the store is flushed are in
+ * runtime/group-commit.ts.
+ */
+
 export const STORAGE_OPTIONS = {
   /**
-   * Full pages of the log of own commits that are kept, 64 commits and 4 KiB each. Default 4096: 262,144
-   * commits in 16 MiB. Changing it makes the pages of existing stores unreadable, except the newest.
+   * The number of full pages that are kept in the log of the commits that this node has signed (stored-log.ts). Each
+   * page holds 64 commits in 4 KiB, so the default of 4096 keeps 262,144 commits in 16 MiB. Changing the value makes
+   * all log pages of existing stores unreadable, except the newest page.
    */
   logPages: 4_096,
-  /** After this many commits, the node checks the newest page, to report a log that has ended. Default 256. */
+  /** After this many commits, the node reads the newest log page, in order to report damage to the log. Default 256. */
   logCheckEntries: 256,
 
   /**
-   * LMDB's file grows by this much at once (preallocation.ts). Default 1 MiB: some 90 transactions of 32 records,
-   * little for a small store.
+   * The amount by which the database file is extended at once (preallocation.ts). Default 1 MiB, which is enough for
+   * about 90 transactions of 32 records and wastes little space in a small store.
    */
   preallocatedBytes: 1_048_576,
-  /** It grows when less than this is free for the next transaction. Default 256 KiB. Below `preallocatedBytes`. */
+  /**
+   * The database file is extended when it has less unused space than this. Default 256 KiB. The value must be less than
+   * `preallocationStepBytes`.
+   */
   preallocatedBytesMin: 262_144,
 
-  /** Kept of each damaged record. Default 640 bytes, which include its dot and the longest key. */
+  /**
+   * The number of bytes that are kept from the start of each damaged record, for the report. Default 640, which is
+   * enough for the record's author, its sequence number and the longest key.
+   */
   faultBytesMax: 640,
 
-  /** Pause between two checks of the state directory (state-watch.ts). Default 500 ms. */
+  /** The pause between two checks that the state directory still exists (state-watch.ts). Default 500 ms. */
   watchMs: 500,
 
   /**
-   * How long a replica leaves free slots with state to their previous owners (slots.ts). Default 3 s: replicas that
-   * start together take their slots within a second or two of each other.
+   * Replicas that share a volume each take one slot (a state directory) of it, see slots.ts. This is how long a
+   * starting replica waits before it takes a free slot with another replica's state, in case that replica is starting
+   * too. Default 3 s, because replicas that start together take their slots within a second or two of each other.
    */
   slotPatienceMs: 3_000,
-  /** Pause between two checks of the slots while a replica waits. Default 50 ms. */
+  /** The pause between two checks of the slots while a replica waits. Default 50 ms. */
   slotLookMs: 50,
   /**
-   * Starting replicas choose their slots one at a time; a frozen one delays the others by no more than this. Default 2
-   * s; choosing takes 1–2 ms.
+   * Starting replicas choose their slots one at a time, under a lock. This is the longest wait for that lock, so that a
+   * frozen replica cannot block the others. Default 2 s. Choosing a slot takes 1–2 ms.
    */
   slotTurnMsMax: 2_000,
 } as const;

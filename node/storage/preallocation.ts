@@ -1,29 +1,50 @@
 /**
- * Extends LMDB's file with zeros before a transaction, by at least as much as the transaction may need. Two reasons:
+ * Extends the file of the LMDB database with zeros before a transaction, by at least as much as the transaction may
+ * need. lmdb-writer.ts does this for two reasons:
  *
- *   safety   LMDB 3.5 does not survive a disk that fills up during a transaction: after 10 to 200 such failures its
- *            heap is corrupt and the process dies (`malloc(): invalid size`). Without enough space, the transaction is
- *            refused before it reaches LMDB.
- *   speed    Flushing a file that grew also writes the file system's journal; flushing within the file does not. A
- *            transaction of 32 records takes 0.69 instead of 0.93 ms (median, reference machine, in turns).
+ * - Safety. LMDB 3.5 does not survive a disk that fills up during a transaction. After 10 to 200 such failures, its
+ *   heap is corrupt and the process dies with `malloc(): invalid size`. With preallocation, a transaction that does not
+ *   fit is refused before it reaches LMDB.
+ * - Speed. Flushing a file that has grown also writes the file system's journal, and flushing within the existing size
+ *   does not. A transaction of 32 records takes 0.69 ms instead of 0.93 ms. (These are medians of alternating runs on
+ *   the project's reference machine.)
  *
- * Zeros are only written behind the end of the file, and only between transactions, so they never hit a page of LMDB.
- * LMDB ignores pages that its tree does not name. A copy-on-write file system (btrfs, ZFS) can still fill up during a
- * transaction.
+ * Zeros are written only beyond the end of the file and only between transactions, so they never overwrite a page of
+ * LMDB. LMDB ignores pages that its tree does not refer to. On a copy-on-write file system, such as btrfs or ZFS, the
+ * disk can still fill up during a transaction.
  */
 import { open, type FileHandle } from 'node:fs/promises';
 import { PAGE_ENTRIES } from '../protocol/state/log/log-page.ts';
 import { STORAGE_OPTIONS } from './options.ts';
 
-const { preallocatedBytes: GROWTH_BYTES, preallocatedBytesMin: LEFT_BYTES_MIN } = STORAGE_OPTIONS;
-/** Never written, so it takes no memory. A new buffer for each use would trigger full garbage collections. */
-const ZEROS = Buffer.alloc(GROWTH_BYTES);
+/**
+ * The zeros for one step of growth. The buffer is never modified, so it takes no physical memory. Allocating a new
+ * buffer for each use would trigger full garbage collections.
+ */
+const ZEROS = Buffer.alloc(STORAGE_OPTIONS.preallocatedBytes);
 
-/** What a transaction asks of the file. */
+/**
+ * The space that an entry takes besides its value, rounded up. It covers the entry's header, key and offset, and the
+ * page header that a large value needs for its own pages.
+ */
+const ENTRY_OVERHEAD_BYTES = 48;
+/**
+ * The database pages that one page of the commit log may change: two overflow pages for its bytes, a leaf page and its
+ * neighbour, and three branch pages.
+ */
+const DATABASE_PAGES_PER_LOG_PAGE = 7;
+/** The maximum depth of LMDB's B-tree. A deeper tree would not fit on any disk. */
+const MAX_TREE_DEPTH = 8;
+/** The estimate assumes at least this many leaf pages for each branch (inner) page. */
+const MIN_LEAVES_PER_BRANCH = 16;
+/** The size of one page number in LMDB's lists of free pages. */
+const FREE_LIST_ENTRY_BYTES = 8;
+
+/** The space that a transaction needs in the file. */
 export interface SpaceNeeded {
-  /** end of the pages in use */
+  /** The offset at which the pages in use end. */
   readonly usedBytes: number;
-  /** what the transaction may write behind them */
+  /** The number of bytes that the transaction may write after that offset. */
   readonly needBytes: number;
 }
 
@@ -31,35 +52,40 @@ export interface SpaceNeeded {
 export class Preallocation {
   readonly #file: string;
   #handle: FileHandle | null = null;
-  /** length of the file at the last check */
-  #endsAt = 0;
+  /** The length of the file when it was last measured or extended. */
+  #fileBytes = 0;
 
   constructor(file: string) {
     this.#file = file;
   }
 
-  /** Whether the file is long enough already. See `extend`. */
-  has(room: SpaceNeeded): boolean {
-    return this.#endsAt >= wantedEnd(room);
+  /** Returns whether the file is already long enough, so that `extendIfNeeded` would do nothing. */
+  has(requiredSpace: SpaceNeeded): boolean {
+    return this.#fileBytes >= computeTargetFileBytes(requiredSpace);
   }
 
   /**
-   * Extends the file if necessary. No transaction may be under way.
+   * Extends the file if it is too short. No transaction may be running during the call.
    *
-   * @throws the system's error (ENOSPC, EIO, …) when there is not enough space
+   * @throws the operating system's error, such as ENOSPC or EIO, if the transaction does not fit
    */
-  async extend(room: SpaceNeeded): Promise<void> {
-    if (this.has(room)) return;
-    const wanted = wantedEnd(room);
+  async extend(requiredSpace: SpaceNeeded): Promise<void> {
+    if (this.has(requiredSpace)) return;
+
+    const targetFileBytes = computeTargetFileBytes(requiredSpace);
     this.#handle ??= await open(this.#file, 'r+');
-    this.#endsAt = (await this.#handle.stat()).size;
+    const stats = await this.#handle.stat();
+    this.#fileBytes = stats.size;
+
     try {
-      while (this.#endsAt < wanted) {
-        const { bytesWritten } = await this.#handle.write(ZEROS, 0, GROWTH_BYTES, this.#endsAt);
-        this.#endsAt += bytesWritten;
+      while (this.#fileBytes < targetFileBytes) {
+        const { bytesWritten } = await this.#handle.write(ZEROS, 0, ZEROS.length, this.#fileBytes);
+        this.#fileBytes += bytesWritten;
       }
     } catch (error) {
-      if (this.#endsAt < room.usedBytes + room.needBytes) throw error;
+      // The target includes a margin, so the error does not matter if the transaction itself fits.
+      const isEnoughForTransaction = this.#fileBytes >= requiredSpace.usedBytes + requiredSpace.needBytes;
+      if (!isEnoughForTransaction) throw error;
     }
   }
 
@@ -68,55 +94,77 @@ export class Preallocation {
   }
 }
 
-function wantedEnd({ usedBytes, needBytes }: SpaceNeeded): number {
-  return usedBytes + Math.max(needBytes, LEFT_BYTES_MIN);
+function computeTargetFileBytes({ usedBytes, needBytes }: SpaceNeeded): number {
+  return usedBytes + Math.max(needBytes, STORAGE_OPTIONS.preallocatedBytesMin);
 }
 
-/** What a transaction will change. */
+/** The sizes of the changes in a transaction. */
 export interface TransactionSize {
-  /** bytes of each value under a new greatest key */
+  /** The size of each value whose key is greater than all existing keys. */
   readonly appended: readonly number[];
-  /** bytes of each value under an existing key; 0 for a key that is removed */
+  /** The size of each value whose key lies among the existing keys. A removed key has the size 0. */
   readonly scattered: readonly number[];
-  /** bytes of the store's header */
+  /** The size of the store's header. */
   readonly metaBytes: number;
-  /** entries that are appended to the log of own transactions */
+  /** The number of entries that are appended to the commit log (see stored-log.ts). */
   readonly logEntries: number;
 }
 
 /**
- * The most bytes that a transaction may write behind the pages in use. LMDB copies every page that it changes, and has
- * free pages only sometimes. The bound counts leaves, which split in half; for each existing key one leaf and a
- * neighbour; the branches above them; and the lists of free pages, all of which may be rewritten.
+ * Returns an upper bound for the bytes that a transaction writes after the pages in use. LMDB copies every page that it
+ * changes, and the bound assumes that no free page can be reused for a copy.
  *
- * @see lmdb dependencies/lmdb/libraries/liblmdb/mdb.c, mdb_page_touch, mdb_page_split, mdb_rebalance, mdb_freelist_save
+ * @see `mdb_page_touch`, `mdb_page_split`, `mdb_rebalance` and `mdb_freelist_save` in the lmdb package's file
+ *   dependencies/lmdb/libraries/liblmdb/mdb.c
  */
 export function transactionBytesMax(
   { appended, scattered, metaBytes, logEntries }: TransactionSize,
   { usedBytes, pageBytes }: { readonly usedBytes: number; readonly pageBytes: number },
 ): number {
   const usedPages = Math.ceil(usedBytes / pageBytes);
-  const pagesOf = (sizes: readonly number[]): number => {
-    let inLeaves = 0;
-    let own = 0;
-    for (const size of sizes) {
-      if (size + NODE_BYTES > pageBytes / 2) own += Math.ceil((size + NODE_BYTES) / pageBytes);
-      inLeaves += NODE_BYTES + (size + NODE_BYTES > pageBytes / 2 ? 0 : size);
-    }
-    return own + Math.ceil((2 * inLeaves) / pageBytes) + 1;
-  };
-  const leaves = pagesOf(appended) + pagesOf(scattered) + Math.min(2 * scattered.length, usedPages);
-  const branches =
-    Math.ceil(leaves / 16) + Math.min(3 * scattered.length, Math.ceil(usedPages / 16)) + DEPTH_MAX;
-  const meta = Math.ceil((metaBytes + NODE_BYTES) / pageBytes) + 2;
-  const log = logEntries === 0 ? 0 : (Math.ceil(logEntries / PAGE_ENTRIES) + 1) * PAGES_PER_LOG_PAGE;
-  const lists = Math.ceil((8 * (usedPages + leaves + branches + log)) / pageBytes) + 2 * DEPTH_MAX;
-  return (leaves + branches + meta + log + lists) * pageBytes;
+
+  // Besides the pages for the new values, each existing key may copy its leaf page and a neighbouring leaf page.
+  const valuePages = countPagesForValues(appended, pageBytes) + countPagesForValues(scattered, pageBytes);
+  const copiedLeafPages = Math.min(2 * scattered.length, usedPages);
+  const leafPages = valuePages + copiedLeafPages;
+
+  // The leaf pages need branch pages above them. Each existing key may copy three branch pages, and the path from the
+  // root is always copied.
+  const newBranchPages = Math.ceil(leafPages / MIN_LEAVES_PER_BRANCH);
+  const maxExistingBranchPages = Math.ceil(usedPages / MIN_LEAVES_PER_BRANCH);
+  const copiedBranchPages = Math.min(3 * scattered.length, maxExistingBranchPages);
+  const branchPages = newBranchPages + copiedBranchPages + MAX_TREE_DEPTH;
+
+  // The header needs pages for its bytes, and may copy a leaf page and its neighbour.
+  const headerPages = Math.ceil((metaBytes + ENTRY_OVERHEAD_BYTES) / pageBytes) + 2;
+
+  // New log entries also change the log page that is partly filled already.
+  const changedLogPages = logEntries === 0 ? 0 : Math.ceil(logEntries / PAGE_ENTRIES) + 1;
+  const pagesForLog = changedLogPages * DATABASE_PAGES_PER_LOG_PAGE;
+
+  // The lists of free pages may be rewritten completely. They are kept in a B-tree of their own.
+  const maxFreePages = usedPages + leafPages + branchPages + pagesForLog;
+  const freeListPages = Math.ceil((FREE_LIST_ENTRY_BYTES * maxFreePages) / pageBytes) + 2 * MAX_TREE_DEPTH;
+
+  return (leafPages + branchPages + headerPages + pagesForLog + freeListPages) * pageBytes;
 }
 
-/** header, key and offset of an entry, with the header of a page of its own; rounded up */
-const NODE_BYTES = 48;
-/** a page of the log: two pages for its bytes, a leaf and its neighbour, and three branches */
-const PAGES_PER_LOG_PAGE = 7;
-/** a deeper tree would exceed any disk */
-const DEPTH_MAX = 8;
+/** Returns an upper bound for the number of pages that hold values of the given sizes. */
+function countPagesForValues(valueSizes: readonly number[], pageBytes: number): number {
+  let bytesInLeaves = 0;
+  let overflowPages = 0;
+  for (const valueBytes of valueSizes) {
+    const entryBytes = valueBytes + ENTRY_OVERHEAD_BYTES;
+    // An entry that is larger than half a page gets overflow pages of its own, and its leaf holds only a reference.
+    if (entryBytes > pageBytes / 2) {
+      overflowPages += Math.ceil(entryBytes / pageBytes);
+      bytesInLeaves += ENTRY_OVERHEAD_BYTES;
+    } else {
+      bytesInLeaves += entryBytes;
+    }
+  }
+
+  // Leaf pages split in half, so they may be only half full. One more page covers the leaf that already exists.
+  const leafPages = Math.ceil((2 * bytesInLeaves) / pageBytes) + 1;
+  return overflowPages + leafPages;
+}

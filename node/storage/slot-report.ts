@@ -1,64 +1,94 @@
 /**
- * What a start logs about its slot. An unexpected slot without state means lost data: the wrong volume is mounted, or a
- * slot was removed, while everything looks healthy.
+ * Logs which slot a starting replica has taken, and warns if the slot is unexpectedly empty. A slot is one replica's
+ * state directory on a volume that all replicas share (see slots.ts). app/open-state.ts is the caller.
+ *
+ * An unexpectedly empty slot means lost data, because the wrong volume is mounted or the slot was deleted. Without the
+ * warning, the node would look healthy.
  */
 import type { Logger } from '../ports.ts';
 import type { Slot } from './slots.ts';
 
-/** The first `up` creates the key and all slots within minutes, in any order. Anything older was there before. */
-const OLD_MS = 5 * 60_000;
+const MINUTE_MS = 60_000;
+/**
+ * The first `docker compose up` creates the cluster's key and all slots within this time, in any order. A key or slot
+ * that is older must come from an earlier start.
+ */
+const FIRST_START_DURATION_MS = 5 * MINUTE_MS;
 const ADVICE = 'see "What keeps your data" in docs/how-to/run.md';
 
-interface Report {
+interface LogLine {
   readonly level: 'info' | 'warn';
   readonly message: string;
 }
 
 /**
- * @param keyMadeAt when the file with the cluster's key was written, in ms since the epoch; null: the key is not in a
- *   file
- * @param now ms since the epoch
+ * Logs the slot's number and directory, and one more line if a new slot deserves the operator's attention.
+ *
+ * @param keyCreatedAtMs the time at which the file with the cluster's key was written, in ms since the epoch, or null
+ *   if the key does not come from a file
+ * @param nowMs the current time, in ms since the epoch
  */
 export function logSlot(
   logger: Logger,
   slot: Pick<Slot, 'number' | 'dir' | 'isNew' | 'others'>,
-  keyMadeAt: number | null,
-  now: number,
+  keyCreatedAtMs: number | null,
+  nowMs: number,
 ): void {
-  const { number, dir, isNew, others } = slot;
-  const fields = { tag: 'STARTUP', slot: number, dir, new: isNew, other_slots_with_state: others.length };
-  logger.info(`State slot ${number}`, fields);
-  const report = reportOf(slot, keyMadeAt, now);
-  if (report !== null) logger[report.level](report.message, { tag: 'STARTUP', slot: number });
+  logger.info(`State slot ${slot.number}`, {
+    tag: 'STARTUP',
+    slot: slot.number,
+    dir: slot.dir,
+    new: slot.isNew,
+    other_slots_with_state: slot.others.length,
+  });
+
+  const line = reportOf(slot, keyCreatedAtMs, nowMs);
+  if (line !== null) logger[line.level](line.message, { tag: 'STARTUP', slot: slot.number });
 }
 
+/**
+ * Returns the line to log about a new slot. Returns null if the slot is not new, or if this looks like the first start
+ * of the cluster. The parameters are those of `logSlot`.
+ */
 export function reportOf(
-  { number, isNew, others }: Pick<Slot, 'number' | 'isNew' | 'others'>,
-  keyMadeAt: number | null,
-  now: number,
-): Report | null {
-  if (!isNew) return null;
-  if (others.length > 0) {
-    const hold = others.length === 1 ? '1 other slot holds' : `${others.length} other slots hold`;
-    // Low slots are taken first, so this one existed before those above it.
-    const isGap = others.some((other) => other.number > number && now - other.since > OLD_MS);
-    const message = `slot ${number} is new; ${hold} state`;
-    return isGap
-      ? { level: 'warn', message: `${message}, also above it: ${ADVICE}` }
-      : { level: 'info', message };
-  }
-  if (keyMadeAt === null || now - keyMadeAt < OLD_MS) return null;
+  slot: Pick<Slot, 'number' | 'isNew' | 'others'>,
+  keyCreatedAtMs: number | null,
+  nowMs: number,
+): LogLine | null {
+  if (!slot.isNew) return null;
+  if (slot.others.length > 0) return describeNewSlotAmongOthers(slot, nowMs);
+  if (keyCreatedAtMs === null) return null;
+
+  // No slot holds state. That is suspicious if the cluster's key comes from an earlier start.
+  const keyAgeMs = nowMs - keyCreatedAtMs;
+  if (keyAgeMs < FIRST_START_DURATION_MS) return null;
   return {
     level: 'warn',
     message:
-      `this cluster starts empty although its key is ${ageText(now - keyMadeAt)} old: ` +
+      `this cluster starts empty although its key is ${formatAge(keyAgeMs)} old: ` +
       `no slot holds state; ${ADVICE}`,
   };
 }
 
-function ageText(ms: number): string {
-  const minutes = Math.floor(ms / 60_000);
+function describeNewSlotAmongOthers(slot: Pick<Slot, 'number' | 'others'>, nowMs: number): LogLine {
+  const { others } = slot;
+  const otherSlotsText = others.length === 1 ? '1 other slot holds' : `${others.length} other slots hold`;
+  const message = `slot ${slot.number} is new; ${otherSlotsText} state`;
+
+  // Low slots are taken first. If a higher slot comes from an earlier start, this slot must have had state too.
+  const oldSlots = others.filter((otherSlot) => nowMs - otherSlot.since > FIRST_START_DURATION_MS);
+  const hasOldHigherSlot = oldSlots.some((oldSlot) => oldSlot.number > slot.number);
+  if (hasOldHigherSlot) return { level: 'warn', message: `${message}, also above it: ${ADVICE}` };
+  return { level: 'info', message };
+}
+
+/** Formats an age in minutes up to two hours, in hours up to two days, and otherwise in days. */
+function formatAge(ageMs: number): string {
+  const minutes = Math.floor(ageMs / MINUTE_MS);
   if (minutes < 120) return `${minutes} minutes`;
+
   const hours = Math.floor(minutes / 60);
-  return hours < 48 ? `${hours} hours` : `${Math.floor(hours / 24)} days`;
+  if (hours < 48) return `${hours} hours`;
+
+  return `${Math.floor(hours / 24)} days`;
 }

@@ -1,15 +1,20 @@
 /**
- * Replicas of one service share a directory of slots, `slot-0`, `slot-1`, …, and each takes a free one as its state
- * directory. So identity and state outlive the container: the next replica finds them.
+ * Assigns a state directory to each replica of a service whose replicas share one volume. The volume holds the
+ * directories `slot-0`, `slot-1` and so on, and each starting replica locks a free slot (see app/open-state.ts). A
+ * node's identity and data thus outlive its container, because the next replica finds them in the slot.
  *
- *   1. the slot of our own number (replicas of compose have one), if it is free and either holds state or no free slot
- *      does
- *   2. else a free slot that holds state: the lowest or, without a number, the one that was written last
- *   3. else the lowest free slot
+ * A replica takes the first of these slots that applies:
  *
- * Why a number: after `--scale node=1` the first replica continues alone. Without a number its next start could take
- * the slot of a replica that had left earlier, and everything written since would be missing. Tasks of Swarm have no
- * number that stays on one machine, so the time of the last write protects them from the same mistake.
+ * 1. The slot with the replica's own number, if that slot is free, and either holds state or no other free slot does.
+ *    Only replicas of Docker Compose have a number.
+ * 2. A free slot that holds state. A replica with a number takes the lowest such slot, and a replica without a number
+ *    takes the slot that was written last.
+ * 3. The lowest free slot.
+ *
+ * The number matters after scaling down. After `--scale node=1`, the first replica continues alone. Without a number,
+ * its next start could take the slot of a replica that was removed earlier, and everything written since then would be
+ * missing. Tasks of Docker Swarm have no number that stays on one machine, so the time of the last write protects them
+ * from the same mistake.
  */
 import { mkdirSync, readdirSync, statSync } from 'node:fs';
 import { join } from 'node:path';
@@ -18,73 +23,98 @@ import { StorageFailedError } from '../errors.ts';
 import { tryLock, type Unlock } from '../system/file-lock.ts';
 import { STORAGE_OPTIONS } from './options.ts';
 
-/** A state directory on a shared volume, locked for this process. */
+/** A state directory on a shared volume, which is locked for this process. */
 export interface Slot {
   readonly number: number;
-  /** the state directory */
+  /** The path of the state directory. */
   readonly dir: string;
-  /** it held no state before */
+  /** Whether the slot held no state before. */
   readonly isNew: boolean;
-  /** the other slots that hold state, ascending; `since`: when their identity was created, in ms since the epoch */
-  readonly others: readonly { readonly number: number; readonly since: number }[];
-  /** Releases the slot. The kernel does it too when the process ends. */
+  /** The other slots that hold state, in ascending order. */
+  readonly others: readonly OtherSlot[];
+  /** Releases the slot. The kernel also releases it when the process ends. */
   release(): void;
 }
 
-/** Where the slots are, and which one this replica prefers. */
+/** A slot that holds the state of another replica. */
+interface OtherSlot {
+  readonly number: number;
+  /** The time at which the slot's identity was created, in ms since the epoch. */
+  readonly since: number;
+}
+
+/** Where the slots are, and which slot this replica prefers. */
 export interface SlotOptions {
-  /** the directory of slots; created if necessary */
+  /** The directory that contains the slots. It is created if necessary. */
   readonly dir: string;
-  /** the replica's number, from 0; null: it has none or does not know it */
+  /** The replica's number, counted from 0, or null if the replica has no number or does not know it. */
   readonly place: number | null;
   /**
-   * How long a replica leaves free slots with state to their previous owners, when its own slot has none. Default
-   * `slotPatienceMs`.
+   * How long a replica whose own slot is empty waits before it takes a free slot with state, in case that slot's
+   * previous owner is starting too. The default is `STORAGE_OPTIONS.slotGracePeriodMs`.
    */
   readonly patienceMs?: number;
 }
 
-const SLOTS_MAX = 4096;
-/** A starter holds this byte while it chooses, so that its checks never keep another starter from taking a slot. */
-const CHOOSING = 1 << 20;
-const {
-  slotPatienceMs: PATIENCE_MS,
-  slotLookMs: LOOK_EVERY_MS,
-  slotTurnMsMax: TURN_MAX_MS,
-} = STORAGE_OPTIONS;
+const MAX_SLOTS = 4096;
+/** Matches the name of a slot's directory. The number has up to four digits and no leading zeros. */
+const SLOT_NAME_PATTERN = /^slot-(0|[1-9]\d{0,3})$/;
+/**
+ * The byte of the lock file that a replica locks while it chooses a slot. It lies far beyond the slots' own bytes. A
+ * replica tests slots by locking them, so without this lock its tests could keep another replica from taking a slot.
+ */
+const SELECTION_LOCK = 1 << 20;
 
-/** @throws StorageFailedError */
-export async function acquireSlot({ dir, place, patienceMs = PATIENCE_MS }: SlotOptions): Promise<Slot> {
-  makeDirectory(dir);
+/**
+ * Chooses a slot by the rules at the top of this file, and locks it.
+ *
+ * @throws StorageFailedError if all slots are taken, or the directory cannot be created or locked
+ */
+export async function acquireSlot({
+  dir,
+  place,
+  patienceMs = STORAGE_OPTIONS.slotPatienceMs,
+}: SlotOptions): Promise<Slot> {
+  createPrivateDirectory(dir);
   const locks = new SlotLocks(dir);
   try {
-    const patientUntil = performance.now() + patienceMs;
+    const gracePeriodEndMs = performance.now() + patienceMs;
     for (;;) {
-      const number = await inTurn(locks, () => choose(locks, dir, place, performance.now() < patientUntil));
-      if (number !== 'wait') return taken(locks, dir, number);
-      await sleep(LOOK_EVERY_MS);
+      const choice = await runWithSelectionLock(locks, () => {
+        const isInGracePeriod = performance.now() < gracePeriodEndMs;
+        return chooseAndLockSlot(locks, dir, place, isInGracePeriod);
+      });
+      if (choice !== 'wait') return openSlot(locks, dir, choice);
+
+      await sleep(STORAGE_OPTIONS.slotLookMs);
     }
   } catch (error) {
-    locks.close();
+    locks.unlockAll();
     throw error;
   }
 }
 
-/** The locks that this process holds: byte n of `slots.lock` is slot n. */
+/** The slot locks that this process holds. The lock of slot n is a lock on byte n of the file `slots.lock`. */
 class SlotLocks {
   readonly #file: string;
-  readonly #held = new Map<number, Unlock>();
+  readonly #unlockBySlot = new Map<number, Unlock>();
 
-  constructor(dir: string) {
-    this.#file = join(dir, 'slots.lock');
+  constructor(slotsDir: string) {
+    this.#file = join(slotsDir, 'slots.lock');
   }
 
-  /** @returns whether the slot is ours now. @throws StorageFailedError */
+  /**
+   * Tries to lock a slot, and returns whether this process holds the lock now.
+   *
+   * @throws StorageFailedError if the file system reports an error
+   */
   tryLock(slot: number): boolean {
     try {
-      const unlock = this.#held.get(slot) ?? tryLock(this.#file, slot);
-      if (unlock !== null) this.#held.set(slot, unlock);
-      return unlock !== null;
+      const unlock = this.#unlockBySlot.get(slot) ?? tryLock(this.#file, slot);
+      if (unlock === null) return false;
+
+      this.#unlockBySlot.set(slot, unlock);
+      return true;
     } catch (error) {
       const { code = 'UNKNOWN' } = error as NodeJS.ErrnoException;
       const detail =
@@ -94,96 +124,136 @@ class SlotLocks {
     }
   }
 
-  give(slot: number): void {
-    this.#held.get(slot)?.();
-    this.#held.delete(slot);
+  unlock(slot: number): void {
+    const unlock = this.#unlockBySlot.get(slot);
+    unlock?.();
+    this.#unlockBySlot.delete(slot);
   }
 
-  close(): void {
-    for (const slot of this.#held.keys()) this.give(slot);
+  unlockAll(): void {
+    for (const slot of this.#unlockBySlot.keys()) this.unlock(slot);
   }
 }
 
-/** Locks the chosen slot and releases all others that it checked. */
-function choose(locks: SlotLocks, dir: string, place: number | null, isPatient: boolean): number | 'wait' {
-  const withState = slotsWithState(dir);
-  const isOurs = place !== null && place < SLOTS_MAX && locks.tryLock(place);
-  if (isOurs && withState.includes(place)) return place;
-  const candidates = place === null ? lastWrittenFirst(dir, withState) : withState;
-  const left = candidates.find((slot) => slot !== place && locks.tryLock(slot));
-  if (left === undefined) return isOurs ? place : lowestFree(locks, dir);
-  if (isOurs) locks.give(place);
-  if (!isOurs || !isPatient) return left;
-  locks.give(left);
+/**
+ * Chooses a slot, and leaves only that slot locked.
+ *
+ * @returns the slot's number, or `wait` if the replica should try again later. In that case, no slot stays locked.
+ */
+function chooseAndLockSlot(
+  locks: SlotLocks,
+  slotsDir: string,
+  ownSlot: number | null,
+  isInGracePeriod: boolean,
+): number | 'wait' {
+  const slotsWithState = listSlotsWithState(slotsDir);
+  const hasLockedOwnSlot = ownSlot !== null && ownSlot < MAX_SLOTS && locks.tryLock(ownSlot);
+  if (hasLockedOwnSlot && slotsWithState.includes(ownSlot)) return ownSlot;
+
+  // Look for an orphaned slot, which holds state but is not locked by any replica.
+  const candidates = ownSlot === null ? sortByLatestWrite(slotsDir, slotsWithState) : slotsWithState;
+  const orphanedSlot = candidates.find((slot) => slot !== ownSlot && locks.tryLock(slot));
+  if (orphanedSlot === undefined) return hasLockedOwnSlot ? ownSlot : lockLowestFreeSlot(locks, slotsDir);
+  if (!hasLockedOwnSlot) return orphanedSlot;
+
+  // The replica's own slot is empty, so the orphaned slot is the better choice. Its owner may still be starting,
+  // though.
+  locks.unlock(ownSlot);
+  if (!isInGracePeriod) return orphanedSlot;
+
+  locks.unlock(orphanedSlot);
   return 'wait';
 }
 
-function lastWrittenFirst(dir: string, slots: readonly number[]): readonly number[] {
-  const writtenAt = (slot: number): number => modifiedAt(join(slotDirectory(dir, slot), 'store', 'data.mdb'));
-  return slots
-    .map((slot) => ({ slot, at: writtenAt(slot) }))
-    .toSorted((a, b) => b.at - a.at)
-    .map(({ slot }) => slot);
+/** Sorts the slots so that the slot whose store was written last comes first. */
+function sortByLatestWrite(slotsDir: string, slots: readonly number[]): readonly number[] {
+  const slotsWithTimes = slots.map((slot) => {
+    const dataFile = join(getSlotDirectory(slotsDir, slot), 'store', 'data.mdb');
+    return { slot, modifiedAtMs: readModificationTimeMs(dataFile) };
+  });
+  const latestFirst = slotsWithTimes.toSorted((a, b) => b.modifiedAtMs - a.modifiedAtMs);
+  return latestFirst.map(({ slot }) => slot);
 }
 
-function lowestFree(locks: SlotLocks, dir: string): number {
-  for (let slot = 0; slot < SLOTS_MAX; slot += 1) if (locks.tryLock(slot)) return slot;
-  throw new StorageFailedError({ code: 'EAGAIN', detail: `all ${SLOTS_MAX} slots of ${dir} are taken` });
-}
-
-async function inTurn<T>(locks: SlotLocks, run: () => T): Promise<T> {
-  const waitUntil = performance.now() + TURN_MAX_MS;
-  let isOurTurn = locks.tryLock(CHOOSING);
-  while (!isOurTurn && performance.now() < waitUntil) {
-    await sleep(1 + Math.random() * 10);
-    isOurTurn = locks.tryLock(CHOOSING);
+function lockLowestFreeSlot(locks: SlotLocks, slotsDir: string): number {
+  for (let slot = 0; slot < MAX_SLOTS; slot += 1) {
+    if (locks.tryLock(slot)) return slot;
   }
+  throw new StorageFailedError({ code: 'EAGAIN', detail: `all ${MAX_SLOTS} slots of ${slotsDir} are taken` });
+}
+
+/**
+ * Runs `action` while this process holds `SELECTION_LOCK`. If the lock does not become free in time, its holder is
+ * probably frozen, and `action` runs without the lock.
+ */
+async function runWithSelectionLock<T>(locks: SlotLocks, action: () => T): Promise<T> {
+  const deadlineMs = performance.now() + STORAGE_OPTIONS.slotTurnMsMax;
+  let hasLock = locks.tryLock(SELECTION_LOCK);
+  while (!hasLock && performance.now() < deadlineMs) {
+    // The random delay keeps waiting replicas from retrying at the same moment.
+    const retryDelayMs = 1 + Math.random() * 10;
+    await sleep(retryDelayMs);
+    hasLock = locks.tryLock(SELECTION_LOCK);
+  }
+
   try {
-    return run();
+    return action();
   } finally {
-    if (isOurTurn) locks.give(CHOOSING);
+    if (hasLock) locks.unlock(SELECTION_LOCK);
   }
 }
 
-function taken(locks: SlotLocks, parent: string, number: number): Slot {
-  const dir = slotDirectory(parent, number);
-  makeDirectory(dir);
-  const withState = slotsWithState(parent);
+/** Creates the directory of a locked slot if necessary, and returns the slot's description. */
+function openSlot(locks: SlotLocks, slotsDir: string, slotNumber: number): Slot {
+  const dir = getSlotDirectory(slotsDir, slotNumber);
+  createPrivateDirectory(dir);
+
+  const slotsWithState = listSlotsWithState(slotsDir);
+  const otherSlots: OtherSlot[] = slotsWithState
+    .filter((slot) => slot !== slotNumber)
+    .map((slot) => ({ number: slot, since: readStateCreationTimeMs(getSlotDirectory(slotsDir, slot)) }));
   return {
-    number,
+    number: slotNumber,
     dir,
-    isNew: !withState.includes(number),
-    others: withState
-      .filter((slot) => slot !== number)
-      .map((slot) => ({ number: slot, since: sinceOf(slotDirectory(parent, slot)) })),
-    release: () => locks.close(),
+    isNew: !slotsWithState.includes(slotNumber),
+    others: otherSlots,
+    release: () => locks.unlockAll(),
   };
 }
 
-function slotsWithState(dir: string): readonly number[] {
-  return readdirSync(dir)
-    .flatMap((name) => (/^slot-(0|[1-9]\d{0,3})$/.test(name) ? [Number(name.slice('slot-'.length))] : []))
-    .filter((slot) => slot < SLOTS_MAX && sinceOf(slotDirectory(dir, slot)) > 0)
-    .toSorted((a, b) => a - b);
+/** Lists the numbers of the slots that hold state, in ascending order. */
+function listSlotsWithState(slotsDir: string): readonly number[] {
+  const slotNames = readdirSync(slotsDir).filter((name) => SLOT_NAME_PATTERN.test(name));
+  const slots = slotNames.map((name) => Number(name.slice('slot-'.length)));
+
+  const hasState = (slot: number): boolean => readStateCreationTimeMs(getSlotDirectory(slotsDir, slot)) > 0;
+  return slots.filter((slot) => slot < MAX_SLOTS && hasState(slot)).toSorted((a, b) => a - b);
 }
 
-function slotDirectory(parent: string, slot: number): string {
-  return join(parent, `slot-${slot}`);
+function getSlotDirectory(slotsDir: string, slot: number): string {
+  return join(slotsDir, `slot-${slot}`);
 }
 
-/** When the slot's identity was created, or another of its files if that is lost; 0 when the slot holds no state. */
-function sinceOf(dir: string): number {
-  const files = [join(dir, 'identity.key'), join(dir, 'store.made'), join(dir, 'store', 'data.mdb')];
-  return files.map(modifiedAt).find((at) => at > 0) ?? 0;
+/**
+ * Returns the time at which the slot's key file was written. If that file is lost, another file of the slot supplies
+ * the time. Returns 0 if the slot holds no state.
+ */
+function readStateCreationTimeMs(slotDir: string): number {
+  const files = [
+    join(slotDir, 'identity.key'),
+    join(slotDir, 'store.made'),
+    join(slotDir, 'store', 'data.mdb'),
+  ];
+  return files.map(readModificationTimeMs).find((timeMs) => timeMs > 0) ?? 0;
 }
 
-/** @returns ms since the epoch; 0 when there is no such file */
-function modifiedAt(file: string): number {
+/** Returns the file's modification time in ms since the epoch, or 0 if the file does not exist. */
+function readModificationTimeMs(file: string): number {
   return statSync(file, { throwIfNoEntry: false })?.mtimeMs ?? 0;
 }
 
-/** Only the node's user may enter. An existing directory keeps its mode. */
-function makeDirectory(dir: string): void {
+/** Creates a directory that only the node's user can access. An existing directory keeps its mode. */
+function createPrivateDirectory(dir: string): void {
   try {
     mkdirSync(dir, { recursive: true, mode: 0o700 });
   } catch (error) {

@@ -1,16 +1,18 @@
 /**
- * What a state directory shows about earlier runs. The file `store.made` is written when the store is created, before
- * its first record. From then on, a missing key or a missing or empty store is a loss, not a first start.
+ * Reads and writes the marker files by which a node's state directory remembers what happened in earlier runs. With
+ * these files, app/open-state.ts can distinguish a first start from a start after data was lost.
  *
- * The file `store.lost` exists from the moment that a loss is found until a member or the operator ends it. For that,
- * the operator creates the file `accept-loss`. The node then removes it, and keeps `store.lost` under another name.
- *
- * The file `recovering` exists from a loss or a restore until the node counts for quorums again (ADR 90).
- *
- * The file `joining` exists from a node's first start until it has caught up once, and those records are durable.
- *
- * The file `store.incarnation` has a random name, which is replaced whenever the store loses records or is restored. It
- * stays after the loss has ended, because members cannot return a record that only this node had (ADR 94).
+ * - `store.made` is written when the store is created, before its first record. From then on, a missing key file or a
+ *   missing or empty store means lost data.
+ * - `store.lost` exists from the moment when a loss is found until the loss is resolved. Either another cluster member
+ *   supplies the lost records, or the operator gives them up by creating the file `accept-loss`. In the second case,
+ *   the node removes `accept-loss`, and keeps `store.lost` under another name.
+ * - `recovering` exists from a loss or a restore until the node counts for quorums again (see ADR 90).
+ * - `joining` exists from a node's first start until it has fetched the other members' records once, and those records
+ *   are on disk.
+ * - `store.incarnation` holds a random id, which is replaced whenever the store loses records or is restored. The file
+ *   stays after the loss is resolved, because other members cannot supply a record that only this node had (see ADR
+ *   94).
  */
 import { randomBytes } from 'node:crypto';
 import {
@@ -35,171 +37,218 @@ import { flushDirectory } from '../system/files.ts';
 import { FILE_NAME } from './lmdb-environment.ts';
 import { NodeIdList, type SavedMembers } from './member-file.ts';
 
-/** In the state directory. */
+/** The subdirectory of the state directory that holds the database. */
 export const STORE_DIR = 'store';
-/** A restore builds its store under this name. A later restore ignores all names with this prefix. */
+/**
+ * The directory in which the restore of a backup builds its store. A later restore ignores all names that begin with
+ * this text.
+ */
 export const RESTORE_DRAFT = 'restoring';
-/** The slot of a shared volume that a restore fills. */
+/** If several replicas share a volume, a backup is restored into this slot (a replica's state directory). */
 export const RESTORED_SLOT = 'slot-0';
 export const INCARNATION_FILE = 'store.incarnation';
 const LOSS_FILE = 'store.lost';
 const RECOVERY_FILE = 'recovering';
 const JOINING_FILE = 'joining';
-const MARK_FILE = 'store.made';
-const MARK_TEXT =
+const STORE_MARKER_FILE = 'store.made';
+const STORE_MARKER_TEXT =
   'This directory has a store. The files identity.key and store/data.mdb belong to it.\n' +
   'If one of them is missing or empty, data was lost. The node then reports the loss and does not start empty.\n' +
   `To start without the lost data, stop the node and create an empty file ${ACCEPT_LOSS_FILE} beside this one.\n`;
 
-/** What the files of a state directory show. */
+const INCARNATION_BYTES = 16;
+/** Matches `INCARNATION_BYTES` bytes in hexadecimal. */
+const INCARNATION_PATTERN = /^[0-9a-f]{32}$/;
+
+/** What the files of a state directory reveal about earlier runs. */
 export interface StateDirectory {
-  /** a store was created here once */
+  /** Whether a store was ever created in this directory. */
   readonly hadStore: boolean;
-  /** a key was here, because it is created before the store */
+  /** Whether the directory must have had a key file. Any trace of a store proves that, because the key comes first. */
   readonly hadIdentity: boolean;
-  /** the node has never caught up */
+  /** Whether the node has never finished fetching the other members' records. */
   readonly isJoining: boolean;
-  /** the operator accepts the loss */
+  /** Whether the operator has created the file `accept-loss`. */
   readonly acceptsLoss: boolean;
 }
 
-/** Changes nothing. A missing directory counts as empty. */
+/** Checks which marker files exist, without changing anything. A missing directory counts as empty. */
 export function inspectStateDirectory(stateDir: string): StateDirectory {
-  const exists = (...path: readonly string[]): boolean => existsSync(join(stateDir, ...path));
-  const hadStore = exists(MARK_FILE);
-  const hadIdentity = hadStore || exists(STORE_DIR, FILE_NAME);
-  const isJoining = !hadIdentity || exists(JOINING_FILE);
-  return { hadStore, hadIdentity, isJoining, acceptsLoss: exists(ACCEPT_LOSS_FILE) };
+  const hasFile = (...pathSegments: readonly string[]): boolean =>
+    existsSync(join(stateDir, ...pathSegments));
+  const hadStore = hasFile(STORE_MARKER_FILE);
+  const hadIdentity = hadStore || hasFile(STORE_DIR, FILE_NAME);
+  const isJoining = !hadIdentity || hasFile(JOINING_FILE);
+  return { hadStore, hadIdentity, isJoining, acceptsLoss: hasFile(ACCEPT_LOSS_FILE) };
 }
 
-/** @throws BackupError if a restore into this directory has begun and not ended: the node would start empty */
+/**
+ * Throws a `BackupError` if the restore of a backup into this directory has begun and has not finished. The node would
+ * otherwise start without any data.
+ */
 export function assertNoRestore(stateDir: string): void {
-  const draft = join(stateDir, RESTORE_DRAFT);
-  if (!existsSync(draft) || inspectStateDirectory(stateDir).hadIdentity) return;
-  throw new BackupError(`a restore has not finished; run it again, or remove ${draft} to start without data`);
+  const draftDir = join(stateDir, RESTORE_DRAFT);
+  const isRestoreUnfinished = existsSync(draftDir) && !inspectStateDirectory(stateDir).hadIdentity;
+  if (!isRestoreUnfinished) return;
+
+  throw new BackupError(
+    `a restore has not finished; run it again, or remove ${draftDir} to start without data`,
+  );
 }
 
-/** Writes the mark unless it exists. Durable when it returns. @throws the system's error */
+/**
+ * Writes `store.made` unless it exists, and at the first start also `joining`. Both are durable when the function
+ * returns.
+ *
+ * @throws the operating system's error if a file cannot be written
+ */
 export function markStore(stateDir: string, isFirstStart = false): void {
-  if (isFirstStart) writeWhole(stateDir, JOINING_FILE, '');
-  if (!existsSync(join(stateDir, MARK_FILE))) writeWhole(stateDir, MARK_FILE, MARK_TEXT);
+  if (isFirstStart) writeFileAtomically(stateDir, JOINING_FILE, '');
+
+  const hasMarker = existsSync(join(stateDir, STORE_MARKER_FILE));
+  if (!hasMarker) writeFileAtomically(stateDir, STORE_MARKER_FILE, STORE_MARKER_TEXT);
 }
 
-/** Never rejects: a file that stays is removed after the next start. */
+/** Removes the file `joining`. Errors are ignored, because a file that stays is removed after the next start. */
 export async function markJoined(stateDir: string): Promise<void> {
   await rm(join(stateDir, JOINING_FILE), { force: true }).catch(() => undefined);
 }
 
 /** The content of `store.lost`. */
 export interface StoredLoss extends Loss {
-  /** what was found, as sentences */
+  /** A description of each piece of damage that was found. */
   readonly lost: readonly string[];
 }
 
-/** @returns null if no loss is open. Of one whose file is damaged too, only an operator can be sure */
+/** Returns the unresolved loss, or null if there is none. */
 export function readLoss(stateDir: string): StoredLoss | null {
   const file = join(stateDir, LOSS_FILE);
   if (!existsSync(file)) return null;
+
   try {
     const { atMs, members, lost } = JSON.parse(readFileSync(file, 'utf8')) as StoredLoss;
+    // Copying the lists also checks them, because the spread throws if a list is missing.
     return { atMs, members: members === null ? null : [...members], lost: [...lost] };
   } catch {
+    // The file itself is damaged, so nothing is known about the loss. Only an operator can be sure that it is over.
     return { atMs: 0, members: [], lost: [`${file} cannot be read`] };
   }
 }
 
-/** Durable when it returns. */
+/** Writes `store.lost`. The file is durable when the function returns. */
 export function writeLoss(stateDir: string, loss: StoredLoss): void {
-  writeWhole(stateDir, LOSS_FILE, `${JSON.stringify(loss, null, 2)}\n`);
+  writeFileAtomically(stateDir, LOSS_FILE, `${JSON.stringify(loss, null, 2)}\n`);
 }
 
-/** Ends the open loss, if there is one. */
+/** Marks the loss as resolved by removing `store.lost`, if that file exists. */
 export function removeLoss(stateDir: string): void {
   rmSync(join(stateDir, LOSS_FILE), { force: true });
 }
 
-/** Ends the open loss, and removes `accept-loss`, which counts once. @returns the file that records the loss, if any */
-export function acceptLoss(stateDir: string, at: Date): string | null {
-  const record = join(stateDir, `loss-accepted-${at.toISOString().replaceAll(':', '-')}.json`);
-  const isOpen = existsSync(join(stateDir, LOSS_FILE));
-  if (isOpen) renameSync(join(stateDir, LOSS_FILE), record);
+/**
+ * Resolves the loss because the operator has accepted it. The file `accept-loss` is removed, so that it does not apply
+ * to a later loss.
+ *
+ * @returns the path under which `store.lost` is archived, or null if there was no unresolved loss
+ */
+export function acceptLoss(stateDir: string, acceptedAt: Date): string | null {
+  const timestamp = acceptedAt.toISOString().replaceAll(':', '-');
+  const archiveFile = join(stateDir, `loss-accepted-${timestamp}.json`);
+  const lossFile = join(stateDir, LOSS_FILE);
+
+  const hasUnresolvedLoss = existsSync(lossFile);
+  if (hasUnresolvedLoss) renameSync(lossFile, archiveFile);
   rmSync(join(stateDir, ACCEPT_LOSS_FILE), { force: true });
   flushDirectory(stateDir);
-  return isOpen ? record : null;
-}
 
-/** Call it before a store that lacks records is used. Durable when it returns. @returns the new incarnation */
-export function renewIncarnation(stateDir: string): string {
-  const incarnation = randomBytes(16).toString('hex');
-  writeWhole(stateDir, INCARNATION_FILE, incarnation);
-  return incarnation;
+  return hasUnresolvedLoss ? archiveFile : null;
 }
 
 /**
- * Replaces a damaged file, and creates the file for an open loss that an older release has found.
- *
- * @returns null if the store has never lost records
+ * Writes a new incarnation id durably, and returns it. Call this function before a store that lacks records is used.
  */
-export function loadIncarnation(stateDir: string): string | null {
-  const file = join(stateDir, INCARNATION_FILE);
-  if (!existsSync(file)) return existsSync(join(stateDir, LOSS_FILE)) ? renewIncarnation(stateDir) : null;
-  const text = readFileSync(file, 'utf8');
-  return /^[0-9a-f]{32}$/.test(text) ? text : renewIncarnation(stateDir);
+export function renewIncarnation(stateDir: string): string {
+  const incarnation = randomBytes(INCARNATION_BYTES).toString('hex');
+  writeFileAtomically(stateDir, INCARNATION_FILE, incarnation);
+  return incarnation;
 }
 
-const RecoveryFileContent = z.object({ formerMembers: NodeIdList, isMemberListCurrent: z.boolean() });
+/** Returns the incarnation id, or null if the store has never lost records. A damaged id is replaced. */
+export function loadIncarnation(stateDir: string): string | null {
+  const file = join(stateDir, INCARNATION_FILE);
+  if (!existsSync(file)) {
+    // An older release may have found a loss without creating this file.
+    const hasUnresolvedLoss = existsSync(join(stateDir, LOSS_FILE));
+    return hasUnresolvedLoss ? renewIncarnation(stateDir) : null;
+  }
 
-/** Whether a recovery has begun and has not ended. */
+  const incarnation = readFileSync(file, 'utf8');
+  return INCARNATION_PATTERN.test(incarnation) ? incarnation : renewIncarnation(stateDir);
+}
+
+const RecoveryFileSchema = z.object({ formerMembers: NodeIdList, isMemberListCurrent: z.boolean() });
+
+/** Returns whether a recovery has begun and has not ended. */
 export function isRecovering(stateDir: string): boolean {
   return existsSync(join(stateDir, RECOVERY_FILE));
 }
 
-/** Whether the operator has created the file `recovering`, to report a rollback that the node cannot notice. */
+/**
+ * Returns whether the operator has created an empty file `recovering`. The operator does so to report that the disk was
+ * rolled back to an older state, in cases where the node cannot detect that.
+ */
 export function isRollbackReported(stateDir: string): boolean {
   return isRecovering(stateDir) && parseRecoveryFile(stateDir) === null;
 }
 
 /**
- * Records that the node has lost records. The record is durable when the function returns. If a recovery is under way,
- * its former members stay, because the node has been part of no quorum since.
+ * Writes the file `recovering` because the node has lost records. The file is durable when the function returns. If a
+ * recovery is already under way, its list of former members is kept, because the node has not been part of any quorum
+ * since then.
  *
- * @param saved the copy of the member list, or null if there is none
+ * @param savedMembers the copy of the member list from member-file.ts, or null if there is none
  */
-export function beginRecovery(stateDir: string, saved: SavedMembers | null): RecoveryPlan {
-  const isSavedListCurrent = saved !== null && !saved.isCopy;
-  const earlier = readRecoveryPlan(stateDir);
+export function beginRecovery(stateDir: string, savedMembers: SavedMembers | null): RecoveryPlan {
+  const isSavedListCurrent = savedMembers !== null && !savedMembers.isCopy;
+  const earlierPlan = readRecoveryPlan(stateDir);
   const plan = {
-    formerMembers: earlier?.formerMembers ?? saved?.counting ?? [],
-    isMemberListCurrent: isSavedListCurrent && (earlier?.isMemberListCurrent ?? true),
+    formerMembers: earlierPlan?.formerMembers ?? savedMembers?.counting ?? [],
+    isMemberListCurrent: isSavedListCurrent && (earlierPlan?.isMemberListCurrent ?? true),
   };
 
-  // A restart during the recovery writes nothing, so it also works on a full disk.
-  if (!isDeepStrictEqual(plan, parseRecoveryFile(stateDir)))
-    writeWhole(stateDir, RECOVERY_FILE, `${JSON.stringify(plan, null, 2)}\n`);
+  // An unchanged plan is not written again, so a restart during the recovery also works on a full disk.
+  const isFileUpToDate = isDeepStrictEqual(plan, parseRecoveryFile(stateDir));
+  if (!isFileUpToDate) writeFileAtomically(stateDir, RECOVERY_FILE, `${JSON.stringify(plan, null, 2)}\n`);
   return plan;
 }
 
-/** Ends the recovery, if there is one. */
+/** Ends the recovery by removing the file `recovering`, if that file exists. */
 export function endRecovery(stateDir: string): void {
   rmSync(join(stateDir, RECOVERY_FILE), { force: true });
 }
 
-/** An empty or damaged file means that nothing is known. An operator creates an empty file after a rollback. */
+/** Returns the plan of the current recovery, or null if the node is not recovering. */
 function readRecoveryPlan(stateDir: string): RecoveryPlan | null {
   if (!isRecovering(stateDir)) return null;
+
+  // A damaged file, or the empty file that an operator creates after a rollback, means that nothing is known.
   return parseRecoveryFile(stateDir) ?? { formerMembers: [], isMemberListCurrent: false };
 }
 
-/** Returns null if the file is missing, empty or damaged. */
+/** Returns the content of the file `recovering`, or null if the file is missing, empty or damaged. */
 function parseRecoveryFile(stateDir: string): RecoveryPlan | null {
   try {
-    return RecoveryFileContent.parse(JSON.parse(readFileSync(join(stateDir, RECOVERY_FILE), 'utf8')));
+    const text = readFileSync(join(stateDir, RECOVERY_FILE), 'utf8');
+    return RecoveryFileSchema.parse(JSON.parse(text));
   } catch {
     return null;
   }
 }
 
-/** The file with the members' addresses. It is replaced atomically, and a slow disk does not block the node. */
+/**
+ * Returns the functions that read and write the file with the members' addresses, for runtime/known-addresses.ts. A
+ * write replaces the file atomically. It is asynchronous, so that a slow disk does not block the node.
+ */
 export function addressFileIn(stateDir: string): { read(): string; write(text: string): Promise<void> } {
   const file = join(stateDir, 'addresses.json');
   return {
@@ -211,18 +260,21 @@ export function addressFileIn(stateDir: string): { read(): string; write(text: s
   };
 }
 
-/** Atomic: a crash leaves no file or a whole one. */
-function writeWhole(dir: string, name: string, text: string): void {
+/** Writes a file durably through a temporary file, so that a crash never leaves a partly written file. */
+function writeFileAtomically(dir: string, fileName: string, text: string): void {
   mkdirSync(dir, { recursive: true, mode: 0o700 });
-  const draft = join(dir, `${name}.draft`);
-  const descriptor = openSync(draft, 'w', 0o600);
+
+  const temporaryFile = join(dir, `${fileName}.draft`);
+  const descriptor = openSync(temporaryFile, 'w', 0o600);
   try {
     const bytes = Buffer.from(text);
-    for (let from = 0; from < bytes.length;) from += writeSync(descriptor, bytes, from);
+    let writtenBytes = 0;
+    while (writtenBytes < bytes.length) writtenBytes += writeSync(descriptor, bytes, writtenBytes);
     fsyncSync(descriptor);
   } finally {
     closeSync(descriptor);
   }
-  renameSync(draft, join(dir, name));
+
+  renameSync(temporaryFile, join(dir, fileName));
   flushDirectory(dir);
 }

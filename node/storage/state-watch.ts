@@ -1,10 +1,10 @@
 /**
- * Checks twice a second that the paths of the key and the store still lead to the files that the node opened. Open
- * files alone do not show that the state directory was removed, moved or replaced.
+ * Checks twice a second that the paths of the node's key file and database still lead to the files that the node
+ * opened. The check is needed because open files keep working after the state directory was deleted, moved or replaced.
  *
- * What is lost on disk is still in memory and in the open file, and perhaps nowhere else. So the node does not exit: it
- * serves reads and members, refuses writes, and says why it is not ready. When the directory is back, it accepts writes
- * again.
+ * In that case, the data is still in memory and in the open files, and perhaps nowhere else. The node therefore does
+ * not exit. It keeps serving reads and other cluster members, refuses writes, and reports why it is not ready. When the
+ * directory is back, the node accepts writes again. app/assemble.ts implements this by reading `StateWatch.failure`.
  */
 import { statSync } from 'node:fs';
 import { repeat } from '../system/timers.ts';
@@ -13,56 +13,66 @@ import type { StorageFailedError } from '../errors.ts';
 import { goneError, OpenFile } from './open-file.ts';
 import { STORAGE_OPTIONS } from './options.ts';
 
-/** Notices that files of the state directory were removed, moved or replaced. */
+/** Detects that files of the state directory were deleted, moved or replaced. */
 export class StateWatch {
   readonly #clock: Clock;
   readonly #logger: Logger;
   readonly #files: readonly OpenFile[];
   #failure: StorageFailedError | null = null;
-  #cancel: () => void = () => {};
+  #cancelChecks: () => void = () => {};
 
-  /** @param files that exist. @throws the system's error */
+  /**
+   * @param paths the files to watch, which must exist
+   * @throws the operating system's error if a file cannot be opened
+   */
   constructor(
     { clock, logger }: { readonly clock: Clock; readonly logger: Logger },
-    files: readonly string[],
+    paths: readonly string[],
   ) {
     this.#clock = clock;
     this.#logger = logger;
-    this.#files = files.map((file) => new OpenFile(file));
+    this.#files = paths.map((path) => new OpenFile(path));
   }
 
-  /** What is wrong with the directory; null: nothing. */
+  /** The problem that the last check found, or null if all files are in place. */
   get failure(): StorageFailedError | null {
     return this.#failure;
   }
 
   start(): void {
-    this.#cancel = repeat(this.#clock, STORAGE_OPTIONS.watchMs, () => this.#look());
+    this.#cancelChecks = repeat(this.#clock, STORAGE_OPTIONS.watchMs, () => this.#checkFiles());
   }
 
   stop(): void {
-    this.#cancel();
+    this.#cancelChecks();
     for (const file of this.#files) file.close();
   }
 
-  #look(): void {
-    const failure = this.#files.map(wrongWith).find((one) => one !== null) ?? null;
-    if (failure !== null && this.#failure === null) {
+  #checkFiles(): void {
+    const failure = this.#files.map(checkFile).find((fileFailure) => fileFailure !== null) ?? null;
+
+    const hadFailure = this.#failure !== null;
+    if (failure !== null && !hadFailure) {
       this.#logger.error('the state directory is gone, writes are refused until it is back', {
         reason: failure.detail,
       });
     }
-    if (failure === null && this.#failure !== null) this.#logger.info('the state directory is back');
+    if (failure === null && hadFailure) this.#logger.info('the state directory is back');
     this.#failure = failure;
   }
 }
 
-/** Synchronous, because promises would wake a thread for each file: a third of all wake-ups of an idle node. */
-function wrongWith(file: OpenFile): StorageFailedError | null {
+/**
+ * Returns an error if the file's path no longer leads to the open file, and otherwise null.
+ *
+ * The check is synchronous, because an asynchronous check would wake a thread of Node's pool for each file. That would
+ * account for a third of all wake-ups of an idle node.
+ */
+function checkFile(file: OpenFile): StorageFailedError | null {
   try {
-    return file.is(statSync(file.path))
-      ? null
-      : goneError(`${file.path} was replaced while the node was running`);
+    const statsAtPath = statSync(file.path);
+    if (file.is(statsAtPath)) return null;
+    return goneError(`${file.path} was replaced while the node was running`);
   } catch (error) {
     const { code = 'UNKNOWN' } = error as NodeJS.ErrnoException;
     return goneError(`${file.path} is gone (${code})`, { cause: error });

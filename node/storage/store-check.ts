@@ -1,7 +1,9 @@
 /**
- * Checks a store before the node opens it. LMDB trusts its file and may crash on a damaged one, so a child process
- * reads it first. A damaged file is set aside under a new name, and never deleted. The node then starts with an empty
- * store that reports its loss, and fetches the records from the members.
+ * Checks the store's database file before lmdb-storage.ts opens it. LMDB trusts its file and may crash the whole
+ * process on a damaged one, so a child process reads the file first.
+ *
+ * A damaged file is set aside under a new name, and is never deleted. The node then starts with an empty store that
+ * reports the loss, and fetches the records from the other cluster members.
  */
 import { execFile, type ExecFileException } from 'node:child_process';
 import { closeSync, existsSync, openSync, readdirSync, readSync, renameSync, statSync } from 'node:fs';
@@ -11,11 +13,14 @@ import { StorageCorruptError, StorageFailedError } from '../errors.ts';
 import { flushDirectory } from '../system/files.ts';
 import { FILE_NAME, META_KEY } from './lmdb-environment.ts';
 
-const DAMAGED_PREFIX = `${FILE_NAME}.damaged-`;
+const DAMAGED_FILE_PREFIX = `${FILE_NAME}.damaged-`;
 
-/** The child's exit code when LMDB reports damage. */
-const EXIT_DAMAGED = 65;
-/** How LMDB ends on a damaged page. Any other end, such as a kill for lack of memory, says nothing about the file. */
+/** The exit code with which the child process reports damage. */
+const DAMAGE_EXIT_CODE = 65;
+/**
+ * The signals with which LMDB crashes on a damaged page. Any other signal, such as a kill for lack of memory, is no
+ * evidence of damage.
+ */
 const CRASH_SIGNALS = new Set(['SIGSEGV', 'SIGBUS', 'SIGABRT', 'SIGFPE']);
 /** Windows has no signals, and reports the same crashes as exit codes. */
 const WINDOWS_CRASH_CODES = new Map<unknown, string>([
@@ -24,21 +29,32 @@ const WINDOWS_CRASH_CODES = new Map<unknown, string>([
   [0xc000_0094, 'division by zero'],
   [0xc000_00fd, 'stack overflow'],
   [0xc000_0374, 'heap corruption'],
-  // The C runtime aborts with either of the first two codes, and Node with the third.
+  // The C runtime aborts with either of the next two codes, and Node aborts with the last code.
   [0xc000_0409, 'abort'],
   [3, 'abort'],
   [134, 'abort'],
 ]);
-const OUT_OF_MEMORY = /out of memory|bad_alloc|allocation failed/i;
-/** The child prints `opened` first, because LMDB can also crash when it lacks a permission or disk space. */
-const READ_ALL = `
+const OUT_OF_MEMORY_PATTERN = /out of memory|bad_alloc|allocation failed/i;
+/** Matches the line of the child's stderr that names an uncaught error. */
+const ERROR_LINE_PATTERN = /^\w*Error.*/m;
+const MAX_CHILD_MESSAGE_CHARS = 200;
+
+/**
+ * The script of the child process. It reads every entry, compares the number of entries with LMDB's own count, and
+ * verifies the checksum of the store's header.
+ *
+ * The script prints `opened` once the database is open, and ` whole` once all checks have passed. A crash before
+ * `opened` is no evidence of damage, because LMDB can also crash when it lacks a permission or disk space. An error
+ * with a positive code comes from the operating system, and is no evidence of damage either.
+ */
+const CHECK_SCRIPT = `
   const [, lmdb, path] = process.argv;
   const db = require(lmdb).open({ path, noSubdir: false, readOnly: true, encoding: 'binary' });
   require('node:fs').writeSync(1, 'opened');
   try {
     let entries = 0;
     for (const key of db.getKeys()) if (Number.isSafeInteger(key) && db.getBinary(key) !== undefined) entries += 1;
-    if (entries !== db.getStats().entryCount) process.exit(${EXIT_DAMAGED});
+    if (entries !== db.getStats().entryCount) process.exit(${DAMAGE_EXIT_CODE});
     // Without the header, nobody can tell which records are missing. See checksum.ts.
     const { crc32 } = require('node:zlib');
     const [header, key] = [db.getBinary(${META_KEY}), Buffer.alloc(8)];
@@ -48,102 +64,170 @@ const READ_ALL = `
     process.exit(0);
   } catch (error) {
     console.error(error.message);
-    process.exit(error.code > 0 ? 1 : ${EXIT_DAMAGED});
+    process.exit(error.code > 0 ? 1 : ${DAMAGE_EXIT_CODE});
   }`;
 
-/** Where the fields of a meta page are, little-endian. @see mdb.c, MDB_meta */
+/**
+ * The layout of a meta page. An LMDB file begins with two meta pages, each of which points to a version of the tree.
+ * All fields are little-endian.
+ *
+ * @see the struct `MDB_meta` in LMDB's mdb.c
+ */
 export const META = {
   magicAt: 24,
   pageBytesAt: 48,
   entriesAt: 128,
   rootAt: 136,
   transactionAt: 152,
+  /** The number of bytes at the start of the page that contain all of these fields. */
   bytes: 160,
+  /** The value that a valid meta page has at `magicOffset`. */
   magic: 0xbeef_c0de,
 } as const;
 
-/** What may be done about a store. */
+/** The fields of a meta page that the check needs. */
+interface MetaPage {
+  readonly pageBytes: number;
+  readonly transactionId: number;
+}
+
 export interface CheckOptions {
-  /** Whether a damaged file may be set aside. */
+  /** Whether a damaged file may be set aside, so that the node can start with an empty store. */
   readonly maySetAside: boolean;
-  /** Whether a store was created here once: then a missing or empty file is damage. */
+  /** Whether the directory is known to have had a store, so that a missing or empty file counts as damage. */
   readonly isExpected: boolean;
 }
 
 /**
- * The caller must hold the directory's lock, unless the directory is missing and nothing may be set aside.
+ * Checks the database file in `dir`, and sets it aside if it is damaged. The caller must hold the directory's lock,
+ * unless the directory is missing and `maySetAside` is false.
  *
- * @returns what was wrong and what was done, as sentences; none when the store is whole or new
- * @throws StorageCorruptError when it is damaged and may not be set aside; StorageFailedError when the check fails
+ * @returns messages that describe the damage and what was done about it. The list is empty if the store is intact or
+ *   new.
+ * @throws StorageCorruptError if the store is damaged and may not be set aside
+ * @throws StorageFailedError if the check itself fails
  */
 export async function checkStore(dir: string, options: CheckOptions): Promise<readonly string[]> {
   const file = join(dir, FILE_NAME);
   const hasContent = existsSync(file) && statSync(file).size > 0;
-  const absence = `the file is ${existsSync(file) ? 'empty' : 'missing'}: this directory had a store`;
-  const isLost = options.isExpected || setAsideIn(dir).length > 0;
-  const fault = hasContent ? (faultOfMetaPages(file) ?? (await faultOfPages(dir))) : isLost ? absence : null;
-  if (fault === null) return [];
-  if (!options.maySetAside) throw new StorageCorruptError({ serial: null, detail: `${file}: ${fault}` });
-  if (!hasContent) return [fault];
-  const aside = join(dir, DAMAGED_PREFIX + new Date().toISOString().replaceAll(':', '-'));
-  renameSync(file, aside);
-  flushDirectory(dir);
-  return [fault, `the damaged file is now ${aside}`];
-}
+  const hadStoreBefore = options.isExpected || setAsideIn(dir).length > 0;
 
-/** The paths of the files that were set aside here. With one, a new store is a loss, also after a crash in between. */
-export function setAsideIn(dir: string): readonly string[] {
-  const names = existsSync(dir) ? readdirSync(dir) : [];
-  return names.filter((name) => name.startsWith(DAMAGED_PREFIX)).map((name) => join(dir, name));
+  let damage: string | null = null;
+  if (hasContent) {
+    damage = checkMetaPages(file) ?? (await checkEntriesInChildProcess(dir));
+  } else if (hadStoreBefore) {
+    damage = `the file is ${existsSync(file) ? 'empty' : 'missing'}: this directory had a store`;
+  }
+
+  if (damage === null) return [];
+  if (!options.maySetAside) throw new StorageCorruptError({ serial: null, detail: `${file}: ${damage}` });
+  if (!hasContent) return [damage];
+
+  const timestamp = new Date().toISOString().replaceAll(':', '-');
+  const setAsideFile = join(dir, DAMAGED_FILE_PREFIX + timestamp);
+  renameSync(file, setAsideFile);
+  flushDirectory(dir);
+  return [damage, `the damaged file is now ${setAsideFile}`];
 }
 
 /**
- * LMDB uses the meta page with the greater transaction number. After a flipped bit in that number, it would silently go
- * back by one acknowledged write. Even transactions write the first page, and odd ones the second. Only a flip that
- * lowers the newer number by exactly two goes unnoticed.
+ * Lists the paths of the damaged files that were set aside in `dir`. Such a file proves that the directory had a store,
+ * even if the node crashed after setting the file aside and before recording the loss.
  */
-function faultOfMetaPages(file: string): string | null {
-  const first = readMetaPage(file, 0);
-  const second = first === null ? null : readMetaPage(file, first.pageBytes);
-  if (first === null || second?.pageBytes !== first.pageBytes) return 'it does not begin with two meta pages';
-  const [even, odd] = [first.transaction, second.transaction];
-  const isConsecutive = even % 2 === 0 && (Math.abs(even - odd) === 1 || even + odd === 0);
-  return isConsecutive ? null : `its two meta pages (transactions ${even} and ${odd}) are not consecutive`;
+export function setAsideIn(dir: string): readonly string[] {
+  const fileNames = existsSync(dir) ? readdirSync(dir) : [];
+  return fileNames.filter((name) => name.startsWith(DAMAGED_FILE_PREFIX)).map((name) => join(dir, name));
 }
 
-function readMetaPage(file: string, at: number): { pageBytes: number; transaction: number } | null {
+/**
+ * Returns a description of any damage to the two meta pages, or null if they are consistent.
+ *
+ * LMDB uses the meta page with the greater transaction id. After a flipped bit in that id, LMDB could silently use the
+ * older page, and lose an acknowledged write. Even transactions write the first page and odd transactions write the
+ * second page, so the two ids must be consecutive. Only a flip that lowers the newer id by exactly two goes unnoticed.
+ */
+function checkMetaPages(file: string): string | null {
+  const firstPage = readMetaPage(file, 0);
+  const secondPage = firstPage === null ? null : readMetaPage(file, firstPage.pageBytes);
+  if (firstPage === null || secondPage === null || secondPage.pageBytes !== firstPage.pageBytes) {
+    return 'it does not begin with two meta pages';
+  }
+
+  const firstId = firstPage.transactionId;
+  const secondId = secondPage.transactionId;
+  const isNewDatabase = firstId === 0 && secondId === 0;
+  const areIdsConsecutive = firstId % 2 === 0 && Math.abs(firstId - secondId) === 1;
+  if (isNewDatabase || areIdsConsecutive) return null;
+  return `its two meta pages (transactions ${firstId} and ${secondId}) are not consecutive`;
+}
+
+/** Reads the meta page at the offset, or returns null if the file has no valid meta page there. */
+function readMetaPage(file: string, offset: number): MetaPage | null {
   const page = Buffer.alloc(META.bytes);
   const descriptor = openSync(file, 'r');
   try {
-    if (readSync(descriptor, page, 0, META.bytes, at) < META.bytes) return null;
+    const bytesRead = readSync(descriptor, page, 0, META.bytes, offset);
+    if (bytesRead < META.bytes) return null;
   } finally {
     closeSync(descriptor);
   }
+
   const pageBytes = page.readUInt32LE(META.pageBytesAt);
-  if (page.readUInt32LE(META.magicAt) !== META.magic || pageBytes === 0) return null;
-  return { pageBytes, transaction: Number(page.readBigUInt64LE(META.transactionAt)) };
+  const hasMagicNumber = page.readUInt32LE(META.magicAt) === META.magic;
+  if (!hasMagicNumber || pageBytes === 0) return null;
+  return { pageBytes, transactionId: Number(page.readBigUInt64LE(META.transactionAt)) };
 }
 
-/** @returns null if the child has read every entry */
-function faultOfPages(dir: string): Promise<string | null> {
-  const lmdb = createRequire(import.meta.url).resolve('lmdb');
-  const options = { env: {}, windowsHide: true };
+/**
+ * Runs `CHECK_SCRIPT` in a child process. Resolves with a description of the damage, or with null if the child has read
+ * every entry. Rejects if the child failed for a reason other than damage.
+ */
+function checkEntriesInChildProcess(dir: string): Promise<string | null> {
+  const lmdbModulePath = createRequire(import.meta.url).resolve('lmdb');
+  const args = ['-e', CHECK_SCRIPT, lmdbModulePath, dir];
+
   return new Promise((resolve, reject) => {
-    execFile(process.execPath, ['-e', READ_ALL, lmdb, dir], options, (error, stdout, stderr) => {
-      if (error === null || stdout === 'opened whole') return resolve(null);
-      const crash = findCrashName(error);
-      const ending = crash ?? error.signal ?? 'entries are missing';
-      const said = /^\w*Error.*/m.exec(stderr)?.[0] ?? (stderr.trim() || ending);
-      const isDamage = error.code === EXIT_DAMAGED || crash !== undefined;
-      if (stdout === 'opened' && isDamage && !OUT_OF_MEMORY.test(stderr))
-        return resolve(`LMDB cannot read it (${said.slice(0, 200)})`);
-      const detail = `${join(dir, FILE_NAME)} cannot be checked: ${said.slice(0, 200)}`;
+    execFile(process.execPath, args, { env: {}, windowsHide: true }, (error, stdout, stderr) => {
+      const hasPassed = error === null || stdout === 'opened whole';
+      if (hasPassed) {
+        resolve(null);
+        return;
+      }
+
+      const reason = describeChildFailure(error, stderr).slice(0, MAX_CHILD_MESSAGE_CHARS);
+      if (isEvidenceOfDamage(error, stdout, stderr)) {
+        resolve(`LMDB cannot read it (${reason})`);
+        return;
+      }
+
+      const detail = `${join(dir, FILE_NAME)} cannot be checked: ${reason}`;
       reject(new StorageFailedError({ code: 'UNKNOWN', detail }));
     });
   });
 }
 
-/** Returns how the child crashed, or undefined if it ended in another way. */
+/** Returns whether the child process failed because the file is damaged, and not because of its environment. */
+function isEvidenceOfDamage(error: ExecFileException, stdout: string, stderr: string): boolean {
+  const hasOpenedDatabase = stdout === 'opened';
+  const hasReportedDamage = error.code === DAMAGE_EXIT_CODE;
+  const hasCrashed = findCrashName(error) !== undefined;
+  const isOutOfMemory = OUT_OF_MEMORY_PATTERN.test(stderr);
+  return hasOpenedDatabase && (hasReportedDamage || hasCrashed) && !isOutOfMemory;
+}
+
+/** Returns the most specific description that is available for the failure of the child process. */
+function describeChildFailure(error: ExecFileException, stderr: string): string {
+  const errorLine = ERROR_LINE_PATTERN.exec(stderr)?.[0];
+  if (errorLine !== undefined) return errorLine;
+
+  const errorOutput = stderr.trim();
+  if (errorOutput.length > 0) return errorOutput;
+
+  // The script exits without a message only if the number of entries is wrong.
+  return findCrashName(error) ?? error.signal ?? 'entries are missing';
+}
+
+/** Returns the kind of crash that ended the child process, or undefined if the process did not crash. */
 function findCrashName({ code, signal }: ExecFileException): string | undefined {
   if (process.platform === 'win32') return WINDOWS_CRASH_CODES.get(code);
   return CRASH_SIGNALS.has(signal ?? '') ? signal : undefined;

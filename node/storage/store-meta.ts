@@ -1,49 +1,71 @@
 /**
- * The header of a store, kept beside its records: the caller's meta, and the control total of all records.
+ * Encodes and decodes the store's header, the entry that lmdb-writer.ts rewrites with every batch of records. The
+ * header holds the node's own bookkeeping (`StoreMeta`), and the control total, which is the count and checksum of all
+ * records (see control-total.ts).
  *
- *   length of the text (uint32 big-endian) ++ JSON text ++ the caller's metadata, opaque
+ *     header = length of the JSON text (uint32, big-endian), JSON text, metadata
+ *
+ * The metadata is a block of bytes from the protocol core, which the store does not interpret.
  */
 import type { BatchMeta, StoreMeta } from '../ports.ts';
 import type { ControlTotal } from './control-total.ts';
 
-/** What a store keeps beside its records. */
+const JSON_LENGTH_BYTES = 4;
+
+/** What a store keeps besides its records. */
 export interface StoreHeader {
   readonly meta: StoreMeta;
   readonly total: ControlTotal;
 }
 
-interface Text {
+/** The JSON part of the header. It has the numeric fields of `StoreMeta` and of `ControlTotal`. */
+interface HeaderJson {
   readonly sequence: number;
   readonly wallMs: number;
   readonly counter: number;
   readonly records: number;
   readonly sum: number;
-  /** false: there is none, which differs from metadata of no bytes */
+  /** Whether the header has metadata. This distinguishes missing metadata from metadata with a length of zero. */
   readonly hasKnowledge: boolean;
 }
 
-/** The meta of a store after a batch. An addendum without stored metadata to extend is unreadable, and is dropped. */
-export function metaAfter(before: StoreMeta | null, { follows, ...meta }: BatchMeta): StoreMeta {
-  if (follows === undefined) return meta;
-  const stored = before?.metadata ?? null;
-  return { ...meta, metadata: stored && Buffer.concat([stored, meta.metadata ?? new Uint8Array(0)]) };
+/**
+ * Returns the `StoreMeta` that a store has after a batch. The batch's metadata replaces the stored metadata, unless
+ * `batchMeta.follows` is set. The batch's metadata is then an addendum, which is appended to the stored metadata.
+ */
+export function metaAfter(previousMeta: StoreMeta | null, batchMeta: BatchMeta): StoreMeta {
+  const { follows, ...meta } = batchMeta;
+  const isAddendum = follows !== undefined;
+  if (!isAddendum) return meta;
+
+  // An addendum cannot be decoded without the metadata that it extends, so it is dropped if there is none.
+  const previousMetadata = previousMeta?.metadata ?? null;
+  if (previousMetadata === null) return { ...meta, metadata: null };
+
+  const addendum = meta.metadata ?? new Uint8Array(0);
+  return { ...meta, metadata: Buffer.concat([previousMetadata, addendum]) };
 }
 
 export function encodeHeader({ meta, total }: StoreHeader): Buffer {
   const { sequence, wallMs, counter, metadata } = meta;
-  const text: Text = { sequence, wallMs, counter, ...total, hasKnowledge: metadata !== null };
-  const bytes = Buffer.from(JSON.stringify(text));
-  const length = Buffer.alloc(4);
-  length.writeUInt32BE(bytes.length);
-  return Buffer.concat([length, bytes, metadata ?? new Uint8Array(0)]);
+  const json: HeaderJson = { sequence, wallMs, counter, ...total, hasKnowledge: metadata !== null };
+  const jsonBytes = Buffer.from(JSON.stringify(json));
+
+  const lengthPrefix = Buffer.alloc(JSON_LENGTH_BYTES);
+  lengthPrefix.writeUInt32BE(jsonBytes.length);
+  return Buffer.concat([lengthPrefix, jsonBytes, metadata ?? new Uint8Array(0)]);
 }
 
-/** @param bytes as encoded; their checksum was verified */
+/**
+ * Decodes the result of `encodeHeader`. The bytes are not validated, so the caller must verify their checksum first.
+ */
 export function decodeHeader(bytes: Uint8Array): StoreHeader {
-  const all = Buffer.from(bytes.buffer, bytes.byteOffset, bytes.length);
-  const end = 4 + all.readUInt32BE(0);
-  const text = JSON.parse(all.toString('utf8', 4, end)) as Text;
-  const { sequence, wallMs, counter, records, sum, hasKnowledge } = text;
-  const metadata = hasKnowledge ? Uint8Array.from(all.subarray(end)) : null;
+  const buffer = Buffer.from(bytes.buffer, bytes.byteOffset, bytes.length);
+  const jsonEnd = JSON_LENGTH_BYTES + buffer.readUInt32BE(0);
+  const json = JSON.parse(buffer.toString('utf8', JSON_LENGTH_BYTES, jsonEnd)) as HeaderJson;
+  const { sequence, wallMs, counter, records, sum, hasKnowledge: hasMetadata } = json;
+
+  // The metadata is copied, because the database reuses the memory of `bytes` for its next read.
+  const metadata = hasMetadata ? Uint8Array.from(buffer.subarray(jsonEnd)) : null;
   return { meta: { sequence, wallMs, counter, metadata }, total: { records, sum } };
 }

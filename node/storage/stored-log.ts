@@ -1,6 +1,13 @@
 /**
- * The log of the node's own commits in LMDB (ADR 30). The newest page has a key of its own. Older ones lie in a ring of
- * keys, where a new page replaces the oldest. They are written in the same transaction as the commits' records.
+ * Stores the commit log in the LMDB database (see ADR 30). A commit is a group of records that this node has signed
+ * together, and the log lists those commits in order. lmdb-writer.ts appends to the log in the same transaction that
+ * stores a commit's records.
+ *
+ * The log is divided into numbered pages. The newest page has a key of its own. Older pages are kept in a ring buffer
+ * of keys, where each new page replaces the oldest page.
+ *
+ * Every page carries the log's name, which is a number that identifies the log. If a log is damaged, it ends, and the
+ * next commit begins a new log with a new name.
  */
 import type { Logger } from '../ports.ts';
 import { CommitLog } from '../protocol/state/log/commit-log.ts';
@@ -15,98 +22,126 @@ import { STORAGE_OPTIONS } from './options.ts';
 import { LOG_KEY, LOG_RING_KEY, type Database } from './lmdb-environment.ts';
 import { withChecksum, checkedContent } from './checksum.ts';
 
-const { logPages, logCheckEntries } = STORAGE_OPTIONS;
-
-/** The values by key that append these entries to the log. */
+/** Returns the values, by database key, that a transaction must write in order to append the entries to the log. */
 export function logChanges(db: Database, entries: readonly LogEntry[]): ReadonlyMap<number, Buffer> {
-  const pages = entries.length === 0 ? [] : appended(readPage(db, LOG_KEY), entries);
-  return new Map(
-    pages.map((page, i) => {
-      const key = i === pages.length - 1 ? LOG_KEY : ringKey(page.number);
-      return [key, withChecksum(key, encodePage(page))];
-    }),
-  );
+  const valuesByKey = new Map<number, Buffer>();
+  if (entries.length === 0) return valuesByKey;
+
+  const changedPages = appended(readPage(db, LOG_KEY), entries);
+  for (const [index, page] of changedPages.entries()) {
+    const isNewestPage = index === changedPages.length - 1;
+    const key = isNewestPage ? LOG_KEY : getRingKey(page.number);
+    valuesByKey.set(key, withChecksum(key, encodePage(page)));
+  }
+  return valuesByKey;
 }
 
-/** Reads the log, and reports each damaged page once. */
+/** Reads the commit log, and reports each damaged page once. */
 export class StoredLog {
   readonly #db: Database;
   readonly #logger: Logger | null;
-  /** entries since `add` last checked the newest page */
-  #unchecked = 0;
-  /** the name of the newest page in LMDB when it was last read; null: there was none */
-  #name: number | 'damaged' | null = null;
-  /** older pages that were reported, as name/number */
-  readonly #reported = new Set<string>();
+  /** The number of entries that were appended since the last periodic check of the newest page. */
+  #entriesSinceCheck = 0;
+  /**
+   * The log name that the newest page had when it was last read. It is `damaged` if that page could not be read, and
+   * null if there was no page.
+   */
+  #lastLogName: number | 'damaged' | null = null;
+  /** The older pages whose damage has been reported, each as `<log name>/<page number>`. */
+  readonly #reportedPages = new Set<string>();
 
   constructor(db: Database, logger: Logger | null) {
     this.#db = db;
     this.#logger = logger;
-    this.#newest();
+    this.#readAndCheckNewestPage();
   }
 
-  /** Ends the log durably: the next commit begins one with a new name. To be called before the first commit. */
+  /**
+   * Ends the log durably, so that the next commit begins a log with a new name. Call this method only before the first
+   * commit after the store was opened.
+   */
   end(): void {
     this.#db.transactionSync(() => this.#db.removeSync(LOG_KEY));
-    this.#name = null;
-    this.#reportEnd('the store may have lost commits');
+    this.#lastLogName = null;
+    this.#reportEndOfLog('the store may have lost commits');
   }
 
-  /** To be called when these entries have become durable. */
+  /** Counts entries that have become durable, and checks the newest page for damage at regular intervals. */
   add(entries: readonly LogEntry[]): void {
-    this.#unchecked += entries.length;
-    if (this.#unchecked < logCheckEntries) return;
-    this.#unchecked = 0;
+    this.#entriesSinceCheck += entries.length;
+    if (this.#entriesSinceCheck < STORAGE_OPTIONS.logCheckEntries) return;
+
+    this.#entriesSinceCheck = 0;
     try {
-      this.#newest();
+      this.#readAndCheckNewestPage();
     } catch {
-      // The entries are durable, so their write must not fail. The next write reports a broken LMDB.
+      // The entries are already durable, so their write must not fail. If LMDB is broken, the next write reports that.
     }
   }
 
-  /** The log as LMDB has it now, valid in this turn of the event loop; null: it has no commit. */
+  /**
+   * Returns the log as it is in the database now, or null if the log has no commits. The result is valid only in this
+   * turn of the event loop.
+   */
   read(): CommitLog | null {
-    const newest = this.#newest();
-    if (newest === null) return null;
-    const at = (number: number): LogPage | null => {
-      const page = readPage(this.#db, ringKey(number));
-      if (page?.name === newest.name && page.number === number) return page;
-      this.#reportPage(newest.name, number);
+    const newestPage = this.#readAndCheckNewestPage();
+    if (newestPage === null) return null;
+
+    const readOlderPage = (pageNumber: number): LogPage | null => {
+      const page = readPage(this.#db, getRingKey(pageNumber));
+      const isExpectedPage = page !== null && page.name === newestPage.name && page.number === pageNumber;
+      if (isExpectedPage) return page;
+
+      this.#reportDamagedPage(newestPage.name, pageNumber);
       return null;
     };
-    return new CommitLog({ newest, oldest: Math.max(0, newest.number - logPages), at });
+    const oldestPageNumber = Math.max(0, newestPage.number - STORAGE_OPTIONS.logPages);
+    return new CommitLog({ newest: newestPage, oldest: oldestPageNumber, at: readOlderPage });
   }
 
-  /** The writer replaces a damaged page silently. Then only the new name shows the damage. */
-  #newest(): LogPage | null {
+  /**
+   * Reads the newest page, and reports if the log has ended since the last read. A write silently replaces a damaged
+   * page with the first page of a new log, so a changed log name may be the only sign of the damage.
+   *
+   * @returns null if the page is missing or damaged
+   */
+  #readAndCheckNewestPage(): LogPage | null {
     const page = readPage(this.#db, LOG_KEY);
-    const name = page?.name ?? (this.#db.doesExist(LOG_KEY) ? 'damaged' : null);
-    const hasEnded = typeof this.#name === 'number' || name === 'damaged';
-    if (name !== this.#name && hasEnded) this.#reportEnd('its newest page is damaged');
-    this.#name = name;
+    const isDamaged = page === null && this.#db.doesExist(LOG_KEY);
+    const logName = isDamaged ? 'damaged' : (page?.name ?? null);
+
+    const hasNameChanged = logName !== this.#lastLogName;
+    const hadIntactLog = typeof this.#lastLogName === 'number';
+    if (hasNameChanged && (hadIntactLog || isDamaged)) this.#reportEndOfLog('its newest page is damaged');
+
+    this.#lastLogName = logName;
     return page;
   }
 
-  #reportEnd(reason: string): void {
+  #reportEndOfLog(reason: string): void {
     this.#logger?.error('the log of commits ends here; the next commit begins one with a new name', {
       reason,
     });
   }
 
-  #reportPage(log: number, page: number): void {
-    if (this.#reported.has(`${log}/${page}`)) return;
-    this.#reported.add(`${log}/${page}`);
-    this.#logger?.error('a page of the log of commits is damaged', { log, page });
+  #reportDamagedPage(logName: number, pageNumber: number): void {
+    const pageId = `${logName}/${pageNumber}`;
+    if (this.#reportedPages.has(pageId)) return;
+
+    this.#reportedPages.add(pageId);
+    this.#logger?.error('a page of the log of commits is damaged', { log: logName, page: pageNumber });
   }
 }
 
-/** @returns null when there is none, or it is damaged */
+/** Reads the log page under the key, or returns null if the page is missing or damaged. */
 function readPage(db: Database, key: number): LogPage | null {
-  const stored = db.get(key);
-  const bytes = stored === undefined ? null : checkedContent(key, stored);
-  return bytes === null ? null : decodePage(Buffer.from(bytes));
+  const storedValue = db.get(key);
+  if (storedValue === undefined) return null;
+
+  const content = checkedContent(key, storedValue);
+  return content === null ? null : decodePage(Buffer.from(content));
 }
 
-function ringKey(page: number): number {
-  return LOG_RING_KEY + (page % logPages);
+function getRingKey(pageNumber: number): number {
+  return LOG_RING_KEY + (pageNumber % STORAGE_OPTIONS.logPages);
 }

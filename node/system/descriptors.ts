@@ -1,35 +1,50 @@
 /**
- * Whether the process may open enough files to start, and how many client connections that allows. Without a free file
- * descriptor a node can open neither its store nor a thread, and the libraries below it crash without an explanation.
+ * Checks at start-up whether the process may open enough files, and computes how many client connections that limit
+ * allows. Without a free file descriptor, a node can open neither its database nor a thread, and the libraries that it
+ * uses crash without an explanation.
  */
 import { readFileSync } from 'node:fs';
 
 /**
- * A lone node has 29 descriptors open, or 36 with its threads and under writes (`ls /proc/<pid>/fd | wc -l`). Each
- * member takes about 3, and start-up briefly opens a few more.
+ * The number of file descriptors that a node needs for itself. A node that runs alone has 29 descriptors open, or 36
+ * while it runs its worker threads and handles writes (`ls /proc/<pid>/fd | wc -l`). Each other member of the cluster
+ * takes about 3 more, and start-up briefly opens a few more.
  */
-const NEEDED = 64;
-const CLIENTS_MIN = 16;
+const REQUIRED_DESCRIPTORS = 64;
+const MIN_CLIENT_CONNECTIONS = 16;
 
-/** @returns a one-line message if the limit is too low, else null */
-export function shortOfDescriptors(limit = descriptorLimit()): string | null {
-  if (limit >= NEEDED) return null;
-  const wayOut = 'raise the limit (ulimit -n, LimitNOFILE= in systemd, ulimits.nofile in compose)';
-  return `file descriptors: ${limit} allowed, about ${NEEDED} needed and 3 more for each member; ${wayOut}`;
+/**
+ * Checks that the process may open enough files to run a node.
+ *
+ * @returns a one-line message for the operator if the limit is too low, or null if the limit is sufficient
+ */
+export function shortOfDescriptors(limit = readDescriptorLimit()): string | null {
+  if (limit >= REQUIRED_DESCRIPTORS) return null;
+
+  const remedy = 'raise the limit (ulimit -n, LimitNOFILE= in systemd, ulimits.nofile in compose)';
+  return `file descriptors: ${limit} allowed, about ${REQUIRED_DESCRIPTORS} needed and 3 more for each member; ${remedy}`;
 }
 
-/** Clients get half of the descriptors that the node does not need itself. The rest is for members and the store. */
-export function connectionsFor(limit = descriptorLimit()): number {
-  return Math.max(CLIENTS_MIN, Math.floor((limit - NEEDED) / 2));
+/**
+ * Returns how many client connections the node may keep open. Clients get half of the descriptors that the node does
+ * not need for itself. The other half is left for the database and for connections to other members of the cluster.
+ */
+export function connectionsFor(limit = readDescriptorLimit()): number {
+  const spareDescriptors = limit - REQUIRED_DESCRIPTORS;
+  return Math.max(MIN_CLIENT_CONNECTIONS, Math.floor(spareDescriptors / 2));
 }
 
-/** Node raises the soft limit to the hard one at its start. */
-function descriptorLimit(): number {
+/**
+ * Returns the process's soft limit on open files, or infinity if the limit is unknown. There is no need to read the
+ * hard limit, because Node.js raises the soft limit to the hard limit when it starts.
+ */
+function readDescriptorLimit(): number {
   try {
-    const soft = /^Max open files\s+(\d+)/m.exec(readFileSync('/proc/self/limits', 'utf8'))?.[1];
-    return soft === undefined ? Number.POSITIVE_INFINITY : Number(soft);
+    const processLimits = readFileSync('/proc/self/limits', 'utf8');
+    const softLimit = /^Max open files\s+(\d+)/m.exec(processLimits)?.[1];
+    return softLimit === undefined ? Number.POSITIVE_INFINITY : Number(softLimit);
   } catch {
-    // Not Linux.
+    // The file /proc/self/limits exists only on Linux.
     return Number.POSITIVE_INFINITY;
   }
 }

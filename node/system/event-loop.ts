@@ -1,8 +1,11 @@
-/** Lets long work on the main thread give way to the event loop. */
-import { setImmediate as turn } from 'node:timers/promises';
+/** Lets a long task on the main thread pause between its steps, so that the node keeps responding to HTTP requests. */
+import { setImmediate as waitForNextTurn } from 'node:timers/promises';
 
-/** Lets waiting HTTP requests be answered. One turn of the event loop accepts a connection, the next reads it. */
+/**
+ * Pauses the caller so that the HTTP server can handle waiting requests. This takes two turns of the event loop: the
+ * first turn accepts a connection, and the second turn reads the request from it.
+ */
 export async function yieldToRequests(): Promise<void> {
-  await turn();
-  await turn();
+  await waitForNextTurn();
+  await waitForNextTurn();
 }

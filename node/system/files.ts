@@ -1,4 +1,7 @@
-/** Creates and replaces small files so that a full disk, a kill or a power loss leaves no half-written one. */
+/**
+ * Creates and replaces small files, such as keys, atomically. A full disk, a killed process or a power loss does not
+ * leave a half-written file behind.
+ */
 import { randomBytes } from 'node:crypto';
 import {
   chmodSync,
@@ -15,10 +18,18 @@ import {
 import { dirname } from 'node:path';
 import { codeOf } from '../errors.ts';
 
-/** Makes a directory's entries durable (fsync). */
+/** The error codes with which file systems report that they do not support hard links. */
+const LINKS_UNSUPPORTED_CODES = new Set(['EPERM', 'ENOTSUP', 'EOPNOTSUPP', 'ENOSYS', 'EMLINK', 'EINVAL']);
+/** The bits of a file's mode that grant the rights to read, write and execute. */
+const PERMISSION_BITS = 0o777;
+const OWNER_READ_ONLY = 0o400;
+const OWNER_READ_WRITE = 0o600;
+
+/** Flushes a directory's entries to disk (fsync), so that a new or renamed file survives a power loss. */
 export function flushDirectory(path: string): void {
   // Windows cannot open a directory, and does not need the flush.
   if (process.platform === 'win32') return;
+
   const descriptor = openSync(path, 'r');
   try {
     fsyncSync(descriptor);
@@ -27,65 +38,86 @@ export function flushDirectory(path: string): void {
   }
 }
 
-/** Replaces a file's content atomically, and keeps its owner and mode. @throws the system's error */
+/**
+ * Replaces a file's content atomically, and keeps the file's owner and permissions.
+ *
+ * @throws the operating system's error
+ */
 export function replaceFile(file: string, text: string): void {
-  const draft = `${file}.${randomBytes(8).toString('hex')}.tmp`;
+  const temporaryFile = `${file}.${randomBytes(8).toString('hex')}.tmp`;
   const { uid, gid, mode } = statSync(file);
+
   try {
-    writeFlushed(draft, text);
-    const own = statSync(draft);
-    if (own.uid !== uid || own.gid !== gid) chownSync(draft, uid, gid);
-    chmodSync(draft, mode & 0o777);
-    renameOver(draft, file, mode);
+    writeAndFlush(temporaryFile, text);
+
+    const temporaryStats = statSync(temporaryFile);
+    const hasDifferentOwner = temporaryStats.uid !== uid || temporaryStats.gid !== gid;
+    if (hasDifferentOwner) chownSync(temporaryFile, uid, gid);
+    chmodSync(temporaryFile, mode & PERMISSION_BITS);
+
+    replaceByRenaming(temporaryFile, file, mode);
   } finally {
-    rmSync(draft, { force: true });
+    rmSync(temporaryFile, { force: true });
   }
+
   flushDirectory(dirname(file));
 }
 
 /**
- * Creates a file that only its owner can read. It writes a draft, flushes it, and links it to its name. Unlike a
- * rename, a link never replaces an existing file.
+ * Creates a file that only its owner can read. The text is first written to a temporary file and flushed. A hard link
+ * then gives that file its final name. Unlike a rename, a link never replaces an existing file.
  *
- * @returns false if the file exists
- * @throws the system's error
+ * @returns true if the file was created, or false if it already exists
+ * @throws the operating system's error
  */
 export function createFile(file: string, text: string): boolean {
-  const draft = `${file}.${randomBytes(8).toString('hex')}.tmp`;
+  const temporaryFile = `${file}.${randomBytes(8).toString('hex')}.tmp`;
+
   try {
-    writeFlushed(draft, text);
-    linkSync(draft, file);
+    writeAndFlush(temporaryFile, text);
+    linkSync(temporaryFile, file);
   } catch (error) {
     if (codeOf(error) === 'EEXIST') return false;
-    if (!NO_LINKS.has(codeOf(error))) throw error;
-    if (!createInPlace(file, text)) return false;
+    if (!LINKS_UNSUPPORTED_CODES.has(codeOf(error))) throw error;
+
+    const isCreated = createInPlace(file, text);
+    if (!isCreated) return false;
   } finally {
-    rmSync(draft, { force: true });
+    rmSync(temporaryFile, { force: true });
   }
+
   flushDirectory(dirname(file));
   return true;
 }
 
-/** Windows refuses to replace a read-only file, such as a key with mode 0400, so that attribute is cleared first. */
-function renameOver(draft: string, file: string, mode: number): void {
-  if (process.platform !== 'win32') return renameSync(draft, file);
+/**
+ * Renames the temporary file so that it replaces `file`. Windows refuses to replace a read-only file, such as a key
+ * with mode 0400. On Windows, the file is therefore made writable first, and gets its mode back if the rename fails.
+ */
+function replaceByRenaming(temporaryFile: string, file: string, originalMode: number): void {
+  if (process.platform !== 'win32') {
+    renameSync(temporaryFile, file);
+    return;
+  }
 
-  chmodSync(file, 0o600);
+  chmodSync(file, OWNER_READ_WRITE);
   try {
-    renameSync(draft, file);
+    renameSync(temporaryFile, file);
   } catch (error) {
-    chmodSync(file, mode & 0o777);
+    chmodSync(file, originalMode & PERMISSION_BITS);
     throw error;
   }
 }
 
-/** Errors of file systems without hard links. */
-const NO_LINKS = new Set(['EPERM', 'ENOTSUP', 'EOPNOTSUPP', 'ENOSYS', 'EMLINK', 'EINVAL']);
-
-/** For such file systems. A kill in between leaves a partial file, which the next run refuses. */
+/**
+ * Writes a new file directly under its final name. This is the fallback for file systems without hard links. If the
+ * process is killed while it writes, a partial file remains, which the next run of the program rejects.
+ *
+ * @returns true if the file was created, or false if it already exists
+ */
 function createInPlace(file: string, text: string): boolean {
   try {
-    writeFlushed(file, text);
+    writeAndFlush(file, text);
     return true;
   } catch (error) {
     if (codeOf(error) === 'EEXIST') return false;
@@ -94,8 +126,9 @@ function createInPlace(file: string, text: string): boolean {
   }
 }
 
-function writeFlushed(file: string, text: string): void {
-  const descriptor = openSync(file, 'wx', 0o400);
+/** Writes a new read-only file and flushes it to disk. Throws EEXIST if the file already exists. */
+function writeAndFlush(file: string, text: string): void {
+  const descriptor = openSync(file, 'wx', OWNER_READ_ONLY);
   try {
     writeFileSync(descriptor, text);
     fsyncSync(descriptor);

@@ -1,41 +1,47 @@
-/** Two timers that Node lacks: one that repeats on a `Clock`, and one that pauses with the process. */
+/**
+ * Provides two timers that Node.js lacks. `repeat` runs the node's periodic tasks on an injected `Clock`, which tests
+ * can control. `setRunningTimeTimeout` is a timeout that pauses while the process is frozen.
+ */
 import type { Clock } from '../ports.ts';
 
 /**
- * Calls `run` repeatedly, with a pause of `everyMs` before each call.
+ * Calls `task` repeatedly, with a pause of `intervalMs` before each call.
  *
  * @returns a function that stops the calls
  */
-export function repeat(clock: Pick<Clock, 'after'>, everyMs: number, run: () => void): () => void {
-  let cancel: () => void;
-  const schedule = (): void => {
-    cancel = clock.after(everyMs, () => {
-      run();
-      schedule();
+export function repeat(clock: Pick<Clock, 'after'>, intervalMs: number, task: () => void): () => void {
+  let cancelNextCall: () => void;
+  const scheduleNextCall = (): void => {
+    cancelNextCall = clock.after(intervalMs, () => {
+      task();
+      scheduleNextCall();
     });
   };
-  schedule();
-  return () => cancel();
+
+  scheduleNextCall();
+  return () => cancelNextCall();
 }
 
-/** How often the elapsed time is checked, ms. */
-const CHECK_EVERY_MS = 50;
-/** The most that one turn of the event loop adds to the elapsed time, ms. */
-const TURN_MS_MAX = 100;
+/** How often `setRunningTimeTimeout` checks how much time has passed. */
+const CHECK_INTERVAL_MS = 50;
+/** The most time that one check counts. A longer gap between two checks means that the process could not run. */
+const MAX_COUNTED_GAP_MS = 100;
 
 /**
- * A timeout that counts only the time in which this process could run. It pauses while the process is frozen or gets no
- * CPU. It does not keep the process alive.
+ * Calls `onTimeout` after `timeoutMs`, counting only the time in which this process could run. The countdown pauses
+ * while the process is frozen or gets no CPU time. The timer does not keep the process alive.
  */
-export function afterAwakeMs(ms: number, run: () => void): void {
-  let leftMs = ms;
-  let checkedAt = performance.now();
+export function afterAwakeMs(timeoutMs: number, onTimeout: () => void): void {
+  let remainingMs = timeoutMs;
+  let lastCheckedAt = performance.now();
+
   const timer = setInterval(() => {
     const now = performance.now();
-    leftMs -= Math.min(now - checkedAt, TURN_MS_MAX);
-    checkedAt = now;
-    if (leftMs > 0) return;
+    remainingMs -= Math.min(now - lastCheckedAt, MAX_COUNTED_GAP_MS);
+    lastCheckedAt = now;
+    if (remainingMs > 0) return;
+
     clearInterval(timer);
-    run();
-  }, CHECK_EVERY_MS).unref();
+    onTimeout();
+  }, CHECK_INTERVAL_MS).unref();
 }

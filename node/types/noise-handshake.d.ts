@@ -1,12 +1,20 @@
-/** What we use of noise-handshake, which comes without types. */
+/**
+ * Declares the parts of the package noise-handshake that the node uses to encrypt HTTP requests between cluster
+ * members. The package implements the Noise protocol, and has no types of its own.
+ */
 declare module 'noise-handshake/dh.js' {
-  /** X25519, 32 bytes each. */
+  /** An X25519 key pair. Each key has 32 bytes. */
   export interface KeyPair {
     readonly publicKey: Uint8Array;
     readonly secretKey: Uint8Array;
   }
+
   const x25519: {
-    /** @param secretKey kept, not copied; default: a random one */
+    /**
+     * Creates a key pair from a secret key.
+     *
+     * @param secretKey the secret key, which the pair refers to without copying it. Default: a random key.
+     */
     readonly generateKeyPair: (secretKey?: Uint8Array) => KeyPair;
   };
   export default x25519;
@@ -15,12 +23,13 @@ declare module 'noise-handshake/dh.js' {
 declare module 'noise-handshake' {
   import type { default as x25519, KeyPair } from 'noise-handshake/dh.js';
 
-  /** One side of a handshake with ChaChaPoly and BLAKE2b. */
+  /** One side of a Noise handshake that uses the cipher ChaChaPoly and the hash function BLAKE2b. */
   export default class Noise {
-    /** the static public key of the other side; null before it has come */
+    /** The static public key of the remote side, or null until that key has been received. */
     readonly rs: Uint8Array | null;
-    /** the keys for sending and receiving; null before the last message */
+    /** The key for sending, or null until the last message of the handshake. */
     readonly tx: Uint8Array | null;
+    /** The key for receiving, or null until the last message of the handshake. */
     readonly rx: Uint8Array | null;
 
     constructor(
@@ -30,9 +39,13 @@ declare module 'noise-handshake' {
       options: { readonly psk?: Uint8Array; readonly curve?: typeof x25519 },
     );
     initialise(prologue: Uint8Array): void;
-    /** @returns the next message */
+    /** Returns the next handshake message to send to the remote side. */
     send(payload?: Uint8Array): Uint8Array;
-    /** Returns the payload. Throws for an invalid message, and the handshake cannot go on then. */
+    /**
+     * Processes a handshake message from the remote side, and returns its payload.
+     *
+     * @throws if the message is invalid. The handshake cannot continue after that.
+     */
     recv(message: Uint8Array): Uint8Array;
   }
 }

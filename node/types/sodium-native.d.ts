@@ -1,24 +1,44 @@
-/** What we use of sodium-native, which comes without types. Every buffer is filled or read in place. */
+/**
+ * Declares the parts of the package sodium-native (bindings for the cryptography library libsodium) that the node uses.
+ * The package has no types of its own. Its functions write their results into buffers that the caller provides.
+ */
 declare module 'sodium-native' {
   const sodium: {
-    /** Fills a 32-byte public and a 64-byte secret key from a 32-byte seed. */
+    /** Derives an Ed25519 key pair from a 32-byte seed. Fills `publicKey` (32 bytes) and `secretKey` (64 bytes). */
     crypto_sign_seed_keypair(publicKey: Uint8Array, secretKey: Uint8Array, seed: Uint8Array): void;
-    /** Fills 64 bytes of signature. */
+
+    /** Signs the message, and writes the 64-byte signature into `signature`. */
     crypto_sign_detached(signature: Uint8Array, message: Uint8Array, secretKey: Uint8Array): void;
-    /** Refuses small-order keys and non-canonical signatures, unlike OpenSSL. */
-    crypto_sign_verify_detached(signature: Uint8Array, message: Uint8Array, publicKey: Uint8Array): boolean;
+
     /**
-     * XSalsa20 piece by piece: `state` has STATEBYTES, the nonce 24, the key 32; input and output are as long as each
-     * other.
+     * Returns whether the signature is valid. Unlike OpenSSL, this function rejects small-order keys and non-canonical
+     * signatures.
      */
+    crypto_sign_verify_detached(signature: Uint8Array, message: Uint8Array, publicKey: Uint8Array): boolean;
+
+    /** The size in bytes of the `state` buffer of the XSalsa20 stream cipher. */
     readonly crypto_stream_xor_STATEBYTES: number;
+
+    /** Starts an XSalsa20 stream in `state`. The nonce has 24 bytes, and the key has 32 bytes. */
     crypto_stream_xor_init(state: Uint8Array, nonce: Uint8Array, key: Uint8Array): void;
+
+    /** Encrypts or decrypts the next piece of the stream. `output` must be as long as `input`. */
     crypto_stream_xor_update(state: Uint8Array, output: Uint8Array, input: Uint8Array): void;
-    /** Fills the X25519 public key of a secret key. */
+
+    /** Computes the X25519 public key of a secret key, and writes it into `publicKey`. */
     crypto_scalarmult_base(publicKey: Uint8Array, secretKey: Uint8Array): void;
-    /** Fills 32 bytes of X25519. Throws when the public key is of small order. */
+
+    /**
+     * Computes the 32-byte X25519 shared secret, and writes it into `shared`.
+     *
+     * @throws if the public key is of small order
+     */
     crypto_scalarmult(shared: Uint8Array, secretKey: Uint8Array, publicKey: Uint8Array): void;
-    /** ChaCha20-Poly1305 of RFC 8439: `encrypted` is 16 bytes longer than `plain`, the nonce has 12 bytes. */
+
+    /**
+     * Encrypts `plain` with ChaCha20-Poly1305 (RFC 8439), and writes the result into `encrypted`, which must be 16
+     * bytes longer than `plain`. The nonce has 12 bytes.
+     */
     crypto_aead_chacha20poly1305_ietf_encrypt(
       encrypted: Uint8Array,
       plain: Uint8Array,
@@ -27,7 +47,12 @@ declare module 'sodium-native' {
       nonce: Uint8Array,
       key: Uint8Array,
     ): number;
-    /** Throws when the bytes were changed, or encrypted under another key. */
+
+    /**
+     * Decrypts `encrypted`, and writes the result into `plain`.
+     *
+     * @throws if the bytes have been changed, or were encrypted with another key
+     */
     crypto_aead_chacha20poly1305_ietf_decrypt(
       plain: Uint8Array,
       secretNonce: null,

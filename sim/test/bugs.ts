@@ -23,22 +23,22 @@ export const saysP2pWhileUp: SourceEdit = {
 
 export const swallowsSiblings: SourceEdit = {
   point: 'remove-replaced',
-  code: (it) => `${it} for (const gone of this.#store.live(record.key).slice(1)) this.#forget(gone.id);`,
+  code: (it) => `${it} for (const gone of this.#store.beforeChange(record.key).slice(1)) this.#removeById(gone.id);`,
 };
 
 export const lastWriterWins: SourceEdit = {
   point: 'find-replaced',
   code: () => `
-    const isOlder = live.some((record) => compareRecords(record, incoming) > 0);
-    if (isOlder) return { outcome: 'covered', live, removed: [] };
-    const removed = live;`,
+    const isOlder = liveRecords.some((record) => compareRecords(record, incoming) > 0);
+    if (isOlder) return { outcome: 'covered', live: liveRecords, removed: [] };
+    const removed = liveRecords;`,
 };
 
 export const prefersOwn: SourceEdit = {
   point: 'is-incoming-covered',
   code: () => `
-    const isNew = live.some((record) => isCovered(record, incoming));
-    if (live.length > 0 && !isNew) return { outcome: 'covered', live, removed: [] };`,
+    const isNew = liveRecords.some((record) => isCovered(record, incoming));
+    if (liveRecords.length > 0 && !isNew) return { outcome: 'covered', live: liveRecords, removed: [] };`,
 };
 
 export const mergesNoAnswer: SourceEdit = {

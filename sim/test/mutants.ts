@@ -68,14 +68,14 @@ export const MUTANTS: readonly Mutant[] = [
   {
     name: 'uses sequences again after a restore',
     point: 'first-sequence',
-    code: () => 'return wallMs < 0 ? 0 : last;',
+    code: () => 'return wallMs < 0 ? 0 : lastSequence;',
     seedsMax: 20,
     broken: ['P1'],
   },
   {
     name: 'replaces the writes that it forgot in a restore',
     point: 'join-ranges',
-    code: () => 'const joins = last?.author === author;',
+    code: () => 'const canJoin = hasSameAuthor;',
     seedsMax: 30,
     broken: ['P5'],
   },
@@ -86,7 +86,7 @@ export const MUTANTS: readonly Mutant[] = [
     name: 'keeps what was replaced as a sibling',
     point: 'context-covers',
     code: () =>
-      'return !isBlind(by, record) && by.context.every((one) => one.sequence !== record.dot.sequence);',
+      'return isDotInContext(record, successor) && successor.context.every((r) => r.sequence !== record.dot.sequence);',
     seedsMax: 10,
     broken: ['P5'],
   },
@@ -123,7 +123,7 @@ export const MUTANTS: readonly Mutant[] = [
   {
     name: 'never returns to P2P',
     point: 'wait-before-return',
-    code: () => "if (isReturning) return 'HTTP';",
+    code: () => "if (isFailback) return 'HTTP';",
     seedsMax: 10,
     broken: ['P3'],
   },
@@ -175,7 +175,7 @@ export const MUTANTS: readonly Mutant[] = [
   {
     name: 'takes stamps from any future',
     point: 'is-too-far-ahead',
-    code: () => 'return stamp.wallMs > wallMs + aheadMaxMs * 1e9;',
+    code: () => 'return timestamp.wallMs > wallMs + maxLeadMs * 1e9;',
     seedsMax: 75,
     broken: ['P5'],
   },
@@ -197,7 +197,7 @@ export const MUTANTS: readonly Mutant[] = [
   {
     name: 'stamps by the wall clock alone',
     point: 'tick-with-wall-clock',
-    code: () => 'if (wallMs !== last.wallMs) return { wallMs, counter: 0 };',
+    code: () => 'if (wallMs !== clock.wallMs) return { wallMs, counter: 0 };',
     seedsMax: 10,
     broken: ['P5'],
   },
@@ -225,7 +225,7 @@ export const MUTANTS: readonly Mutant[] = [
   {
     name: 'ends a time-to-live early',
     point: 'time-of-expiry',
-    code: () => 'const nowMs = Math.min(step.wallMs, agreed) + 900;',
+    code: () => 'const nowMs = Math.min(step.wallMs, clusterTimeMs) + 900;',
     seedsMax: 10,
     broken: ['P1'],
   },

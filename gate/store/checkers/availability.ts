@@ -1,9 +1,12 @@
 /**
- * A running node answers reads and writes, even when it is cut off from all others. The checker follows the plain
- * writes and reads of the set workload, and looks for the longest time in which none succeeded on a node. A starved
- * machine explains silence, but not refusals, so these have a tighter limit. Time in which the lab itself had stopped
- * the node, slowed it or filled its disk does not count. Nor does time in which a node that has lost its store cannot
- * reach the members that refill it.
+ * Checks that a running node serves reads and writes, even when it is cut off from all other nodes.
+ *
+ * The checker looks at the reads and writes of the keys that are written only once (../unique-facts.ts), except for
+ * writes that wait for other nodes. For each node, it finds the gaps in which no such call succeeded. An overloaded
+ * machine can explain a missing response but not an error response, so error responses have a tighter time limit.
+ *
+ * Two kinds of time do not count. The first is time in which a fault has stopped the node, slowed it down or filled its
+ * disk. The second is time in which a node that has lost its store cannot reach the nodes that would refill the store.
  */
 import { CallTracker, createFinding, LAB_EVENTS, requireCoverage } from 'aethel-chaos/plugin';
 import type { Checker, CheckerState, Finding, Op, Violation } from 'aethel-chaos/plugin';
@@ -17,108 +20,137 @@ export const availability: Checker = {
   name: 'availability',
   category: 'timing',
   claim: 'every running node accepts reads and writes',
-  begin: (nodes) => new Availability(nodes),
+  begin: (nodes) => new AvailabilityCheck(nodes),
 };
 
-/** For how long a node may refuse the tries of one call. */
-const REFUSED_MS_MAX = 500;
-/** Shorter gaps are not kept. */
-const SHORT_MS = 100;
+/** For how long a node may respond to the retries of one call with 5xx errors. */
+const MAX_REFUSAL_MS = 500;
+/** A gap of at most this length that ends with a success is not stored. */
+const MAX_IGNORED_GAP_MS = 100;
 
-type Kind = 'reads' | 'writes';
+type OperationKind = 'reads' | 'writes';
 
-/** A time without success in which a client tried. */
+/** An interval in which a client sent requests of one kind to a node without success. */
 interface Gap {
-  readonly kind: Kind;
-  readonly how: 'no' | 'refused';
+  readonly kind: OperationKind;
+  /**
+   * `refused` means that the node responded with 5xx errors. `no` means that no call succeeded, for whatever reason.
+   */
+  readonly symptom: 'no' | 'refused';
   readonly node: string;
   readonly from: number;
   readonly to: number;
 }
 
-class Availability implements CheckerState {
-  readonly #windows = new FaultWindows();
+class AvailabilityCheck implements CheckerState {
+  readonly #faultWindows = new FaultWindows();
+  /** Measures time without the periods in which the machine lacked CPU time. */
   readonly #clock = new UnstarvedClock();
   readonly #nodeCount: number;
   readonly #calls = new CallTracker();
-  /** by kind and node: the failures since the last success */
-  readonly #open = new Map<string, Gap>();
-  readonly #gaps: Gap[] = [];
-  /** nodes that have acknowledged no write */
-  readonly #idle: Set<string>;
-  #hasRead = false;
+  /** The gaps that no success has ended yet, by kind of operation and node. */
+  readonly #openGaps = new Map<string, Gap>();
+  readonly #closedGaps: Gap[] = [];
+  readonly #nodesWithoutSuccessfulWrite: Set<string>;
+  #hasSuccessfulRead = false;
   #backend = '';
 
   constructor(nodes: readonly string[]) {
-    this.#idle = new Set(nodes);
+    this.#nodesWithoutSuccessfulWrite = new Set(nodes);
     this.#nodeCount = nodes.length;
   }
 
   add(op: Op): void {
-    this.#windows.add(op);
+    this.#faultWindows.add(op);
     this.#clock.add(op);
     if (LAB_EVENTS.run.is(op)) this.#backend = op.value.backend;
+
     const call = this.#calls.add(op);
-    if (!STORE.read.is(call) && !(STORE.write.is(call) && call.input.w === undefined)) return;
-    if (!call.input.key.startsWith(FACT_PREFIX)) return;
-    const kind = call.f === STORE.read.f ? 'reads' : 'writes';
-    const { node, invokedAt: at } = call;
-    const refused = call.output?.refused;
-    const place = `${kind} ${node}`;
-    const gap: Gap = { kind, how: 'no', node, from: this.#open.get(place)?.from ?? at, to: op.time };
-    if (refused !== undefined) this.#gaps.push({ ...gap, how: 'refused', from: refused[0], to: refused[1] });
-    if (call.outcome !== 'ok') return void this.#open.set(place, gap);
-    this.#open.delete(place);
-    if (gap.to - gap.from > SHORT_MS) this.#gaps.push(gap);
-    if (kind === 'writes') this.#idle.delete(node);
-    else this.#hasRead = true;
+    if (!STORE.read.is(call) && !STORE.write.is(call)) return;
+    const waitsForOtherNodes = STORE.write.is(call) && call.input.w !== undefined;
+    if (waitsForOtherNodes || !call.input.key.startsWith(FACT_PREFIX)) return;
+
+    const { node, invokedAt } = call;
+    const kind = STORE.read.is(call) ? 'reads' : 'writes';
+    const gapKey = `${kind} ${node}`;
+    const gapStart = this.#openGaps.get(gapKey)?.from ?? invokedAt;
+    const gap: Gap = { kind, symptom: 'no', node, from: gapStart, to: op.time };
+
+    const refusalInterval = call.output?.refused;
+    if (refusalInterval !== undefined) {
+      const [from, to] = refusalInterval;
+      this.#closedGaps.push({ ...gap, symptom: 'refused', from, to });
+    }
+
+    if (call.outcome !== 'ok') {
+      this.#openGaps.set(gapKey, gap);
+      return;
+    }
+
+    this.#openGaps.delete(gapKey);
+    if (gap.to - gap.from > MAX_IGNORED_GAP_MS) this.#closedGaps.push(gap);
+    if (kind === 'writes') this.#nodesWithoutSuccessfulWrite.delete(node);
+    else this.#hasSuccessfulRead = true;
   }
 
   evaluate(): Finding {
-    const answerMs = computeBudgetLimitMs(BUDGETS_MS.response, this.#backend, this.#nodeCount);
-    const longest = { reads: 0, writes: 0 };
+    const responseLimitMs = computeBudgetLimitMs(BUDGETS_MS.response, this.#backend, this.#nodeCount);
+    const allGaps = [...this.#closedGaps, ...this.#openGaps.values()];
+    const unexcusedGaps = allGaps.flatMap((gap) => this.#removeExcusedTime(gap, responseLimitMs));
+
+    const longestGapMs = { reads: 0, writes: 0 };
     const violations: Violation[] = [];
-    for (const gap of [...this.#gaps, ...this.#open.values()].flatMap((one) =>
-      this.#unexcused(one, answerMs),
-    )) {
-      const { kind, how, node, from, to } = gap;
-      const ms = Math.round(to - from);
-      longest[kind] = Math.max(longest[kind], ms);
-      if (how === 'no' ? this.#clock.exceedsLimit(from, to, answerMs) : ms > REFUSED_MS_MAX)
-        violations.push({ what: `${describe(gap)} for ${ms} ms`, at: from, node });
+    for (const gap of unexcusedGaps) {
+      const { kind, symptom, node, from, to } = gap;
+      const durationMs = Math.round(to - from);
+      longestGapMs[kind] = Math.max(longestGapMs[kind], durationMs);
+
+      const isTooLong =
+        symptom === 'refused'
+          ? durationMs > MAX_REFUSAL_MS
+          : this.#clock.exceedsLimit(from, to, responseLimitMs);
+      if (isTooLong) violations.push({ what: `${describeGap(gap)} for ${durationMs} ms`, at: from, node });
     }
-    const numbers = { unavailable_reads_ms_max: longest.reads, unavailable_writes_ms_max: longest.writes };
-    const finding = requireCoverage(
-      createFinding(
-        violations,
-        `longest gap on running nodes: ${longest.reads} ms without reads, ${longest.writes} ms without writes`,
-        numbers,
-      ),
-      [this.#idle.size === 0 && this.#hasRead, 'a write on every node, and a read'],
-    );
+
+    const { reads: readGapMs, writes: writeGapMs } = longestGapMs;
+    const summary = `longest gap on running nodes: ${readGapMs} ms without reads, ${writeGapMs} ms without writes`;
+    const measurements = { unavailable_reads_ms_max: readGapMs, unavailable_writes_ms_max: writeGapMs };
+    const hasEnoughCalls = this.#nodesWithoutSuccessfulWrite.size === 0 && this.#hasSuccessfulRead;
+    const finding = requireCoverage(createFinding(violations, summary, measurements), [
+      hasEnoughCalls,
+      'a write on every node, and a read',
+    ]);
     return this.#clock.annotateFinding(finding);
   }
 
-  /** Removes the times in which a fault excused the node. After each, it may need the time of an answer to catch up. */
-  #unexcused(gap: Gap, aftermathMs: number): readonly Gap[] {
-    const windows = this.#windows.all;
-    const excused = [
+  /**
+   * Returns the parts of the gap during which no fault excused the node.
+   *
+   * @param catchUpMs For how long the node remains excused after such a fault has ended.
+   */
+  #removeExcusedTime(gap: Gap, catchUpMs: number): readonly Gap[] {
+    const windows = this.#faultWindows.all;
+    const excusedIntervals = [
       ...listExcusingFaults(windows, gap.node, gap.kind),
       ...findRefillDelays(windows, gap.node),
     ];
-    return excused.reduce<readonly Gap[]>(
-      (left, { begunAt, goneAt }) =>
-        left.flatMap((one) => {
-          const to = Math.min(one.to, begunAt);
-          const from = Math.max(one.from, goneAt + aftermathMs);
-          return [...(one.from < to ? [{ ...one, to }] : []), ...(from < one.to ? [{ ...one, from }] : [])];
-        }),
-      [gap],
-    );
+
+    let remainingParts = [gap];
+    for (const { begunAt, goneAt } of excusedIntervals) {
+      remainingParts = remainingParts.flatMap((part) => subtractInterval(part, begunAt, goneAt + catchUpMs));
+    }
+    return remainingParts;
   }
 }
 
-function describe({ how, kind, node }: Pick<Gap, 'how' | 'kind' | 'node'>): string {
+/** Returns the non-empty parts of the gap that lie before and after the interval. */
+function subtractInterval(gap: Gap, intervalStart: number, intervalEnd: number): readonly Gap[] {
+  const partBefore = { ...gap, to: Math.min(gap.to, intervalStart) };
+  const partAfter = { ...gap, from: Math.max(gap.from, intervalEnd) };
+  return [partBefore, partAfter].filter((part) => part.from < part.to);
+}
+
+function describeGap({ symptom, kind, node }: Gap): string {
   const request = kind === 'reads' ? 'read' : 'write';
-  return how === 'no' ? `no successful ${request} on ${node}` : `${node} refused a ${request}`;
+  return symptom === 'no' ? `no successful ${request} on ${node}` : `${node} refused a ${request}`;
 }

@@ -1,60 +1,88 @@
 /**
- * P2: the nodes converge. After the clients have stopped, all nodes have one root at the same moment, and all have the
- * same values in the same order. Later roots may differ, because each node purges tombstones by itself.
+ * Checks that the nodes converge (guarantee P2 in docs/DESIGN.md). After the clients have stopped, all nodes must have
+ * the same Merkle root at some moment, and their final states must have the same values with the same conflict winners.
+ *
+ * The roots in the final states may differ again, because each node purges its tombstones (the records of deletes) on
+ * its own schedule.
  */
 import { hash } from 'node:crypto';
 import { createFinding, LAB_EVENTS, requireCoverage } from 'aethel-chaos/plugin';
-import type { Checker, CheckerState, Finding, Op } from 'aethel-chaos/plugin';
+import type { Checker, CheckerState, Finding, Op, Violation } from 'aethel-chaos/plugin';
 import { isReserved } from '../../../node/protocol/state/reserved.ts';
 import { LATTICE_EVENTS } from '../../observations.ts';
+import type { FinalEntry } from '../../observations.ts';
 
 export const convergence: Checker = {
   name: 'convergence',
   claim: 'all nodes end with one root and the same values',
   promises: ['P2'],
-  begin: (nodes) => new Convergence(nodes),
+  begin: (nodes) => new ConvergenceCheck(nodes),
 };
 
-class Convergence implements CheckerState {
+interface FinalState {
+  readonly root: string;
+  /** A hash over the ids of all records that have a value. Values with a time-to-live are left out. */
+  readonly valuesHash: string;
+}
+
+class ConvergenceCheck implements CheckerState {
   readonly #nodes: readonly string[];
-  readonly #finals = new Map<string, { readonly root: string; readonly values: string }>();
-  readonly #marks = new Set<string>();
-  /** of the node that is being read */
-  #values: string[] = [];
+  readonly #finalStatesByNode = new Map<string, FinalState>();
+  /** The milestones that the run has reached, such as `recovered` and `converged`. */
+  readonly #milestones = new Set<string>();
+  /**
+   * The record ids of each key, joined into one string per key. The history has the final state of one node after the
+   * other, and this list belongs to the current node.
+   */
+  #currentRecordIds: string[] = [];
 
   constructor(nodes: readonly string[]) {
     this.#nodes = nodes;
   }
 
   add(op: Op): void {
-    if (LAB_EVENTS.mark.is(op)) this.#marks.add(op.value);
-    for (const { key, records } of LATTICE_EVENTS.entries.is(op) ? op.value : []) {
-      const ids = records
-        .filter(({ value, expiry }) => value !== null && expiry !== true)
-        .map(({ id }) => id);
-      if (ids.length > 0 && !isReserved(key)) this.#values.push(ids.join());
+    if (LAB_EVENTS.mark.is(op)) this.#milestones.add(op.value);
+    if (LATTICE_EVENTS.entries.is(op)) {
+      for (const entry of op.value) this.#addEntry(entry);
     }
-    if (!LATTICE_EVENTS.final.is(op)) return;
-    this.#finals.set(op.node, {
-      root: op.value.root,
-      values: hash('sha256', this.#values.toSorted().join(' ')),
-    });
-    this.#values = [];
+    if (LATTICE_EVENTS.final.is(op)) this.#completeNode(op.node, op.value.root);
   }
 
   evaluate(): Finding {
-    const finals = [...this.#finals.values()];
-    const differ = (part: 'root' | 'values'): boolean => new Set(finals.map((one) => one[part])).size > 1;
-    const isUnlike = differ('values') || (differ('root') && !this.#marks.has('converged'));
-    const roots = [...this.#finals].map(([node, { root }]) => `${node} ${root.slice(0, 12)}`).join(', ');
-    const violations = isUnlike
-      ? [{ what: `the nodes end with different states: ${roots}`, at: null, node: null }]
-      : [];
-    const unread = this.#nodes.filter((node) => !this.#finals.has(node));
+    const finalStates = [...this.#finalStatesByNode.values()];
+    const doValuesDiffer = new Set(finalStates.map(({ valuesHash }) => valuesHash)).size > 1;
+    const doRootsDiffer = new Set(finalStates.map(({ root }) => root)).size > 1;
+    const wereRootsEqualEarlier = this.#milestones.has('converged');
+
+    const violations: Violation[] = [];
+    if (doValuesDiffer || (doRootsDiffer && !wereRootsEqualEarlier)) {
+      const roots = [...this.#finalStatesByNode].map(([node, { root }]) => `${node} ${root.slice(0, 12)}`);
+      violations.push({
+        what: `the nodes end with different states: ${roots.join(', ')}`,
+        at: null,
+        node: null,
+      });
+    }
+
+    const unreadNodes = this.#nodes.filter((node) => !this.#finalStatesByNode.has(node));
     return requireCoverage(
-      createFinding(violations, `final states of ${finals.length} nodes compared`),
-      [unread.length === 0, `no final read of ${unread.join(', ')}`],
-      [this.#marks.has('recovered'), 'a recovery from a fault'],
+      createFinding(violations, `final states of ${finalStates.length} nodes compared`),
+      [unreadNodes.length === 0, `no final read of ${unreadNodes.join(', ')}`],
+      [this.#milestones.has('recovered'), 'a recovery from a fault'],
     );
+  }
+
+  #addEntry({ key, records }: FinalEntry): void {
+    const permanentValues = records.filter(({ value, expiry }) => value !== null && expiry !== true);
+    // Reserved keys hold the nodes' internal data.
+    if (permanentValues.length === 0 || isReserved(key)) return;
+
+    this.#currentRecordIds.push(permanentValues.map(({ id }) => id).join());
+  }
+
+  #completeNode(node: string, root: string): void {
+    const valuesHash = hash('sha256', this.#currentRecordIds.toSorted().join(' '));
+    this.#finalStatesByNode.set(node, { root, valuesHash });
+    this.#currentRecordIds = [];
   }
 }

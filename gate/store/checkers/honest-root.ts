@@ -1,8 +1,10 @@
 /**
- * P8: a root means something. The checker computes each node's final root from its live records, tombstones included.
- * The node must sign that root, report it everywhere, and list exactly those records.
+ * Checks that each node's Merkle root matches the node's data (guarantee P8 in docs/DESIGN.md). The checker recomputes
+ * the root from all records in the node's final state, including tombstones (the records of deletes). The node must
+ * have signed that root, must report it on every endpoint, and must list exactly those records.
  *
- * The hashes follow docs/reference/protocol.md and use none of the node's code, which would hide its own bugs.
+ * The hashing follows docs/reference/protocol.md. It uses none of the node's code, because a bug in that code would
+ * then go unnoticed.
  */
 import { hash } from 'node:crypto';
 import { createFinding, requireCoverage } from 'aethel-chaos/plugin';
@@ -15,94 +17,159 @@ export const honestRoot: Checker = {
   name: 'honest-root',
   claim: "every node's root matches its entries",
   promises: ['P8'],
-  begin: (nodes) => new HonestRoot(nodes),
+  begin: (nodes) => new HonestRootCheck(nodes),
 };
 
-const BUCKET_MAX = 16;
-const DIGITS = '0123456789abcdef';
+/** A subtree of the Merkle trie with at most this many leaves is hashed as one bucket, without further branching. */
+const MAX_BUCKET_SIZE = 16;
+/** The number of hexadecimal digits in the hash of a key. Each digit selects a branch of the trie. */
+const PATH_LENGTH = 64;
+const HEX_DIGITS = '0123456789abcdef';
+const MAX_REPORTED_KEYS = 100;
 
-class HonestRoot implements CheckerState {
-  readonly #unread: Set<string>;
+class HonestRootCheck implements CheckerState {
+  readonly #uncheckedNodes: Set<string>;
   readonly #violations: Violation[] = [];
-  /** of the node that is being read: the entries of its trie in hex, its keys with a value, and those listed wrongly */
+  #maxLeafCount = 0;
+
+  // The history has the final state of one node after the other. The following fields describe the current node.
+
+  /** The leaves of the node's Merkle trie, in hexadecimal. */
   #leaves: string[] = [];
-  #size = 0;
-  #unlisted: string[] = [];
-  #keys = 0;
+  /** The number of keys that have a value. */
+  #keyCount = 0;
+  /** The keys whose entry in the node's listing does not match their records. */
+  #wronglyListedKeys: string[] = [];
 
   constructor(nodes: readonly string[]) {
-    this.#unread = new Set(nodes);
+    this.#uncheckedNodes = new Set(nodes);
   }
 
   add(op: Op): void {
-    if (LATTICE_EVENTS.entries.is(op)) for (const entry of op.value) this.#addEntry(entry);
-    if (LATTICE_EVENTS.final.is(op)) this.#judge(op);
+    if (LATTICE_EVENTS.entries.is(op)) {
+      for (const entry of op.value) this.#addEntry(entry);
+    }
+    if (LATTICE_EVENTS.final.is(op)) {
+      this.#checkNode(op);
+      this.#resetForNextNode();
+    }
   }
 
   evaluate(): Finding {
     return requireCoverage(
-      createFinding(this.#violations, `roots of up to ${this.#keys} keys recomputed`),
-      [this.#unread.size === 0, `no final read of ${[...this.#unread].join(', ')}`],
-      [this.#keys > 0, 'a write that must survive'],
+      createFinding(this.#violations, `roots of up to ${this.#maxLeafCount} keys recomputed`),
+      [this.#uncheckedNodes.size === 0, `no final read of ${[...this.#uncheckedNodes].join(', ')}`],
+      [this.#maxLeafCount > 0, 'a write that must survive'],
     );
   }
 
-  #addEntry({ key, records, listed }: FinalEntry): void {
-    if (records.length > 0)
-      this.#leaves.push(
-        leafOf(
-          key,
-          records.map(({ id }) => id),
-        ),
-      );
-    // The tombstone of an expiry takes no part in a conflict.
-    const shown = records.filter(({ value, expiry }) => value !== null || expiry !== true);
-    const hasValue = !isReserved(key) && typeof shown[0]?.value === 'string';
-    if (hasValue) this.#size += 1;
-    const wanted = hasValue ? [[shown.map(({ value }) => value), shown.length > 1, versionOf(shown)]] : [];
-    const found = listed.map(({ values, conflict, version }) => [values, conflict, version]);
-    if (JSON.stringify(found) !== JSON.stringify(wanted)) this.#unlisted.push(key);
+  #addEntry({ key, records, listed: listedEntries }: FinalEntry): void {
+    const recordIds = records.map(({ id }) => id);
+    if (recordIds.length > 0) this.#leaves.push(encodeLeaf(key, recordIds));
+
+    // The tombstone of an expired value takes no part in a conflict. The first of the other records is the winner.
+    const visibleRecords = records.filter((record) => !isExpiryTombstone(record));
+    const isWinnerAValue = typeof visibleRecords[0]?.value === 'string';
+    // Reserved keys hold the nodes' internal data, and are neither counted nor listed.
+    const hasValue = !isReserved(key) && isWinnerAValue;
+    if (hasValue) this.#keyCount += 1;
+
+    const expectedListing = hasValue ? [computeListedEntry(visibleRecords)] : [];
+    const actualListing = listedEntries.map(({ values, conflict, version }) => ({
+      values,
+      conflict,
+      version,
+    }));
+    if (JSON.stringify(actualListing) !== JSON.stringify(expectedListing)) this.#wronglyListedKeys.push(key);
   }
 
-  #judge({ node, time: at, value }: InferOp<typeof LATTICE_EVENTS.final>): void {
-    const { root, size, told, counts, isSteady } = value;
-    const object = (what: string): void => void this.#violations.push({ what, at, node });
-    const computed = digestOf(this.#leaves.toSorted(), 0);
-    // Answers from different moments cannot be compared.
-    const other = [root, ...(isSteady ? told : [])].find((one) => one !== computed);
-    if (other !== undefined) object(`${node} reports root ${other}, but its records have root ${computed}`);
-    const wrong = [size, ...(isSteady ? counts : [])].find((count) => count !== this.#size);
-    if (wrong !== undefined) object(`${node} reports ${wrong} keys, but has ${this.#size}`);
-    if (isSteady) {
-      for (const key of this.#unlisted.slice(0, 100))
-        object(`${node} lists ${key} otherwise than its records say`);
-      this.#unread.delete(node);
+  #checkNode({ node, time, value: summary }: InferOp<typeof LATTICE_EVENTS.final>): void {
+    const {
+      root: signedRoot,
+      size: signedKeyCount,
+      told: otherRoots,
+      counts: otherKeyCounts,
+      isSteady,
+    } = summary;
+    const addViolation = (description: string): void => {
+      this.#violations.push({ what: description, at: time, node });
+    };
+
+    // The records and the signed figures come from one backup. The node's other responses are comparable with that
+    // backup only if the state was steady, which means that it did not change while it was being read.
+    const reportedRoots = isSteady ? [signedRoot, ...otherRoots] : [signedRoot];
+    const reportedKeyCounts = isSteady ? [signedKeyCount, ...otherKeyCounts] : [signedKeyCount];
+
+    const computedRoot = computeSubtreeHash(this.#leaves.toSorted(), 0);
+    const wrongRoot = reportedRoots.find((root) => root !== computedRoot);
+    if (wrongRoot !== undefined) {
+      addViolation(`${node} reports root ${wrongRoot}, but its records have root ${computedRoot}`);
     }
-    this.#keys = Math.max(this.#keys, this.#leaves.length);
-    [this.#leaves, this.#size, this.#unlisted] = [[], 0, []];
+
+    const wrongKeyCount = reportedKeyCounts.find((count) => count !== this.#keyCount);
+    if (wrongKeyCount !== undefined)
+      addViolation(`${node} reports ${wrongKeyCount} keys, but has ${this.#keyCount}`);
+
+    if (isSteady) {
+      for (const key of this.#wronglyListedKeys.slice(0, MAX_REPORTED_KEYS)) {
+        addViolation(`${node} lists ${key} otherwise than its records say`);
+      }
+      this.#uncheckedNodes.delete(node);
+    }
+    this.#maxLeafCount = Math.max(this.#maxLeafCount, this.#leaves.length);
+  }
+
+  #resetForNextNode(): void {
+    this.#leaves = [];
+    this.#keyCount = 0;
+    this.#wronglyListedKeys = [];
   }
 }
 
-function leafOf(key: string, ids: readonly string[]): string {
-  const count = ids.length.toString(16).padStart(4, '0');
-  return hash('sha256', `aethel/path/v1\0${key}`, 'hex') + count + ids.toSorted().join('');
+function isExpiryTombstone({ value, expiry }: FinalEntry['records'][number]): boolean {
+  return value === null && expiry === true;
 }
 
-/** @param leaves sorted, with the same first `depth` digits */
-function digestOf(leaves: readonly string[], depth: number): string {
-  const childOf = (digit: string): string =>
-    digestOf(
-      leaves.filter((leaf) => leaf[depth] === digit),
-      depth + 1,
-    );
-  // Only a key that is there many times can reach the last digit.
-  const isBucket = leaves.length <= BUCKET_MAX || depth === 64;
-  const text = isBucket ? `00${leaves.join('')}` : `01${Array.from(DIGITS, childOf).join('')}`;
-  return hash('sha256', Buffer.from(text, 'hex'), 'hex');
+/** Returns what a listing must show for a key with these records. */
+function computeListedEntry(records: FinalEntry['records']) {
+  return {
+    values: records.map(({ value }) => value),
+    conflict: records.length > 1,
+    version: computeVersion(records),
+  };
 }
 
-/** The id of the only record, or a hash over all ids of a conflict. */
-function versionOf(records: FinalEntry['records']): string | undefined {
+/** A key's version is the id of its only record or, in a conflict, a hash over the ids of all its records. */
+function computeVersion(records: FinalEntry['records']): string | undefined {
   const ids = records.map(({ id }) => id).toSorted();
   return ids.length === 1 ? ids[0] : hash('sha256', `aethel/version/v1\0${ids.join('')}`, 'hex');
+}
+
+/** A leaf consists of the hash of the key (its path in the trie), the number of records, and the sorted record ids. */
+function encodeLeaf(key: string, recordIds: readonly string[]): string {
+  const path = hash('sha256', `aethel/path/v1\0${key}`, 'hex');
+  const recordCount = recordIds.length.toString(16).padStart(4, '0');
+  return path + recordCount + recordIds.toSorted().join('');
+}
+
+/**
+ * Hashes a subtree. A bucket is hashed as the byte 00 followed by its leaves, and a branch as the byte 01 followed by
+ * the hashes of its 16 children.
+ *
+ * @param leaves The sorted leaves of the subtree, which all have the same first `depth` digits.
+ */
+function computeSubtreeHash(leaves: readonly string[], depth: number): string {
+  // The end of the path is reached only if a faulty node has returned the same key many times.
+  const isBucket = leaves.length <= MAX_BUCKET_SIZE || depth === PATH_LENGTH;
+  if (isBucket) return hashHex(`00${leaves.join('')}`);
+
+  const childHashes = Array.from(HEX_DIGITS, (digit) => {
+    const childLeaves = leaves.filter((leaf) => leaf[depth] === digit);
+    return computeSubtreeHash(childLeaves, depth + 1);
+  });
+  return hashHex(`01${childHashes.join('')}`);
+}
+
+function hashHex(hexBytes: string): string {
+  return hash('sha256', Buffer.from(hexBytes, 'hex'), 'hex');
 }

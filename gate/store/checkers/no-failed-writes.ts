@@ -1,42 +1,58 @@
 /**
- * Every write of a client succeeds, on every node. For scenarios that must not disturb anybody. Refusals that the model
- * judges do not count, nor writes that need other members, nor those of other callers who lack the right.
+ * Checks that every write of a test client succeeds, on every node. Scenarios switch this checker on if their steps
+ * must not disturb clients at all.
+ *
+ * Three kinds of failure do not count. These are refusals that depend on the key's state (which the checkers in
+ * ../model/ evaluate), failures of writes that wait for other nodes, and refusals of callers that may lack the right to
+ * write.
  */
 import { CallTracker, createFinding, createUnknownFinding } from 'aethel-chaos/plugin';
 import type { Checker, CheckerState, Finding, Op, Violation } from 'aethel-chaos/plugin';
 import { writesOf } from '../writes.ts';
+import type { Write } from '../writes.ts';
 
 export const noFailedWrites: Checker = {
   name: 'no-failed-writes',
   claim: 'no write fails',
-  begin: () => new NoFailedWrites(),
+  begin: () => new NoFailedWritesCheck(),
 };
 
-const WRITES_MIN = 10;
+/** With fewer successful writes and no failure, the result is inconclusive. */
+const MIN_SUCCESSFUL_WRITES = 10;
 
-class NoFailedWrites implements CheckerState {
+/** 404 is the response to a delete of an absent key, and 412 to a write whose condition is false. */
+const KEY_STATE_STATUSES = [404, 412];
+const ACCESS_DENIED_STATUSES = [401, 403];
+
+class NoFailedWritesCheck implements CheckerState {
   readonly #calls = new CallTracker();
-  readonly #failed: Violation[] = [];
-  #succeeded = 0;
+  readonly #violations: Violation[] = [];
+  #successCount = 0;
 
   add(op: Op): void {
+    // All writes of a batch have the same outcome, so the first write stands for its call.
     const [write] = writesOf(this.#calls.add(op));
     if (write === undefined) return;
-    const { node, outcome, call } = write;
-    const refusals = [404, 412, ...(call.caller === undefined ? [] : [401, 403])];
-    if (outcome === 'ok') this.#succeeded += 1;
-    else if (call.w === undefined && !refusals.includes(call.status ?? 0))
-      this.#failed.push({
-        what: `a write on ${node} failed: ${op.error ?? ''}`,
-        at: op.time,
-        node,
-      });
+
+    const { node, outcome } = write;
+    if (outcome === 'ok') {
+      this.#successCount += 1;
+    } else if (!isFailureAllowed(write)) {
+      this.#violations.push({ what: `a write on ${node} failed: ${op.error ?? ''}`, at: op.time, node });
+    }
   }
 
   evaluate(): Finding {
-    const detail = `${this.#succeeded} writes succeeded`;
-    return this.#succeeded < WRITES_MIN && this.#failed.length === 0
-      ? createUnknownFinding(detail)
-      : createFinding(this.#failed, detail);
+    const detail = `${this.#successCount} writes succeeded`;
+    const isInconclusive = this.#successCount < MIN_SUCCESSFUL_WRITES && this.#violations.length === 0;
+    return isInconclusive ? createUnknownFinding(detail) : createFinding(this.#violations, detail);
   }
+}
+
+function isFailureAllowed({ call }: Write): boolean {
+  const status = call.status ?? 0;
+  const waitsForOtherNodes = call.w !== undefined;
+  // `caller` is set only if the client used other credentials than the gate's main token.
+  const isOtherCallerDenied = call.caller !== undefined && ACCESS_DENIED_STATUSES.includes(status);
+  return waitsForOtherNodes || KEY_STATE_STATUSES.includes(status) || isOtherCallerDenied;
 }

@@ -1,9 +1,12 @@
 /**
- * P8: for every key there is a proof that a third party can check offline. Each proof in the history must lead to a
- * root that its node has signed, and must prove what the node answered, siblings included.
+ * Checks the Merkle proofs that nodes have returned during a run. For every key, a node must be able to give a proof
+ * that a third party can verify offline (guarantee P8 in docs/DESIGN.md).
+ *
+ * Each proof must lead to a root that its node has signed. It must also prove the same values that the node returned
+ * with the proof, including the values that have lost a conflict.
  */
 import { CallTracker, createFinding, requireCoverage } from 'aethel-chaos/plugin';
-import type { Checker, Violation } from 'aethel-chaos/plugin';
+import type { Checker, CheckerState, Finding, Op, Violation } from 'aethel-chaos/plugin';
 import { verifyDocument } from '../../../node/protocol/state/proof/proof-document.ts';
 import type { NodeId } from '../../../node/protocol/ids.ts';
 import { parseJsonOrText } from '../../util/json.ts';
@@ -14,45 +17,66 @@ export const proofs: Checker = {
   name: 'proofs',
   claim: 'every proof verifies offline, and proves the answer',
   promises: ['P8'],
-  begin: () => {
-    const calls = new CallTracker();
-    const violations: Violation[] = [];
-    const counts = { present: 0, absent: 0 };
-    return {
-      add(op) {
-        const call = calls.add(op);
-        if (!STORE.prove.is(call) || call.outcome !== 'ok') return;
-        const [{ endedAt: at, node }, { key }, { found, proof, signer }] = [call, call.input, call.output];
-        const proven = verifyDocument(proof, signer as NodeId);
-        const records = proven.ok && proven.winner !== null ? [proven.winner, ...proven.siblings] : [];
-        const labels = records.map(({ value }) =>
-          value === null ? null : extractLabel(parseJsonOrText(value)),
-        );
-        if (proven.ok && proven.key === key && textOf(labels) === textOf(found.values))
-          counts[typeof labels[0] === 'string' ? 'present' : 'absent'] += 1;
-        else if (proven.ok)
-          violations.push({ what: `the proof of ${key} from ${node} does not prove its answer`, at, node });
-        else
-          violations.push({
-            what: `the proof of ${key} from ${node} is invalid: ${proven.reason}`,
-            at,
-            node,
-          });
-      },
-      evaluate: () =>
-        requireCoverage(
-          createFinding(
-            violations,
-            `${counts.present} proofs of presence and ${counts.absent} of absence verified`,
-          ),
-          [counts.present > 0, 'a proof of presence'],
-          [counts.absent > 0, 'a proof of absence'],
-        ),
-    };
-  },
+  begin: () => new ProofCheck(),
 };
 
-/** The winner, and all values. Readers need not be told of deletes that hide no value. */
-function textOf(labels: readonly (string | null)[]): string {
-  return JSON.stringify([labels[0] ?? null, ...labels.filter((label) => label !== null)]);
+class ProofCheck implements CheckerState {
+  readonly #calls = new CallTracker();
+  readonly #violations: Violation[] = [];
+  #presenceProofCount = 0;
+  #absenceProofCount = 0;
+
+  add(op: Op): void {
+    const call = this.#calls.add(op);
+    if (!STORE.prove.is(call) || call.outcome !== 'ok') return;
+
+    const { node, endedAt } = call;
+    const { key } = call.input;
+    const { found: readResult, proof, signer } = call.output;
+    const addViolation = (description: string): void => {
+      this.#violations.push({ what: description, at: endedAt, node });
+    };
+
+    const verification = verifyDocument(proof, signer as NodeId);
+    if (!verification.ok) {
+      addViolation(`the proof of ${key} from ${node} is invalid: ${verification.reason}`);
+      return;
+    }
+
+    // The history has a short label instead of each value, so the proven values are converted to labels.
+    const provenRecords = verification.winner === null ? [] : [verification.winner, ...verification.siblings];
+    const provenLabels = provenRecords.map(({ value }) =>
+      value === null ? null : extractLabel(parseJsonOrText(value)),
+    );
+    const hasSameValues = toComparableText(provenLabels) === toComparableText(readResult.values);
+    if (verification.key !== key || !hasSameValues) {
+      addViolation(`the proof of ${key} from ${node} does not prove its answer`);
+      return;
+    }
+
+    const hasValue = typeof provenLabels[0] === 'string';
+    if (hasValue) this.#presenceProofCount += 1;
+    else this.#absenceProofCount += 1;
+  }
+
+  evaluate(): Finding {
+    const detail = `${this.#presenceProofCount} proofs of presence and ${this.#absenceProofCount} of absence verified`;
+    return requireCoverage(
+      createFinding(this.#violations, detail),
+      [this.#presenceProofCount > 0, 'a proof of presence'],
+      [this.#absenceProofCount > 0, 'a proof of absence'],
+    );
+  }
+}
+
+/**
+ * Returns a text that identifies the winner and all values of a key. Deletes that are not the winner are left out,
+ * because a node need not report a delete that hides no value.
+ *
+ * @param labels The labels of the key's records, with the winner first. Null stands for a delete.
+ */
+function toComparableText(labels: readonly (string | null)[]): string {
+  const winner = labels[0] ?? null;
+  const values = labels.filter((label) => label !== null);
+  return JSON.stringify([winner, ...values]);
 }

@@ -1,36 +1,53 @@
-/** One checker for each property. All of them ask the same model. */
+/**
+ * Creates one checker for each property of the key-value store (./properties.ts). The checkers share one model of the
+ * store (./store.ts), which does the actual checking. Each checker only reports the results for its own property.
+ */
 import { createFinding, requireCoverage } from 'aethel-chaos/plugin';
 import type { Checker, CoverageCondition, Finding } from 'aethel-chaos/plugin';
 import { PROPERTIES, SITUATIONS } from './properties.ts';
 import type { Property } from './properties.ts';
 import { StoreModel } from './store.ts';
 
-export const MODEL_CHECKERS: readonly Checker[] = (Object.keys(PROPERTIES) as Property[]).map((name) => ({
+const PROPERTY_NAMES = Object.keys(PROPERTIES) as Property[];
+
+export const MODEL_CHECKERS: readonly Checker[] = PROPERTY_NAMES.map((name) => ({
   name,
   claim: PROPERTIES[name].claim,
   promises: PROPERTIES[name].promises,
+  // Simulated nodes cannot be watched.
   needsRealNodes: name === 'watch',
-  begin: (_nodes, share) => {
-    const model = share(StoreModel);
-    return { add: () => {}, evaluate: () => findingOf(name, model) };
+  begin: (_nodes, getSharedState) => {
+    const model = getSharedState(StoreModel);
+    // `add` has nothing to do, because the lab passes every entry of the history directly to the shared model.
+    return { add: () => {}, evaluate: () => evaluateProperty(name, model) };
   },
 }));
 
-function findingOf(property: Property, model: StoreModel): Finding {
+function evaluateProperty(property: Property, model: StoreModel): Finding {
   const faults = model.judge();
-  const counts = PROPERTIES[property].needs.map(
-    (situation) => [situation, model.situations.get(situation) ?? 0] as const,
-  );
-  const texts = counts.map(([situation, count]) => `${SITUATIONS[situation]} × ${count}`);
+  const isAboutLostWrites = property === 'no-lost-writes';
+
+  // A property passes only if the run has tested it in each of its required situations.
+  const testedSituations = PROPERTIES[property].requiredSituations.map((situation) => ({
+    description: SITUATIONS[situation],
+    count: model.situations.get(situation) ?? 0,
+  }));
+  const countTexts = testedSituations.map(({ description, count }) => `${description} × ${count}`);
+  const coverageConditions = testedSituations.map(({ description, count }): CoverageCondition => [
+    count > 0,
+    description,
+  ]);
+
+  const violations = model.violations.get(property) ?? [];
+  const measurements = isAboutLostWrites ? { lost: model.lostKeys.size } : {};
   const finding = requireCoverage(
-    createFinding(
-      model.violations.get(property) ?? [],
-      `judged: ${texts.join('; ')}`,
-      property === 'no-lost-writes' ? { lost: model.lostKeys.size } : {},
-    ),
-    ...counts.map(([situation, count]): CoverageCondition => [count > 0, SITUATIONS[situation]]),
+    createFinding(violations, `judged: ${countTexts.join('; ')}`, measurements),
+    ...coverageConditions,
     [model.unread.size === 0, `no final read of ${[...model.unread].join(', ')}`],
   );
-  const hasRestarts = property === 'no-lost-writes' && faults.hasRestarted(null, -Infinity, Infinity);
-  return hasRestarts ? { ...finding, promises: ['P1', 'P9'] } : finding;
+
+  // The absence of lost writes is always evidence for guarantee P1 ("acknowledged writes survive"). If any node has
+  // restarted during the run, it is also evidence for P9 ("stored data stays").
+  const coversRestarts = isAboutLostWrites && faults.hasRestarted(null, -Infinity, Infinity);
+  return coversRestarts ? { ...finding, promises: ['P1', 'P9'] } : finding;
 }

@@ -1,175 +1,262 @@
 /**
- * What the faults of a history mean for the store. Every excuse ends, most with the next recovery, so the end of a long
- * history is judged as strictly as its start. Times are on the history's clock, and may be infinite.
+ * Tells the model of the store (./store.ts) what the faults of a run allow, such as which writes may legitimately be
+ * lost and which nodes a write can have reached.
+ *
+ * A fault excuses the nodes only for a limited time, in most cases until the cluster's next recovery. The end of a long
+ * run is therefore checked as strictly as its start. All times are milliseconds on the history's clock, and may be
+ * infinite.
  */
 import { dropsPacketsFrom } from 'aethel-chaos/plugin';
 import { cutsLink, listExcusingFaults, mayAnyNodeHaveRestarted } from '../../fault-windows.ts';
 import type { FaultWindow } from '../../fault-windows.ts';
 import type { Write } from '../writes.ts';
 
-/** For how long a member counts after SIGTERM, and while it is silent (docs/how-to/members.md). */
+/**
+ * For how long the other nodes continue to count an offline node as a member (see docs/how-to/members.md). `stoppedMs`
+ * applies after a clean stop with SIGTERM, and `absenceMs` to a node that no longer responds.
+ */
 export type MemberTimes = Readonly<Record<'stoppedMs' | 'absenceMs', number>>;
-const MEMBER_TIMES: MemberTimes = { stoppedMs: 30_000, absenceMs: Infinity };
-/** It counts again once the others have heard it. */
-const RETURN_MS = 15_000;
-/** A recovery shows that a new member writes. The others may admit it a moment later. */
-const ADMISSION_MS = 1_000;
-/** Members remember each other's clocks for a while. */
+const DEFAULT_MEMBERSHIP_TIMEOUTS: MemberTimes = { stoppedMs: 30_000, absenceMs: Infinity };
+
+/** After an offline node has returned, the other nodes may need this long to notice it and count it again. */
+const REJOIN_DELAY_MS = 15_000;
+/** A recovery shows only that a new member accepts writes. The other nodes may admit that member this much later. */
+const ADMISSION_DELAY_MS = 1_000;
+/** A wrong clock may still have effects for this long after it is corrected, as nodes remember each other's clocks. */
 const CLOCK_AFTERMATH_MS = 10_000;
 
-/** From `at` on, the nodes have all that any of them had at `healedAt` (P2). */
+/** A recovery of the cluster after faults. */
 export interface Recovery {
+  /** The time at which the faults were removed. */
   readonly healedAt: number;
+  /** From this time on, every node has all data that any node had at `healedAt`. */
   readonly at: number;
 }
 
 export class Faults {
   readonly #nodes: readonly string[];
+  /** All faults, in the order in which they began. */
   readonly #windows: readonly FaultWindow[];
   readonly #recoveries: readonly Recovery[];
-  readonly #destroying: readonly FaultWindow[];
-  readonly #times: MemberTimes;
-  readonly #clocks: readonly FaultWindow[];
-  /** the last time at which all nodes lost their state before one recovery */
-  readonly #allDestroyedAt: number;
+  /** The faults that destroyed the state of a node, such as a wiped disk or the restore of an old backup. */
+  readonly #stateLosses: readonly FaultWindow[];
+  readonly #membershipTimeouts: MemberTimes;
+  readonly #clockFaults: readonly FaultWindow[];
+  /**
+   * The last time from which all nodes lost their state without a recovery in between, or -Infinity if there is none.
+   */
+  readonly #lastTotalLossAt: number;
 
   constructor(
     nodes: readonly string[],
     windows: readonly FaultWindow[],
     recoveries: readonly Recovery[],
-    times = MEMBER_TIMES,
+    membershipTimeouts = DEFAULT_MEMBERSHIP_TIMEOUTS,
   ) {
-    this.#times = times;
+    this.#membershipTimeouts = membershipTimeouts;
     this.#nodes = nodes;
     this.#windows = windows.toSorted((a, b) => a.begunAt - b.begunAt);
     this.#recoveries = recoveries;
-    this.#destroying = this.#windows.filter(({ destroysState }) => destroysState);
-    this.#clocks = windows.filter(({ spec }) => spec.kind === 'clock');
-    const last = this.#destroying.findLast(
-      ({ begunAt }) => this.#destroyedCount(begunAt, this.#recoveryAfter(begunAt)) >= nodes.length,
-    );
-    this.#allDestroyedAt = last?.begunAt ?? -Infinity;
+    this.#stateLosses = this.#windows.filter(({ destroysState }) => destroysState);
+    this.#clockFaults = windows.filter(({ spec }) => spec.kind === 'clock');
+
+    const lastTotalLoss = this.#stateLosses.findLast(({ begunAt }) => {
+      const recoveredAt = this.#findNextRecoveryTime(begunAt);
+      return this.#countNodesWithStateLoss(begunAt, recoveredAt) >= nodes.length;
+    });
+    this.#lastTotalLossAt = lastTotalLoss?.begunAt ?? -Infinity;
   }
 
-  /** Whether the cluster may have lost for good what this node had at some moment of this time. */
+  /** Returns whether the cluster may have lost for good the data that one node had at some moment in the interval. */
   mayLose({ node, invokedAt, endedAt }: Pick<Write, 'node' | 'invokedAt' | 'endedAt'>): boolean {
-    return this.mayForget(node, invokedAt, endedAt, this.#safeAt(endedAt));
+    return this.mayForget(node, invokedAt, endedAt, this.#computeSafeTime(endedAt));
   }
 
-  /** Whether all members that its `w` has asked for may have lost the write. */
+  /** Returns whether faults may have destroyed all the copies that the write's option `w` has guaranteed. */
   mayLoseCopies(write: Write): boolean {
-    return this.#destroyedCount(write.invokedAt, this.#safeAt(write.endedAt)) >= this.needOf(write);
+    const safeAt = this.#computeSafeTime(write.endedAt);
+    return this.#countNodesWithStateLoss(write.invokedAt, safeAt) >= this.needOf(write);
   }
 
-  /** Whether the node may have lost, by `to`, what it had at some moment between `from` and `until`. */
-  mayForget(node: string, from: number, until: number, to: number): boolean {
-    return during(this.#destroying, from, to).some(({ nodes, spec, begunAt }) => {
-      if (!nodes.includes(node)) return false;
-      const copy = this.#windows.findLast(
-        (one) => one.spec.kind === 'backup' && one.nodes.includes(node) && one.begunAt < begunAt,
+  /**
+   * Returns whether a node may have lost some data by the time `checkedAt`. The node is known to have had the data at
+   * some moment between `presentFrom` and `presentUntil`.
+   */
+  mayForget(node: string, presentFrom: number, presentUntil: number, checkedAt: number): boolean {
+    return filterOverlapping(this.#stateLosses, presentFrom, checkedAt).some((loss) => {
+      if (!loss.nodes.includes(node)) return false;
+      if (loss.spec.kind !== 'restore') return true;
+
+      // A restore keeps the data if the backup certainly succeeded, and was taken after the node had the data.
+      const backup = this.#windows.findLast(
+        ({ spec, nodes, begunAt }) =>
+          spec.kind === 'backup' && nodes.includes(node) && begunAt < loss.begunAt,
       );
-      return spec.kind !== 'restore' || copy?.isProven !== true || copy.begunAt <= until;
+      const isInBackup = backup !== undefined && backup.isProven && backup.begunAt > presentUntil;
+      return !isInBackup;
     });
   }
 
-  /** For how long no fault was in force in this time, since the node last lost its state. */
+  /** Adds up the time in the interval during which no fault was active. A loss of the node's state resets the sum. */
   calmMs(node: string, from: number, to: number): number {
-    let [calmMs, since] = [0, from];
-    for (const { begunAt, goneAt, destroysState, nodes } of during(this.#windows, from, to)) {
-      calmMs = destroysState && nodes.includes(node) ? 0 : calmMs + Math.max(0, begunAt - since);
-      since = Math.max(since, goneAt);
+    let faultFreeMs = 0;
+    let faultFreeSince = from;
+    for (const { begunAt, goneAt, destroysState, nodes } of filterOverlapping(this.#windows, from, to)) {
+      if (destroysState && nodes.includes(node)) faultFreeMs = 0;
+      else faultFreeMs += Math.max(0, begunAt - faultFreeSince);
+
+      faultFreeSince = Math.max(faultFreeSince, goneAt);
     }
-    return calmMs + Math.max(0, to - since);
+    return faultFreeMs + Math.max(0, to - faultFreeSince);
   }
 
-  /** @param node null: any */
+  /**
+   * Returns whether a node may have restarted in the interval.
+   *
+   * @param node The name of the node, or null for any node.
+   */
   hasRestarted(node: string | null, from: number, to: number): boolean {
-    const own = this.#windows.filter(({ nodes }) => node === null || nodes.includes(node));
-    return mayAnyNodeHaveRestarted(own, from, to);
+    const nodeFaults = this.#windows.filter(({ nodes }) => node === null || nodes.includes(node));
+    return mayAnyNodeHaveRestarted(nodeFaults, from, to);
   }
 
-  /** Whether a fault has hit the node itself, and not only its links. */
+  /** Returns whether a fault in the interval has hit the node itself, and not only the node's network links. */
   isDisturbed(node: string, from: number, to: number): boolean {
-    return during(listExcusingFaults(this.#windows, node, 'writes'), from, to).length > 0;
+    const nodeFaults = listExcusingFaults(this.#windows, node, 'writes');
+    return filterOverlapping(nodeFaults, from, to).length > 0;
   }
 
-  /** The last recovery before this time. Earlier faults excuse nothing. */
-  recoveryBefore(at: number): number {
-    return this.#recoveries.findLast((one) => one.at <= at)?.at ?? -Infinity;
+  /**
+   * Returns the time of the last recovery up to this time, or -Infinity. Faults before that recovery excuse nothing.
+   */
+  recoveryBefore(time: number): number {
+    return this.#recoveries.findLast((recovery) => recovery.at <= time)?.at ?? -Infinity;
   }
 
-  /** By how much two readings of the nodes' clocks in this time may be wrong together. */
+  /** Returns the largest possible combined error of two readings of the nodes' clocks in the interval. */
   clockErrorMs(from: number, to: number): number {
-    return during(this.#clocks, from - CLOCK_AFTERMATH_MS, to).reduce((sum, { spec, begunAt, goneAt }) => {
-      const driftMs = (Math.abs(Number(spec['driftPpm'])) * (Math.min(goneAt, to) - begunAt)) / 1e6;
-      return sum + Math.abs(Number(spec['jumpMs'])) + driftMs;
-    }, 0);
+    let errorMs = 0;
+    for (const { spec, begunAt, goneAt } of filterOverlapping(
+      this.#clockFaults,
+      from - CLOCK_AFTERMATH_MS,
+      to,
+    )) {
+      const jumpMs = Math.abs(Number(spec['jumpMs']));
+      const driftPartsPerMillion = Math.abs(Number(spec['driftPpm']));
+      const durationMs = Math.min(goneAt, to) - begunAt;
+      const driftMs = (driftPartsPerMillion * durationMs) / 1e6;
+      errorMs = errorMs + jumpMs + driftMs;
+    }
+    return errorMs;
   }
 
-  /** The fewest members that must have this write on disk. One that lost its state may not count until it recovers. */
-  needOf({ call: { w = 1 }, invokedAt, endedAt }: Write): number {
-    if (typeof w === 'number') return w;
-    const { stoppedMs, absenceMs } = this.#times;
-    // A fault that outlasts the absence time may leave each node with a majority of its own.
-    const recent = during(this.#windows, invokedAt - RETURN_MS, endedAt);
-    if (recent.some(({ begunAt, goneAt }) => begunAt + absenceMs <= Math.min(endedAt, goneAt))) return 1;
-    const resting = this.#windows
-      .filter(({ spec, begunAt, goneAt }) => isStop(spec) && begunAt + stoppedMs <= Math.min(endedAt, goneAt))
-      .flatMap(({ nodes, goneAt }) => (goneAt + RETURN_MS >= invokedAt ? nodes : []));
-    const gone =
-      this.#destroyedCount(this.recoveryBefore(invokedAt - ADMISSION_MS), endedAt) + new Set(resting).size;
-    const members = Math.max(1, this.#nodes.length - gone);
-    return w === 'all' ? members : Math.floor(members / 2) + 1;
+  /**
+   * Returns the minimum number of nodes that must have stored the write, according to its option `w`. The values
+   * `majority` and `all` refer to the nodes that count as members at that time, and faults can reduce their number.
+   */
+  needOf(write: Write): number {
+    const { invokedAt, endedAt } = write;
+    const requiredAcks = write.call.w ?? 1;
+    if (typeof requiredAcks === 'number') return requiredAcks;
+
+    // After a fault that outlasts the absence timeout, each node may consider itself the only member.
+    const { stoppedMs, absenceMs } = this.#membershipTimeouts;
+    const recentFaults = filterOverlapping(this.#windows, invokedAt - REJOIN_DELAY_MS, endedAt);
+    if (recentFaults.some((fault) => hasLasted(fault, absenceMs, endedAt))) return 1;
+
+    // A node that has been stopped for long does not count until the other nodes notice its return.
+    const longStops = this.#windows.filter(
+      (fault) => isCleanStop(fault.spec) && hasLasted(fault, stoppedMs, endedAt),
+    );
+    const recentLongStops = longStops.filter(({ goneAt }) => goneAt + REJOIN_DELAY_MS >= invokedAt);
+    const stoppedNodes = new Set(recentLongStops.flatMap(({ nodes }) => nodes));
+
+    // A node that has lost its state may not count until the next recovery.
+    const lastRecoveryAt = this.recoveryBefore(invokedAt - ADMISSION_DELAY_MS);
+    const stateLossCount = this.#countNodesWithStateLoss(lastRecoveryAt, endedAt);
+
+    const memberCount = Math.max(1, this.#nodes.length - stateLossCount - stoppedNodes.size);
+    return requiredAcks === 'all' ? memberCount : Math.floor(memberCount / 2) + 1;
   }
 
-  /** Whether its `w` has asked for every node. */
+  /** Returns whether the write's option `w` guarantees that every node of the cluster has stored the write. */
   isOnAll(write: Write): boolean {
     return write.call.w === 'all' && this.needOf(write) === this.#nodes.length;
   }
 
-  /** The nodes that a write may have reached by this time, also through others. Only proven faults rule any out. */
-  reachOf({ node, invokedAt }: Write, to: number): ReadonlySet<string> {
-    const whole = this.#windows.filter(
-      ({ isProven, completeAt, liftingAt }) => isProven && completeAt < invokedAt && liftingAt > to,
+  /**
+   * Returns the nodes that a write may have reached by the given time, directly or through other nodes. A node is ruled
+   * out only by faults that verifiably took effect, and that were fully active from before the write until that time.
+   */
+  reachOf({ node: writer, invokedAt }: Write, time: number): ReadonlySet<string> {
+    const continuousFaults = this.#windows.filter(
+      ({ isProven, completeAt, liftingAt }) => isProven && completeAt < invokedAt && liftingAt > time,
     );
-    const down = whole.flatMap(({ effect, nodes }) => (['stopped', 'frozen'].includes(effect) ? nodes : []));
-    const cuts = this.hasRestarted(null, invokedAt, to) ? [] : whole;
-    const drops = (cut: FaultWindow, sender: string, receiver: string): boolean =>
-      cut.spec.grudges !== undefined &&
-      dropsPacketsFrom(cut.spec.grudges, receiver, sender) &&
-      cutsLink(cut, sender, receiver, 'p2p') &&
-      cutsLink(cut, sender, receiver, 'http');
-    const reached = new Set([node]);
-    for (const sender of reached)
-      for (const receiver of this.#nodes)
-        if (!down.includes(receiver) && !cuts.some((cut) => drops(cut, sender, receiver)))
-          reached.add(receiver);
-    return reached;
+    const outages = continuousFaults.filter(({ effect }) => ['stopped', 'frozen'].includes(effect));
+    const offlineNodes = outages.flatMap(({ nodes }) => nodes);
+    // A partition may leak briefly when a node restarts, so partitions then rule nothing out.
+    const reliableFaults = this.hasRestarted(null, invokedAt, time) ? [] : continuousFaults;
+
+    // This is a breadth-first search. The outer loop also visits the nodes that are added to the set meanwhile.
+    const reachedNodes = new Set([writer]);
+    for (const sender of reachedNodes) {
+      for (const receiver of this.#nodes) {
+        if (offlineNodes.includes(receiver)) continue;
+        const isBlocked = reliableFaults.some((fault) => blocksAllTraffic(fault, sender, receiver));
+        if (!isBlocked) reachedNodes.add(receiver);
+      }
+    }
+    return reachedNodes;
   }
 
-  /** From when on the loss of a node's state cannot destroy what it had at this time. */
-  #safeAt(at: number): number {
-    // The others refuse a record from the future for an unknown time (ADR 8).
-    const mayStay = this.#allDestroyedAt > at || during(this.#clocks, at, at).length > 0;
-    return mayStay ? Infinity : this.#recoveryAfter(at);
+  /**
+   * Returns the time from which data that one node had at `presentAt` is safe, because all nodes have the data. Returns
+   * Infinity if there is no such time.
+   */
+  #computeSafeTime(presentAt: number): number {
+    const isBeforeTotalLoss = presentAt < this.#lastTotalLossAt;
+    if (isBeforeTotalLoss) return Infinity;
+
+    // A wrong clock may date a record in the future. The other nodes refuse such a record for an unknown time (ADR 8).
+    const hasWrongClock = filterOverlapping(this.#clockFaults, presentAt, presentAt).length > 0;
+    return hasWrongClock ? Infinity : this.#findNextRecoveryTime(presentAt);
   }
 
-  /** When all nodes have what one of them had at this time, unless it has lost that. */
-  #recoveryAfter(at: number): number {
-    return this.#recoveries.find(({ healedAt }) => healedAt >= at)?.at ?? Infinity;
+  /** Returns when all nodes have the data that one node had at this time, unless that node has lost the data before. */
+  #findNextRecoveryTime(time: number): number {
+    return this.#recoveries.find(({ healedAt }) => healedAt >= time)?.at ?? Infinity;
   }
 
-  /** How many nodes have lost their state in this time. */
-  #destroyedCount(from: number, to: number): number {
-    return new Set(during(this.#destroying, from, to).flatMap(({ nodes }) => nodes)).size;
+  #countNodesWithStateLoss(from: number, to: number): number {
+    const losses = filterOverlapping(this.#stateLosses, from, to);
+    return new Set(losses.flatMap(({ nodes }) => nodes)).size;
   }
 }
 
-function isStop(spec: FaultWindow['spec']): boolean {
+/** Returns whether the fault shuts its nodes down cleanly, with SIGTERM. */
+function isCleanStop(spec: FaultWindow['spec']): boolean {
   if (spec.kind === 'restart') return spec['how'] === 'sigterm';
   return ['stop', 'scale', 'upgrade', 'p2p-port-taken'].includes(spec.kind);
 }
 
-function during(windows: readonly FaultWindow[], from: number, to: number): readonly FaultWindow[] {
+/** Returns whether the fault had been active for at least `durationMs` by the given time. */
+function hasLasted({ begunAt, goneAt }: FaultWindow, durationMs: number, time: number): boolean {
+  return begunAt + durationMs <= Math.min(time, goneAt);
+}
+
+/** Returns whether the fault is a partition that drops the sender's packets to the receiver on both transports. */
+function blocksAllTraffic(fault: FaultWindow, sender: string, receiver: string): boolean {
+  const dropRules = fault.spec.grudges;
+  if (dropRules === undefined || !dropsPacketsFrom(dropRules, receiver, sender)) return false;
+
+  return cutsLink(fault, sender, receiver, 'p2p') && cutsLink(fault, sender, receiver, 'http');
+}
+
+/** Returns the faults that were active at some time in the interval. */
+function filterOverlapping(
+  windows: readonly FaultWindow[],
+  from: number,
+  to: number,
+): readonly FaultWindow[] {
   return windows.filter(({ begunAt, goneAt }) => begunAt <= to && goneAt >= from);
 }

@@ -1,225 +1,359 @@
 /**
- * The model of one key. A write replaces all that its node knows of the key, and a node shows what it knows and what
- * nothing has replaced (DESIGN section 3). Clients cannot see what a node knows, so the model keeps two bounds:
+ * Models one key of the replicated store, and decides whether a recorded read of that key is possible. ./store.ts keeps
+ * one such model for each key.
  *
- * - A node *surely* knows a write that it has acknowledged or shown, or that all members have acknowledged, unless a
- *   fault has destroyed its state since.
- * - A node *may* know any write that began early enough, unless a proven fault has kept it away.
+ * A write replaces all writes of the key that its node has at that time. A read returns all writes that the node has
+ * and that nothing has replaced, so concurrent writes are returned together (docs/DESIGN.md, section 3). Clients cannot
+ * see which writes a node has, so the model works with two bounds:
  *
- * A read is right if it shows only values that were written and not surely replaced, and if every value that its node
- * surely knows is shown, or may have been replaced or have expired. In the end, all nodes know what any node knew
- * until the next recovery.
+ * - A node *certainly* has a write that it has acknowledged or returned, or that all nodes have acknowledged, unless a
+ *   fault has destroyed the node's state since then.
+ * - A node *may* have any write that began early enough, unless a fault has verifiably kept the write from the node.
+ *
+ * A read is correct if both of these conditions are true:
+ *
+ * - Every returned value was written, and is not certainly replaced.
+ * - Every value that the node certainly has is returned, unless that value may have been replaced or may have expired.
+ *
+ * At the end of a run, every node must have each write that some node kept until the cluster's next recovery.
+ *
+ * Each written value is identified by a unique label. All times are milliseconds on the history's clock.
  *
  * @see https://github.com/etcd-io/etcd/tree/main/tests/robustness/model
  */
 import type { Write } from '../writes.ts';
 import type { Faults } from './faults.ts';
 
-/** A node, at some moment in this time. */
-interface Moment {
+/** A call to a node. The call took effect at some unknown moment between its two times. */
+interface CallInterval {
   readonly node: string;
   readonly invokedAt: number;
   readonly endedAt: number;
 }
 
-export interface Read extends Moment {
+export interface Read extends CallInterval {
   readonly key: string;
+  /** The kind of call that returned the values. `final` is the read of a node's complete state at the end of a run. */
   readonly via: 'get' | 'list' | 'watch' | 'final';
-  /** labels; empty: the key has no value */
+  /** The labels of the returned values, with the winner of a conflict first. It is empty if the key had no value. */
   readonly values: readonly string[];
-  /** whether the first value is shown with a time of expiry; absent: unknown */
+  /** Whether the first value was returned with an expiry time, or undefined if the call does not show that. */
   readonly expires?: boolean | undefined;
 }
 
-/** The node had the write at this moment. */
-export interface Evidence extends Moment {
+/** Shows that the node had the write at some moment in the interval. */
+export interface Evidence extends CallInterval {
   readonly write: Write;
-  /** known only from the write's `w` */
+  /** This is set if the evidence rests only on the write's option `w`, which guarantees copies on several nodes. */
   readonly isPromised?: true;
 }
 
+/** The reason why a read is wrong. */
 export type Anomaly =
+  /** The read returned a value that no client had written. */
   | { readonly kind: 'invented'; readonly value: string }
-  /** the value of a write that was refused */
+  /** The read returned the value of a write that had been refused. */
   | { readonly kind: 'refused'; readonly write: Write }
-  /** it is shown with a time of expiry that it was not given, or without the one that it was given */
+  /** The value was returned with an expiry time although it was written without one, or the other way round. */
   | { readonly kind: 'misdated'; readonly write: Write }
-  /** it is shown long after its time-to-live */
+  /** The value was returned long after its time-to-live had ended. */
   | { readonly kind: 'overdue'; readonly write: Write }
-  /** `evidence` is of the write that has replaced it */
+  /** The value had been replaced. `evidence` shows that the node had the replacing write. */
   | { readonly kind: 'stale'; readonly value: string; readonly evidence: Evidence }
-  /** `isConflict`: a concurrent write is shown instead */
+  /** The read lacked a value that the node had. `isConflict` is true if it returned a concurrent write instead. */
   | { readonly kind: 'missing'; readonly evidence: Evidence; readonly isConflict: boolean };
 
-/** Nodes read the wall clock, and the lab a monotonic one. */
-const CLOCK_ERROR_MS = 50;
-/** Each member has had its turn to end a value by then (ADR 59). Only time without faults counts. */
-const EXPIRY_LIMIT_MS = 10_000;
+/** What the model knows about the key at the time of one read. */
+interface ReadContext {
+  readonly read: Read;
+  /** The writes that may have taken effect before the read ended. */
+  readonly possibleWrites: readonly Write[];
+  /** The writes whose values the read returned. */
+  readonly returnedWrites: readonly Write[];
+  /** The evidence for the writes that the node certainly had before the read. */
+  readonly priorEvidence: readonly Evidence[];
+  /** The prior evidence, together with the evidence that this read provides. */
+  readonly allEvidence: readonly Evidence[];
+}
+
+/** Nodes use the wall clock, whereas the history uses a monotonic clock. The two may disagree by this much. */
+const CLOCK_TOLERANCE_MS = 50;
+/**
+ * How long after its time-to-live a value may still be returned, counting only time without faults. The nodes take
+ * turns at removing an expired value, and every node has had its turn within this time (ADR 59).
+ */
+const MAX_EXPIRY_DELAY_MS = 10_000;
+
+const EMPTY_LIST = [] as const;
+const NO_WRITES: ReadonlySet<Write> = new Set();
 
 export class KeyModel {
-  // A long run has 100,000 keys. `push` would reserve 16 more places in each of their arrays.
-  writes: readonly Write[] = EMPTY;
-  #shown: readonly Evidence[] = EMPTY;
-  #replaced: Map<Write, ReadonlySet<Write>> | undefined;
+  // A long run has 100,000 keys, so these arrays grow with `concat`. `push` would reserve 16 spare slots in each array.
+  writes: readonly Write[] = EMPTY_LIST;
+  /** The evidence that comes from reads. */
+  #observations: readonly Evidence[] = EMPTY_LIST;
+  /** Caches the results of `computeReplacedWrites`. It is created on first use, to save memory. */
+  #replacedWritesCache: Map<Write, ReadonlySet<Write>> | undefined;
 
   wrote(write: Write): void {
     this.writes = this.writes.concat(write);
   }
 
-  saw(write: Write, { node, invokedAt, endedAt }: Moment): void {
-    this.#shown = this.#shown.concat({ write, node, invokedAt, endedAt });
+  /** Notes that a node was observed to have the write. */
+  saw(write: Write, { node, invokedAt, endedAt }: CallInterval): void {
+    this.#observations = this.#observations.concat({ write, node, invokedAt, endedAt });
   }
 
-  /** Judges a read, and learns from it. Reads come in the order of their ends. @returns null if it is right */
+  /**
+   * Checks a read. If the read is correct, the model notes which writes the node had. Call this method for the reads in
+   * the order in which they ended.
+   *
+   * @returns The reason why the read is wrong, or null if it is correct.
+   */
   read(read: Read, faults: Faults): Anomaly | null {
-    const anomaly = this.explain(read, faults) ?? this.#judgeExpiry(read, faults);
+    const anomaly = this.explain(read, faults) ?? this.#findExpiryAnomaly(read, faults);
     if (anomaly !== null || read.via === 'final') return anomaly;
-    for (const write of this.#shownIn(read)) this.saw(write, read);
-    // Only this delete can have removed the value, so the node has the delete.
-    const [ender, ...others] = this.#begunBy(read).filter((write) => write.value === null || hasTtl(write));
-    if (read.values.length > 0 || ender?.value !== null || others.length > 0) return null;
-    if (this.knownAt(read, faults).some(({ write }) => write.value !== null)) this.saw(ender, read);
+
+    for (const write of this.#listReturnedWrites(read)) this.saw(write, read);
+    if (read.values.length === 0) this.#inferDelete(read, faults);
     return null;
   }
 
-  /** @returns null if the node may have shown this */
+  /** Returns why the node cannot have returned these values, or null if it can. The read is not added to the model. */
   explain(read: Read, faults: Faults): Anomaly | null {
-    const begun = this.#begunBy(read);
-    for (const value of read.values) {
-      if (begun.some((write) => write.value === value)) continue;
-      const write = this.writes.find((one) => one.value === value && one.outcome === 'fail');
-      return write === undefined ? { kind: 'invented', value } : { kind: 'refused', write };
-    }
-    const shown = this.#shownIn(read);
-    const known = read.via === 'final' ? this.surviving(faults) : this.knownAt(read, faults);
-    const here = [...known, ...shown.map((write) => ({ ...read, write }))];
-    const replacerOf = (old: Write) => here.find(({ write }) => this.replacedBy(write, faults).has(old));
-    for (const write of shown.filter(isOneRecord)) {
-      const evidence = replacerOf(write);
-      if (evidence !== undefined) return { kind: 'stale', value: write.value ?? '', evidence };
-    }
+    const possibleWrites = this.#listPossibleWrites(read);
+    const unwrittenValue = this.#findUnwrittenValue(read, possibleWrites);
+    if (unwrittenValue !== null) return unwrittenValue;
 
-    const enders = begun.filter(
-      (write) => shown.includes(write) || write.value === null || mayHaveExpired(write, read, faults),
-    );
-    // A watch sees only the winner. The final read has all records.
-    const isHidden = (write: Write): boolean =>
-      shown.length > 0 ? read.via === 'watch' : read.via !== 'final' && this.#mayHide(begun, write, faults);
-    for (const evidence of known) {
-      const { write } = evidence;
-      if (write.value === null || shown.includes(write) || replacerOf(write) !== undefined) continue;
-      if (mayHaveExpired(write, read, faults) || isHidden(write)) continue;
-      if (enders.some((ender) => this.mayReplace(ender, write, faults))) continue;
-      return {
-        kind: 'missing',
-        evidence,
-        isConflict: shown.some((one) => !this.mayReplace(write, one, faults)),
-      };
-    }
-    return null;
+    const returnedWrites = this.#listReturnedWrites(read);
+    const priorEvidence = read.via === 'final' ? this.surviving(faults) : this.knownAt(read, faults);
+    const allEvidence = [...priorEvidence, ...returnedWrites.map((write) => ({ ...read, write }))];
+    const context = { read, possibleWrites, returnedWrites, priorEvidence, allEvidence };
+    return this.#findStaleValue(context, faults) ?? this.#findMissingValue(context, faults);
   }
 
-  /** What the node surely knows. Its own answers come first. */
-  knownAt({ node, invokedAt, endedAt }: Moment, faults: Faults): readonly Evidence[] {
-    const own = this.#evidence().filter((one) => one.node === node);
-    const promised = this.#promised().filter(({ write }) => faults.isOnAll(write));
-    return [...own, ...promised].filter(
-      (one) => one.endedAt <= invokedAt && !faults.mayForget(node, one.invokedAt, one.endedAt, endedAt),
-    );
+  /**
+   * Lists the evidence for the writes that the node certainly had during a call. The node's own responses come first.
+   */
+  knownAt({ node, invokedAt, endedAt }: CallInterval, faults: Faults): readonly Evidence[] {
+    const fromThisNode = this.#listDirectEvidence().filter((evidence) => evidence.node === node);
+    const guaranteedEverywhere = this.#listAckEvidence().filter(({ write }) => faults.isOnAll(write));
+
+    return [...fromThisNode, ...guaranteedEverywhere].filter((evidence) => {
+      const isBeforeCall = evidence.endedAt <= invokedAt;
+      return isBeforeCall && !faults.mayForget(node, evidence.invokedAt, evidence.endedAt, endedAt);
+    });
   }
 
-  /** What some node surely knows in the end. */
+  /** Lists the evidence for the writes that no fault can have destroyed, and that must therefore reach all nodes. */
   surviving(faults: Faults): readonly Evidence[] {
     return [
-      ...this.#evidence().filter((one) => !faults.mayLose(one)),
-      ...this.#promised().filter(({ write }) => !faults.mayLoseCopies(write)),
+      ...this.#listDirectEvidence().filter((evidence) => !faults.mayLose(evidence)),
+      ...this.#listAckEvidence().filter(({ write }) => !faults.mayLoseCopies(write)),
     ];
   }
 
-  /** The writes that this one surely replaces. */
+  /** Returns the writes that this write certainly replaces, directly or through a chain of other writes. */
   replacedBy(write: Write, faults: Faults): ReadonlySet<Write> {
-    if (this.writes.length === 1) return NONE;
-    this.#replaced ??= new Map();
-    const kept = this.#replaced.get(write);
-    if (kept !== undefined) return kept;
-    const replaced = new Set<Write>();
-    this.#replaced.set(write, replaced);
-    // A delete by prefix skips a key whose values are hidden.
-    const hiders = write.call.prefix === undefined ? [] : this.#begunBy(write).filter((one) => one !== write);
-    for (const old of new Set(this.knownAt(write, faults).map((one) => one.write)))
-      for (const one of [old, ...this.replacedBy(old, faults)])
-        if (one !== write && (one.value === null || !this.#mayHide(hiders, one, faults))) replaced.add(one);
-    return replaced;
+    if (this.writes.length === 1) return NO_WRITES;
+
+    this.#replacedWritesCache ??= new Map();
+    const cachedResult = this.#replacedWritesCache.get(write);
+    if (cachedResult !== undefined) return cachedResult;
+
+    // The set is cached before it is filled, so that the recursion below ends even if it returns to this write.
+    const replacedWrites = new Set<Write>();
+    this.#replacedWritesCache.set(write, replacedWrites);
+
+    // A delete by prefix skips a key that appears to have no value. It therefore does not certainly replace a value
+    // that another delete may be hiding.
+    const isPrefixDelete = write.call.prefix !== undefined;
+    const possibleHiders = isPrefixDelete
+      ? this.#listPossibleWrites(write).filter((other) => other !== write)
+      : [];
+
+    const knownWrites = new Set(this.knownAt(write, faults).map((evidence) => evidence.write));
+    for (const knownWrite of knownWrites) {
+      const candidates = [knownWrite, ...this.replacedBy(knownWrite, faults)];
+      for (const candidate of candidates) {
+        if (candidate === write) continue;
+        const mayBeSkipped = !isDelete(candidate) && this.#mayBeHidden(candidate, possibleHiders, faults);
+        if (!mayBeSkipped) replacedWrites.add(candidate);
+      }
+    }
+    return replacedWrites;
   }
 
+  /** Returns whether the node of the `later` write may have had the `earlier` write, and so may have replaced it. */
   mayReplace(later: Write, earlier: Write, faults: Faults): boolean {
     if (later === earlier || later.endedAt < earlier.invokedAt) return false;
-    // It has found the key without a value, and nothing had removed a value of this key.
-    const removes = (one: Write): boolean => one.value === null || hasTtl(one);
-    if (later.call.expects === null && !this.#begunBy(later).some((one) => one !== later && removes(one)))
-      return false;
-    // It has found the value that the other one replaces.
-    if (typeof later.call.expects === 'string' && later.call.expects === earlier.call.expects) return false;
+
+    // If the later write required the key to have no value, its node can have had an earlier value only if something
+    // had removed that value.
+    const expectedLabel = later.call.expects;
+    if (expectedLabel === null) {
+      const otherWrites = this.#listPossibleWrites(later).filter((write) => write !== later);
+      if (!otherWrites.some(canLeaveKeyEmpty)) return false;
+    }
+
+    // If both writes required the same old value, the later write's node cannot have had the earlier write.
+    const expectSameValue = typeof expectedLabel === 'string' && expectedLabel === earlier.call.expects;
+    if (expectSameValue) return false;
+
     return faults.reachOf(earlier, later.endedAt).has(later.node);
   }
 
-  /** A concurrent delete that wins hides all values. */
-  #mayHide(begun: readonly Write[], write: Write, faults: Faults): boolean {
-    return begun.some(
-      (one) => one.value === null && !(isOneRecord(one) && this.replacedBy(write, faults).has(one)),
-    );
+  /**
+   * Handles a read that found no value. If the node certainly had a value before, and only one delete can have removed
+   * that value, the node must have that delete.
+   */
+  #inferDelete(read: Read, faults: Faults): void {
+    const [removal, ...otherRemovals] = this.#listPossibleWrites(read).filter(canLeaveKeyEmpty);
+    if (removal === undefined || !isDelete(removal) || otherRemovals.length > 0) return;
+
+    const hadValue = this.knownAt(read, faults).some(({ write }) => !isDelete(write));
+    if (hadValue) this.saw(removal, read);
   }
 
-  #judgeExpiry(read: Read, faults: Faults): Anomaly | null {
-    for (const write of this.#shownIn(read)) {
-      if (write.value === read.values[0] && read.expires === !hasTtl(write))
-        return { kind: 'misdated', write };
-      if (!hasTtl(write)) continue;
-      const dueAt = write.endedAt + (write.call.ttlMs ?? 0);
-      const latestAt = dueAt + faults.clockErrorMs(write.invokedAt, dueAt);
-      if (faults.calmMs(read.node, latestAt, read.invokedAt) > EXPIRY_LIMIT_MS)
-        return { kind: 'overdue', write };
+  #findUnwrittenValue(read: Read, possibleWrites: readonly Write[]): Anomaly | null {
+    for (const value of read.values) {
+      if (possibleWrites.some((write) => write.value === value)) continue;
+
+      const refusedWrite = this.writes.find((write) => write.value === value && write.outcome === 'fail');
+      return refusedWrite === undefined
+        ? { kind: 'invented', value }
+        : { kind: 'refused', write: refusedWrite };
     }
     return null;
   }
 
-  #begunBy({ endedAt }: Moment): readonly Write[] {
+  #findStaleValue({ returnedWrites, allEvidence }: ReadContext, faults: Faults): Anomaly | null {
+    for (const write of returnedWrites.filter(isOneRecord)) {
+      const replacement = this.#findReplacement(write, allEvidence, faults);
+      if (replacement !== undefined)
+        return { kind: 'stale', value: write.value ?? '', evidence: replacement };
+    }
+    return null;
+  }
+
+  #findMissingValue(context: ReadContext, faults: Faults): Anomaly | null {
+    const { read, possibleWrites, returnedWrites, priorEvidence, allEvidence } = context;
+
+    // A write that has replaced a value must be returned itself, unless that write is a delete or may have expired.
+    const possibleReplacements = possibleWrites.filter(
+      (write) => returnedWrites.includes(write) || isDelete(write) || mayHaveExpired(write, read, faults),
+    );
+
+    for (const evidence of priorEvidence) {
+      const { write } = evidence;
+      if (isDelete(write) || returnedWrites.includes(write)) continue;
+      if (this.#findReplacement(write, allEvidence, faults) !== undefined) continue;
+      if (mayHaveExpired(write, read, faults)) continue;
+      if (this.#mayBeOmittedAsConflictLoser(write, context, faults)) continue;
+      if (possibleReplacements.some((replacement) => this.mayReplace(replacement, write, faults))) continue;
+
+      const isConflict = returnedWrites.some(
+        (returnedWrite) => !this.mayReplace(write, returnedWrite, faults),
+      );
+      return { kind: 'missing', evidence, isConflict };
+    }
+    return null;
+  }
+
+  /** Finds the evidence for a write that certainly replaces `oldWrite`. */
+  #findReplacement(oldWrite: Write, candidates: readonly Evidence[], faults: Faults): Evidence | undefined {
+    return candidates.find(({ write }) => this.replacedBy(write, faults).has(oldWrite));
+  }
+
+  #mayBeOmittedAsConflictLoser(write: Write, context: ReadContext, faults: Faults): boolean {
+    const { read, possibleWrites, returnedWrites } = context;
+    // If a value wins a conflict, reads return the losers too, but a watch reports only the winner.
+    if (returnedWrites.length > 0) return read.via === 'watch';
+
+    // If a delete wins, the key appears to have no value. Only the final read still includes the losers.
+    return read.via !== 'final' && this.#mayBeHidden(write, possibleWrites, faults);
+  }
+
+  /** Returns whether one of the other writes is a delete that may be concurrent with the write, and so may hide it. */
+  #mayBeHidden(write: Write, otherWrites: readonly Write[], faults: Faults): boolean {
+    return otherWrites.some((other) => {
+      if (!isDelete(other)) return false;
+
+      const isCertainlyReplaced = isOneRecord(other) && this.replacedBy(write, faults).has(other);
+      return !isCertainlyReplaced;
+    });
+  }
+
+  #findExpiryAnomaly(read: Read, faults: Faults): Anomaly | null {
+    for (const write of this.#listReturnedWrites(read)) {
+      const isWinner = write.value === read.values[0];
+      const hasWrongExpiryFlag = read.expires !== undefined && read.expires !== hasTtl(write);
+      if (isWinner && hasWrongExpiryFlag) return { kind: 'misdated', write };
+      if (!hasTtl(write)) continue;
+
+      const nominalExpiryAt = write.endedAt + (write.call.ttlMs ?? 0);
+      const latestExpiryAt = nominalExpiryAt + faults.clockErrorMs(write.invokedAt, nominalExpiryAt);
+      const delayMs = faults.calmMs(read.node, latestExpiryAt, read.invokedAt);
+      if (delayMs > MAX_EXPIRY_DELAY_MS) return { kind: 'overdue', write };
+    }
+    return null;
+  }
+
+  /** Lists the writes that may have taken effect before the call ended. */
+  #listPossibleWrites({ endedAt }: CallInterval): readonly Write[] {
     return this.writes.filter(({ outcome, invokedAt }) => outcome !== 'fail' && invokedAt <= endedAt);
   }
 
-  #shownIn({ values }: Read): readonly Write[] {
+  #listReturnedWrites({ values }: Read): readonly Write[] {
     return this.writes.filter(({ value }) => value !== null && values.includes(value));
   }
 
-  #evidence(): readonly Evidence[] {
-    const acknowledged = this.writes.filter(({ outcome }) => outcome === 'ok');
-    return [...acknowledged.map(evidenceOf), ...this.#shown];
+  /** Lists the evidence from the nodes' own responses, in which a node acknowledged a write or returned its value. */
+  #listDirectEvidence(): readonly Evidence[] {
+    const acknowledgedWrites = this.writes.filter(({ outcome }) => outcome === 'ok');
+    return [...acknowledgedWrites.map(toEvidence), ...this.#observations];
   }
 
-  #promised(): readonly Evidence[] {
-    const promising = this.writes.filter(({ outcome, call }) => outcome === 'ok' && call.w !== undefined);
-    return promising.map((write) => ({ ...evidenceOf(write), isPromised: true }));
+  /** Lists the evidence from successful writes that have waited for acknowledgements from other nodes. */
+  #listAckEvidence(): readonly Evidence[] {
+    const replicatedWrites = this.writes.filter(
+      ({ outcome, call }) => outcome === 'ok' && call.w !== undefined,
+    );
+    return replicatedWrites.map((write): Evidence => ({ ...toEvidence(write), isPromised: true }));
   }
-}
-
-const EMPTY = [] as const;
-const NONE: ReadonlySet<Write> = new Set();
-
-function evidenceOf(write: Write): Evidence {
-  return { write, node: write.node, invokedAt: write.invokedAt, endedAt: write.endedAt };
 }
 
 export function hasTtl({ value, call }: Write): boolean {
   return value !== null && call.ttlMs !== undefined;
 }
 
-export function mayHaveExpired(write: Write, { endedAt }: Moment, faults: Faults): boolean {
+/** Returns whether the write's time-to-live may have ended before the end of a call, allowing for clock errors. */
+export function mayHaveExpired(write: Write, { endedAt }: CallInterval, faults: Faults): boolean {
   if (!hasTtl(write)) return false;
-  const errorMs = CLOCK_ERROR_MS + faults.clockErrorMs(write.invokedAt, endedAt);
-  return write.invokedAt + (write.call.ttlMs ?? 0) - errorMs <= endedAt;
+
+  const clockErrorMs = CLOCK_TOLERANCE_MS + faults.clockErrorMs(write.invokedAt, endedAt);
+  const earliestExpiryAt = write.invokedAt + (write.call.ttlMs ?? 0) - clockErrorMs;
+  return earliestExpiryAt <= endedAt;
 }
 
-/** A client that loses an answer tries again. So a value may be written twice, and only one of them replaced. */
+/**
+ * Returns whether the write was certainly applied exactly once. A client retries if it gets no response, so a value may
+ * otherwise have been written twice, and a later write may have replaced only one of the two copies.
+ */
 export function isOneRecord({ outcome, call }: Write): boolean {
   return outcome === 'ok' && call.retried !== true;
+}
+
+function isDelete(write: Write): boolean {
+  return write.value === null;
+}
+
+/** A key can lose its value through a delete, or through a value that expires. */
+function canLeaveKeyEmpty(write: Write): boolean {
+  return isDelete(write) || hasTtl(write);
+}
+
+/** An acknowledged write shows that its own node had the write. */
+function toEvidence(write: Write): Evidence {
+  return { write, node: write.node, invokedAt: write.invokedAt, endedAt: write.endedAt };
 }

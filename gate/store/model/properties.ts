@@ -1,58 +1,78 @@
-/** The properties that the model judges, and what must have happened in a run for each of them to pass. */
+/**
+ * Lists the properties of the key-value store that the model (./store.ts) checks, and the situations that a run must
+ * include to test each property. ./checkers.ts turns each property into a checker.
+ */
 import type { PromiseId } from '../../promises.ts';
 
+interface PropertyDefinition {
+  /** The sentence that reports show for the property. */
+  readonly claim: string;
+  /** The ids of the store's documented guarantees (../../promises.ts) for which the property is evidence. */
+  readonly promises: readonly PromiseId[];
+  /** The property passes only if each of these situations has occurred. Otherwise its result is inconclusive. */
+  readonly requiredSituations: readonly Situation[];
+}
+
 export const PROPERTIES = {
-  'no-lost-writes': { claim: 'no acknowledged write is lost', promises: ['P1'], needs: ['write'] },
+  'no-lost-writes': {
+    claim: 'no acknowledged write is lost',
+    promises: ['P1'],
+    requiredSituations: ['write'],
+  },
   'write-acks': {
     claim: 'a write with w= is acknowledged only when that many members have it',
     promises: ['P1'],
-    needs: ['majority', 'all'],
+    requiredSituations: ['majority', 'all'],
   },
-  deletes: { claim: 'a deleted value stays deleted', promises: ['P1'], needs: ['delete'] },
+  deletes: { claim: 'a deleted value stays deleted', promises: ['P1'], requiredSituations: ['delete'] },
   'conflicts-surfaced': {
     claim: 'concurrent writes to a key are both kept, with the same winner everywhere, and reported',
     promises: ['P5'],
-    needs: ['conflict'],
+    requiredSituations: ['conflict'],
   },
   'no-invented-values': {
     claim: 'nodes show only what clients have written',
     promises: [],
-    needs: ['write'],
+    requiredSituations: ['write'],
   },
   'monotonic-reads': {
     claim: 'no node shows an older value after a newer one',
     promises: [],
-    needs: ['overwrite'],
+    requiredSituations: ['overwrite'],
   },
   expiry: {
     claim: 'a value expires after its time-to-live, and not before',
     promises: [],
-    needs: ['expired', 'unexpired'],
+    requiredSituations: ['expired', 'unexpired'],
   },
   conditions: {
     claim: 'a node accepts a conditional write exactly if its condition holds there',
     promises: [],
-    needs: ['swap', 'refused-swap'],
+    requiredSituations: ['swap', 'refused-swap'],
   },
   batches: {
     claim: 'a node writes all of a batch or nothing',
     promises: [],
-    needs: ['batch', 'refused-batch'],
+    requiredSituations: ['batch', 'refused-batch'],
   },
   listing: {
     claim: 'a listing has the keys of its range in order, as reads show them',
     promises: [],
-    needs: ['pages'],
+    requiredSituations: ['pages'],
   },
-  watch: { claim: 'a watch has every change of its node', promises: [], needs: ['event', 'resumed'] },
-} as const satisfies Record<
-  string,
-  { claim: string; promises: readonly PromiseId[]; needs: readonly Situation[] }
->;
+  watch: {
+    claim: 'a watch has every change of its node',
+    promises: [],
+    requiredSituations: ['event', 'resumed'],
+  },
+} as const satisfies Record<string, PropertyDefinition>;
 
 export type Property = keyof typeof PROPERTIES;
 export type Situation = keyof typeof SITUATIONS;
 
+/**
+ * Describes each situation for reports. A "swap" is a write on the condition that the key still has a given version.
+ */
 export const SITUATIONS = {
   write: 'a write that must survive',
   delete: 'a delete that must survive',

@@ -1,7 +1,14 @@
 /**
- * The model of the store. It turns every answer into reads of single keys, has the model of each key judge them
- * (key.ts), and names the property that a wrong answer breaks. It judges when the final reads begin: a fault is
- * recorded only after it has begun.
+ * Models the whole replicated key-value store, and checks every response in a run's history against that model. The
+ * checkers in ./checkers.ts report the results.
+ *
+ * The model splits each response into reads of single keys, and passes each read to the model of that key. If a
+ * response is wrong, the model records a violation of the most specific property that applies. The checking starts only
+ * when the history reaches the nodes' final states, because a fault appears in the history only after the fault has
+ * begun.
+ *
+ * This is the main file of the folder. Read ./key.ts next for the rules for one key, ./faults.ts for what faults
+ * excuse, and ./properties.ts for the properties. Each written value is identified by a unique label.
  */
 import { CallTracker, LAB_EVENTS } from 'aethel-chaos/plugin';
 import type { Call, InferCall, Op, InferOp, Violation } from 'aethel-chaos/plugin';
@@ -21,386 +28,633 @@ import type { FinalEntry } from '../../observations.ts';
 import { STORE } from '../calls.ts';
 import type { Acks, Found } from '../calls.ts';
 
-/** A node accepts stamps that are this far ahead, and its own follow them (ADR 8). */
-const STAMP_AHEAD_MS = 60_000;
-const VIOLATIONS_MAX = 1_000;
+/** A node accepts timestamps that are this far in the future, and then issues later timestamps itself (ADR 8). */
+const MAX_TIMESTAMP_LEAD_MS = 60_000;
+const MAX_VIOLATIONS_PER_PROPERTY = 1_000;
 
-type Place = { readonly at: number; readonly node: string };
+const HTTP_NOT_FOUND = 404;
+const HTTP_PRECONDITION_FAILED = 412;
+
+/** The node and the time to which a violation is attributed. */
+interface ViolationOrigin {
+  readonly node: string;
+  readonly at: number;
+}
+
+type WatchCall = InferCall<typeof STORE.watch>;
 
 export class StoreModel {
   readonly violations = new Map<Property, Violation[]>();
-  /** how often each thing was judged */
+  /** How often the model has checked each kind of situation. */
   readonly situations = new Map<Situation, number>();
+  /** The keys for which the final state of some node lacks a write that must have survived. */
   readonly lostKeys = new Set<string>();
-  /** the nodes without a final read */
+  /** The nodes whose final state has not been read. */
   readonly unread: Set<string>;
+
   readonly #nodes: readonly string[];
-  readonly #windows = new FaultWindows();
+  readonly #faultWindows = new FaultWindows();
   readonly #calls = new CallTracker();
-  readonly #keys = new Map<string, KeyModel>();
-  /** in the order of their ends */
-  readonly #reads: Read[] = [];
+  readonly #keyModels = new Map<string, KeyModel>();
+  /** The reads that have not been checked yet, in the order in which they ended. */
+  readonly #pendingReads: Read[] = [];
   readonly #recoveries: Recovery[] = [];
-  #healedAt = -Infinity;
-  /** batches of puts, by their first key */
-  readonly #batches = new Map<string, readonly Write[]>();
-  /** checks of whole answers, for when all faults are known */
-  readonly #later: ((faults: Faults) => void)[] = [];
-  /** what the node that is being read has of each key */
-  readonly #final = new Map<string, readonly string[]>();
+  #lastHealedAt = -Infinity;
+  /** The batches that consist of several puts and no delete, by their first key. */
+  readonly #putBatchesByFirstKey = new Map<string, readonly Write[]>();
+  /** The checks of whole responses, such as listings, that must wait until all faults are known. */
+  readonly #deferredChecks: ((faults: Faults) => void)[] = [];
+  /** The history has the final state of one node after the other. These are the current node's labels by key. */
+  readonly #finalValuesByKey = new Map<string, readonly string[]>();
+  /** This is null until the calls have been checked. */
   #faults: Faults | null = null;
-  #memberTimes: MemberTimes | undefined;
+  /** This is undefined if the nodes run with their default timeouts. */
+  #membershipTimeouts: MemberTimes | undefined;
 
   constructor(nodes: readonly string[]) {
     this.#nodes = nodes;
     this.unread = new Set(nodes);
   }
 
+  /** Takes the next entry of the history. */
   add(op: Op): void {
-    this.#windows.add(op);
-    const call = this.#calls.add(op);
-    this.#wrote(writesOf(call));
-    if (call !== null) this.#ended(call);
-    if (LATTICE_EVENTS.limits.is(op)) this.#memberTimes = op.value;
-    if (LAB_EVENTS.mark.is(op) && op.value === 'healed') this.#healedAt = op.time;
-    if (LAB_EVENTS.mark.is(op) && op.value === 'recovered')
-      this.#recoveries.push({ healedAt: this.#healedAt, at: op.time });
-    if (LATTICE_EVENTS.seen.is(op)) {
-      const model = this.#keys.get(op.value);
-      for (const write of model?.writes ?? [])
-        model?.saw(write, { node: op.node, invokedAt: op.time, endedAt: op.time });
+    this.#faultWindows.add(op);
+    const endedCall = this.#calls.add(op);
+    this.#addWrites(writesOf(endedCall));
+    if (endedCall !== null) this.#addReadingCall(endedCall);
+
+    if (LATTICE_EVENTS.limits.is(op)) this.#membershipTimeouts = op.value;
+    if (LAB_EVENTS.mark.is(op)) {
+      if (op.value === 'healed') this.#lastHealedAt = op.time;
+      if (op.value === 'recovered') this.#recoveries.push({ healedAt: this.#lastHealedAt, at: op.time });
     }
-    if (LATTICE_EVENTS.entries.is(op))
-      for (const entry of op.value) this.#addFinal(entry, { node: op.node, at: op.time });
-    if (LATTICE_EVENTS.final.is(op)) this.#judgeFinal(op, this.judge());
+    if (LATTICE_EVENTS.seen.is(op)) this.#addSighting(op);
+
+    if (LATTICE_EVENTS.entries.is(op)) {
+      for (const entry of op.value) this.#addFinalEntry(entry, { node: op.node, at: op.time });
+    }
+    if (LATTICE_EVENTS.final.is(op)) this.#checkFinalState(op, this.judge());
   }
 
-  /** Judges all that clients have done. Only the first call does anything. */
+  /**
+   * Checks all calls that the clients have made. The check runs only once, however often this method is called.
+   *
+   * @returns The model of the run's faults.
+   */
   judge(): Faults {
     if (this.#faults !== null) return this.#faults;
-    const faults = new Faults(this.#nodes, this.#windows.all, this.#recoveries, this.#memberTimes);
+    const faults = new Faults(
+      this.#nodes,
+      this.#faultWindows.all,
+      this.#recoveries,
+      this.#membershipTimeouts,
+    );
     this.#faults = faults;
-    this.#wrote(this.#calls.close().flatMap(writesOf));
-    for (const read of this.#reads.splice(0)) {
-      const model = this.#modelOf(read.key);
-      this.#report(read, model.read(read, faults), faults);
-      const isNewer = ({ write }: { write: Write }): boolean => model.replacedBy(write, faults).size > 0;
-      if (read.values.length > 0 && model.knownAt(read, faults).some(isNewer)) this.#tried('overwrite');
+
+    // Writes that have never ended may have taken effect too.
+    const unfinishedCalls = this.#calls.close();
+    this.#addWrites(unfinishedCalls.flatMap(writesOf));
+
+    for (const read of this.#pendingReads.splice(0)) this.#checkRead(read, faults);
+    for (const keyModel of this.#keyModels.values()) {
+      for (const write of keyModel.writes) this.#checkWriteResponse(write, keyModel, faults);
     }
-    for (const model of this.#keys.values())
-      for (const write of model.writes) this.#judgeAnswer(write, model, faults);
-    for (const check of this.#later) check(faults);
+    for (const check of this.#deferredChecks) check(faults);
     return faults;
   }
 
-  #wrote(writes: readonly Write[]): void {
-    for (const write of writes) this.#modelOf(write.key).wrote(write);
-    if (writes.length > 1 && writes.every(({ value }) => value !== null))
-      this.#batches.set(writes[0]?.key ?? '', writes);
+  /** @param writes Several writes are registered as one batch if they are all puts. */
+  #addWrites(writes: readonly Write[]): void {
+    for (const write of writes) this.#getOrCreateKeyModel(write.key).wrote(write);
+
+    const isPutBatch = writes.length > 1 && writes.every(({ value }) => value !== null);
+    if (isPutBatch) this.#putBatchesByFirstKey.set(writes[0]?.key ?? '', writes);
   }
 
-  #ended(call: Call): void {
-    const { node, invokedAt, endedAt } = call;
-    const place = { node, at: endedAt };
-    const read = (via: Read['via'], key: string, { values, conflict, expires }: Found): void => {
-      this.#reads.push({
-        node,
-        invokedAt,
-        endedAt,
-        key,
-        via,
-        values: values.filter((value) => value !== null),
-        expires,
-      });
-      if (conflict !== values.length > 1)
-        this.#object(
-          'conflicts-surfaced',
-          `the field conflict of ${key} on ${node} does not match its siblings`,
-          place,
-        );
-    };
+  /** Notes that a node has a key. Only keys that are written once have this event, so it shows which write is there. */
+  #addSighting({ node, time, value: key }: InferOp<typeof LATTICE_EVENTS.seen>): void {
+    const keyModel = this.#keyModels.get(key);
+    if (keyModel === undefined) return;
+
+    for (const write of keyModel.writes) keyModel.saw(write, { node, invokedAt: time, endedAt: time });
+  }
+
+  /** Splits a read, a listing or a round of the watch client into reads of single keys. Other calls are ignored. */
+  #addReadingCall(call: Call): void {
     if (STORE.watch.is(call)) {
-      // The last watch follows the final reads.
-      if (this.#faults !== null) return this.#judgeWatch(call, this.#faults);
-      this.#later.push((faults) => this.#judgeWatch(call, faults));
-    }
-    if ((STORE.read.is(call) || STORE.prove.is(call)) && call.outcome === 'ok')
-      read('get', call.input.key, call.output.found);
-    if (STORE.list.is(call) && call.outcome === 'ok') {
-      const [{ keys }, { listed }] = [call.input, call.output];
-      const shown = new Map(listed);
-      for (const key of keys) read('list', key, shown.get(key) ?? { values: [], conflict: false });
-      this.#judgeListing(
-        keys,
-        listed.map(([key]) => key),
-        place,
-      );
-    }
-    if (STORE.watch.is(call) && call.outcome === 'ok') {
-      const last = new Map(call.output.events);
-      for (const key of new Set([...call.input.keys, ...last.keys()]))
-        read('watch', key, { values: [last.get(key) ?? null], conflict: false });
-    }
-  }
-
-  #judgeListing(range: readonly string[], listed: readonly string[], { node, at }: Place): void {
-    if (listed.length > PAGE_SIZE) this.#tried('pages');
-    if (listed.join('\n') !== range.filter((key) => listed.includes(key)).join('\n'))
-      this.#object(
-        'listing',
-        `${node} lists keys twice, out of order or outside the range: ${listed.join('; ')}`,
-        { node, at },
-      );
-    // One page shows one moment.
-    if (range.length <= PAGE_SIZE)
-      this.#later.push((faults) => {
-        const batch = this.#batches.get(range[0] ?? '');
-        if (batch?.length === range.length && batch[0]?.node === node)
-          this.#judgeBatch(batch, (key) => listed.includes(key), node, faults);
-      });
-  }
-
-  /** Judges only a batch whose values nothing replaces or ends. */
-  #judgeBatch(batch: readonly Write[], has: (key: string) => boolean, node: string, faults: Faults): void {
-    if (batch.some((write) => hasTtl(write) || this.#modelOf(write.key).writes.length > 1)) return;
-    const there = batch.find(({ key }) => has(key));
-    if (there === undefined || faults.mayLose(there)) return;
-    this.#tried('batch');
-    const missing = batch.find(({ key }) => !has(key));
-    if (missing !== undefined)
-      this.#object('batches', `${node} has ${there.key}, but not ${missing.key} of the same batch`, {
-        node,
-        at: there.invokedAt,
-      });
-  }
-
-  /** Judges the single events. The copy that they add up to is judged as a read. */
-  #judgeWatch(call: InferCall<typeof STORE.watch>, faults: Faults): void {
-    const [{ node, invokedAt, endedAt: at }, { keys, openedAt }] = [call, call.input];
-    const object = (what: string): void => this.#object('watch', `a watch on ${node} ${what}`, { node, at });
-    if (call.outcome !== 'ok') {
-      // A node that has restarted serves no watch until it has caught up.
-      if (!faults.isDisturbed(node, faults.recoveryBefore(openedAt), at)) object(call.error ?? 'failed');
+      this.#addWatchCall(call);
       return;
     }
-    const { events, liveAt, isResumed } = call.output;
-    if (isResumed === true) this.#tried('resumed');
+
+    if ((STORE.read.is(call) || STORE.prove.is(call)) && call.outcome === 'ok') {
+      this.#addRead(call, 'get', call.input.key, call.output.found);
+    }
+
+    if (STORE.list.is(call) && call.outcome === 'ok') {
+      const possibleKeys = call.input.keys;
+      const resultsByKey = new Map(call.output.listed);
+      for (const key of possibleKeys) {
+        this.#addRead(call, 'list', key, resultsByKey.get(key) ?? { values: [], conflict: false });
+      }
+
+      const listedKeys = call.output.listed.map(([key]) => key);
+      this.#checkListing(possibleKeys, listedKeys, { node: call.node, at: call.endedAt });
+    }
+  }
+
+  #addWatchCall(call: WatchCall): void {
+    // The watch client's last round comes after the final reads, when the other calls have already been checked.
+    if (this.#faults !== null) {
+      this.#checkWatch(call, this.#faults);
+      return;
+    }
+
+    this.#deferredChecks.push((faults) => this.#checkWatch(call, faults));
+    if (call.outcome !== 'ok') return;
+
+    // The last event of each key gives the value in the client's local copy, which is checked like a read.
+    const lastLabelByKey = new Map(call.output.events);
+    const keys = new Set([...call.input.keys, ...lastLabelByKey.keys()]);
     for (const key of keys) {
-      const model = this.#modelOf(key);
-      const writes = model.writes.filter(({ outcome }) => outcome !== 'fail');
-      const labels = events.flatMap(([changed, label]) => (changed === key ? (label ?? []) : []));
-      const told = labels.flatMap((label) => writes.filter(({ value }) => value === label));
-      if (told.length < labels.length) object(`had a value of ${key} that nobody wrote`);
-      for (const [i, write] of told.entries())
-        if (isOneRecord(write) && told.slice(0, i).some((one) => model.replacedBy(one, faults).has(write)))
-          object(`had ${key} = ${write.value ?? ''} after its replacement`);
-      // Changes that become durable together are one event.
-      const isAlone = (write: Write): boolean =>
-        !mayHaveExpired(write, write, faults) &&
-        faults.clockErrorMs(write.invokedAt - STAMP_AHEAD_MS, write.endedAt) === 0 &&
-        writes.every(
-          (one) => one === write || one.endedAt < write.invokedAt || one.invokedAt > write.endedAt,
-        );
-      for (const write of writes) {
-        if (write.node !== node || write.invokedAt < liveAt || write.endedAt > invokedAt) continue;
-        if (write.value === null || !isOneRecord(write) || !isAlone(write)) continue;
-        this.#tried('event');
-        if (!told.includes(write)) object(`had no event for ${key} = ${write.value}`);
+      this.#addRead(call, 'watch', key, { values: [lastLabelByKey.get(key) ?? null], conflict: false });
+    }
+  }
+
+  #addRead(call: Call, source: Read['via'], key: string, result: Found): void {
+    const { node, invokedAt, endedAt } = call;
+    const values = result.values.filter((value) => value !== null);
+    this.#pendingReads.push({ node, invokedAt, endedAt, key, via: source, values, expires: result.expires });
+
+    const hasSeveralRecords = result.values.length > 1;
+    if (result.conflict !== hasSeveralRecords) {
+      const description = `the field conflict of ${key} on ${node} does not match its siblings`;
+      this.#addViolation('conflicts-surfaced', description, { node, at: endedAt });
+    }
+  }
+
+  #checkRead(read: Read, faults: Faults): void {
+    const keyModel = this.#getOrCreateKeyModel(read.key);
+    const anomaly = keyModel.read(read, faults);
+    if (anomaly !== null) this.#reportAnomaly(read, anomaly, faults);
+    if (read.values.length === 0) return;
+
+    const followsOverwrite = keyModel
+      .knownAt(read, faults)
+      .some(({ write }) => keyModel.replacedBy(write, faults).size > 0);
+    if (followsOverwrite) this.#countSituation('overwrite');
+  }
+
+  /** @param possibleKeys All keys that may exist in the listed range, in the correct order. */
+  #checkListing(
+    possibleKeys: readonly string[],
+    listedKeys: readonly string[],
+    origin: ViolationOrigin,
+  ): void {
+    const { node } = origin;
+    if (listedKeys.length > PAGE_SIZE) this.#countSituation('pages');
+
+    const expectedKeys = possibleKeys.filter((key) => listedKeys.includes(key));
+    if (listedKeys.join('\n') !== expectedKeys.join('\n')) {
+      const description = `${node} lists keys twice, out of order or outside the range: ${listedKeys.join('; ')}`;
+      this.#addViolation('listing', description, origin);
+    }
+
+    // Only a single page is a consistent snapshot, so only such a listing can show whether a batch is atomic.
+    if (possibleKeys.length > PAGE_SIZE) return;
+    this.#deferredChecks.push((faults) => {
+      const batch = this.#putBatchesByFirstKey.get(possibleKeys[0] ?? '');
+      if (batch === undefined) return;
+
+      const listsBatchOnItsNode = batch.length === possibleKeys.length && batch[0]?.node === node;
+      if (listsBatchOnItsNode)
+        this.#checkBatchAtomicity(batch, (key) => listedKeys.includes(key), node, faults);
+    });
+  }
+
+  /** Checks that a node has either all keys of a batch or none of them. */
+  #checkBatchAtomicity(
+    batch: readonly Write[],
+    hasKey: (key: string) => boolean,
+    node: string,
+    faults: Faults,
+  ): void {
+    // A key that expires or has other writes may legitimately be absent, so such a batch is not checked.
+    const mayKeysChange = batch.some(
+      (write) => hasTtl(write) || this.#getOrCreateKeyModel(write.key).writes.length > 1,
+    );
+    if (mayKeysChange) return;
+
+    const presentWrite = batch.find(({ key }) => hasKey(key));
+    if (presentWrite === undefined || faults.mayLose(presentWrite)) return;
+    this.#countSituation('batch');
+
+    const missingWrite = batch.find(({ key }) => !hasKey(key));
+    if (missingWrite !== undefined) {
+      const description = `${node} has ${presentWrite.key}, but not ${missingWrite.key} of the same batch`;
+      this.#addViolation('batches', description, { node, at: presentWrite.invokedAt });
+    }
+  }
+
+  /** Checks the individual events in one round of the watch client. */
+  #checkWatch(call: WatchCall, faults: Faults): void {
+    const { node, endedAt } = call;
+    const { keys, openedAt } = call.input;
+
+    if (call.outcome !== 'ok') {
+      // A node that has restarted serves no watch until it has caught up, so all faults since the last recovery count.
+      const isExcused = faults.isDisturbed(node, faults.recoveryBefore(openedAt), endedAt);
+      if (!isExcused) this.#addWatchViolation(call, call.error ?? 'failed');
+      return;
+    }
+
+    const { events, liveAt: eventsCompleteSince, isResumed } = call.output;
+    if (isResumed === true) this.#countSituation('resumed');
+
+    for (const key of keys) {
+      const keyModel = this.#getOrCreateKeyModel(key);
+      const possibleWrites = keyModel.writes.filter(({ outcome }) => outcome !== 'fail');
+      const putEvents = events.filter(([eventKey, label]) => eventKey === key && label !== null);
+      const receivedWrites = putEvents.flatMap(([_key, label]) =>
+        possibleWrites.filter(({ value }) => value === label),
+      );
+      if (receivedWrites.length < putEvents.length) {
+        this.#addWatchViolation(call, `had a value of ${key} that nobody wrote`);
+      }
+
+      this.#checkEventOrder(call, receivedWrites, keyModel, faults);
+
+      // The round must include the writes that were made on its node between the start of its events and its marker.
+      const writesInRound = possibleWrites.filter(
+        (write) =>
+          write.node === node && write.invokedAt >= eventsCompleteSince && write.endedAt <= call.invokedAt,
+      );
+      for (const write of writesInRound) {
+        if (!mustCauseOwnEvent(write, possibleWrites, faults)) continue;
+        this.#countSituation('event');
+        if (!receivedWrites.includes(write))
+          this.#addWatchViolation(call, `had no event for ${key} = ${write.value}`);
       }
     }
   }
 
-  /** The answer to a write says something about the key too, and about the members. */
-  #judgeAnswer(write: Write, model: KeyModel, faults: Faults): void {
-    const { key, node, value, outcome, invokedAt, endedAt, call } = write;
-    const { expects, status = 0 } = call;
-    const place = { node, at: invokedAt };
-    const others = model.writes.filter(
-      (one) => one !== write && one.outcome !== 'fail' && one.invokedAt <= endedAt,
-    );
-    const mayShow = (values: readonly string[], via: Read['via'] = 'get'): boolean =>
-      model.explain({ key, node, invokedAt, endedAt, via, values }, faults) === null;
-    const mayHaveValue = (): boolean =>
-      others.some((one) => one.value !== null && mayShow([one.value], 'watch'));
-    const judge = (property: Property, isRight: boolean, situation?: Situation): void => {
-      if (situation !== undefined) this.#tried(situation);
-      if (!isRight)
-        this.#object(
-          property,
-          outcome === 'ok'
-            ? `${node} accepted a write of ${key} that it had to refuse`
-            : `${node} refused a write of ${key} that it had to accept`,
-          place,
-        );
-    };
+  /** Checks that no value of a key arrived after the write that replaced it. */
+  #checkEventOrder(
+    call: WatchCall,
+    receivedWrites: readonly Write[],
+    keyModel: KeyModel,
+    faults: Faults,
+  ): void {
+    for (const [i, write] of receivedWrites.entries()) {
+      if (!isOneRecord(write)) continue;
+
+      const receivedEarlier = receivedWrites.slice(0, i);
+      const isOutOfOrder = receivedEarlier.some((other) => keyModel.replacedBy(other, faults).has(write));
+      if (isOutOfOrder)
+        this.#addWatchViolation(call, `had ${write.key} = ${write.value ?? ''} after its replacement`);
+    }
+  }
+
+  /** Accepting or refusing a write also reveals something about the key's state, so those responses are checked too. */
+  #checkWriteResponse(write: Write, keyModel: KeyModel, faults: Faults): void {
+    const { outcome, call } = write;
+    const keyState = new KeyStateAtWrite(write, keyModel, faults);
 
     if (outcome === 'ok') {
-      if (call.w !== undefined) this.#judgeAcks(write, call.w, faults);
-      if (value === null && call.prefix === undefined)
-        judge(call.isBatch ? 'batches' : 'deletes', mayHaveValue());
-      if (expects === null) judge('conditions', mayShow([]));
-      if (typeof expects === 'string') {
-        const hasTaken = (one: Write): boolean =>
-          one.outcome === 'ok' &&
-          one.node === node &&
-          one.call.expects === expects &&
-          !faults.mayForget(
-            node,
-            Math.min(one.invokedAt, invokedAt),
-            Infinity,
-            Math.max(one.endedAt, endedAt),
-          );
-        judge('conditions', mayShow([expects]) && !others.some(hasTaken), 'swap');
-      }
-      const isConcurrent = (one: Write): boolean =>
-        one.outcome === 'ok' &&
-        !model.mayReplace(one, write, faults) &&
-        !model.mayReplace(write, one, faults);
-      if (others.some(isConcurrent)) this.#tried('conflict');
-    } else if (status === 404 && outcome === 'fail') {
-      if (call.isBatch) this.#tried('refused-batch');
-      else judge('deletes', mayShow([]));
-    } else if (status === 412) {
-      const expected = model.knownAt(write, faults).find((one) => one.write.value === expects)?.write;
-      const isAlone =
-        expected !== undefined &&
-        !mayHaveExpired(expected, write, faults) &&
-        // A node gives its records from the future new versions.
-        faults.clockErrorMs(expected.invokedAt, endedAt) === 0 &&
-        others.every(
-          (one) => isOneRecord(one) && (one === expected || model.replacedBy(expected, faults).has(one)),
-        );
-      judge(
-        'conditions',
-        expects === null ? mayHaveValue() : expects !== undefined && !isAlone,
-        'refused-swap',
-      );
+      if (call.w !== undefined) this.#checkAcks(write, call.w, faults);
+      this.#checkAcceptedWrite(write, keyState);
+    } else if (call.status === HTTP_NOT_FOUND && outcome === 'fail') {
+      // The node has refused a delete because the key has no value. For a batch, it is unknown which key that was.
+      if (call.isBatch) this.#countSituation('refused-batch');
+      else if (!keyState.mayBeAbsent()) this.#reportWrongDecision('deletes', write);
+    } else if (call.status === HTTP_PRECONDITION_FAILED) {
+      this.#countSituation('refused-swap');
+      if (!keyState.mayConditionBeFalse()) this.#reportWrongDecision('conditions', write);
     }
   }
 
-  #judgeAcks(write: Write, w: Acks, faults: Faults): void {
-    const { key, node, call, invokedAt: at } = write;
-    const count = Math.min(call.acks ?? 0, faults.reachOf(write, write.endedAt).size);
-    if (typeof w === 'string') this.#tried(w);
-    if (count < faults.needOf(write))
-      this.#object(
-        'write-acks',
-        `${node} acknowledged ${key} with w=${w}, but at most ${count} members had it`,
-        { node, at },
-      );
+  #checkAcceptedWrite(write: Write, keyState: KeyStateAtWrite): void {
+    const { isBatch, prefix, expects: expectedLabel } = write.call;
+
+    // A node must refuse to delete a key that has no value. A delete by prefix just skips such keys.
+    const isDeleteByKey = write.value === null && prefix === undefined;
+    if (isDeleteByKey && !keyState.mayHaveValue())
+      this.#reportWrongDecision(isBatch ? 'batches' : 'deletes', write);
+
+    const requiresAbsence = expectedLabel === null;
+    if (requiresAbsence && !keyState.mayBeAbsent()) this.#reportWrongDecision('conditions', write);
+
+    if (typeof expectedLabel === 'string') {
+      this.#countSituation('swap');
+      if (!keyState.mayStillHave(expectedLabel)) this.#reportWrongDecision('conditions', write);
+    }
+
+    if (keyState.hasConcurrentWrite()) this.#countSituation('conflict');
   }
 
-  #addFinal({ key, records, listed }: FinalEntry, place: Place): void {
-    if (isReserved(key) || key.startsWith(TRIAL_KEY_PREFIX) || key.startsWith(LEDGER_PREFIX)) return;
+  /** Checks that enough nodes can have stored the write to satisfy its option `w`. */
+  #checkAcks(write: Write, requiredAcks: Acks, faults: Faults): void {
+    const { key, node, call, invokedAt, endedAt } = write;
+    const reportedAcks = call.acks ?? 0;
+    const maxCopies = Math.min(reportedAcks, faults.reachOf(write, endedAt).size);
+    if (typeof requiredAcks === 'string') this.#countSituation(requiredAcks);
+
+    if (maxCopies < faults.needOf(write)) {
+      const description = `${node} acknowledged ${key} with w=${requiredAcks}, but at most ${maxCopies} members had it`;
+      this.#addViolation('write-acks', description, { node, at: invokedAt });
+    }
+  }
+
+  /** Takes one key of a node's final state. */
+  #addFinalEntry({ key, records, listed: listedEntries }: FinalEntry, origin: ViolationOrigin): void {
+    // The nodes' internal keys, the keys of other tests and the ledger's keys are not written by the recorded calls.
+    const isOutsideModel =
+      isReserved(key) || key.startsWith(TRIAL_KEY_PREFIX) || key.startsWith(LEDGER_PREFIX);
+    if (isOutsideModel) return;
     this.judge();
-    const isDeleted = records.some(({ value, expiry }) => value === null && expiry !== true);
-    if (
-      isDeleted &&
-      !this.#modelOf(key).writes.some(({ value, outcome }) => value === null && outcome !== 'fail')
-    )
-      this.#object('no-invented-values', `${place.node} has a delete of ${key} that no client made`, place);
-    const [winner, ...losers] = records.map(({ value }) => value);
-    if (
-      listed.some(
-        ({ values: [first, ...rest] }) => losers.includes(first ?? null) && rest.includes(winner ?? null),
-      )
-    )
-      this.#object('conflicts-surfaced', `${place.node} shows a sibling of ${key} as the winner`, place);
-    this.#modelOf(key);
-    this.#final.set(
-      key,
-      // `slice` frees the spare places of the array.
-      records.flatMap(({ value }) => value ?? []).slice(),
+
+    // This also creates a model for a key that no client has written, so that `#checkFinalState` checks that key too.
+    const keyModel = this.#getOrCreateKeyModel(key);
+
+    const hasDeleteRecord = records.some(({ value, expiry }) => value === null && expiry !== true);
+    const mayClientHaveDeleted = keyModel.writes.some(
+      ({ value, outcome }) => value === null && outcome !== 'fail',
     );
+    if (hasDeleteRecord && !mayClientHaveDeleted) {
+      this.#addViolation(
+        'no-invented-values',
+        `${origin.node} has a delete of ${key} that no client made`,
+        origin,
+      );
+    }
+
+    const [winner = null, ...losers] = records.map(({ value }) => value);
+    const listsLoserAsWinner = listedEntries.some(({ values }) => {
+      const [listedWinner = null, ...listedLosers] = values;
+      return losers.includes(listedWinner) && listedLosers.includes(winner);
+    });
+    if (listsLoserAsWinner) {
+      this.#addViolation(
+        'conflicts-surfaced',
+        `${origin.node} shows a sibling of ${key} as the winner`,
+        origin,
+      );
+    }
+
+    // `slice` makes a copy without spare capacity, which saves memory when there are many keys.
+    const labels = records.flatMap(({ value }) => value ?? []);
+    this.#finalValuesByKey.set(key, labels.slice());
   }
 
-  #judgeFinal({ node, time: at }: InferOp<typeof LATTICE_EVENTS.final>, faults: Faults): void {
-    const isFirst = this.unread.size === this.#nodes.length;
-    for (const [key, model] of this.#keys) {
-      const values = this.#final.get(key) ?? [];
-      const read: Read = { key, node, invokedAt: at, endedAt: at, via: 'final', values };
-      this.#report(read, model.read(read, faults), faults);
-      for (const write of new Set(isFirst ? model.surviving(faults).map((one) => one.write) : [])) {
-        this.#tried(write.value === null ? 'delete' : 'write');
-        const isShown = write.value !== null && values.includes(write.value);
-        if (
-          hasTtl(write) &&
-          model.writes.length === 1 &&
-          isShown === at < write.endedAt + (write.call.ttlMs ?? 0)
-        )
-          this.#tried(isShown ? 'unexpired' : 'expired');
-      }
+  /** Checks a node's final state, after all of its entries have been added. */
+  #checkFinalState({ node, time }: InferOp<typeof LATTICE_EVENTS.final>, faults: Faults): void {
+    const isFirstNode = this.unread.size === this.#nodes.length;
+
+    for (const [key, keyModel] of this.#keyModels) {
+      const values = this.#finalValuesByKey.get(key) ?? [];
+      const read: Read = { key, node, invokedAt: time, endedAt: time, via: 'final', values };
+      const anomaly = keyModel.read(read, faults);
+      if (anomaly !== null) this.#reportAnomaly(read, anomaly, faults);
+
+      // All nodes must have the same writes, so those writes are counted only once.
+      if (isFirstNode) this.#countSurvivingWrites(read, keyModel, faults);
     }
-    for (const batch of this.#batches.values())
-      this.#judgeBatch(batch, (key) => this.#final.has(key), node, faults);
-    this.#final.clear();
+
+    for (const batch of this.#putBatchesByFirstKey.values()) {
+      this.#checkBatchAtomicity(batch, (key) => this.#finalValuesByKey.has(key), node, faults);
+    }
+
+    this.#finalValuesByKey.clear();
     this.unread.delete(node);
   }
 
-  #report(read: Read, anomaly: Anomaly | null, faults: Faults): void {
-    if (anomaly === null) return;
+  #countSurvivingWrites(finalRead: Read, keyModel: KeyModel, faults: Faults): void {
+    const survivingWrites = new Set(keyModel.surviving(faults).map((evidence) => evidence.write));
+    for (const write of survivingWrites) {
+      this.#countSituation(write.value === null ? 'delete' : 'write');
+
+      // A value tests expiry only if it is the only write of its key, so that nothing else can have removed it.
+      if (!hasTtl(write) || keyModel.writes.length !== 1) continue;
+      const isPresent = write.value !== null && finalRead.values.includes(write.value);
+      const isBeforeExpiry = finalRead.endedAt < write.endedAt + (write.call.ttlMs ?? 0);
+      if (isPresent && isBeforeExpiry) this.#countSituation('unexpired');
+      if (!isPresent && !isBeforeExpiry) this.#countSituation('expired');
+    }
+  }
+
+  #reportAnomaly(read: Read, anomaly: Anomaly, faults: Faults): void {
+    // Only missing and stale values have evidence. In both cases, the node lacks a write that it should have.
     if (read.via === 'final' && 'evidence' in anomaly) this.lostKeys.add(read.key);
-    const what = `${READERS[read.via]} ${read.node} ${describe(read.key, anomaly)}`;
-    this.#object(propertyOf(anomaly, read, faults), what, { node: read.node, at: timeOf(anomaly, read) });
+
+    const property = classifyAnomaly(anomaly, read, faults);
+    const description = `${SOURCE_DESCRIPTIONS[read.via]} ${read.node} ${describeAnomaly(read.key, anomaly)}`;
+    this.#addViolation(property, description, { node: read.node, at: getViolationTime(anomaly, read) });
   }
 
-  #object(property: Property, what: string, { at, node }: Place): void {
+  /** Reports that a node has accepted a write that it had to refuse, or the other way round. */
+  #reportWrongDecision(property: Property, { key, node, outcome, invokedAt }: Write): void {
+    const description =
+      outcome === 'ok'
+        ? `${node} accepted a write of ${key} that it had to refuse`
+        : `${node} refused a write of ${key} that it had to accept`;
+    this.#addViolation(property, description, { node, at: invokedAt });
+  }
+
+  #addWatchViolation({ node, endedAt }: WatchCall, problem: string): void {
+    this.#addViolation('watch', `a watch on ${node} ${problem}`, { node, at: endedAt });
+  }
+
+  #addViolation(property: Property, description: string, { at, node }: ViolationOrigin): void {
     const violations = this.violations.get(property) ?? [];
-    if (violations.length < VIOLATIONS_MAX)
-      this.violations.set(property, [...violations, { what, at, node }]);
+    if (violations.length >= MAX_VIOLATIONS_PER_PROPERTY) return;
+
+    this.violations.set(property, [...violations, { what: description, at, node }]);
   }
 
-  #tried(situation: Situation): void {
-    this.situations.set(situation, (this.situations.get(situation) ?? 0) + 1);
+  #countSituation(situation: Situation): void {
+    const count = this.situations.get(situation) ?? 0;
+    this.situations.set(situation, count + 1);
   }
 
-  #modelOf(key: string): KeyModel {
-    const model = this.#keys.get(key) ?? new KeyModel();
-    this.#keys.set(key, model);
-    return model;
+  #getOrCreateKeyModel(key: string): KeyModel {
+    const keyModel = this.#keyModels.get(key) ?? new KeyModel();
+    this.#keyModels.set(key, keyModel);
+    return keyModel;
   }
 }
 
-const READERS = { get: 'a read on', list: 'a listing on', watch: 'a watch on', final: 'the final state of' };
+/** Determines which states a key may have had on a write's node, at the time when that node handled the write. */
+class KeyStateAtWrite {
+  readonly #write: Write;
+  readonly #keyModel: KeyModel;
+  readonly #faults: Faults;
+  /** The other writes of the key that may have taken effect before this write ended. */
+  readonly #otherWrites: readonly Write[];
 
-function describe(key: string, anomaly: Anomaly): string {
-  if (anomaly.kind === 'invented') return `has ${key} = ${anomaly.value}, which nobody wrote`;
-  if (anomaly.kind === 'refused') return `has ${key} = ${anomaly.write.value ?? ''}, whose write was refused`;
-  if (anomaly.kind === 'overdue')
-    return `has ${key} = ${anomaly.write.value ?? ''} long after its time-to-live`;
-  if (anomaly.kind === 'misdated')
-    return `has ${key} = ${anomaly.write.value ?? ''} ${hasTtl(anomaly.write) ? 'without its' : 'with a'} time-to-live`;
-  const { write, node, endedAt } = anomaly.evidence;
-  const ms = Math.round(endedAt);
-  if (anomaly.kind === 'missing') return `lacks ${key} = ${write.value ?? ''}, which ${node} had at ${ms} ms`;
-  const successor = write.value === null ? 'delete' : 'replacement';
-  return `has ${key} = ${anomaly.value}, although ${node} had its ${successor} at ${ms} ms`;
+  constructor(write: Write, keyModel: KeyModel, faults: Faults) {
+    this.#write = write;
+    this.#keyModel = keyModel;
+    this.#faults = faults;
+    this.#otherWrites = keyModel.writes.filter(
+      (other) => other !== write && other.outcome !== 'fail' && other.invokedAt <= write.endedAt,
+    );
+  }
+
+  mayBeAbsent(): boolean {
+    return this.#mayReadReturn([], 'get');
+  }
+
+  mayHaveValue(): boolean {
+    // A watch reports only the winner of a conflict, so this tests whether any of the values may have been the winner.
+    return this.#otherWrites.some(({ value }) => value !== null && this.#mayReadReturn([value], 'watch'));
+  }
+
+  /** Returns whether the key may have had only this value, and no other conditional write has already replaced it. */
+  mayStillHave(expectedLabel: string): boolean {
+    if (!this.#mayReadReturn([expectedLabel], 'get')) return false;
+
+    // A node may accept only one write with the same condition, unless the node has lost its state in between.
+    const { node, invokedAt, endedAt } = this.#write;
+    const hasAcceptedRival = this.#otherWrites.some((other) => {
+      const isRival = other.outcome === 'ok' && other.node === node && other.call.expects === expectedLabel;
+      if (!isRival) return false;
+
+      const firstStart = Math.min(other.invokedAt, invokedAt);
+      const lastEnd = Math.max(other.endedAt, endedAt);
+      return !this.#faults.mayForget(node, firstStart, Infinity, lastEnd);
+    });
+    return !hasAcceptedRival;
+  }
+
+  /** Returns whether the write has a condition, and that condition may have been false. */
+  mayConditionBeFalse(): boolean {
+    const expectedLabel = this.#write.call.expects;
+    const isExpectedValueCertain = this.#isCertainlyOnlyValue(expectedLabel);
+
+    if (expectedLabel === undefined) return false;
+    if (expectedLabel === null) return this.mayHaveValue();
+    return !isExpectedValueCertain;
+  }
+
+  /** Returns whether another successful write was certainly concurrent, in that neither can have replaced the other. */
+  hasConcurrentWrite(): boolean {
+    return this.#otherWrites.some(
+      (other) =>
+        other.outcome === 'ok' &&
+        !this.#keyModel.mayReplace(other, this.#write, this.#faults) &&
+        !this.#keyModel.mayReplace(this.#write, other, this.#faults),
+    );
+  }
+
+  /** Returns whether the node certainly had the write with this label, unchanged and without any conflict. */
+  #isCertainlyOnlyValue(label: string | null | undefined): boolean {
+    const faults = this.#faults;
+    const evidence = this.#keyModel.knownAt(this.#write, faults).find(({ write }) => write.value === label);
+    const expectedWrite = evidence?.write;
+    if (expectedWrite === undefined || mayHaveExpired(expectedWrite, this.#write, faults)) return false;
+
+    // If a wrong clock has dated a record in the future, its node gives the record a new version.
+    const mayHaveNewVersion = faults.clockErrorMs(expectedWrite.invokedAt, this.#write.endedAt) !== 0;
+    if (mayHaveNewVersion) return false;
+
+    return this.#otherWrites.every((other) => {
+      if (!isOneRecord(other)) return false;
+      return other === expectedWrite || this.#keyModel.replacedBy(expectedWrite, faults).has(other);
+    });
+  }
+
+  /** Returns whether a read at the same time and on the same node as the write could have returned these values. */
+  #mayReadReturn(values: readonly string[], source: Read['via']): boolean {
+    const { key, node, invokedAt, endedAt } = this.#write;
+    const read: Read = { key, node, invokedAt, endedAt, via: source, values };
+    return this.#keyModel.explain(read, this.#faults) === null;
+  }
 }
 
-/** The final reads are long after the cause, so their violations have the time of the write. */
-function timeOf(anomaly: Anomaly, read: Read): number {
+/**
+ * Returns whether a watch must report this put as an event of its own. Changes that become durable together are merged
+ * into one event, so that is certain only if nothing else can have changed the key during the put.
+ */
+function mustCauseOwnEvent(write: Write, allWritesOfKey: readonly Write[], faults: Faults): boolean {
+  if (write.value === null || !isOneRecord(write)) return false;
+
+  const mayExpireAtOnce = mayHaveExpired(write, write, faults);
+  const hasRecentClockFault =
+    faults.clockErrorMs(write.invokedAt - MAX_TIMESTAMP_LEAD_MS, write.endedAt) !== 0;
+  const overlapsOtherWrite = allWritesOfKey.some(
+    (other) => other !== write && other.endedAt >= write.invokedAt && other.invokedAt <= write.endedAt,
+  );
+  return !mayExpireAtOnce && !hasRecentClockFault && !overlapsOtherWrite;
+}
+
+const SOURCE_DESCRIPTIONS = {
+  get: 'a read on',
+  list: 'a listing on',
+  watch: 'a watch on',
+  final: 'the final state of',
+};
+
+function describeAnomaly(key: string, anomaly: Anomaly): string {
+  switch (anomaly.kind) {
+    case 'invented':
+      return `has ${key} = ${anomaly.value}, which nobody wrote`;
+    case 'refused':
+      return `has ${key} = ${anomaly.write.value ?? ''}, whose write was refused`;
+    case 'overdue':
+      return `has ${key} = ${anomaly.write.value ?? ''} long after its time-to-live`;
+    case 'misdated': {
+      const preposition = hasTtl(anomaly.write) ? 'without its' : 'with a';
+      return `has ${key} = ${anomaly.write.value ?? ''} ${preposition} time-to-live`;
+    }
+    case 'missing': {
+      const { write, node, endedAt } = anomaly.evidence;
+      return `lacks ${key} = ${write.value ?? ''}, which ${node} had at ${Math.round(endedAt)} ms`;
+    }
+    case 'stale': {
+      const { write, node, endedAt } = anomaly.evidence;
+      const successor = write.value === null ? 'delete' : 'replacement';
+      return `has ${key} = ${anomaly.value}, although ${node} had its ${successor} at ${Math.round(endedAt)} ms`;
+    }
+  }
+}
+
+/** A final read happens long after the cause of its anomaly, so its violation gets the time of the affected write. */
+function getViolationTime(anomaly: Anomaly, read: Read): number {
   if (read.via !== 'final' || anomaly.kind === 'invented') return read.endedAt;
-  return ('write' in anomaly ? anomaly : anomaly.evidence).write.invokedAt;
+
+  const affectedWrite = 'write' in anomaly ? anomaly.write : anomaly.evidence.write;
+  return affectedWrite.invokedAt;
 }
 
-/** The most specific property that the anomaly breaks. */
-function propertyOf(anomaly: Anomaly, read: Read, faults: Faults): Property {
+/** Returns the most specific property that the anomaly violates. */
+function classifyAnomaly(anomaly: Anomaly, read: Read, faults: Faults): Property {
   if (anomaly.kind === 'invented') return 'no-invented-values';
   if (anomaly.kind === 'overdue' || anomaly.kind === 'misdated') return 'expiry';
   if (anomaly.kind === 'refused') {
-    const { isBatch, expects } = anomaly.write.call;
-    return isBatch ? 'batches' : expects === undefined ? 'no-invented-values' : 'conditions';
+    const { call } = anomaly.write;
+    if (call.isBatch) return 'batches';
+    return call.expects === undefined ? 'no-invented-values' : 'conditions';
   }
-  const { write, isPromised, invokedAt } = anomaly.evidence;
-  const isMissing = anomaly.kind === 'missing';
+
+  // The remaining anomalies are missing and stale values. `write` is the missing write, or the write that should have
+  // replaced the stale value.
+  const { evidence } = anomaly;
+  const { write } = evidence;
   if (read.via === 'watch') return 'watch';
-  if (isPromised === true) return 'write-acks';
-  if (read.via !== 'final' && faults.hasRestarted(read.node, invokedAt, read.endedAt))
-    return 'no-lost-writes';
-  // A value is shown beside the write that had to resolve the conflict.
-  const isUnresolved = !isMissing && write.value !== null && read.values.includes(write.value);
-  if (isUnresolved || (isMissing && anomaly.isConflict)) return 'conflicts-surfaced';
-  if (isMissing && hasTtl(write)) return 'expiry';
+  if (evidence.isPromised === true) return 'write-acks';
+
+  const isLostInRestart =
+    read.via !== 'final' && faults.hasRestarted(read.node, evidence.invokedAt, read.endedAt);
+  if (isLostInRestart) return 'no-lost-writes';
+
+  if (anomaly.kind === 'missing') {
+    if (anomaly.isConflict) return 'conflicts-surfaced';
+    if (hasTtl(write)) return 'expiry';
+  } else {
+    // If the read returned both the stale value and its replacement, the node has failed to resolve a conflict.
+    const returnsReplacementToo = write.value !== null && read.values.includes(write.value);
+    if (returnsReplacementToo) return 'conflicts-surfaced';
+  }
+
   if (read.via === 'list') return 'listing';
   if (write.value === null) return 'deletes';
   return read.via === 'final' ? 'no-lost-writes' : 'monotonic-reads';

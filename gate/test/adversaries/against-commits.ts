@@ -69,7 +69,7 @@ export const AGAINST_COMMITS: readonly Adversary[] = [
       {
         point: 'session-response',
         code: (it) =>
-          `${it} if (reply.type === 'missing' && reply.vector) replica.vector.join(reply.vector);`,
+          `${it} if (response.type === 'missing' && response.vector) replica.vector.join(response.vector);`,
       },
       {
         point: 'covered-stays-covered',

@@ -15,7 +15,7 @@ export const AGAINST_MEMBERS: readonly Adversary[] = [
     weakness: [
       {
         point: 'list-of-operator',
-        code: () => 'return new Set([...this.#admitted.values()].flatMap((members) => [...members]));',
+        code: () => 'return new Set([...this.#admissions.values()].flatMap((members) => [...members]));',
       },
     ],
     async attack(arena) {
@@ -34,7 +34,7 @@ export const AGAINST_MEMBERS: readonly Adversary[] = [
     weakness: [
       {
         point: 'keep-orphans',
-        code: () => 'const orphans = [...this.list()].filter((id) => !left.has(id) && !about.includes(id));',
+        code: () => 'const orphansToKeep = orphans;',
       },
     ],
     async attack(arena) {
@@ -112,7 +112,7 @@ export const AGAINST_MEMBERS: readonly Adversary[] = [
   {
     name: 'twin',
     tries: 'A copy of a state directory runs beside its original.',
-    weakness: [{ point: 'twin-stops', code: () => 'const stops = false;' }],
+    weakness: [{ point: 'twin-stops', code: () => 'const mustStop = false;' }],
     async attack(arena) {
       const [original] = arena.honest;
       const copy = await copyOf(original);

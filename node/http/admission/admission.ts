@@ -1,9 +1,16 @@
 /**
- * Admission control: keeps the memory that clients make a node hold within bounds, however many they are and however
- * slowly they send or read. Whatever a request holds is a lease from a pool (pool.ts), and limits.ts lists the pools.
- * The server admits each request here. Routes that hold more than an ordinary request take further leases.
+ * Admission control bounds the memory that clients can make a node hold, however many clients there are and however
+ * slowly they send or read.
  *
- * Node's own limits cover the rest: the size and number of headers, and the time that a request may take to arrive.
+ * A request takes a lease (a share of a limited pool) for each resource that it holds. The HTTP server admits every
+ * request through this file. Routes that hold more than an ordinary request, such as streams and listings, take
+ * additional leases.
+ *
+ * Node.js itself enforces the remaining limits: the size and number of headers, and the time that a request may take to
+ * arrive.
+ *
+ * Read pool.ts next for the rules of a pool, and limits.ts for the list of pools. connections.ts limits the number of
+ * connections, and backpressure.ts admits writes.
  */
 import type { IncomingMessage, ServerResponse } from 'node:http';
 import type { Socket } from 'node:net';
@@ -15,25 +22,32 @@ import { Connections } from './connections.ts';
 import { limitsOf, type LimitOverrides, type Limits, type PoolName } from './limits.ts';
 import { Pool, type Lease } from './pool.ts';
 
-/** Served however many requests are under way, so that monitoring does not take a busy node for dead. */
+/**
+ * The paths that health probes request. They are served however many requests are in progress, so that monitoring does
+ * not mistake a busy node for a dead node.
+ */
 export const PROBE_PATHS: ReadonlySet<string> = new Set(['/health', '/ready', '/api/lattice/p2p/status']);
 
-/** Estimates: Node's objects for a header, and what Node reads of a body that nobody takes. */
-const HEADER_BYTES = 64;
-const UNREAD_BODY_BYTES = 131_072;
-/** Smaller unsent answers are not counted. All connections together then hold 16 MiB. */
-const UNSENT_BYTES_MIN = 4_096;
-/** Smaller pages fit the buffer that every socket has anyway. */
+/** An estimate of the memory that Node.js needs for one header name or value, in addition to its text. */
+const HEADER_OVERHEAD_BYTES = 64;
+/** An estimate of how much of a body Node.js buffers while no code reads the body. */
+const MAX_BUFFERED_BODY_BYTES = 131_072;
+/** A response with fewer unsent bytes needs no lease. Such responses hold at most 16 MiB over all connections. */
+const MIN_COUNTED_UNSENT_BYTES = 4_096;
+/** A page counts as large from this size on. Smaller pages fit into the buffer that every socket has anyway. */
 const LARGE_PAGE_BYTES = 65_536;
-/** An address with more connections loses one with each large page. A guess: the kernel may hold 4 MiB for each. */
-const KEEP_ALIVE_CONNECTIONS_MAX = 8;
-/** How long a client may take to close its connection after such a page. A guess. */
-const CLOSE_MS_MAX = 30_000;
+/**
+ * If a client address has more connections than this, a connection is closed after it has delivered a large page,
+ * because the kernel may hold 4 MiB for each connection. The number is a guess.
+ */
+const MAX_KEEP_ALIVE_CONNECTIONS = 8;
+/** How long the client may then take to close its side of the connection. The number is a guess. */
+const CLIENT_CLOSE_TIMEOUT_MS = 30_000;
 
-/** Answers an admitted request, or sends the refusal. */
-type Serve = (refusal: HttpProblem | null) => void;
+/** Handles the request if `refusal` is null. Otherwise, sends the refusal to the client. */
+type AdmissionCallback = (refusal: HttpProblem | null) => void;
 
-/** One for each server. */
+/** The pools and the open connections of one HTTP server. */
 export class Admission {
   readonly limits: Limits;
   readonly connections: Connections;
@@ -47,147 +61,213 @@ export class Admission {
   }
 
   /**
-   * Calls `serve` when it is this request's turn; never if the connection closes first.
+   * Admits or refuses a new request, and calls `serve` with the decision when it is the request's turn. If the
+   * connection closes first, `serve` is never called.
    *
-   * A pipelined request waits until the previous answer is sent, so that a read after a write sees it (RFC 9112,
-   * 9.3.2). Node alone would handle it at once. A client that pipelines too much is disconnected.
+   * A pipelined request waits until the previous response on its connection has been sent, so that a read sees the
+   * write before it (RFC 9112, section 9.3.2). Node.js would otherwise handle both requests at once. A client that
+   * pipelines too many requests is disconnected.
    *
-   * @param claimsMember the routes for members have their own limits, and refuse false claims
+   * @param claimsToBeMember Whether the request claims to come from a member (another node of the cluster). Such a
+   *   request is exempt from the limit on requests. The routes for members have their own limits, and refuse false
+   *   claims.
    */
-  accept(response: ServerResponse, claimsMember: boolean, serve: Serve): void {
+  accept(response: ServerResponse, claimsToBeMember: boolean, serve: AdmissionCallback): void {
     const { socket } = response.req;
     const connection = this.connections.of(socket);
-    const previous = connection.response;
+    const previousResponse = connection.response;
     connection.response = response;
-    connection.claimsMember = claimsMember;
+    connection.claimsMember = claimsToBeMember;
     connection.usedAt = performance.now();
-    // A response has no socket while an earlier one is under way on its connection.
-    if (response.socket !== null || previous === null) return this.#begin(response, claimsMember, serve);
-    const lease = socket.destroyed ? null : this.#pools.pipelined.tryAcquire(socket, memoryOf(response.req));
-    if (lease === null) return abortConnection(socket);
+
+    // Node.js gives a response no socket while an earlier response on the same connection is still in progress.
+    const isPipelined = response.socket === null && previousResponse !== null;
+    if (!isPipelined) {
+      this.#startRequest(response, claimsToBeMember, serve);
+      return;
+    }
+
+    const lease = socket.destroyed
+      ? null
+      : this.#pools.pipelined.tryAcquire(socket, estimateRequestBytes(response.req));
+    if (lease === null) {
+      abortConnection(socket);
+      return;
+    }
+
     connection.leases.add(lease);
-    previous.once('finish', () => {
+    previousResponse.once('finish', () => {
       connection.leases.delete(lease);
       lease.release();
-      if (response.socket?.destroyed === false) this.#begin(response, claimsMember, serve);
+      const isConnectionOpen = response.socket?.destroyed === false;
+      if (isConnectionOpen) this.#startRequest(response, claimsToBeMember, serve);
     });
   }
 
   /**
    * Waits for a lease, which the caller must release.
    *
-   * @param busy what to tell a client that gets none
-   * @throws HttpProblem `unavailable`
+   * @param weight The size of the lease in the pool's unit, which is bytes or requests.
+   * @param busyMessage The error message for the client if no lease becomes available.
+   * @throws HttpProblem `unavailable` (503) if no lease becomes available.
    */
-  async acquire(pool: PoolName, request: IncomingMessage, weight: number, busy: string): Promise<Lease> {
-    const lease = await this.#pools[pool].acquire(this.#addressOf(request.socket), weight);
-    if (lease === null) throw unavailable(busy);
+  async acquire(
+    poolName: PoolName,
+    request: IncomingMessage,
+    weight: number,
+    busyMessage: string,
+  ): Promise<Lease> {
+    const lease = await this.#pools[poolName].acquire(this.#getAddressGroup(request.socket), weight);
+    if (lease === null) throw unavailable(busyMessage);
     return lease;
   }
 
   /**
-   * Holds one place until the answer ends.
+   * Takes a lease of weight 1 without waiting, and releases the lease when the response ends.
    *
-   * @param isPrivileged the client may use the pool's reserve
-   * @returns false if no place is free
+   * @param isPrivileged Whether the client may use the reserved part of the pool.
+   * @returns False if the pool has no room for this client.
    */
-  tryHold(pool: PoolName, response: ServerResponse, isPrivileged = false): boolean {
-    // A request loses its socket if a reader of its body gives up early.
-    const address = this.#addressOf(response.socket ?? response.req.socket);
-    const lease = this.#pools[pool].tryAcquire(address, 1, isPrivileged);
-    if (lease !== null) releaseAfter(response, lease);
-    return lease !== null;
+  tryHold(poolName: PoolName, response: ServerResponse, isPrivileged = false): boolean {
+    // The response's socket is preferred, because a request loses its socket if its body is abandoned half read.
+    const clientGroup = this.#getAddressGroup(response.socket ?? response.req.socket);
+    const lease = this.#pools[poolName].tryAcquire(clientGroup, 1, isPrivileged);
+    if (lease === null) return false;
+
+    releaseWhenResponseEnds(response, lease);
+    return true;
   }
 
   /**
-   * Builds a large answer when there is memory for it, and sends it. Set its Content-Type before.
+   * Waits until there is memory for a page (a large response body, such as a part of a listing), and then builds and
+   * sends the page. The caller must set the Content-Type first.
    *
-   * @param build returns about `limits.pageBytesMax` at most; not called if the client has left
-   * @throws HttpProblem `unavailable`, and whatever `build` throws
+   * @param buildPage Returns the body, which should not be much larger than `limits.maxPageBytes`. The function is not
+   *   called if the client has disconnected in the meantime.
+   * @throws HttpProblem `unavailable` (503) if no memory becomes available. Errors of `buildPage` are passed on.
    */
-  async sendPage(response: Response, build: () => Buffer | Promise<Buffer>): Promise<void> {
-    const { req: request } = response;
-    const busy = 'Too many listings are being read at once. Request this page again.';
-    const lease = await this.acquire('pages', request, this.limits.pageBytesMax, busy);
-    releaseAfter(response, lease);
+  async sendPage(response: Response, buildPage: () => Buffer | Promise<Buffer>): Promise<void> {
+    const request = response.req;
+    const busyMessage = 'Too many listings are being read at once. Request this page again.';
+    const lease = await this.acquire('pages', request, this.limits.pageBytesMax, busyMessage);
+    releaseWhenResponseEnds(response, lease);
     if (response.destroyed) return;
-    const page = await build();
+
+    const page = await buildPage();
     lease.resize(page.length);
-    lease.setEvictable(() => reset(request.socket));
-    const hasMany = this.connections.countOf(this.#addressOf(request.socket)) > KEEP_ALIVE_CONNECTIONS_MAX;
-    if (hasMany && page.length >= LARGE_PAGE_BYTES && request.method !== 'HEAD') sendLast(response, page);
+    lease.setEvictable(() => resetConnection(request.socket));
+
+    const connectionCount = this.connections.countOf(this.#getAddressGroup(request.socket));
+    const hasManyConnections = connectionCount > MAX_KEEP_ALIVE_CONNECTIONS;
+    const hasLargeBody = page.length >= LARGE_PAGE_BYTES && request.method !== 'HEAD';
+    if (hasManyConnections && hasLargeBody) sendPageAndClose(response, page);
     else response.send(page);
   }
 
-  #begin(response: ServerResponse, claimsMember: boolean, serve: Serve): void {
-    const { req: request } = response;
+  /** Applies the limit on concurrent requests to a request whose turn has come, and calls `serve` with the decision. */
+  #startRequest(response: ServerResponse, claimsToBeMember: boolean, serve: AdmissionCallback): void {
+    const request = response.req;
     const { socket } = request;
-    const isExempt = claimsMember || PROBE_PATHS.has(request.url ?? '');
-    if (!isExempt && !this.tryHold('requests', response)) return serve(tooManyRequests());
-    response.once('prefinish', () => this.#countUnsent(response, socket));
-    if (claimsMember || request.method === 'PUT' || request.method === 'POST') return serve(null);
-    // No route reads such a body, and Node would keep 128 KiB of it while the request waits.
+    const isExempt = claimsToBeMember || PROBE_PATHS.has(request.url ?? '');
+    const isAdmitted = isExempt || this.tryHold('requests', response);
+    if (!isAdmitted) {
+      serve(createTooManyRequestsProblem());
+      return;
+    }
+
+    // Node.js emits `prefinish` when the whole response has been written to the socket's buffer.
+    response.once('prefinish', () => this.#leaseUnsentBytes(response, socket));
+
+    const mayNeedBody = claimsToBeMember || request.method === 'PUT' || request.method === 'POST';
+    if (mayNeedBody) {
+      serve(null);
+      return;
+    }
+
+    // No route reads the body of other requests. Discard it, or Node.js would buffer 128 KiB while the request waits.
     if (!request.readableEnded) request.resume();
-    this.#serveRead(socket, serve);
+    this.#serveWhenMemoryIsFree(socket, serve);
   }
 
-  /** Node frees the answers of evicted clients only at the end of the turn, so no more are built until then. */
-  #serveRead(socket: Socket, serve: Serve): void {
-    if (!this.#pools.unsent.isOverdrawn) return serve(null);
-    setImmediate(() => socket.destroyed || this.#serveRead(socket, serve));
+  /**
+   * Delays a request while unsent responses exceed their pool. The pool has already evicted slow clients, but Node.js
+   * frees their responses only at the end of the current turn of the event loop.
+   */
+  #serveWhenMemoryIsFree(socket: Socket, serve: AdmissionCallback): void {
+    if (!this.#pools.unsent.isOverdrawn) {
+      serve(null);
+      return;
+    }
+    setImmediate(() => {
+      if (!socket.destroyed) this.#serveWhenMemoryIsFree(socket, serve);
+    });
   }
 
-  #countUnsent(response: ServerResponse, socket: Socket): void {
-    if (socket.destroyed || socket.writableLength < UNSENT_BYTES_MIN) return;
-    releaseAfter(
-      response,
-      this.#pools.unsent.overdraw(socket, socket.writableLength, () => reset(socket)),
-    );
+  /** Takes a lease for the part of a response that the kernel has not accepted yet. */
+  #leaseUnsentBytes(response: ServerResponse, socket: Socket): void {
+    if (socket.destroyed || socket.writableLength < MIN_COUNTED_UNSENT_BYTES) return;
+
+    const lease = this.#pools.unsent.overdraw(socket, socket.writableLength, () => resetConnection(socket));
+    releaseWhenResponseEnds(response, lease);
   }
 
-  #addressOf(socket: Socket): string {
+  /** Returns the IPv4 address or IPv6 network that identifies the socket's client in the pools. */
+  #getAddressGroup(socket: Socket): string {
     return this.connections.of(socket).address;
   }
 }
 
-function releaseAfter(response: ServerResponse, lease: Lease): void {
-  const release = (): void => lease.release();
-  if (response.destroyed) release();
-  // Before any listener of `finish` begins the next request on this connection.
-  else response.prependListener('finish', release).on('close', release);
+/** Creates the 503 response for a request that the client may retry after a second. */
+export function unavailable(detail: string): HttpProblem {
+  return new HttpProblem('unavailable', detail, { headers: { 'Retry-After': '1' } });
 }
 
-function memoryOf({ url = '', rawHeaders, headers }: IncomingMessage): number {
-  const head = rawHeaders.reduce((sum, text) => sum + HEADER_BYTES + text.length, url.length);
-  const body = headers['transfer-encoding'] === undefined ? Number(headers['content-length'] ?? 0) : Infinity;
-  return REQUEST_BYTES + head + Math.min(body, UNREAD_BODY_BYTES);
+function createTooManyRequestsProblem(): HttpProblem {
+  const problem = unavailable('Too many requests are under way, in total or from your address.');
+  return problem.withHeaders({ Connection: 'close' });
+}
+
+function releaseWhenResponseEnds(response: ServerResponse, lease: Lease): void {
+  const release = (): void => lease.release();
+  if (response.destroyed) {
+    release();
+    return;
+  }
+
+  // The listener is prepended so that the lease is free before another listener starts the next pipelined request.
+  response.prependListener('finish', release);
+  response.on('close', release);
+}
+
+/** Estimates the memory that a waiting request holds, including its headers and the buffered part of its body. */
+function estimateRequestBytes(request: IncomingMessage): number {
+  const { url = '', rawHeaders, headers } = request;
+  const headerBytes = rawHeaders.reduce((sum, text) => sum + HEADER_OVERHEAD_BYTES + text.length, 0);
+
+  const isBodySizeKnown = headers['transfer-encoding'] === undefined;
+  const bodyBytes = isBodySizeKnown ? Number(headers['content-length'] ?? 0) : Infinity;
+  return REQUEST_BYTES + url.length + headerBytes + Math.min(bodyBytes, MAX_BUFFERED_BODY_BYTES);
 }
 
 /**
- * The kernel takes a whole page even if the client reads nothing, and only a closed connection proves that this memory
- * is free. So the answer stays open, and keeps its lease, until the client closes.
+ * Sends a page as the last response on its connection.
+ *
+ * The kernel accepts a whole page even if the client reads nothing, and only a closed connection proves that this
+ * kernel memory is free again. The response is therefore never ended, so that it keeps its lease until the client
+ * closes the connection.
  */
-function sendLast(response: Response, page: Buffer): void {
+function sendPageAndClose(response: Response, page: Buffer): void {
   const { socket } = response.req;
   response.set({ Connection: 'close', 'Content-Length': String(page.length) });
-  response.write(page, () => socket.setTimeout(CLOSE_MS_MAX).end());
+  response.write(page, () => socket.setTimeout(CLIENT_CLOSE_TIMEOUT_MS).end());
 }
 
-/** Ends a connection, and frees what the kernel holds for it. A graceful close would keep those buffers for minutes. */
-function reset(socket: Socket): void {
-  // Node can reset neither a TLS socket nor one that is just sending its FIN.
-  const canReset = !('encrypted' in socket) && socket.writableEnded === socket.writableFinished;
-  if (canReset && !socket.destroyed) socket.resetAndDestroy();
+/** Ends a connection with a TCP reset, which frees its kernel buffers. A graceful close would keep them for minutes. */
+function resetConnection(socket: Socket): void {
+  // Node.js cannot reset a TLS socket, or a socket that is in the middle of sending its FIN.
+  const isTls = 'encrypted' in socket;
+  const isSendingFin = socket.writableEnded !== socket.writableFinished;
+  const canReset = !isTls && !isSendingFin && !socket.destroyed;
+  if (canReset) socket.resetAndDestroy();
   else socket.destroy();
-}
-
-function tooManyRequests(): HttpProblem {
-  return unavailable('Too many requests are under way, in total or from your address.').withHeaders({
-    Connection: 'close',
-  });
-}
-
-/** The refusal of a request that the client may send again soon. */
-export function unavailable(detail: string): HttpProblem {
-  return new HttpProblem('unavailable', detail, { headers: { 'Retry-After': '1' } });
 }

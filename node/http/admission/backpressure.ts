@@ -1,12 +1,13 @@
 /**
- * Admits clients' writes. A write takes leases in two stages:
+ * Limits the memory that clients' writes use. The routes for keys run every write through this file. A write takes a
+ * lease (a share of a limited pool, see pool.ts) in each of two stages:
  *
- *   uploading   its body arrives. Without a lease the node stops reading, and TCP slows the client down
- *   writing     it is parsed, stored and acknowledged. That takes many times the size of the body
+ *   1. Uploading. The body arrives. Until the write has a lease, the node stops reading, and TCP slows the client down.
+ *   2. Writing. The body is parsed, stored and acknowledged, which takes many times as much memory as the body itself.
  *
- * A slow client holds memory only in the first stage, and loses it if others wait. Small writes skip that stage and
- * have their own pool in the second, so they never wait behind a bulk load. A write that gets no lease, or loses it, is
- * answered with 503 and has no effect.
+ * A slow client holds memory only in the first stage, and loses its lease if other writes are waiting. Small writes
+ * skip the first stage and have their own pool in the second, so they never wait behind a bulk load. A write that gets
+ * no lease, or loses its lease, has no effect and receives a 503 response.
  */
 import type { IncomingMessage } from 'node:http';
 import { REQUEST_BYTES } from '../../ports.ts';
@@ -15,65 +16,79 @@ import type { ExactJson } from '../request/json.ts';
 import { unavailable, type Admission } from './admission.ts';
 import type { Lease } from './pool.ts';
 
-/** Estimates of what a write takes for each entry, and for each byte of its body. */
-const ENTRY_BYTES = 3_072;
-const BODY_COPIES = 8;
+/** An estimate of the memory that a write needs for each of its entries. */
+const BYTES_PER_ENTRY = 3_072;
+/** An estimate of the memory that a write needs for each byte of its body. */
+const BYTES_PER_BODY_BYTE = 8;
+/** The shortest possible entry of a batch. Its length bounds the number of entries in a body that is not parsed yet. */
 const SHORTEST_ENTRY = '{"key":"k","value":0},';
-/** A write is small up to this estimate: a PUT of about 1 KiB. */
-const SMALL_BYTES_MAX = 16_384;
-/** The share of an upload that counts as progress. One such share a second takes all 30 s of a request. */
-const PROGRESS_SHARE = 1 / 30;
+/** A write counts as small if its estimated memory is at most this size, which corresponds to a PUT of about 1 KiB. */
+const MAX_SMALL_WRITE_BYTES = 16_384;
+/**
+ * An upload has made progress when this fraction of its body has arrived. A client that sends one such fraction per
+ * second needs the full 30 s that a request may take.
+ */
+const MIN_PROGRESS_FRACTION = 1 / 30;
 
-const BUSY = 'Too many writes are under way. Nothing was written; send it again.';
-const TOO_SLOW =
+const BUSY_MESSAGE = 'Too many writes are under way. Nothing was written; send it again.';
+const TOO_SLOW_MESSAGE =
   'The body arrived too slowly while other writes were waiting. Nothing was written; send it again.';
 
-/** A write keeps its leases until it ends, also if its client hangs up. */
+/** Runs writes when there is memory for them. A write keeps its leases until it ends, even if its client disconnects. */
 export class Backpressure {
   readonly #admission: Pick<Admission, 'acquire'>;
-  readonly #bodyBytesMax: number;
+  readonly #maxBodyBytes: number;
 
-  constructor(admission: Pick<Admission, 'acquire'>, bodyBytesMax: number) {
+  constructor(admission: Pick<Admission, 'acquire'>, maxBodyBytes: number) {
     this.#admission = admission;
-    this.#bodyBytesMax = bodyBytesMax;
+    this.#maxBodyBytes = maxBodyBytes;
   }
 
   /**
-   * Reads the body, and calls `write` when there is memory for it. Rejects with HttpProblem, or as `write` does.
+   * Reads the request's JSON body, and calls `write` when there is memory for the write.
    *
-   * @param entriesMax the most entries that the body may have
-   * @param write should not keep `json` while it waits: that can take thirty times the size of the body
+   * @param maxEntries The largest number of entries that the body may contain.
+   * @param write Performs the write. It should not keep a reference to `json` while it waits, because the parsed JSON
+   *   can take thirty times as much memory as the body.
+   * @throws HttpProblem if the body is invalid or no memory becomes available. Errors of `write` are passed on.
    */
   async withBody(
     request: IncomingMessage,
-    entriesMax: number,
+    maxEntries: number,
     write: (json: ExactJson) => Promise<void>,
   ): Promise<void> {
-    let upload: Lease | undefined;
+    // The lease stays undefined for a small body, which is read without a lease.
+    let uploadLease: Lease | undefined;
     try {
-      const body = await readJsonBytes(request, this.#bodyBytesMax, async (bytes, refuse) => {
-        upload = await this.#admission.acquire('uploads', request, bytes, BUSY);
-        return evictWithoutProgress(upload, bytes, () => refuse(unavailable(TOO_SLOW)));
+      const body = await readJsonBytes(request, this.#maxBodyBytes, async (bodyBytes, abortRead) => {
+        uploadLease = await this.#admission.acquire('uploads', request, bodyBytes, BUSY_MESSAGE);
+        const evict = (): void => abortRead(unavailable(TOO_SLOW_MESSAGE));
+        return trackUploadProgress(uploadLease, bodyBytes, evict);
       });
-      upload?.setEvictable(null);
-      const entries = Math.min(entriesMax, Math.ceil(body.length / SHORTEST_ENTRY.length));
-      await this.#writing(request, ENTRY_BYTES * entries + BODY_COPIES * body.length, () =>
-        write(parseJsonBody(body)),
-      );
+      // The upload is complete, so the write can no longer be evicted for being slow.
+      uploadLease?.setEvictable(null);
+
+      const estimatedEntries = Math.min(maxEntries, Math.ceil(body.length / SHORTEST_ENTRY.length));
+      const contentBytes = BYTES_PER_ENTRY * estimatedEntries + BYTES_PER_BODY_BYTE * body.length;
+      await this.#runWithWriteLease(request, contentBytes, () => write(parseJsonBody(body)));
     } finally {
-      upload?.release();
+      uploadLease?.release();
     }
   }
 
-  /** The same for deletes that no body lists. */
-  withoutBody(request: IncomingMessage, entries: number, write: () => Promise<void>): Promise<void> {
-    return this.#writing(request, ENTRY_BYTES * entries, write);
+  /** Calls `write` when there is memory for `entryCount` entries. Used for deletes whose keys are not listed in a body. */
+  withoutBody(request: IncomingMessage, entryCount: number, write: () => Promise<void>): Promise<void> {
+    return this.#runWithWriteLease(request, BYTES_PER_ENTRY * entryCount, write);
   }
 
-  async #writing(request: IncomingMessage, contentBytes: number, write: () => Promise<void>): Promise<void> {
-    const bytes = REQUEST_BYTES + contentBytes;
-    const pool = bytes <= SMALL_BYTES_MAX ? 'smallWrites' : 'largeWrites';
-    const lease = await this.#admission.acquire(pool, request, bytes, BUSY);
+  async #runWithWriteLease(
+    request: IncomingMessage,
+    contentBytes: number,
+    write: () => Promise<void>,
+  ): Promise<void> {
+    const estimatedBytes = REQUEST_BYTES + contentBytes;
+    const poolName = estimatedBytes <= MAX_SMALL_WRITE_BYTES ? 'smallWrites' : 'largeWrites';
+    const lease = await this.#admission.acquire(poolName, request, estimatedBytes, BUSY_MESSAGE);
     try {
       await write();
     } finally {
@@ -82,14 +97,20 @@ export class Backpressure {
   }
 }
 
-/** @returns a function to call with the size of each chunk that arrives */
-function evictWithoutProgress(lease: Lease, bytes: number, evict: () => void): (chunkBytes: number) => void {
-  let progress = 0;
+/**
+ * Lets the pool evict an upload that stalls, and restarts the lease's stall timer whenever the upload makes progress.
+ *
+ * @returns A function that must be called with the size of each chunk that arrives.
+ */
+function trackUploadProgress(lease: Lease, bodyBytes: number, evict: () => void): (chunkBytes: number) => void {
+  let bytesSinceTimerRestart = 0;
   lease.setEvictable(evict);
+
   return (chunkBytes) => {
-    progress += chunkBytes;
-    if (progress < PROGRESS_SHARE * bytes) return;
-    progress = 0;
+    bytesSinceTimerRestart += chunkBytes;
+    if (bytesSinceTimerRestart < MIN_PROGRESS_FRACTION * bodyBytes) return;
+
+    bytesSinceTimerRestart = 0;
     lease.setEvictable(evict);
   };
 }

@@ -1,115 +1,160 @@
 /**
- * The open connections. Node's `maxConnections` alone would refuse newcomers, so one client with idle connections could
- * lock out probes and members. Here a new connection is always accepted, and an old one is closed for it.
+ * Tracks the open connections of the HTTP server for admission control, and limits their number.
+ *
+ * The `maxConnections` option of Node.js refuses new connections at the limit. With that option alone, one client with
+ * many idle connections could lock out health probes and members (the other nodes of the cluster). This file instead
+ * always accepts the new connection, and closes an existing connection to make room.
  */
 import type { ServerResponse } from 'node:http';
 import type { Socket } from 'node:net';
 import type { Duplex } from 'node:stream';
 import type { Lease } from './pool.ts';
 
-/** What admission control knows of one connection. */
+/** An IPv6 address consists of eight groups of 16 bits. */
+const IPV6_GROUP_COUNT = 8;
+/** The first four groups of an IPv6 address are its /64 network. */
+const IPV6_NETWORK_GROUP_COUNT = 4;
+
+/** What admission control knows about one connection. */
 export interface Connection {
+  /** The socket on which requests arrive. With TLS, the TLS socket replaces the TCP socket after the handshake. */
   socket: Socket;
-  /** see `addressGroup` */
+  /** The IPv4 address or IPv6 network that identifies the client. See `toAddressGroup`. */
   readonly address: string;
-  /** the answer to its latest request, also after it was sent */
+  /** The response to the latest request, even if that response has been sent. Null before the first request. */
   response: ServerResponse | null;
-  /** whether that request claimed to come from a member. Only its answer shows whether that is true */
+  /** Whether the latest request claimed to come from a member. Only the response shows whether the claim was true. */
   claimsMember: boolean;
-  /** when it was opened, or its latest request came; monotonic, ms */
+  /** When the connection was opened or received its latest request, by `performance.now()`. */
   usedAt: number;
-  /** released when the connection closes */
+  /** The leases (shares of limited pools) that are released when the connection closes. */
   readonly leases: Set<Lease>;
 }
 
-/** Keeps the number of connections within a limit. */
+/** Keeps the number of open connections within a limit. */
 export class Connections {
-  readonly #max: number;
-  readonly #bySocket = new WeakMap<Duplex, Connection>();
-  readonly #open = new Set<Connection>();
-  readonly #counts = new Map<string, number>();
+  readonly #maxConnections: number;
+  readonly #connectionsBySocket = new WeakMap<Duplex, Connection>();
+  readonly #openConnections = new Set<Connection>();
+  readonly #countsByAddressGroup = new Map<string, number>();
 
-  constructor(max: number) {
-    this.#max = max;
+  constructor(maxConnections: number) {
+    this.#maxConnections = maxConnections;
   }
 
-  /** Call it for each accepted socket. At the limit, it closes another one. */
+  /** Registers a socket that the server has accepted. At the limit, this method first closes another connection. */
   add(socket: Socket): void {
-    if (this.#open.size >= this.#max) {
-      const victim = [...this.#open].reduce((a, b) => (this.#closesBefore(b, a) ? b : a));
-      this.#remove(victim);
-      victim.socket.destroy();
-    }
-    const address = addressGroup(socket.remoteAddress ?? '');
+    if (this.#openConnections.size >= this.#maxConnections) this.#evictOneConnection();
+
+    const clientGroup = addressGroup(socket.remoteAddress ?? '');
     const connection: Connection = {
       socket,
-      address,
+      address: clientGroup,
       response: null,
       claimsMember: false,
       usedAt: performance.now(),
       leases: new Set(),
     };
-    this.#bySocket.set(socket, connection);
-    this.#open.add(connection);
-    this.#counts.set(address, this.countOf(address) + 1);
+    this.#connectionsBySocket.set(socket, connection);
+    this.#openConnections.add(connection);
+    this.#countsByAddressGroup.set(clientGroup, this.countOf(clientGroup) + 1);
     socket.once('close', () => this.#remove(connection));
   }
 
-  /** The connection completed its TLS handshake, so its requests now arrive on the TLS socket. */
-  secured(raw: Socket, socket: Socket): void {
-    const connection = this.of(raw);
-    this.#bySocket.set(socket, connection);
-    connection.socket = socket;
-    // The connection was closed during the handshake.
-    if (!this.#open.has(connection)) socket.destroy();
+  /** Records that a connection has completed its TLS handshake, so that its requests now arrive on `tlsSocket`. */
+  secured(tcpSocket: Socket, tlsSocket: Socket): void {
+    const connection = this.of(tcpSocket);
+    this.#connectionsBySocket.set(tlsSocket, connection);
+    connection.socket = tlsSocket;
+
+    const wasClosedDuringHandshake = !this.#openConnections.has(connection);
+    if (wasClosedDuringHandshake) tlsSocket.destroy();
   }
 
-  /** @param socket one that was added or secured; it may have closed since */
+  /** Returns the connection of a socket that was passed to `add` or `attachTlsSocket`, even if it has closed since. */
   of(socket: Duplex): Connection {
-    const connection = this.#bySocket.get(socket);
+    const connection = this.#connectionsBySocket.get(socket);
     if (connection === undefined) throw new Error('the server did not report this connection');
     return connection;
   }
 
-  /** The sockets on which requests arrive now. */
+  /** Returns the sockets of all open connections. */
   sockets(): readonly Socket[] {
-    return [...this.#open].map(({ socket }) => socket);
+    return [...this.#openConnections].map(({ socket }) => socket);
   }
 
-  /** The number of open connections from this address. */
-  countOf(address: string): number {
-    return this.#counts.get(address) ?? 0;
+  /** Returns the number of open connections from one address group. */
+  countOf(clientGroup: string): number {
+    return this.#countsByAddressGroup.get(clientGroup) ?? 0;
   }
 
-  /** Idle connections close first; then those of the address that has most; then the one that was used longest ago. */
-  #closesBefore(a: Connection, b: Connection): boolean {
+  #evictOneConnection(): void {
+    const connectionToClose = [...this.#openConnections].reduce((chosen, candidate) =>
+      this.#shouldCloseBefore(candidate, chosen) ? candidate : chosen,
+    );
+    this.#remove(connectionToClose);
+    connectionToClose.socket.destroy();
+  }
+
+  /**
+   * Returns whether connection `a` should be closed before connection `b`. The first rule that distinguishes the two
+   * connections decides:
+   *
+   * 1. An idle connection is closed before a busy connection.
+   * 2. The connection whose client has more open connections is closed first.
+   * 3. The least recently used connection is closed first.
+   */
+  #shouldCloseBefore(a: Connection, b: Connection): boolean {
     if (isIdle(a) !== isIdle(b)) return isIdle(a);
-    const more = a.address === b.address ? 0 : this.countOf(a.address) - this.countOf(b.address);
-    return more === 0 ? a.usedAt < b.usedAt : more > 0;
+
+    const countDifference = a.address === b.address ? 0 : this.countOf(a.address) - this.countOf(b.address);
+    if (countDifference !== 0) return countDifference > 0;
+
+    return a.usedAt < b.usedAt;
   }
 
   #remove(connection: Connection): void {
-    if (!this.#open.delete(connection)) return;
+    const wasOpen = this.#openConnections.delete(connection);
+    if (!wasOpen) return;
+
     for (const lease of connection.leases) lease.release();
-    const left = this.countOf(connection.address) - 1;
-    if (left > 0) this.#counts.set(connection.address, left);
-    else this.#counts.delete(connection.address);
+
+    const remainingCount = this.countOf(connection.address) - 1;
+    if (remainingCount > 0) this.#countsByAddressGroup.set(connection.address, remainingCount);
+    else this.#countsByAddressGroup.delete(connection.address);
   }
 }
 
-/** The connection of a member that was answered never counts as idle. */
-function isIdle({ response, claimsMember }: Connection): boolean {
-  if (response === null) return true;
-  if (!response.writableFinished && !response.destroyed) return false;
-  return response.statusCode >= 400 || !claimsMember;
+/**
+ * Returns the address group of an IP address. All addresses of one group count as one client.
+ *
+ * The group of an IPv4 address is the address itself, even if it is mapped into IPv6 (`::ffff:192.0.2.1`). The group of
+ * an IPv6 address is its first 64 bits.
+ */
+export function addressGroup(address: string): string {
+  const isIpv4 = address.includes('.');
+  if (isIpv4) return address.slice(address.lastIndexOf(':') + 1);
+
+  // In an IPv6 address, `::` abbreviates a run of groups that are zero. Expand it before taking the first groups.
+  const [beforeZeros = '', afterZeros] = address.split('::');
+  const groups = beforeZeros === '' ? [] : beforeZeros.split(':');
+  if (afterZeros !== undefined) {
+    const trailingGroupCount = afterZeros === '' ? 0 : afterZeros.split(':').length;
+    while (groups.length + trailingGroupCount < IPV6_GROUP_COUNT) groups.push('0');
+  }
+  return groups.slice(0, IPV6_NETWORK_GROUP_COUNT).join(':');
 }
 
-/** What counts as one client: an IPv4 address, also when mapped into IPv6, or the first 64 bits of an IPv6 address. */
-export function addressGroup(address: string): string {
-  if (address.includes('.')) return address.slice(address.lastIndexOf(':') + 1);
-  const [head = '', tail] = address.split('::');
-  const groups = head === '' ? [] : head.split(':');
-  const behind = tail === undefined || tail === '' ? 0 : tail.split(':').length;
-  if (tail !== undefined) while (groups.length + behind < 8) groups.push('0');
-  return groups.slice(0, 4).join(':');
+/**
+ * Returns whether a connection has no request in progress. As an exception, the connection of a member whose latest
+ * request succeeded never counts as idle.
+ */
+function isIdle({ response, claimsMember }: Connection): boolean {
+  if (response === null) return true;
+
+  const isResponseInProgress = !response.writableFinished && !response.destroyed;
+  if (isResponseInProgress) return false;
+
+  const hasRequestFailed = response.statusCode >= 400;
+  return hasRequestFailed || !claimsMember;
 }

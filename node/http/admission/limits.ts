@@ -1,102 +1,140 @@
 /**
- * All limits on clients, in one table. The sizes are chosen for a container of 512 MB; the floods in
- * node/test/http-floods.test.ts and node/test/bulk-load.test.ts check them. Raising one gains little, because one
- * thread does all the work. docs/reference/client-limits.md is generated from this table.
+ * The table of all limits on clients of the HTTP API. Admission control creates one pool (a weighted semaphore, see
+ * pool.ts) for each row of `POOLS`, and docs/reference/client-limits.md is generated from the same table.
+ *
+ * The sizes are chosen for a container with 512 MB of memory. The load tests in node/test/http-floods.test.ts and
+ * node/test/bulk-load.test.ts verify them. Raising a limit gains little, because a single thread does all the work.
  */
 import type { PoolOptions } from './pool.ts';
 
 const MIB = 1_048_576;
 
-/** A guess: a connection costs some 20 KB; a proxy keeps hundreds, a flood thousands. */
-const CONNECTIONS_MAX = 4_224;
-/** Connections that ordinary requests cannot keep busy, so that probes and members get in. A guess: 128 of 4,224. */
-const SPARE_SHARE = 1 / 33;
-const SPARE_MIN = 4;
-/** Guesses: one address gets half of the streams, and other clients cannot lock an operator out. */
+/** The number is a guess. A connection costs about 20 KB. A proxy keeps hundreds open, and a flood opens thousands. */
+const MAX_CONNECTIONS = 4_224;
+/**
+ * The share of connections that ordinary requests cannot occupy, so that health probes and members (the other nodes of
+ * the cluster) can still connect. The share is a guess, and amounts to 128 of 4,224 connections.
+ */
+const SPARE_CONNECTION_SHARE = 1 / 33;
+const MIN_SPARE_CONNECTIONS = 4;
+/**
+ * One client address may use half of the streams. An eighth is reserved, so that other clients cannot lock out an
+ * operator. Both shares are guesses.
+ */
 const STREAM_SHARES = { ownerShare: 1 / 2, reservedShare: 1 / 8 };
 
 const POOLS = {
-  // Weights are requests.
+  // The capacities of these pools are numbers of requests.
 
-  /** Requests under way, except probes and those of members. `limitsOf` derives the capacity from the connections. */
+  /**
+   * Requests in progress, except for requests of health probes and members. The capacity of 0 is a placeholder:
+   * `resolveClientLimits` derives the real capacity from the number of connections.
+   */
   requests: { capacity: 0, ownerShare: 3 / 4 },
-  /** Held requests for the root. Any beyond are answered at once. A guess. */
+  /**
+   * Requests that wait for the state's Merkle root to change. When the pool is full, further requests get their
+   * response without waiting. The capacity is a guess.
+   */
   longPolls: { capacity: 1_024 },
-  /** Clients of `/api/lattice/events`. A guess. */
+  /** Clients of `/api/lattice/events`. The capacity is a guess. */
   eventStreams: { capacity: 64, ...STREAM_SHARES },
-  /** Clients of `/api/lattice/watch`. A guess: each may take 80 KiB. */
+  /** Clients of `/api/lattice/watch`. Each client may need 80 KiB. The capacity is a guess. */
   watchers: { capacity: 256, ...STREAM_SHARES },
-  /** A proof waits for the flush under way. With sixteen large siblings it holds 3 MB meanwhile. */
+  /**
+   * Reads with a Merkle proof. Such a read waits for the current flush to disk. In the meantime it holds 3 MB if its
+   * key has sixteen large conflicting values.
+   */
   proofs: { capacity: 16, queueMax: 4_096, waitMs: 10_000 },
 
-  // Weights are bytes of memory.
+  // The capacities of these pools are bytes of memory.
 
-  /** Pipelined requests that wait for an earlier answer. One connection may have about 240. */
+  /** Pipelined requests that wait for an earlier response. One connection may have about 240 such requests. */
   pipelined: { capacity: 16 * MIB, ownerShare: 1 / 16 },
-  /** Bodies above 4 KiB, by their announced size. Node has already read up to 128 KiB of each waiting one. */
+  /**
+   * Request bodies above 4 KiB, weighted by their announced size. The queue is short because Node.js has already
+   * buffered up to 128 KiB of each waiting body.
+   */
   uploads: { capacity: 32 * MIB, queueMax: 256, waitMs: 10_000, stallMs: 1_000 },
-  /** Parsed writes, by an estimate, until they are answered. */
+  /** Large writes from parsing until the response, weighted by their estimated memory. */
   largeWrites: { capacity: 48 * MIB, queueMax: 4_096, waitMs: 10_000 },
-  /** All connections together fit. More pile up only if clients hang up on a stalled disk and try again. */
+  /**
+   * Small writes from parsing until the response. The capacity fits one small write on every connection. More writes
+   * accumulate only if the disk stalls and clients disconnect and retry.
+   */
   smallWrites: { capacity: 64 * MIB },
-  /** Pages of listings, until their clients have them. A reader at 1.7 Mbit/s receives 1 MiB in 5 s. */
+  /**
+   * Pages of listings until their clients have received them. The stall limit of 5 s lets a client with 1.7 Mbit/s
+   * receive a page of 1 MiB.
+   */
   pages: { capacity: 16 * MIB, queueMax: 4_096, waitMs: 15_000, stallMs: 5_000, isPaced: true },
-  /** Answers that the kernel has not taken, because their clients read slowly or not at all. */
+  /** Responses that the kernel has not accepted yet, because their clients read slowly or not at all. */
   unsent: { capacity: 32 * MIB },
 } satisfies Record<string, PoolOptions>;
 
-/** A row of the table. */
 export type PoolName = keyof typeof POOLS;
 
-/** The limits in force. */
+/** The limits that a server enforces, after overrides have been applied. */
 export interface Limits {
   readonly connectionsMax: number;
-  /** of one page of a listing, as the JSON text of its entries. A single entry may be larger */
+  /**
+   * The maximum size of one page of a listing, measured as the JSON text of its entries. A page with a single entry may
+   * be larger.
+   */
   readonly pageBytesMax: number;
   readonly pools: Readonly<Record<PoolName, PoolOptions>>;
 }
 
-/** What differs from the table. */
+/** Values that replace the defaults in this file. */
 export interface LimitOverrides {
-  /** connections that the process can afford; default and at most 4,224 */
+  /** The number of connections that the process can afford. The default, 4,224, is also the highest effective value. */
   readonly connectionsMax?: number;
-  /** Clients of `/api/lattice/watch`; default 256. */
+  /** The maximum number of clients of `/api/lattice/watch` (`AETHEL_WATCHERS_MAX`). Default: 256. */
   readonly watchersMax?: number;
-  /** Clients of `/api/lattice/events`; default 64. */
+  /** The maximum number of clients of `/api/lattice/events` (`AETHEL_EVENT_STREAMS_MAX`). Default: 64. */
   readonly eventStreamsMax?: number;
-  /** default 1 MiB */
+  /** The maximum size of one page of a listing. Default: 1 MiB. */
   readonly pageBytesMax?: number;
+  /** Options of individual pools. They take precedence over the other overrides. */
   readonly pools?: Readonly<Partial<Record<PoolName, Partial<PoolOptions>>>>;
 }
 
-/** The default capacities that settings can change. */
+/** The defaults of the settings `AETHEL_WATCHERS_MAX` and `AETHEL_EVENT_STREAMS_MAX`. */
 export const STREAM_DEFAULTS = {
   watchersMax: POOLS.watchers.capacity,
   eventStreamsMax: POOLS.eventStreams.capacity,
 };
 
-/** Returns how much of a pool one ordinary client may hold, and how much only operators may use. */
-export function getPoolShares({ capacity, ownerShare = 1, reservedShare = 0 }: PoolOptions): {
+/** The shares of a pool as absolute amounts, in the pool's unit. */
+interface PoolShares {
+  /** How much one ordinary client may hold. */
   readonly perOwner: number;
+  /** How much of the capacity only operators may use. */
   readonly reserved: number;
-} {
+}
+
+/** Returns how much of a pool one ordinary client may hold, and how much only operators may use. */
+export function getPoolShares(options: PoolOptions): PoolShares {
+  const { capacity, ownerShare = 1, reservedShare = 0 } = options;
   return { perOwner: Math.ceil(ownerShare * capacity), reserved: Math.floor(reservedShare * capacity) };
 }
 
-/** The table with the overrides applied. */
+/** Returns the limits of this file with the overrides applied. */
 export function limitsOf(overrides: LimitOverrides): Limits {
-  const connectionsMax = Math.min(overrides.connectionsMax ?? Infinity, CONNECTIONS_MAX);
-  const spare = Math.max(SPARE_MIN, Math.floor(connectionsMax * SPARE_SHARE));
+  const connectionsMax = Math.min(overrides.connectionsMax ?? Infinity, MAX_CONNECTIONS);
+  const spareConnections = Math.max(MIN_SPARE_CONNECTIONS, Math.floor(connectionsMax * SPARE_CONNECTION_SHARE));
+
   const pools: Record<PoolName, PoolOptions> = {
     ...POOLS,
-    requests: { ...POOLS.requests, capacity: Math.max(1, connectionsMax - spare) },
+    requests: { ...POOLS.requests, capacity: Math.max(1, connectionsMax - spareConnections) },
     watchers: { ...POOLS.watchers, capacity: overrides.watchersMax ?? POOLS.watchers.capacity },
     eventStreams: {
       ...POOLS.eventStreams,
       capacity: overrides.eventStreamsMax ?? POOLS.eventStreams.capacity,
     },
   };
-  for (const name of Object.keys(pools) as PoolName[])
+  for (const name of Object.keys(pools) as PoolName[]) {
     pools[name] = { ...pools[name], ...overrides.pools?.[name] };
+  }
+
   return { connectionsMax, pageBytesMax: overrides.pageBytesMax ?? MIB, pools };
 }

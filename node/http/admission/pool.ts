@@ -1,140 +1,174 @@
 /**
- * A limited resource that clients share: a weighted semaphore with a bounded, fair queue. Every limit on clients is one
- * of these (limits.ts), so all follow the same rules:
+ * A pool is a limited resource that clients of the HTTP API share. It is a weighted semaphore with a bounded, fair
+ * queue. A caller acquires a lease (a share of the pool's capacity) on behalf of an owner (a client), and releases the
+ * lease later. Every limit in limits.ts is a pool, so all limits follow the same rules:
  *
- *   - A caller gets a lease at once if its weight fits and nobody waits. Otherwise it waits, or is refused.
- *   - The waiting caller whose owner holds least goes first. So a client with a thousand requests delays nobody else.
- *   - While callers wait, a holder that is stalled by its own client is evicted.
+ * - A caller gets a lease at once if its weight fits and no other caller is waiting. Otherwise the caller waits in the
+ *   queue, or is refused.
+ * - Of the waiting callers, the caller whose owner holds the least weight is served first. A client with a thousand
+ *   requests therefore does not delay other clients.
+ * - While callers are waiting, the pool evicts lease holders that are stalled by their own clients, such as slow
+ *   uploads.
  */
 
-/** The limits of one pool. Weights are bytes or requests. */
+/** The limits of one pool. Depending on the pool, capacity and weights are bytes or numbers of requests. */
 export interface PoolOptions {
-  /** the total weight of all leases. A single lease may exceed it */
+  /** The maximum total weight of all leases. An empty pool also grants a single lease that is larger. */
   readonly capacity: number;
-  /** an owner that holds this share of the capacity is refused; default: no limit */
+  /** An owner that holds this fraction of the capacity gets no further lease. Default: no limit. */
   readonly ownerShare?: number;
-  /** the share of the capacity that only privileged callers may use; default 0 */
+  /** The fraction of the capacity that only privileged callers may use. Default: 0. */
   readonly reservedShare?: number;
-  /** callers that may wait; default 0 */
+  /** The number of callers that may wait for a lease. Default: 0. */
   readonly queueMax?: number;
-  /** a caller is refused after waiting this long; default 0 */
+  /** A caller is refused after it has waited this long. Default: 0. */
   readonly waitMs?: number;
-  /** how long an evictable holder may stall while callers wait; default: for ever */
+  /** How long an evictable lease holder may stall while other callers are waiting. Default: no limit. */
   readonly stallMs?: number;
-  /** for work that blocks the thread: after each lease, the pool pauses for as long as the work took */
+  /**
+   * Set this option for work that blocks the event loop. After granting a lease, the pool then grants no other lease
+   * for as long as the work took.
+   */
   readonly isPaced?: boolean;
 }
 
-/** Whose lease it is, for fairness: a client's address, or its connection. */
+/** The client to which a lease is attributed for fairness: either the client's address or its socket. */
 type Owner = string | object;
 
-/** A part of a pool's capacity. */
+/** A share of a pool's capacity. */
 export interface Lease {
-  /** Replaces an estimate by the real weight. It may exceed the capacity. */
+  /** Replaces the estimated weight with the real weight. The new weight may take the pool over its capacity. */
   resize(weight: number): void;
   /**
-   * Says that the holder now waits for its client, and starts `stallMs` anew.
+   * Declares that the lease holder is now waiting for its client and may be evicted. Each call restarts the timer for
+   * `maxStallMs`.
    *
-   * @param evict must lead to `release`. null: the holder no longer waits for its client
+   * @param evict Called to evict the holder. It must cause `release` to be called. Pass null when the holder is no
+   *   longer waiting for its client.
    */
   setEvictable(evict: (() => void) | null): void;
-  /** Idempotent. */
+  /** Returns the lease to the pool. Further calls have no effect. */
   release(): void;
 }
 
+/** The pool's record of a lease that it has granted. */
 interface Holder {
   readonly owner: Owner;
   weight: number;
+  /** Evicts the holder. Null means that the holder cannot be evicted now. */
   evict: (() => void) | null;
-  evictableSince: number;
+  /** The time of the latest call of `setEvictable`, by `performance.now()`. */
+  evictableSinceMs: number;
 }
 
+/** A caller that is waiting in the queue. */
 interface Waiter {
   readonly owner: Owner;
   readonly weight: number;
-  readonly resolveWith: (lease: Lease | null) => void;
+  /** Removes the waiter from the queue, and passes it a lease, or null to refuse it. */
+  readonly finishWaiting: (lease: Lease | null) => void;
 }
 
-/** Longest pause of a paced pool. A turn takes longer than this only if other work ran in it. */
-const PAUSE_MS_MAX = 50;
-/** An overdrawn pool evicts down to this share of its capacity, so that it is not full again at once. */
-const LOW_WATER_SHARE = 0.75;
+/** The longest pause of a paced pool. A turn of the event loop takes longer only if unrelated work ran in that turn. */
+const MAX_PAUSE_MS = 50;
+/** A pool that is over capacity evicts down to this fraction of its capacity, so that it is not full again at once. */
+const EVICTION_TARGET_SHARE = 0.75;
+/** How many times the pool looks for stalled holders within one period of `maxStallMs`. */
+const CHECKS_PER_STALL_PERIOD = 4;
 
-/** See the rules at the top of this file. */
+/** A weighted semaphore with a bounded, fair queue. The comment at the top of this file lists its rules. */
 export class Pool {
   readonly #options: PoolOptions;
-  /** oldest first */
+  /** The holders in the order in which their leases were granted. */
   readonly #holders = new Set<Holder>();
-  /** oldest first */
+  /** The waiters in the order in which they arrived. */
   readonly #waiters = new Set<Waiter>();
-  readonly #usedBy = new Map<Owner, number>();
-  #used = 0;
+  readonly #weightByOwner = new Map<Owner, number>();
+  #totalWeight = 0;
   #isPaused = false;
-  #stopWatching: (() => void) | null = null;
+  /** Stops the periodic check for stalled holders. Null while that check is not running. */
+  #stopStallChecks: (() => void) | null = null;
 
   constructor(options: PoolOptions) {
     this.#options = options;
   }
 
-  /** Whether the leases exceed the capacity. Evicted holders count until they release. */
+  /** Whether the leases exceed the capacity. An evicted holder still counts until it has released its lease. */
   get isOverdrawn(): boolean {
-    return this.#used > this.#options.capacity;
+    return this.#totalWeight > this.#options.capacity;
   }
 
   /**
-   * @param isPrivileged only the capacity limits this caller
-   * @returns null if the caller would have to wait
+   * Acquires a lease without waiting.
+   *
+   * @param isPrivileged If true, `ownerShare` and `reservedShare` do not apply to this caller.
+   * @returns The lease, or null if the caller would have to wait.
    */
   tryAcquire(owner: Owner, weight: number, isPrivileged = false): Lease | null {
-    return this.#waiters.size === 0 && this.#fits(owner, weight, isPrivileged)
-      ? this.#grant(owner, weight)
-      : null;
+    const isAvailableNow = this.#waiters.size === 0 && this.#canGrant(owner, weight, isPrivileged);
+    return isAvailableNow ? this.#grant(owner, weight) : null;
   }
 
-  /** Resolves with null if the queue is full, or after `waitMs`. */
+  /** Acquires a lease, and waits if necessary. Resolves with null if the queue is full or `maxWaitMs` has passed. */
   async acquire(owner: Owner, weight: number): Promise<Lease | null> {
     const { queueMax = 0 } = this.#options;
-    return (
-      this.tryAcquire(owner, weight) ?? (this.#waiters.size < queueMax ? this.#wait(owner, weight) : null)
-    );
+    const lease = this.tryAcquire(owner, weight);
+    if (lease !== null) return lease;
+
+    const hasRoomInQueue = this.#waiters.size < queueMax;
+    return hasRoomInQueue ? this.#waitInQueue(owner, weight) : null;
   }
 
-  /** Takes a lease for memory that is already in use. Beyond the capacity, it evicts the oldest holders at once. */
+  /**
+   * Acquires an evictable lease for memory that is already in use, so the call always succeeds. If the pool is then
+   * over its capacity, the oldest holders are evicted at once.
+   */
   overdraw(owner: Owner, weight: number, evict: () => void): Lease {
     const lease = this.#grant(owner, weight);
     lease.setEvictable(evict);
-    if (!this.isOverdrawn) return lease;
-    let kept = 0;
-    for (const holder of [...this.#holders].reverse()) {
-      if (holder.evict !== null) kept += holder.weight;
-      if (kept > LOW_WATER_SHARE * this.#options.capacity) evictOnce(holder);
-    }
+    if (this.isOverdrawn) this.#evictOldestHolders();
     return lease;
   }
 
-  #fits(owner: Owner, weight: number, isPrivileged = false): boolean {
+  /** Keeps the newest evictable holders that fit into the target weight, and evicts all older holders. */
+  #evictOldestHolders(): void {
+    const targetWeight = EVICTION_TARGET_SHARE * this.#options.capacity;
+    const holdersNewestFirst = [...this.#holders].reverse();
+    let cumulativeWeight = 0;
+    for (const holder of holdersNewestFirst) {
+      if (holder.evict !== null) cumulativeWeight += holder.weight;
+      if (cumulativeWeight > targetWeight) evictIfEvictable(holder);
+    }
+  }
+
+  #canGrant(owner: Owner, weight: number, isPrivileged = false): boolean {
     const { capacity, ownerShare = Infinity, reservedShare = 0 } = this.#options;
     if (this.#isPaused || capacity === 0) return false;
-    if (!isPrivileged && this.#heldBy(owner) >= ownerShare * capacity) return false;
-    const reserved = isPrivileged ? 0 : Math.floor(reservedShare * capacity);
-    return this.#used === 0 || this.#used + weight <= capacity - reserved;
+    if (!isPrivileged && this.#getOwnerWeight(owner) >= ownerShare * capacity) return false;
+
+    // An empty pool grants any weight. Otherwise a lease that is larger than the capacity could never be granted.
+    const isEmpty = this.#totalWeight === 0;
+    const reservedWeight = isPrivileged ? 0 : Math.floor(reservedShare * capacity);
+    return isEmpty || this.#totalWeight + weight <= capacity - reservedWeight;
   }
 
   #grant(owner: Owner, weight: number): Lease {
-    const holder: Holder = { owner, weight: 0, evict: null, evictableSince: 0 };
+    const holder: Holder = { owner, weight: 0, evict: null, evictableSinceMs: 0 };
     this.#holders.add(holder);
-    this.#account(holder, weight);
-    if (this.#options.isPaced === true) this.#pause();
+    this.#setHolderWeight(holder, weight);
+    if (this.#options.isPaced === true) this.#pauseAfterGrant();
+
     const resize = (newWeight: number): void => {
-      if (!this.#holders.has(holder)) return;
-      this.#account(holder, newWeight);
+      const isReleased = !this.#holders.has(holder);
+      if (isReleased) return;
+      this.#setHolderWeight(holder, newWeight);
       this.#serveWaiters();
     };
     return {
       resize,
       setEvictable: (evict) => {
         holder.evict = evict;
-        holder.evictableSince = performance.now();
+        holder.evictableSinceMs = performance.now();
       },
       release: () => {
         holder.evict = null;
@@ -144,76 +178,106 @@ export class Pool {
     };
   }
 
-  #account(holder: Holder, weight: number): void {
-    const ofOwner = this.#heldBy(holder.owner) + weight - holder.weight;
-    if (ofOwner > 0) this.#usedBy.set(holder.owner, ofOwner);
-    else this.#usedBy.delete(holder.owner);
-    this.#used += weight - holder.weight;
+  /** Changes a holder's weight, and updates the totals of its owner and of the pool. */
+  #setHolderWeight(holder: Holder, weight: number): void {
+    const ownerWeight = this.#getOwnerWeight(holder.owner) + weight - holder.weight;
+    if (ownerWeight > 0) this.#weightByOwner.set(holder.owner, ownerWeight);
+    else this.#weightByOwner.delete(holder.owner);
+
+    this.#totalWeight += weight - holder.weight;
     holder.weight = weight;
   }
 
-  #heldBy(owner: Owner): number {
-    return this.#usedBy.get(owner) ?? 0;
+  #getOwnerWeight(owner: Owner): number {
+    return this.#weightByOwner.get(owner) ?? 0;
   }
 
-  /** The event loop accepts one connection in each turn. Without short turns, new clients would wait for seconds. */
-  #pause(): void {
-    const grantedAt = performance.now();
+  /**
+   * Stops granting leases for as long as the new holder's work takes.
+   *
+   * The event loop accepts only one connection per turn. The pause gives the loop many short turns, without which new
+   * clients would wait for seconds.
+   */
+  #pauseAfterGrant(): void {
+    const grantedAtMs = performance.now();
     this.#isPaused = true;
     const resume = (): void => {
       this.#isPaused = false;
       this.#serveWaiters();
     };
-    setImmediate(() => setTimeout(resume, Math.min(PAUSE_MS_MAX, performance.now() - grantedAt)).unref());
+
+    // The immediate runs after the holder's blocking work, so the elapsed time is the duration of that work.
+    setImmediate(() => {
+      const workDurationMs = performance.now() - grantedAtMs;
+      setTimeout(resume, Math.min(MAX_PAUSE_MS, workDurationMs)).unref();
+    });
   }
 
-  #wait(owner: Owner, weight: number): Promise<Lease | null> {
+  #waitInQueue(owner: Owner, weight: number): Promise<Lease | null> {
     const { promise, resolve } = Promise.withResolvers<Lease | null>();
-    const resolveWith = (lease: Lease | null): void => {
+    const finishWaiting = (lease: Lease | null): void => {
       clearTimeout(timeout);
       this.#waiters.delete(waiter);
-      if (this.#waiters.size === 0) this.#stopWatching?.();
+      if (this.#waiters.size === 0) this.#stopStallChecks?.();
       resolve(lease);
     };
     const timeout = setTimeout(() => {
-      resolveWith(null);
+      finishWaiting(null);
+      // The waiter that timed out may have been blocking smaller requests.
       this.#serveWaiters();
     }, this.#options.waitMs).unref();
-    const waiter = { owner, weight, resolveWith };
+
+    const waiter: Waiter = { owner, weight, finishWaiting };
     this.#waiters.add(waiter);
-    this.#watchForStalls();
+    this.#startStallChecks();
     return promise;
   }
 
+  /** Grants leases to waiters in fair order, until the next waiter does not fit. */
   #serveWaiters(): void {
     while (this.#waiters.size > 0 && !this.#isPaused) {
-      const next = [...this.#waiters].reduce((a, b) =>
-        this.#heldBy(b.owner) < this.#heldBy(a.owner) ? b : a,
-      );
-      if (!this.#fits(next.owner, next.weight)) return;
-      next.resolveWith(this.#grant(next.owner, next.weight));
+      const waiter = this.#pickNextWaiter();
+      if (!this.#canGrant(waiter.owner, waiter.weight)) return;
+      waiter.finishWaiting(this.#grant(waiter.owner, waiter.weight));
     }
   }
 
-  #watchForStalls(): void {
+  /** Returns the waiter whose owner holds the least weight. In a tie, the waiter that arrived first wins. */
+  #pickNextWaiter(): Waiter {
+    return [...this.#waiters].reduce((chosen, candidate) =>
+      this.#getOwnerWeight(candidate.owner) < this.#getOwnerWeight(chosen.owner) ? candidate : chosen,
+    );
+  }
+
+  /** Starts to evict stalled holders periodically, unless the pool has no stall limit or the checks already run. */
+  #startStallChecks(): void {
     const { stallMs } = this.#options;
-    if (stallMs === undefined || this.#stopWatching !== null) return;
-    const evictStalled = (now: number): void => {
-      for (const holder of this.#holders) if (now - holder.evictableSince > stallMs) evictOnce(holder);
+    if (stallMs === undefined || this.#stopStallChecks !== null) return;
+
+    const evictStalledHolders = (nowMs: number): void => {
+      for (const holder of this.#holders) {
+        if (nowMs - holder.evictableSinceMs > stallMs) evictIfEvictable(holder);
+      }
     };
-    let immediate: NodeJS.Immediate | undefined;
-    // After a long turn of the event loop, bytes may be waiting unread. Node reads them before it runs immediates.
-    const timer = setInterval(() => (immediate = setImmediate(evictStalled, performance.now())), stallMs / 4);
+
+    // After a long turn of the event loop, a holder may look stalled although its bytes have arrived and are unread.
+    // Node.js reads sockets before it runs immediates, so each check is deferred to an immediate.
+    let pendingCheck: NodeJS.Immediate | undefined;
+    const timer = setInterval(() => {
+      pendingCheck = setImmediate(evictStalledHolders, performance.now());
+    }, stallMs / CHECKS_PER_STALL_PERIOD);
     timer.unref();
-    this.#stopWatching = () => {
+
+    this.#stopStallChecks = () => {
       clearInterval(timer);
-      clearImmediate(immediate);
-      this.#stopWatching = null;
+      clearImmediate(pendingCheck);
+      this.#stopStallChecks = null;
     };
   }
 }
 
-function evictOnce(holder: Holder): void {
+/** Calls the holder's eviction callback, if it has one. The callback is cleared first, so that it runs only once. */
+function evictIfEvictable(holder: Holder): void {
   const { evict } = holder;
   holder.evict = null;
   evict?.();

@@ -1,18 +1,23 @@
 /**
- * Who may read, write and operate the node.
+ * Access control of the HTTP API: decides who may read, write and operate the node. The app creates these checks once,
+ * and the routes call them for each request.
  *
- * Writes and operator calls:
+ * Writes and operator calls follow these rules:
  *
- *   with API tokens     everybody who sends one that allows it (tokens.ts), or whose TLS certificate has such roles
- *   without             clients on the same machine, or everybody where the node is explicitly insecure. A browser may
- *                       only write from a page of this very node, because any other page can make it call loopback
- *                       (CSRF, DNS rebinding). That includes pages served by other programs on this machine
+ * - If API tokens are configured, the client needs a token or a TLS client certificate with the necessary rights.
+ * - If no token is configured, only clients on the same machine are allowed, unless `AETHEL_API_INSECURE` allows all
+ *   clients. A browser may then write only from a page that this node has served, because any other page could make the
+ *   browser call the loopback address (CSRF, DNS rebinding). Pages that other programs on this machine serve are
+ *   refused too.
  *
- * The Host header does not prove that a client is local: under DNS rebinding, both Host and Origin name the attacker's
+ * The Host header does not prove that a client is local. Under DNS rebinding, both Host and Origin name the attacker's
  * domain.
  *
- * Reads are open, or need a token as well (`AETHEL_API_READS`, `AETHEL_API_METRICS`). A read without a token is refused
- * if it names an unknown host, see host-names.ts.
+ * Reads are public, unless `AETHEL_API_READS` or `AETHEL_API_METRICS` requires a token. A read without a token is
+ * refused if its Host header has an unknown name.
+ *
+ * In this folder, tokens.ts verifies tokens, read-rights.ts maps paths to the rights that they need, host-names.ts
+ * checks the Host header, and access-recheck.ts repeats the checks after the settings have been reloaded.
  */
 import type { IncomingMessage } from 'node:http';
 import type { PeerCertificate, TLSSocket } from 'node:tls';
@@ -30,171 +35,233 @@ import {
   type Tokens,
 } from './tokens.ts';
 
-/** Who may write if there are no tokens: with `insecure` everybody, otherwise clients on this machine. */
+/** The rights of a client that is allowed to write to a node on which no token is configured. */
+const RIGHTS_WITHOUT_TOKENS: Rights = { ...EVERYTHING, holder: 'nobody: there are no tokens' };
+
+/** Matches the names of the headers that proxies and CDNs add to identify the original client. */
+const FORWARDING_HEADER_PATTERN =
+  /^(forwarded|via|x-(forwarded|original|real|client|cluster|remote|envoy|amzn|azure)\b.*|(cf|true|fastly)-.*ip.*)$/;
+
+/** Error messages quote at most this many characters of a host name or a key. */
+const MAX_QUOTED_HOST_LENGTH = 100;
+const MAX_QUOTED_KEY_LENGTH = 80;
+
+/** Caches the common name of each socket's client certificate. Reading a certificate costs as much as several requests. */
+const commonNameCache = new WeakMap<TLSSocket, string | null>();
+
 export interface WriterOptions {
+  /** Applies only if no token is configured. If true, any client may write. If false, only local clients may write. */
   readonly insecure: boolean;
 }
 
-/** Read on each call, because a reload may change them. */
+/** The two flags are read again for each request, because reloading the settings may change them. */
 export interface ReaderOptions {
-  /** whether reads need a token, if any token is configured */
+  /** Whether reads need a token. The flag has no effect if no token is configured. */
   readonly closed: boolean;
-  /** the same for metrics */
+  /** Whether reading `/metrics` needs a token. The flag has no effect if no token is configured. */
   readonly closedMetrics: boolean;
-  /** host names of this node, in addition to IP addresses and private names; `*`: all */
+  /** The host names of this node, in addition to IP addresses and private names. The name `*` accepts every host. */
   readonly hostNames: readonly string[];
 }
 
-/** What routes ask about a reader. */
+/** The access checks for reads. */
 export interface ReaderCheck {
-  /** @throws HttpProblem for a client that may not read this path */
+  /** Throws an HttpProblem if the client may not read this path. */
   readonly assertReader: (request: IncomingMessage, path: string) => void;
-  /** @throws HttpProblem where reads need a token, and the client's does not allow reading all keys */
+  /** Throws an HttpProblem if reads need a token and the client's token does not allow reading all keys. */
   readonly assertReaderOfAll: (request: IncomingMessage) => void;
-  /** Whether the client may know why the node is not ready. Everybody may know whether it is. */
+  /** Returns whether the client may see why the node is not ready. Every client may see whether the node is ready. */
   readonly mayKnowReasons: (request: IncomingMessage) => boolean;
 }
 
-/** @param tokens read on each call, because a reload may change them */
+/** The access checks for writes and operator calls. */
+export interface WriterCheck {
+  /**
+   * Returns the prefixes of the keys that the client may write.
+   *
+   * @throws HttpProblem if the client may not write any key.
+   */
+  readonly assertWriter: (request: IncomingMessage) => Prefixes;
+  /**
+   * Returns a string that distinguishes this writer from other writers, or an empty string if no token is configured.
+   * The string may be the client's token, so it must not be logged.
+   */
+  readonly credentialOf: (request: IncomingMessage) => string;
+  /**
+   * Returns the operator's name for the audit log.
+   *
+   * @throws HttpProblem if the client may not operate the node.
+   */
+  readonly assertOperator: (request: IncomingMessage) => string;
+}
+
+/**
+ * Creates the access checks for reads.
+ *
+ * @param tokens The configured tokens. They are read again for each request, because a reload may change them.
+ */
 export function readerCheck(tokens: Tokens, options: ReaderOptions): ReaderCheck {
-  const isOurs = hostCheck(options.hostNames);
+  const isKnownHost = hostCheck(options.hostNames);
   return {
     assertReader: (request, path) => {
-      const isClosed = path === '/metrics' ? options.closedMetrics : options.closed;
-      if (isClosed && hasTokens(tokens)) {
-        if (!mayRead(rightsIn(request, tokens), request, path)) throw notAllowed('read this');
+      const needsToken = path === '/metrics' ? options.closedMetrics : options.closed;
+      if (needsToken && hasTokens(tokens)) {
+        const rights = authenticate(request, tokens);
+        if (!mayRead(rights, request, path)) throw createInsufficientRightsProblem('read this');
         return;
       }
+
       const { host, authorization } = request.headers;
-      if (host === undefined || isOurs(host)) return;
-      // A page of another site cannot know a token.
-      if (hasTokens(tokens) && authorization !== undefined) rightsIn(request, tokens);
-      else if (rightsShown(request, tokens) === null) throw unknownHost(host);
+      if (host === undefined || isKnownHost(host)) return;
+
+      // An unknown host name may be a sign of DNS rebinding. Valid credentials rule that out, because a page of another
+      // site cannot know a token.
+      if (hasTokens(tokens) && authorization !== undefined) {
+        authenticate(request, tokens);
+        return;
+      }
+      if (findClientRights(request, tokens) === null) throw createUnknownHostProblem(host);
     },
+
     assertReaderOfAll: (request) => {
-      if (options.closed && hasTokens(tokens) && !covers(rightsIn(request, tokens).read, ''))
-        throw notAllowed('read all keys');
+      const needsToken = options.closed && hasTokens(tokens);
+      if (!needsToken) return;
+
+      const rights = authenticate(request, tokens);
+      // Only the empty prefix, which stands for all keys, matches the empty key.
+      const canReadAllKeys = covers(rights.read, '');
+      if (!canReadAllKeys) throw createInsufficientRightsProblem('read all keys');
     },
+
     mayKnowReasons: (request) => {
-      if (!options.closed || !hasTokens(tokens)) return true;
-      const rights = rightsShown(request, tokens);
+      const needsToken = options.closed && hasTokens(tokens);
+      if (!needsToken) return true;
+
+      const rights = findClientRights(request, tokens);
       return rights !== null && mayRead(rights, request, '/ready');
     },
   };
 }
 
-function unknownHost(host: string): HttpProblem {
-  return new HttpProblem(
-    'unknown-host',
-    `This node does not know the host name ${host.slice(0, 100)}. If clients reach it under that name, add it to ` +
-      'AETHEL_HTTP_NAMES.',
-  );
-}
-
-/** What routes ask about a writer or an operator. */
-export interface WriterCheck {
-  /** @returns the keys that the client may write. @throws HttpProblem when there are none */
-  readonly assertWriter: (request: IncomingMessage) => Prefixes;
-  /** Tells writers apart. It may be a token, so it must not be logged. */
-  readonly credentialOf: (request: IncomingMessage) => string;
-  /** @returns the operator's name, for the audit log. @throws HttpProblem for a client that may not operate the node */
-  readonly assertOperator: (request: IncomingMessage) => string;
-}
-
-const WITHOUT_TOKENS: Rights = { ...EVERYTHING, holder: 'nobody: there are no tokens' };
-
-/** @param tokens read on each call, because a reload may change them */
+/**
+ * Creates the access checks for writes and operator calls.
+ *
+ * @param tokens The configured tokens. They are read again for each request, because a reload may change them.
+ */
 export function writerCheck(tokens: Tokens, options: WriterOptions): WriterCheck {
-  const rightsFor = (request: IncomingMessage): Rights => {
+  const authenticateWriter = (request: IncomingMessage): Rights => {
     // mutation point: check-writer
-    if (hasTokens(tokens)) return rightsIn(request, tokens);
-    assertNearby(request, options);
-    return WITHOUT_TOKENS;
+    if (hasTokens(tokens)) return authenticate(request, tokens);
+    assertCanWriteWithoutToken(request, options);
+    return RIGHTS_WITHOUT_TOKENS;
   };
+
   return {
     assertWriter: (request) => {
-      const { write } = rightsFor(request);
-      if (write.length === 0) throw notAllowed('write');
-      return write;
+      const writablePrefixes = authenticateWriter(request).write;
+      if (writablePrefixes.length === 0) throw createInsufficientRightsProblem('write');
+      return writablePrefixes;
     },
-    credentialOf: (request) =>
-      hasTokens(tokens)
-        ? (bearerOf(request) ?? subjectOf(commonNameOf(request.socket as TLSSocket) ?? ''))
-        : '',
+
+    credentialOf: (request) => {
+      if (!hasTokens(tokens)) return '';
+
+      const bearerToken = findBearerToken(request);
+      if (bearerToken !== null) return bearerToken;
+
+      const commonName = findCertificateCommonName(request.socket as TLSSocket);
+      return subjectOf(commonName ?? '');
+    },
+
     assertOperator: (request) => {
-      const { operate, holder = 'unnamed' } = rightsFor(request);
-      if (!operate) throw notAllowed('operate the node');
-      return holder;
+      const rights = authenticateWriter(request);
+      if (!rights.operate) throw createInsufficientRightsProblem('operate the node');
+      return rights.holder ?? 'unnamed';
     },
   };
-}
-
-/** @param prefixes what `assertWriter` returned */
-export function assertCovered(prefixes: Prefixes, key: string): void {
-  if (!covers(prefixes, key)) throw notAllowed(`write the key ${JSON.stringify(key.slice(0, 80))}`);
-}
-
-function notAllowed(what: string): HttpProblem {
-  return new HttpProblem('forbidden', `This token may not ${what}.`, {
-    headers: { 'WWW-Authenticate': 'Bearer realm="aethel", error="insufficient_scope"' },
-  });
-}
-
-/** @throws HttpProblem without a valid token */
-function rightsIn(request: IncomingMessage, tokens: Tokens): Rights {
-  const rights = rightsShown(request, tokens);
-  if (rights !== null) return rights;
-  const given = bearerOf(request);
-  throw new HttpProblem(
-    'unauthorized',
-    given === null ? 'Needs an API token: "Authorization: Bearer <token>".' : 'The bearer token is wrong.',
-    {
-      headers: {
-        'WWW-Authenticate':
-          given === null ? 'Bearer realm="aethel"' : 'Bearer realm="aethel", error="invalid_token"',
-      },
-    },
-  );
 }
 
 /**
- * A token takes precedence over a client certificate. A browser presents its certificate for any page, so the
- * certificate grants no rights to a script unless its page came from loopback. So calls from `/docs` under another
- * host need a token to write.
+ * Throws an HttpProblem if the key starts with none of the prefixes that the client may write.
+ *
+ * @param writablePrefixes The result of `authorizeWrite`.
  */
-function rightsShown(request: IncomingMessage, tokens: Tokens): Rights | null {
-  const given = bearerOf(request);
-  if (given !== null) return rightsOf(given, tokens);
-  const name = commonNameOf(request.socket as TLSSocket);
-  if (name === null || isFromForeignPage(request)) return null;
-  return tokens.apiTokens?.get(subjectOf(name))?.rights ?? null;
+export function assertCovered(writablePrefixes: Prefixes, key: string): void {
+  if (covers(writablePrefixes, key)) return;
+
+  const quotedKey = JSON.stringify(key.slice(0, MAX_QUOTED_KEY_LENGTH));
+  throw createInsufficientRightsProblem(`write the key ${quotedKey}`);
 }
 
-/** Cached, because reading a certificate costs as much as several requests. */
-const commonNames = new WeakMap<TLSSocket, string | null>();
+/**
+ * Returns the rights of the client's token or certificate.
+ *
+ * @throws HttpProblem `unauthorized` (401) if the client has no valid credentials.
+ */
+function authenticate(request: IncomingMessage, tokens: Tokens): Rights {
+  const rights = findClientRights(request, tokens);
+  if (rights !== null) return rights;
 
-/** @returns null unless our CA has signed a certificate with exactly one common name */
-function commonNameOf(socket: TLSSocket): string | null {
-  if (!socket.authorized) return null;
-  if (!commonNames.has(socket)) {
-    const name = (socket.getPeerCertificate() as Partial<PeerCertificate> | null)?.subject?.CN;
-    commonNames.set(socket, typeof name === 'string' ? name : null);
+  if (findBearerToken(request) === null) {
+    throw new HttpProblem('unauthorized', 'Needs an API token: "Authorization: Bearer <token>".', {
+      headers: { 'WWW-Authenticate': 'Bearer realm="aethel"' },
+    });
   }
-  return commonNames.get(socket) ?? null;
+  throw new HttpProblem('unauthorized', 'The bearer token is wrong.', {
+    headers: { 'WWW-Authenticate': 'Bearer realm="aethel", error="invalid_token"' },
+  });
 }
 
-function bearerOf({ headers }: IncomingMessage): string | null {
-  return /^Bearer +(\S+) *$/i.exec(headers.authorization ?? '')?.[1] ?? null;
+/**
+ * Returns the rights of the client's token or certificate, or null if the client has no valid credentials. A token
+ * takes precedence over a certificate.
+ *
+ * A browser presents its client certificate on behalf of any web page. The certificate therefore grants no rights to a
+ * script unless the script's page came from this node over loopback. As a result, the page `/docs` needs a token to
+ * write if it was opened under any other host name.
+ */
+function findClientRights(request: IncomingMessage, tokens: Tokens): Rights | null {
+  const bearerToken = findBearerToken(request);
+  if (bearerToken !== null) return rightsOf(bearerToken, tokens);
+
+  const commonName = findCertificateCommonName(request.socket as TLSSocket);
+  if (commonName === null || isFromUntrustedPage(request)) return null;
+
+  const certificateEntry = tokens.apiTokens?.get(subjectOf(commonName));
+  return certificateEntry?.rights ?? null;
 }
 
-function assertNearby(request: IncomingMessage, options: WriterOptions): void {
-  if (isFromForeignPage(request)) {
+/**
+ * Returns the common name in the client's certificate. Returns null unless the configured certificate authority has
+ * signed the certificate and the certificate has exactly one common name.
+ */
+function findCertificateCommonName(socket: TLSSocket): string | null {
+  if (!socket.authorized) return null;
+
+  if (!commonNameCache.has(socket)) {
+    const certificate = socket.getPeerCertificate() as Partial<PeerCertificate> | null;
+    // Node.js returns an array if the certificate has several common names.
+    const commonName = certificate?.subject?.CN;
+    commonNameCache.set(socket, typeof commonName === 'string' ? commonName : null);
+  }
+  return commonNameCache.get(socket) ?? null;
+}
+
+function findBearerToken({ headers }: IncomingMessage): string | null {
+  const match = /^Bearer +(\S+) *$/i.exec(headers.authorization ?? '');
+  return match?.[1] ?? null;
+}
+
+/** Applies the rules for a node on which no token is configured. Throws an HttpProblem if the client may not write. */
+function assertCanWriteWithoutToken(request: IncomingMessage, options: WriterOptions): void {
+  if (isFromUntrustedPage(request)) {
     throw new HttpProblem(
       'forbidden',
       'Web pages of other sites may not write to this node. Set AETHEL_API_TOKEN and send it as a bearer token.',
     );
   }
-  if (options.insecure || (isLoopbackAddress(request.socket.remoteAddress) && !isForwarded(request))) return;
+
+  if (options.insecure || isFromLocalClient(request)) return;
   throw new HttpProblem(
     'forbidden',
     'This node has no API token, so only clients on the same machine may write. Set AETHEL_API_TOKEN and send ' +
@@ -202,34 +269,57 @@ function assertNearby(request: IncomingMessage, options: WriterOptions): void {
   );
 }
 
-/** Headers that proxies and CDNs add to name the original client. */
-const FORWARDING =
-  /^(forwarded|via|x-(forwarded|original|real|client|cluster|remote|envoy|amzn|azure)\b.*|(cf|true|fastly)-.*ip.*)$/;
+/** Behind a proxy on this machine, every client has a loopback address, so forwarded requests do not count as local. */
+function isFromLocalClient(request: IncomingMessage): boolean {
+  return isLoopbackAddress(request.socket.remoteAddress) && !isForwardedByProxy(request);
+}
 
-/**
- * Behind a proxy on this machine every client looks local, so forwarded requests do not count as local. nginx adds no
- * header by default, but it speaks HTTP/1.0 to the node, which modern clients do not.
- */
-function isForwarded({ headers, httpVersion }: IncomingMessage): boolean {
-  return httpVersion === '1.0' || Object.keys(headers).some((name) => FORWARDING.test(name));
+function isForwardedByProxy({ headers, httpVersion }: IncomingMessage): boolean {
+  // By default, nginx adds no forwarding header. However, it uses HTTP/1.0, which modern clients do not use.
+  if (httpVersion === '1.0') return true;
+  return Object.keys(headers).some((name) => FORWARDING_HEADER_PATTERN.test(name));
 }
 
 /**
- * Browsers send Origin with every write. Some leave it out in special cases, but then send Sec-Fetch-Site. Other
- * clients send neither.
+ * Returns whether a browser has sent the request for a web page that this node has not served over loopback.
+ *
+ * Browsers send the Origin header with every write. Some browsers omit it in special cases, but then they send
+ * Sec-Fetch-Site. Clients that are not browsers send neither header.
  */
-function isFromForeignPage({ headers }: IncomingMessage): boolean {
+function isFromUntrustedPage({ headers }: IncomingMessage): boolean {
   const { origin, host = '' } = headers;
-  const site = headers['sec-fetch-site'];
-  if (site !== undefined && site !== 'same-origin' && site !== 'none') return true;
-  return origin !== undefined && !isOwnOrigin(origin, host);
+  const fetchSite = headers['sec-fetch-site'];
+  const isCrossOrigin = fetchSite !== undefined && fetchSite !== 'same-origin' && fetchSite !== 'none';
+  if (isCrossOrigin) return true;
+
+  return origin !== undefined && !isSameLoopbackOrigin(origin, host);
 }
 
-/** Whether the page comes from the address that the request goes to, and this address is loopback. */
-function isOwnOrigin(origin: string, asked: string): boolean {
-  const url = URL.parse(origin);
-  if (url === null || (url.protocol !== 'http:' && url.protocol !== 'https:')) return false;
-  if (URL.parse(`${url.protocol}//${asked}`)?.host !== url.host) return false;
-  const host = url.hostname.replace(/^\[|\]$/g, '');
-  return host === 'localhost' || isLoopbackAddress(host);
+/** Returns whether the page's origin is the host to which the request was sent, and that host is a loopback address. */
+function isSameLoopbackOrigin(origin: string, hostHeader: string): boolean {
+  const originUrl = URL.parse(origin);
+  if (originUrl === null) return false;
+  if (originUrl.protocol !== 'http:' && originUrl.protocol !== 'https:') return false;
+
+  // Parsing the Host header as a URL normalises its case and its default port.
+  const requestedUrl = URL.parse(`${originUrl.protocol}//${hostHeader}`);
+  if (requestedUrl?.host !== originUrl.host) return false;
+
+  const hostWithoutBrackets = originUrl.hostname.replace(/^\[|\]$/g, '');
+  return hostWithoutBrackets === 'localhost' || isLoopbackAddress(hostWithoutBrackets);
+}
+
+function createUnknownHostProblem(host: string): HttpProblem {
+  const shownHost = host.slice(0, MAX_QUOTED_HOST_LENGTH);
+  return new HttpProblem(
+    'unknown-host',
+    `This node does not know the host name ${shownHost}. If clients reach it under that name, add it to ` +
+      'AETHEL_HTTP_NAMES.',
+  );
+}
+
+function createInsufficientRightsProblem(deniedAction: string): HttpProblem {
+  return new HttpProblem('forbidden', `This token may not ${deniedAction}.`, {
+    headers: { 'WWW-Authenticate': 'Bearer realm="aethel", error="insufficient_scope"' },
+  });
 }

@@ -1,59 +1,76 @@
 /**
- * Remembers the checks that each open request has passed, and repeats them after a reload. So a stream, a long poll, a
- * backup or an upload ends as soon as its token or certificate no longer allows it.
+ * Remembers the access checks that each request in progress has passed, so that the app can repeat them after the
+ * settings have been reloaded. A stream, a long poll, a backup or an upload therefore ends as soon as its token or
+ * certificate no longer allows it.
  */
 import type { IncomingMessage, ServerResponse } from 'node:http';
 import type { Socket } from 'node:net';
 import type { Prefixes } from './tokens.ts';
 import { assertCovered, type ReaderCheck, type WriterCheck } from './auth.ts';
 
-type Checks = ReaderCheck & WriterCheck;
-type Request = IncomingMessage & { readonly res?: ServerResponse };
+type AccessChecks = ReaderCheck & WriterCheck;
 
-/** The same checks, and `recheck`, which closes each of these connections whose request would be refused now. */
-export function withGrants(checks: Checks): Checks & { recheck(sockets: Iterable<Socket>): void } {
-  // A connection serves one request at a time, also when its client pipelines.
-  const open = new WeakMap<Socket, { readonly request: Request; readonly repeats: (() => unknown)[] }>();
-  const remember = (request: Request, repeat: () => unknown): void => {
-    const known = open.get(request.socket);
-    if (known?.request === request) known.repeats.push(repeat);
-    else open.set(request.socket, { request, repeats: [repeat] });
+/** Express attaches the response to each request as `res`. */
+type RequestWithResponse = IncomingMessage & { readonly res?: ServerResponse };
+
+export interface RecheckableAccessChecks extends AccessChecks {
+  /** Repeats the checks of the current request on each socket, and closes the socket if a check now fails. */
+  recheck(sockets: Iterable<Socket>): void;
+}
+
+/** A request and the checks that it has passed. */
+interface CheckedRequest {
+  readonly request: RequestWithResponse;
+  /** Each function repeats one check, and throws if the check fails. */
+  readonly passedChecks: (() => unknown)[];
+}
+
+/** Wraps the access checks so that they remember each success, and adds the method `recheck`. */
+export function withGrants(checks: AccessChecks): RecheckableAccessChecks {
+  // One entry per socket is enough. A connection serves one request at a time, even if its client pipelines requests.
+  const latestRequestBySocket = new WeakMap<Socket, CheckedRequest>();
+
+  const rememberCheck = (request: RequestWithResponse, check: () => unknown): void => {
+    const latest = latestRequestBySocket.get(request.socket);
+    if (latest?.request === request) latest.passedChecks.push(check);
+    else latestRequestBySocket.set(request.socket, { request, passedChecks: [check] });
   };
-  const granted = <T>(request: Request, check: () => T): T => {
+
+  const runAndRemember = <T>(request: RequestWithResponse, check: () => T): T => {
     const result = check();
-    remember(request, check);
+    rememberCheck(request, check);
     return result;
   };
-  const assertStillWriter = (request: Request, prefixes: Prefixes): void => {
-    const now = checks.assertWriter(request);
-    for (const prefix of prefixes) assertCovered(now, prefix);
+
+  /** Throws unless the client may still write every prefix that it was allowed to write when the request began. */
+  const assertCanStillWrite = (request: RequestWithResponse, originalPrefixes: Prefixes): void => {
+    const currentPrefixes = checks.assertWriter(request);
+    for (const prefix of originalPrefixes) assertCovered(currentPrefixes, prefix);
   };
+
   return {
     ...checks,
-    assertReader: (request, path) => granted(request, () => checks.assertReader(request, path)),
-    assertReaderOfAll: (request) => granted(request, () => checks.assertReaderOfAll(request)),
-    assertOperator: (request) => granted(request, () => checks.assertOperator(request)),
+    assertReader: (request, path) => runAndRemember(request, () => checks.assertReader(request, path)),
+    assertReaderOfAll: (request) => runAndRemember(request, () => checks.assertReaderOfAll(request)),
+    assertOperator: (request) => runAndRemember(request, () => checks.assertOperator(request)),
     assertWriter: (request) => {
-      const prefixes = checks.assertWriter(request);
-      remember(request, () => assertStillWriter(request, prefixes));
-      return prefixes;
+      const writablePrefixes = checks.assertWriter(request);
+      rememberCheck(request, () => assertCanStillWrite(request, writablePrefixes));
+      return writablePrefixes;
     },
     recheck: (sockets) => {
       for (const socket of sockets) {
-        const known = open.get(socket);
-        if (known !== undefined && isRevocable(known.request) && !known.repeats.every(succeeds))
-          socket.destroy();
+        const latest = latestRequestBySocket.get(socket);
+        if (latest === undefined || !canAbortRequest(latest.request)) continue;
+
+        const isStillAllowed = latest.passedChecks.every(succeeds);
+        if (!isStillAllowed) socket.destroy();
       }
     },
   };
 }
 
-/** A write that has arrived may be applied already, so its client gets the answer. */
-function isRevocable({ method, complete, res }: Request): boolean {
-  return res?.writableEnded !== true && (method === 'GET' || !complete);
-}
-
-/** Whether the check throws nothing. */
+/** Runs the check, and returns true unless it throws. */
 export function succeeds(check: () => unknown): boolean {
   try {
     check();
@@ -61,4 +78,15 @@ export function succeeds(check: () => unknown): boolean {
   } catch {
     return false;
   }
+}
+
+/**
+ * Returns whether the request is a GET or an upload that is still in progress. A write that has arrived completely is
+ * never aborted, because it may already have been applied and its client should learn the result.
+ */
+function canAbortRequest(request: RequestWithResponse): boolean {
+  const hasResponseEnded = request.res?.writableEnded === true;
+  if (hasResponseEnded) return false;
+
+  return request.method === 'GET' || !request.complete;
 }

@@ -1,17 +1,21 @@
 /**
- * What a token with limited rights may read, by path. Paths that are not listed here need the right to read all keys:
- * events, for example, can name any key. Listings and watches need that right too, unless they are limited to a prefix.
+ * Decides which paths a token may read if its rights are limited to certain key prefixes. The access checks in auth.ts
+ * use this file when reads need a token.
+ *
+ * A path that this file does not mention needs the right to read all keys. For example, the event stream can reveal any
+ * key. Listings and watches also need that right, unless the request limits them to a prefix that the token may read.
  */
 import type { IncomingMessage } from 'node:http';
 import { parametersOf } from '../request/query.ts';
 import { covers, type Rights } from './tokens.ts';
 
-const STATE = '/api/lattice/state';
-const KEYS = `${STATE}/`;
-const ENTRY = '/api/lattice/entry';
-const WATCH = '/api/lattice/watch';
-/** These paths reveal no keys. */
-const ABOUT_THE_NODE: ReadonlySet<string> = new Set([
+const STATE_PATH = '/api/lattice/state';
+/** The path of a single key consists of this prefix and the percent-encoded key. */
+const KEY_PATH_PREFIX = `${STATE_PATH}/`;
+const ENTRY_PATH = '/api/lattice/entry';
+const WATCH_PATH = '/api/lattice/watch';
+/** The paths that describe the node and reveal no keys. */
+const NODE_INFO_PATHS: ReadonlySet<string> = new Set([
   '/metrics',
   '/ready',
   '/api/lattice/log',
@@ -20,19 +24,42 @@ const ABOUT_THE_NODE: ReadonlySet<string> = new Set([
   '/api/lattice/p2p/status',
 ]);
 
-/** @param path the request's, without its query */
-export function mayRead({ read, operate }: Rights, request: IncomingMessage, path: string): boolean {
-  if (read.includes('')) return true;
-  if (ABOUT_THE_NODE.has(path) || (path === STATE && isForRoot(request))) return operate || read.length > 0;
-  if (path === STATE || path === WATCH) {
-    const prefix = parametersOf(request).get('prefix');
-    return prefix !== undefined && covers(read, prefix);
+/**
+ * Returns whether a client with these rights may make this read request.
+ *
+ * @param path The request's path without its query string.
+ */
+export function mayRead(rights: Rights, request: IncomingMessage, path: string): boolean {
+  const readablePrefixes = rights.read;
+  const canReadAllKeys = readablePrefixes.includes('');
+  if (canReadAllKeys) return true;
+
+  const revealsNoKeys = NODE_INFO_PATHS.has(path) || (path === STATE_PATH && isMerkleRootRequest(request));
+  if (revealsNoKeys) return rights.operate || readablePrefixes.length > 0;
+
+  if (path === STATE_PATH || path === WATCH_PATH) {
+    const requestedPrefix = parametersOf(request).get('prefix');
+    return requestedPrefix !== undefined && covers(readablePrefixes, requestedPrefix);
   }
-  if (path === ENTRY) return covers(read, parametersOf(request).get('key') ?? '');
-  return path.startsWith(KEYS) && covers(read, decodeURIComponent(path.slice(KEYS.length)));
+
+  if (path === ENTRY_PATH) {
+    const key = parametersOf(request).get('key') ?? '';
+    return covers(readablePrefixes, key);
+  }
+
+  if (path.startsWith(KEY_PATH_PREFIX)) {
+    const key = decodeURIComponent(path.slice(KEY_PATH_PREFIX.length));
+    return covers(readablePrefixes, key);
+  }
+
+  return false;
 }
 
-/** Every parameter but these two belongs to a listing. */
-function isForRoot(request: IncomingMessage): boolean {
-  return [...parametersOf(request).keys()].every((name) => name === 'wait' || name === 'note');
+/**
+ * Returns whether a request to `STATE_PATH` is for the Merkle root rather than for a listing. Every query parameter
+ * other than `wait` and `note` belongs to a listing.
+ */
+function isMerkleRootRequest(request: IncomingMessage): boolean {
+  const parameterNames = [...parametersOf(request).keys()];
+  return parameterNames.every((name) => name === 'wait' || name === 'note');
 }

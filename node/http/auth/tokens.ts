@@ -1,85 +1,113 @@
 /**
- * The tokens of the API, and what each of them allows.
+ * Verifies the bearer tokens of the HTTP API, and defines the rights that a token can have. The access checks in
+ * auth.ts, the reader of the token file and the command that creates tokens use this file.
  *
- *   aethel_1f3a9c2e_<43 characters>    the token's id and 256 random bits in base64url
+ * A token from the token file consists of a fixed prefix, an id of eight hex digits, and 256 random bits in base64url:
  *
- * The id leads to the token's salted hash, so a check takes the same time however many tokens there are. Random
- * bits cannot be guessed, so they need no slow hash as passwords do. The plain-text token in `AETHEL_API_TOKEN` allows
- * everything.
+ *   aethel_1f3a9c2e_<43 characters>
+ *
+ * The node looks up the token's salted hash by the id, so a check takes the same time however many tokens there are.
+ * Unlike a password, 256 random bits cannot be guessed, so a fast hash is enough.
+ *
+ * In addition, the setting `AETHEL_API_TOKEN` may contain one token in plain text, which allows everything.
  */
 import { hash, timingSafeEqual } from 'node:crypto';
 
-/** Key prefixes that a client may use. An empty prefix allows all keys; an empty list allows none. */
+/** The key prefixes that a client may use. The empty prefix allows all keys, and an empty list allows no key. */
 export type Prefixes = readonly string[];
 
 /** What a token or a client certificate allows. */
 export interface Rights {
-  /** includes every key of `write`, because answers to writes show what was there */
+  /** The readable keys. They include all writable keys, because the response to a write can show the old value. */
   readonly read: Prefixes;
+  /** The writable keys. */
   readonly write: Prefixes;
-  /** to choose a lung, and to admit members */
+  /** Whether the client may make operator calls, such as choosing the node's transport or admitting members. */
   readonly operate: boolean;
-  /** for the audit log */
+  /** The name under which the client appears in the audit log. */
   readonly holder?: string;
 }
 
-/** By id: eight hex digits. A client certificate is listed by its subject, without salt or hash. */
+/**
+ * The entries of the token file. The key of a token is its id. The key of a client certificate is its subject (see
+ * `toCertificateSubject`), and such an entry has no salt or hash.
+ */
 export type ApiTokens = ReadonlyMap<string, ApiToken>;
 
-/** One entry of the token file. It does not contain the token. */
+/** One entry of the token file. The entry does not contain the token itself. */
 export interface ApiToken {
-  /** hex */
+  /** The salt in hex. */
   readonly salt: string;
-  /** SHA-256 of salt and token, hex */
+  /** The SHA-256 hash of the salt followed by the token, in hex. */
   readonly hash: string;
   readonly rights: Rights;
 }
 
-/** All tokens that are configured. */
+/** All tokens that are configured on a node. */
 export interface Tokens {
-  /** allows everything; null: there is none */
+  /** The token from `AETHEL_API_TOKEN`, which allows everything, or null if that setting is absent. */
   readonly apiToken: string | null;
-  /** the tokens from the token file; null: there is no file. An empty file still makes tokens mandatory */
+  /** The entries of the token file, or null if there is no file. Even an empty file makes tokens mandatory. */
   readonly apiTokens?: ApiTokens | null;
 }
 
-const ALL: Prefixes = [''];
-/** The rights of `AETHEL_API_TOKEN`. */
-export const EVERYTHING: Rights = { read: ALL, write: ALL, operate: true, holder: 'AETHEL_API_TOKEN' };
+const ALL_KEY_PREFIXES: Prefixes = [''];
+/** The rights of the token in `AETHEL_API_TOKEN`. */
+export const EVERYTHING: Rights = {
+  read: ALL_KEY_PREFIXES,
+  write: ALL_KEY_PREFIXES,
+  operate: true,
+  holder: 'AETHEL_API_TOKEN',
+};
 
-const SHAPE = /^aethel_[0-9a-f]{8}_[A-Za-z0-9_-]{43}$/;
-const ID_FROM = 'aethel_'.length;
-const ID_TO = ID_FROM + 8;
+const TOKEN_PATTERN = /^aethel_[0-9a-f]{8}_[A-Za-z0-9_-]{43}$/;
+const TOKEN_ID_LENGTH = 8;
+const TOKEN_ID_START = 'aethel_'.length;
+const TOKEN_ID_END = TOKEN_ID_START + TOKEN_ID_LENGTH;
 
-/** Whether clients need a token for something. */
+/** Returns whether `AETHEL_API_TOKEN` or a token file is configured. If so, writes need credentials. */
 export function hasTokens({ apiToken, apiTokens }: Tokens): boolean {
-  return apiToken !== null || (apiTokens ?? null) !== null;
+  const hasTokenFile = apiTokens !== undefined && apiTokens !== null;
+  return apiToken !== null || hasTokenFile;
 }
 
-/** @returns null for a token that is not ours */
-export function rightsOf(given: string, { apiToken, apiTokens }: Tokens): Rights | null {
-  const token = apiTokens?.get(given.slice(ID_FROM, ID_TO));
-  if (token !== undefined && SHAPE.test(given) && isSame(saltedHash(token.salt, given), token.hash))
-    return token.rights;
-  return apiToken !== null && isSame(given, apiToken) ? EVERYTHING : null;
+/** Returns the rights of the token that a client has sent, or null if that token is not valid on this node. */
+export function rightsOf(clientToken: string, { apiToken, apiTokens }: Tokens): Rights | null {
+  const tokenId = clientToken.slice(TOKEN_ID_START, TOKEN_ID_END);
+  const entry = apiTokens?.get(tokenId);
+  if (entry !== undefined && matchesFileEntry(clientToken, entry)) return entry.rights;
+
+  const matchesPlainTextToken = apiToken !== null && isEqualInConstantTime(clientToken, apiToken);
+  return matchesPlainTextToken ? EVERYTHING : null;
 }
 
-/** No token id has this form, so a token can never get a certificate's rights. */
+/**
+ * Returns the key of a client certificate in `ApiTokens`. No token id has this form, so a token can never obtain the
+ * rights of a certificate.
+ */
 export function subjectOf(commonName: string): string {
   return `CN=${commonName}`;
 }
 
-/** @returns hex */
+/** Returns the SHA-256 hash of the salt followed by the token, in hex. */
 export function saltedHash(salt: string, token: string): string {
   return hash('sha256', `${salt}${token}`);
 }
 
-/** Whether the key begins with one of the prefixes. */
+/** Returns whether the key starts with one of the prefixes. */
 export function covers(prefixes: Prefixes, key: string): boolean {
   return prefixes.some((prefix) => key.startsWith(prefix));
 }
 
-/** Compares digests, because `timingSafeEqual` needs equal lengths, and the secret's length is a secret too. */
-function isSame(given: string, secret: string): boolean {
-  return timingSafeEqual(hash('sha256', given, 'buffer'), hash('sha256', secret, 'buffer'));
+function matchesFileEntry(clientToken: string, entry: ApiToken): boolean {
+  if (!TOKEN_PATTERN.test(clientToken)) return false;
+  return isEqualInConstantTime(saltedHash(entry.salt, clientToken), entry.hash);
+}
+
+/**
+ * Compares the hashes of the two strings rather than the strings themselves. `timingSafeEqual` needs inputs of equal
+ * length, and comparing the lengths first would reveal the length of the secret.
+ */
+function isEqualInConstantTime(candidate: string, secret: string): boolean {
+  return timingSafeEqual(hash('sha256', candidate, 'buffer'), hash('sha256', secret, 'buffer'));
 }

@@ -1,13 +1,18 @@
-/** Middleware for the methods that a path does not support. */
+/** Express middleware that handles the HTTP methods that a path does not support. Every route ends with it. */
 import type { RequestHandler } from 'express';
 import { HttpProblem } from '../../errors.ts';
 
-/** The last handler of a path: answers OPTIONS with the allowed methods, and any other method with 405. */
-export function onlyMethods(allow: string): RequestHandler {
+/**
+ * Creates the last handler of a path. The handler responds to OPTIONS with the allowed methods, and to any other method
+ * that reaches it with 405.
+ *
+ * @param allowedMethods The methods that the path's earlier handlers serve, such as `GET, HEAD`.
+ */
+export function onlyMethods(allowedMethods: string): RequestHandler {
   return (request, response) => {
-    const headers = { Allow: `${allow}, OPTIONS` };
+    const headers = { Allow: `${allowedMethods}, OPTIONS` };
     if (request.method !== 'OPTIONS') {
-      const detail = `This path does not support ${request.method}; use ${allow}.`;
+      const detail = `This path does not support ${request.method}; use ${allowedMethods}.`;
       throw new HttpProblem('method-not-allowed', detail, { headers });
     }
     response.set(headers).status(204).end();

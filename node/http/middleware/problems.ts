@@ -1,6 +1,9 @@
 /**
- * Turns every failure into one RFC 9457 problem. Routes throw an HttpProblem. Any other error is translated here, so
- * that all failures look alike and no internals leak.
+ * Turns every failure of a request into a problem, which is a JSON error response as defined in RFC 9457. The app and
+ * the HTTP server both send their errors through this file.
+ *
+ * Routes throw an `HttpProblem` for expected failures. Any other error is translated here, so that all error responses
+ * have the same format and reveal no internal details.
  */
 import type { IncomingMessage, ServerResponse } from 'node:http';
 import type { ErrorRequestHandler, RequestHandler } from 'express';
@@ -15,97 +18,107 @@ import {
 import type { Logger } from '../../ports.ts';
 import { setSecurityHeaders } from './security-headers.ts';
 
-const PROBLEM_TYPE = 'application/problem+json; charset=utf-8';
-/** How long a refused upload may pause, and go on. Guesses; nginx allows 5 s and 30 s. */
-const LINGER_IDLE_MS = 1_000;
-const LINGER_MS_MAX = 10_000;
+const PROBLEM_CONTENT_TYPE = 'application/problem+json; charset=utf-8';
+/** How long a refused upload may pause before its connection is closed. The value is a guess. nginx allows 5 s. */
+const LINGER_IDLE_TIMEOUT_MS = 1_000;
+/** How long a refused upload may continue in total. The value is a guess. nginx allows 30 s. */
+const MAX_LINGER_MS = 10_000;
 
-/** The first problems of a schema check, as one sentence that tells the caller what to correct. */
+const MAX_REPORTED_ISSUES = 5;
+const MAX_QUOTED_PATH_LENGTH = 200;
+const MAX_TEXT_LENGTH = 500;
+/** How many errors of a chain of causes are searched for error codes. */
+const MAX_CAUSE_DEPTH = 5;
+
+/** Describes the first few issues of a failed zod validation in one line, so that the client knows what to correct. */
 export function describeIssues(issues: readonly z.core.$ZodIssue[]): string {
-  const shown = issues.slice(0, 5).map((issue) => {
-    const path = issue.path.map(String).join('.');
-    const first = issue.code === 'invalid_union' ? issue.errors[0]?.[0] : undefined;
-    return `${path === '' ? '' : `${path}: `}${first?.message ?? issue.message}`;
-  });
-  const hidden = issues.length - shown.length;
-  return clip(shown.join('; ') + (hidden > 0 ? `; and ${hidden} more` : ''));
+  const descriptions = issues.slice(0, MAX_REPORTED_ISSUES).map(describeIssue);
+  const omittedCount = issues.length - descriptions.length;
+  const omissionNote = omittedCount > 0 ? `; and ${omittedCount} more` : '';
+  return truncate(descriptions.join('; ') + omissionNote);
 }
 
-/** Mount it behind all routes. */
+/** Responds with 404. Mount this handler after all routes. */
 export const unknownRoute: RequestHandler = ({ path }) => {
   const hint = path.startsWith('/api/lattice/state/')
     ? ' A slash in a key is %2F. If a proxy decodes that, use /api/lattice/entry.'
     : '';
   throw new HttpProblem(
     'unknown-route',
-    `There is no route ${path.slice(0, 200)}; see /openapi.json.${hint}`,
+    `There is no route ${path.slice(0, MAX_QUOTED_PATH_LENGTH)}; see /openapi.json.${hint}`,
   );
 };
 
-/** The app's error handler. If an answer has already begun, Express closes the connection instead. */
+/**
+ * Creates the app's error handler, which sends each error as a problem and logs unexpected errors.
+ *
+ * @param onProblem Called for every problem, even if the problem can no longer be sent.
+ */
 export function problemHandler(
   logger: Logger,
-  onProblem?: (problem: HttpProblem, from?: string) => void,
+  onProblem?: (problem: HttpProblem, clientAddress?: string) => void,
 ): ErrorRequestHandler {
   return (error: unknown, request, response, next) => {
-    const problem = problemOf(error);
+    const problem = toHttpProblem(error);
     onProblem?.(problem, request.socket.remoteAddress);
+
     if (problem.slug === 'internal') {
+      const pathWithoutQuery = request.url.split('?', 1)[0] ?? '';
       logger.error('request failed', {
         method: request.method,
-        path: clip(request.url.split('?', 1)[0] ?? ''),
-        error: describe(error),
+        path: truncate(pathWithoutQuery),
+        error: formatErrorWithStack(error),
       });
     }
+
+    // If the response has already begun, the default handler of Express closes the connection instead.
     if (response.headersSent) return next(error);
+
     response.removeHeader('ETag');
     sendProblem(response, problem);
   };
 }
 
-/** Needs no Express, because the server also refuses requests before the app exists. */
+/** Sends a problem. The function does not use Express, because the server also refuses requests before the app exists. */
 export function sendProblem(response: ServerResponse, problem: HttpProblem): void {
-  const { req: request } = response;
-  const text = problem.text();
+  const request = response.req;
+  const body = problem.text();
   response.statusCode = problem.status;
   setSecurityHeaders(response);
   response.setHeaders(new Map(Object.entries(problem.headers)));
-  response.setHeader('Content-Type', PROBLEM_TYPE).setHeader('Content-Length', Buffer.byteLength(text));
-  // Node closes the connection if it never asked for the body, and the client may have begun to send it anyway.
-  const willClose =
+  response.setHeader('Content-Type', PROBLEM_CONTENT_TYPE);
+  response.setHeader('Content-Length', Buffer.byteLength(body));
+
+  // Node.js also closes the connection if the client expects `100 Continue` and has not received it. Such a client may
+  // have begun to send its body anyway.
+  const willCloseConnection =
     !response.shouldKeepAlive || problem.headers['Connection'] === 'close' || awaitsContinue(request);
-  if (willClose && !request.complete && !request.readableEnded) {
-    response.write(text);
-    endAfterUpload(response);
-  } else response.end(text);
+  const isUploadUnfinished = !request.complete && !request.readableEnded;
+  if (willCloseConnection && isUploadUnfinished) {
+    response.write(body);
+    endResponseAfterUpload(response);
+  } else {
+    response.end(body);
+  }
 }
 
-/** Whether the client has sent `Expect: 100-continue`. The server refuses every other expectation. */
+/**
+ * Returns whether the client has sent `Expect: 100-continue`. The header's value needs no check, because the server
+ * refuses every other expectation.
+ */
 export function awaitsContinue({ headers, httpVersion }: IncomingMessage): boolean {
   return headers.expect !== undefined && httpVersion === '1.1';
 }
 
 /**
- * A lingering close (RFC 9112, 9.6): drops the rest of the body first. A close with unread data resets the connection,
- * and the client would get EPIPE instead of the answer.
+ * Formats a problem as a complete HTTP response. The server writes this text to the socket if Node.js could not parse
+ * the request, for example because its framing is broken or its headers are too large.
  */
-function endAfterUpload(response: ServerResponse): void {
-  const end = (): void => void response.end();
-  const idle = setTimeout(end, LINGER_IDLE_MS);
-  const limit = setTimeout(end, LINGER_MS_MAX);
-  response.once('close', () => [idle, limit].forEach(clearTimeout));
-  response.req
-    .on('data', () => idle.refresh())
-    .once('end', end)
-    .resume();
-}
-
-/** A problem as raw HTTP, for requests that Node could not parse (broken framing, oversized headers). */
 export function rawProblem(problem: HttpProblem): string {
   const body = problem.text();
   return [
     `HTTP/1.1 ${problem.status} ${problem.body().title}`,
-    `Content-Type: ${PROBLEM_TYPE}`,
+    `Content-Type: ${PROBLEM_CONTENT_TYPE}`,
     `Content-Length: ${Buffer.byteLength(body)}`,
     'Connection: close',
     '',
@@ -113,7 +126,7 @@ export function rawProblem(problem: HttpProblem): string {
   ].join('\r\n');
 }
 
-/** The answer of a stopping node. It says that nothing was written only if that is certain. */
+/** Creates the response of a node that is stopping. It has `accepted: false` only if certainly nothing was written. */
 export function stoppingProblem({ mayBeWritten }: Pick<NodeStoppingError, 'mayBeWritten'>): HttpProblem {
   return new HttpProblem('stopping', 'The node is stopping. Use another node.', {
     headers: { Connection: 'close', 'Retry-After': '1' },
@@ -121,11 +134,42 @@ export function stoppingProblem({ mayBeWritten }: Pick<NodeStoppingError, 'mayBe
   });
 }
 
-function problemOf(error: unknown): HttpProblem {
+function describeIssue(issue: z.core.$ZodIssue): string {
+  const path = issue.path.map(String).join('.');
+  const pathPrefix = path === '' ? '' : `${path}: `;
+
+  // The message of a failed union is not specific, so the first issue of the union's first alternative replaces it.
+  const firstAlternativeIssue = issue.code === 'invalid_union' ? issue.errors[0]?.[0] : undefined;
+  const message = firstAlternativeIssue?.message ?? issue.message;
+  return `${pathPrefix}${message}`;
+}
+
+/**
+ * Discards the rest of the request body before it ends the response. RFC 9112, section 9.6, describes this "lingering
+ * close". Closing a socket with unread data resets the connection, so the client would get EPIPE instead of the
+ * response.
+ */
+function endResponseAfterUpload(response: ServerResponse): void {
+  const endResponse = (): void => {
+    response.end();
+  };
+  const idleTimer = setTimeout(endResponse, LINGER_IDLE_TIMEOUT_MS);
+  const deadlineTimer = setTimeout(endResponse, MAX_LINGER_MS);
+  response.once('close', () => {
+    clearTimeout(idleTimer);
+    clearTimeout(deadlineTimer);
+  });
+
+  const request = response.req;
+  request.on('data', () => idleTimer.refresh());
+  request.once('end', endResponse);
+  request.resume();
+}
+
+function toHttpProblem(error: unknown): HttpProblem {
   if (error instanceof HttpProblem) return error;
-  if (!(error instanceof Error))
-    return new HttpProblem('internal', 'An error in the node prevented an answer. Its log has the details.');
-  const status = 'status' in error && typeof error.status === 'number' ? error.status : null;
+  if (!(error instanceof Error)) return createInternalProblem();
+
   if (error instanceof URIError) {
     return new HttpProblem('invalid-encoding', 'The path is not valid percent-encoded UTF-8.');
   }
@@ -135,38 +179,53 @@ function problemOf(error: unknown): HttpProblem {
       headers: { 'Retry-After': '1' },
     });
   }
-  if (error instanceof StorageFailedError) {
-    if (error.code === 'DISK_RESERVE') {
-      const detail = `Nothing was written: ${error.detail} Only a few deletes fit at a time. Or enlarge the disk.`;
-      return new HttpProblem('storage-full', detail, { extra: { accepted: false } });
-    }
-    return codesOf(error).includes('ENOSPC')
-      ? new HttpProblem(
-          'storage-full',
-          'The disk is full. The write is not acknowledged. The node retries it when there is room.',
-        )
-      : new HttpProblem('storage-failed', 'The disk failed, so the write is not acknowledged.');
+  if (error instanceof StorageFailedError) return toStorageProblem(error);
+  if (hasClientErrorStatus(error)) return new HttpProblem('bad-request', truncate(error.message));
+  return createInternalProblem();
+}
+
+function toStorageProblem(error: StorageFailedError): HttpProblem {
+  // The node has refused the write in advance, to keep a reserve of free space on the disk.
+  if (error.code === 'DISK_RESERVE') {
+    const detail = `Nothing was written: ${error.detail} Only a few deletes fit at a time. Or enlarge the disk.`;
+    return new HttpProblem('storage-full', detail, { extra: { accepted: false } });
   }
-  if (status !== null && status >= 400 && status < 500)
-    return new HttpProblem('bad-request', clip(error.message));
+
+  if (listErrorCodes(error).includes('ENOSPC')) {
+    return new HttpProblem(
+      'storage-full',
+      'The disk is full. The write is not acknowledged. The node retries it when there is room.',
+    );
+  }
+  return new HttpProblem('storage-failed', 'The disk failed, so the write is not acknowledged.');
+}
+
+function createInternalProblem(): HttpProblem {
   return new HttpProblem('internal', 'An error in the node prevented an answer. Its log has the details.');
 }
 
-/** The codes of an error and of its causes, outermost first. */
-function codesOf(error: Error): readonly string[] {
+/** Returns whether the error has a `status` in the 4xx range, which is how Express marks a client's mistakes. */
+function hasClientErrorStatus(error: Error): boolean {
+  if (!('status' in error) || typeof error.status !== 'number') return false;
+  return error.status >= 400 && error.status < 500;
+}
+
+/** Returns the codes of an error and of its causes, starting with the outermost error. */
+function listErrorCodes(error: Error): readonly string[] {
   const codes: string[] = [];
-  let at: unknown = error;
-  for (let depth = 0; depth < 5 && at instanceof Error; depth += 1) {
-    if ('code' in at && typeof at.code === 'string') codes.push(at.code);
-    at = at.cause;
+  let currentError: unknown = error;
+  for (let depth = 0; depth < MAX_CAUSE_DEPTH && currentError instanceof Error; depth += 1) {
+    if ('code' in currentError && typeof currentError.code === 'string') codes.push(currentError.code);
+    currentError = currentError.cause;
   }
   return codes;
 }
 
-function describe(error: unknown): string {
-  return error instanceof Error ? (error.stack ?? error.message) : String(error);
+function formatErrorWithStack(error: unknown): string {
+  if (!(error instanceof Error)) return String(error);
+  return error.stack ?? error.message;
 }
 
-function clip(text: string): string {
-  return text.length <= 500 ? text : `${text.slice(0, 500)}…`;
+function truncate(text: string): string {
+  return text.length <= MAX_TEXT_LENGTH ? text : `${text.slice(0, MAX_TEXT_LENGTH)}…`;
 }

@@ -1,21 +1,24 @@
-/** The headers of every answer. They stop browsers from sniffing, embedding and caching it. */
+/**
+ * Sets the security headers that every HTTP response of the node has. They stop browsers from guessing the content type
+ * of a response, embedding the response in another page, and caching it.
+ */
 import type { ServerResponse } from 'node:http';
 import type { RequestHandler } from 'express';
 
-const HEADERS = new Map([
+const SECURITY_HEADERS = new Map([
   ['X-Content-Type-Options', 'nosniff'],
   ['Content-Security-Policy', "default-src 'none'; frame-ancestors 'none'"],
   ['Cross-Origin-Resource-Policy', 'same-origin'],
   ['Cache-Control', 'no-store'],
 ]);
 
-/** Mount it first. A route may override single headers. */
+/** Express middleware that sets the security headers. Mount it first. A route may override individual headers. */
 export const securityHeaders: RequestHandler = (_request, response, next) => {
   setSecurityHeaders(response);
   next();
 };
 
-/** For answers that the server sends without the app: while the node starts, and when it refuses a request. */
+/** Sets the security headers without Express. The server needs this while the node starts, and to refuse requests. */
 export function setSecurityHeaders(response: ServerResponse): void {
-  response.setHeaders(HEADERS);
+  response.setHeaders(SECURITY_HEADERS);
 }

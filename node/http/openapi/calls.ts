@@ -1,10 +1,15 @@
-/** The calls of the API, one entry each: what it takes, what it answers, and which problems it can run into. */
+/**
+ * The table of all calls of the HTTP API. A call is one method on one path. Its entry lists the parameters, the
+ * responses, and the problems (error responses as in RFC 9457) that the call can return.
+ *
+ * document.ts generates the OpenAPI document from this table, and the app uses it to decide which paths are public.
+ */
 import * as z from 'zod';
 import type { ProblemSlug } from '../../errors.ts';
 import { PROBE_PATHS } from '../admission/admission.ts';
 import * as schemas from '../schemas.ts';
 
-/** Groups of calls, in the order in which pages show them. */
+/** The groups of calls with their descriptions, in the order in which the documentation shows them. */
 export const TAGS = {
   Keys: 'Read, write, list and watch the replicated state.',
   Node: 'What a node knows of itself and of the others.',
@@ -14,34 +19,42 @@ export const TAGS = {
 } as const;
 type Tag = keyof typeof TAGS;
 
-/** One operation of the OpenAPI document. */
+/** One call of the API, which becomes one operation in the OpenAPI document. */
 export interface Call {
   readonly method: 'get' | 'put' | 'post' | 'delete';
   readonly path: string;
-  /** what generated clients call it */
+  /** The OpenAPI `operationId`. Generated clients use it as the name of the method. */
   readonly id: string;
   readonly tag: Tag;
-  /** a few words without a full stop */
+  /** A title of a few words, without a full stop. */
   readonly summary: string;
-  /** whole sentences; Markdown */
+  /** A longer explanation in complete sentences, formatted as Markdown. */
   readonly description?: string;
+  /** The schema of the query parameters. */
   readonly query: z.ZodObject;
+  /** The schema of the request body, if the call takes a body. */
   readonly body?: z.ZodType;
-  /** by status: the body, or a sentence when the answer is not JSON */
+  /**
+   * The responses that are not problems, by HTTP status. The value is the schema of a JSON body. For a response without
+   * a JSON body, the value is a sentence that describes the response.
+   */
   readonly answers: Readonly<Record<number, z.ZodType | string>>;
-  /** in addition to those of every call, see `problemsOf` */
+  /** The problems that are specific to this call. `listPossibleProblems` adds the general problems. */
   readonly problems: readonly ProblemSlug[];
+  /** The conditional request headers that the call supports. */
   readonly conditions?: readonly ('If-Match' | 'If-None-Match')[];
 }
 
 /**
- * Writes and operator calls need a bearer token. Without tokens they are open to clients on the same machine only.
+ * Writes and operator calls need a bearer token. If no token is configured, only clients on the same machine may make
+ * these calls.
  */
-const GUARDED: readonly ProblemSlug[] = ['unauthorized', 'forbidden'];
-const CONSISTENT: readonly ProblemSlug[] = ['cut-off', 'behind-session'];
-const WRITING: readonly ProblemSlug[] = [
-  ...CONSISTENT,
-  ...GUARDED,
+const AUTH_PROBLEMS: readonly ProblemSlug[] = ['unauthorized', 'forbidden'];
+/** The problems that result from the request headers `Aethel-Require` and `Aethel-Session`. */
+const CONSISTENCY_PROBLEMS: readonly ProblemSlug[] = ['cut-off', 'behind-session'];
+const WRITE_PROBLEMS: readonly ProblemSlug[] = [
+  ...CONSISTENCY_PROBLEMS,
+  ...AUTH_PROBLEMS,
   'idempotency-key-reused',
   'too-late',
   'internal',
@@ -58,24 +71,24 @@ const WRITING: readonly ProblemSlug[] = [
   'too-few-zones',
   'too-few-acks',
 ];
-/** Reads also fail when the store fails. */
-const READING: readonly ProblemSlug[] = [
-  ...CONSISTENT,
+/** The list includes storage problems, because a read waits for the current flush to disk, which may fail. */
+const READ_PROBLEMS: readonly ProblemSlug[] = [
+  ...CONSISTENCY_PROBLEMS,
   'internal',
   'healing',
   'catching-up',
   'storage-failed',
   'storage-full',
 ];
-const WITH_BODY: readonly ProblemSlug[] = ['malformed-json', 'unsupported-media-type', 'too-large'];
-const WITH_KEY: readonly ProblemSlug[] = ['invalid-key', 'invalid-encoding', 'precondition-failed'];
+const BODY_PROBLEMS: readonly ProblemSlug[] = ['malformed-json', 'unsupported-media-type', 'too-large'];
+const KEY_PROBLEMS: readonly ProblemSlug[] = ['invalid-key', 'invalid-encoding', 'precondition-failed'];
 
 const { NoQuery, WriteQuery } = schemas;
 const STATE_PATH = '/api/lattice/state';
 const ENTRY_PATH = '/api/lattice/entry';
 const KEY_PATH = '/api/lattice/state/{key}';
 
-/** All calls for clients. statuses.test.ts checks each against the routes. */
+/** All calls that clients can make. statuses.test.ts checks each entry against the real routes. */
 export const CALLS: readonly Call[] = [
   {
     method: 'get',
@@ -150,7 +163,7 @@ export const CALLS: readonly Call[] = [
       200: z.union([schemas.StateResponse, schemas.EntriesResponse, schemas.KeysResponse]),
       304: 'The root is still the one in `If-None-Match`.',
     },
-    problems: READING,
+    problems: READ_PROBLEMS,
     conditions: ['If-None-Match'],
   },
   {
@@ -165,7 +178,7 @@ export const CALLS: readonly Call[] = [
     query: WriteQuery,
     body: schemas.BatchRequest,
     answers: { 200: schemas.BatchResponse },
-    problems: [...WRITING, ...WITH_BODY, 'invalid-key', 'not-found'],
+    problems: [...WRITE_PROBLEMS, ...BODY_PROBLEMS, 'invalid-key', 'not-found'],
   },
   {
     method: 'get',
@@ -178,7 +191,7 @@ export const CALLS: readonly Call[] = [
       'is true, and `siblings` has the others. The `ETag` is the version.',
     query: schemas.EntryQuery,
     answers: { 200: schemas.EntryResponse, 304: 'The version is still the one in `If-None-Match`.' },
-    problems: [...READING, ...WITH_KEY, 'not-found'],
+    problems: [...READ_PROBLEMS, ...KEY_PROBLEMS, 'not-found'],
     conditions: ['If-Match', 'If-None-Match'],
   },
   {
@@ -193,7 +206,7 @@ export const CALLS: readonly Call[] = [
     query: WriteQuery,
     body: schemas.PutRequest,
     answers: { 200: schemas.WriteResponse, 201: schemas.WriteResponse },
-    problems: [...WRITING, ...WITH_BODY, ...WITH_KEY],
+    problems: [...WRITE_PROBLEMS, ...BODY_PROBLEMS, ...KEY_PROBLEMS],
     conditions: ['If-Match', 'If-None-Match'],
   },
   {
@@ -205,7 +218,7 @@ export const CALLS: readonly Call[] = [
     description: 'The delete spreads like a write. A key without a value is answered with 404.',
     query: WriteQuery,
     answers: { 200: schemas.WriteResponse },
-    problems: [...WRITING, ...WITH_KEY, 'not-found'],
+    problems: [...WRITE_PROBLEMS, ...KEY_PROBLEMS, 'not-found'],
     conditions: ['If-Match', 'If-None-Match'],
   },
   {
@@ -217,7 +230,7 @@ export const CALLS: readonly Call[] = [
     description: `As \`GET ${KEY_PATH}\`. The key is in the query, because proxies may rewrite paths.`,
     query: schemas.KeyQuery,
     answers: { 200: schemas.EntryResponse, 304: 'The version is still the one in `If-None-Match`.' },
-    problems: [...READING, ...WITH_KEY, 'not-found'],
+    problems: [...READ_PROBLEMS, ...KEY_PROBLEMS, 'not-found'],
     conditions: ['If-Match', 'If-None-Match'],
   },
   {
@@ -232,7 +245,7 @@ export const CALLS: readonly Call[] = [
     query: WriteQuery,
     body: schemas.EntryRequest,
     answers: { 200: schemas.WriteResponse, 201: schemas.WriteResponse },
-    problems: [...WRITING, ...WITH_BODY, ...WITH_KEY, 'not-found'],
+    problems: [...WRITE_PROBLEMS, ...BODY_PROBLEMS, ...KEY_PROBLEMS, 'not-found'],
     conditions: ['If-Match', 'If-None-Match'],
   },
   {
@@ -247,7 +260,7 @@ export const CALLS: readonly Call[] = [
     query: WriteQuery,
     body: schemas.DeletePrefixRequest,
     answers: { 200: schemas.DeletePrefixResponse },
-    problems: [...WRITING, ...WITH_BODY],
+    problems: [...WRITE_PROBLEMS, ...BODY_PROBLEMS],
   },
   {
     method: 'post',
@@ -260,7 +273,7 @@ export const CALLS: readonly Call[] = [
       'its lung polls all members over HTTP at once, so that its status shows whether that lung works now.',
     query: schemas.SwitchQuery,
     answers: { 200: schemas.SwitchResponse },
-    problems: [...GUARDED, 'internal'],
+    problems: [...AUTH_PROBLEMS, 'internal'],
   },
   {
     method: 'post',
@@ -275,7 +288,7 @@ export const CALLS: readonly Call[] = [
     query: NoQuery,
     body: schemas.MembersRequest,
     answers: { 200: schemas.CertifyResponse },
-    problems: [...GUARDED, ...WITH_BODY, 'internal'],
+    problems: [...AUTH_PROBLEMS, ...BODY_PROBLEMS, 'internal'],
   },
   {
     method: 'post',
@@ -289,7 +302,7 @@ export const CALLS: readonly Call[] = [
       '`member leave` makes this call.',
     query: NoQuery,
     answers: { 200: schemas.LeaveResponse },
-    problems: [...GUARDED, 'too-few-members', 'internal'],
+    problems: [...AUTH_PROBLEMS, 'too-few-members', 'internal'],
   },
   {
     method: 'get',
@@ -326,7 +339,7 @@ export const CALLS: readonly Call[] = [
       'A node that is recovering from a loss, and so may lack confirmed writes, adds `Aethel-Recovering`.',
     query: schemas.BackupQuery,
     answers: { 200: 'The file, as `application/vnd.aethel.backup`.' },
-    problems: [...GUARDED, 'internal', 'healing', 'catching-up', 'stopping'],
+    problems: [...AUTH_PROBLEMS, 'internal', 'healing', 'catching-up', 'stopping'],
   },
   {
     method: 'post',
@@ -340,7 +353,7 @@ export const CALLS: readonly Call[] = [
     query: NoQuery,
     body: schemas.RestoreRequest,
     answers: { 200: schemas.RestoreResponse },
-    problems: [...GUARDED, ...WITH_BODY, 'healing', 'catching-up'],
+    problems: [...AUTH_PROBLEMS, ...BODY_PROBLEMS, 'healing', 'catching-up'],
   },
   {
     method: 'post',
@@ -354,7 +367,7 @@ export const CALLS: readonly Call[] = [
     query: NoQuery,
     body: schemas.GapRequest,
     answers: { 200: schemas.GapResponse },
-    problems: [...GUARDED, ...WITH_BODY],
+    problems: [...AUTH_PROBLEMS, ...BODY_PROBLEMS],
   },
   {
     method: 'get',
@@ -439,35 +452,40 @@ export const CALLS: readonly Call[] = [
   },
 ];
 
-/** Sent before the server looks at the path, or for a query that the call does not know. */
-const ANYWHERE: readonly ProblemSlug[] = [
+/** Every call can return these problems. They result from a malformed request or an unknown query parameter. */
+const COMMON_PROBLEMS: readonly ProblemSlug[] = [
   'bad-request',
   'request-timeout',
   'expectation-failed',
   'headers-too-large',
 ];
-/** Served while the node starts. Every other call is answered with `starting` until then. */
-const EARLY: ReadonlySet<string> = new Set(['/health', '/ready']);
 
-/** Reads that are always public. Other reads may need a token (`AETHEL_API_READS`) or a known host name. */
-const OPEN: ReadonlySet<string> = new Set([
-  ...EARLY,
+/** The paths that the node serves while it is starting. All other calls return the problem `starting` until then. */
+const PATHS_SERVED_DURING_START: ReadonlySet<string> = new Set(['/health', '/ready']);
+
+/** The paths that every client may read. Other reads may need a token (`AETHEL_API_READS`) or a known host name. */
+const PUBLIC_PATHS: ReadonlySet<string> = new Set([
+  ...PATHS_SERVED_DURING_START,
   '/openapi.json',
   '/docs',
   '/problems',
   '/problems/{name}',
 ]);
 
-/** Whether everybody may read this path. */
+/** Returns whether every client may read this path. */
 export function isOpen(path: string): boolean {
-  return OPEN.has(path) || path.startsWith('/problems/') || path.startsWith('/docs/');
+  return PUBLIC_PATHS.has(path) || path.startsWith('/problems/') || path.startsWith('/docs/');
 }
 
-/** Every problem that the call can be answered with. */
-export function problemsOf({ method, path, problems }: Call): readonly ProblemSlug[] {
-  const inTrouble: ProblemSlug[] = [];
-  if (method === 'get' && !OPEN.has(path)) inTrouble.push('unauthorized', 'forbidden', 'unknown-host');
-  if (!EARLY.has(path)) inTrouble.push('starting');
-  if (!PROBE_PATHS.has(path)) inTrouble.push('unavailable');
-  return [...new Set([...ANYWHERE, ...inTrouble, ...problems])];
+/** Returns every problem that the call can return, without duplicates. */
+export function problemsOf(call: Call): readonly ProblemSlug[] {
+  const { method, path } = call;
+  const pathProblems: ProblemSlug[] = [];
+  const isProtectedRead = method === 'get' && !PUBLIC_PATHS.has(path);
+  if (isProtectedRead) pathProblems.push('unauthorized', 'forbidden', 'unknown-host');
+  if (!PATHS_SERVED_DURING_START.has(path)) pathProblems.push('starting');
+  if (!PROBE_PATHS.has(path)) pathProblems.push('unavailable');
+
+  const uniqueProblems = new Set([...COMMON_PROBLEMS, ...pathProblems, ...call.problems]);
+  return [...uniqueProblems];
 }

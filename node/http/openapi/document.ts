@@ -1,6 +1,10 @@
 /**
- * OpenAPI 3.1 of the contract, made from the calls (calls.ts) and from the schemas that the routes check with.
- * docs/reference/http.md is generated from it, so every description must make sense on its own.
+ * Generates the OpenAPI 3.1 document of the HTTP API. The sources are the table of calls in calls.ts and the zod
+ * schemas with which the routes validate requests. examples.ts supplies sample bodies. A "problem" is an error response
+ * as defined in RFC 9457.
+ *
+ * The node serves the document at `/openapi.json`. docs/reference/http.md is also generated from the document, so every
+ * description must make sense on its own.
  *
  * @see https://spec.openapis.org/oas/v3.1.0
  */
@@ -11,25 +15,84 @@ import { CALLS, problemsOf, TAGS, type Call } from './calls.ts';
 import { EXAMPLES } from './examples.ts';
 import * as schemas from '../schemas.ts';
 
-const COMPONENTS = '#/components/schemas/';
-/** Generated clients name their types after these. */
-const BODIES = z.registry<{ readonly id: string }>();
-for (const [id, schema] of Object.entries(schemas))
-  if (schema instanceof z.ZodType && /(Request|Response|Problem)$/.test(id)) BODIES.add(schema, { id });
+type JsonObject = Readonly<Record<string, unknown>>;
 
-/** Every status that the call may be answered with. HEAD is answered as GET, and OPTIONS with 204. */
-export function statusesOf(call: Call): readonly number[] {
-  const problems = problemsOf(call).map(statusOf);
-  return [...new Set([...Object.keys(call.answers).map(Number), ...problems])].sort((a, b) => a - b);
+const SCHEMA_REF_PREFIX = '#/components/schemas/';
+
+/** The schemas of request and response bodies, with their exported names. Generated clients use these as type names. */
+const BODY_SCHEMAS = z.registry<{ readonly id: string }>();
+for (const [name, schema] of Object.entries(schemas)) {
+  const hasBodyName = /(Request|Response|Problem)$/.test(name);
+  if (schema instanceof z.ZodType && hasBodyName) BODY_SCHEMAS.add(schema, { id: name });
 }
 
-/** The document that `/openapi.json` serves. */
-export function openApiDocument(): Readonly<Record<string, unknown>> {
+const LOCAL_CONDITION_NOTE =
+  ' A condition is local, and is no lock: the node checks only its own data (`"condition": "local"`). Two nodes can ' +
+  'accept the same condition, whatever `w` is. Both writes are then a conflict, which the next write replaces.';
+const IDEMPOTENCY_KEY_DESCRIPTION =
+  'Makes a write safe to repeat: 1–255 visible ASCII characters, with or without quotes. If the node gets the ' +
+  'same request with the same `Idempotency-Key` again, it does not write again. It repeats its first answer and ' +
+  'adds `Idempotency-Replayed: true`. A different request with the same `Idempotency-Key` gets 422. Only this ' +
+  'node remembers it, for each token apart, and not over a restart. It keeps the last 10,000 (8 MiB of answers) for ' +
+  'at most ten minutes: at 3,000 such writes a second, that is 3 s. It does not remember requests that wrote nothing.';
+const DEADLINE_DESCRIPTION =
+  'Milliseconds since the Unix epoch. If the node has not begun the write by then, it answers 408 and writes ' +
+  'nothing. Send the time at which you stop waiting. Otherwise a frozen node may apply the write much later, over ' +
+  'newer values.';
+const SESSION_DESCRIPTION =
+  'To read your own writes at any node. With `new`, a write is answered with a token in the same header. Send up to ' +
+  '64 tokens, with commas between. The node waits 0.5 s for those writes, and otherwise answers 503.';
+const REQUIRE_DESCRIPTION =
+  'With `contact`, a node that reaches no other member answers 503 to calls about keys. Otherwise it serves them, ' +
+  'with `Aethel-Cut-Off: true`.';
+
+/** The optional request headers. Each header can cause one problem, and a call supports the header if it lists that problem. */
+const OPTIONAL_REQUEST_HEADERS = [
+  { name: 'Idempotency-Key', problem: 'idempotency-key-reused', description: IDEMPOTENCY_KEY_DESCRIPTION },
+  { name: 'Aethel-Deadline', problem: 'too-late', description: DEADLINE_DESCRIPTION },
+  { name: 'Aethel-Session', problem: 'behind-session', description: SESSION_DESCRIPTION },
+  { name: 'Aethel-Require', problem: 'cut-off', description: REQUIRE_DESCRIPTION },
+] as const;
+
+/** The response headers that the document mentions, because they carry information that the body does not contain. */
+const RESPONSE_HEADER_DESCRIPTIONS = {
+  ETag: 'The version of the key, or the root. For `If-Match` and `If-None-Match`.',
+  'Idempotency-Replayed': '`true`: the node repeats its first answer to this `Idempotency-Key`.',
+  'Retry-After': 'Seconds until it makes sense to try again. Only with problems that pass soon.',
+  'WWW-Authenticate': 'Which kind of token the call needs.',
+} as const;
+
+const CALL_IDS_WITH_ETAG: ReadonlySet<string> = new Set([
+  'getState',
+  'getKey',
+  'putKey',
+  'getEntry',
+  'writeEntry',
+]);
+
+/** The verb with which the description of a conditional header refers to each method. */
+const VERB_BY_METHOD = { get: 'Read', put: 'Write', post: 'Write', delete: 'Delete' };
+
+/**
+ * Returns every HTTP status that the call can return, in ascending order. HEAD and OPTIONS have no entries in the table
+ * of calls: HEAD returns the same statuses as GET, and OPTIONS returns 204.
+ */
+export function statusesOf(call: Call): readonly number[] {
+  const problemStatuses = problemsOf(call).map(statusOf);
+  const regularStatuses = Object.keys(call.answers).map(Number);
+  const uniqueStatuses = new Set([...regularStatuses, ...problemStatuses]);
+  return [...uniqueStatuses].sort((a, b) => a - b);
+}
+
+/** Builds the document that `/openapi.json` serves. */
+export function openApiDocument(): JsonObject {
   const paths: Record<string, Record<string, unknown>> = {};
   for (const call of CALLS) {
-    const path = (paths[call.path] ??= {});
-    path[call.method] = operation(call);
+    const operationsByMethod = paths[call.path] ?? {};
+    operationsByMethod[call.method] = buildOperation(call);
+    paths[call.path] = operationsByMethod;
   }
+
   return {
     openapi: '3.1.0',
     info: {
@@ -45,142 +108,167 @@ export function openApiDocument(): Readonly<Record<string, unknown>> {
     },
     tags: Object.entries(TAGS).map(([name, description]) => ({ name, description })),
     paths,
-    components: { schemas: components(), securitySchemes: { apiToken: { type: 'http', scheme: 'bearer' } } },
+    components: {
+      schemas: buildComponentSchemas(),
+      securitySchemes: { apiToken: { type: 'http', scheme: 'bearer' } },
+    },
   };
 }
 
-/** For docs/reference/http.md: each reference is replaced by its schema. */
+/** Builds the document with each `$ref` replaced by its schema. docs/reference/http.md is generated from this form. */
 export function inlinedDocument(): unknown {
-  const named = components();
-  const inlined = (value: unknown): unknown =>
-    JSON.parse(JSON.stringify(value), (_name, one: { readonly $ref?: string } | null) => {
-      if (one?.$ref === undefined) return one;
-      const { $ref, ...beside } = one;
-      return inlined({ ...named[$ref.slice(COMPONENTS.length)], ...beside });
-    });
-  return inlined(openApiDocument());
-}
+  const schemasByName = buildComponentSchemas();
 
-/** The schemas of bodies, by name. */
-function components(): Readonly<Record<string, object>> {
-  const made = z.toJSONSchema(BODIES, { io: 'input', uri: (id) => `${COMPONENTS}${id}` });
-  return Object.fromEntries(
-    Object.entries(made.schemas).map(([id, one]) => {
-      const { $schema: _, $id: __, ...schema } = one;
-      return [id, schema];
-    }),
-  );
-}
+  // JSON.parse calls its second argument for every nested value, so the round trip makes a deep, transformed copy.
+  const inlineAllReferences = (root: unknown): unknown => JSON.parse(JSON.stringify(root), replaceReference);
 
-function operation(call: Call): Readonly<Record<string, unknown>> {
-  return {
-    operationId: call.id,
-    tags: [call.tag],
-    summary: call.summary,
-    ...(call.description === undefined ? {} : { description: call.description }),
-    ...(problemsOf(call).includes('unauthorized') ? { security: [{}, { apiToken: [] }] } : {}),
-    parameters: [
-      ...pathParameters(call.path),
-      ...queryParameters(call.query),
-      ...(call.conditions ?? []).map((name) => header(name, conditionOf(call, name))),
-      ...REQUEST_HEADERS.flatMap(([slug, name, text]) =>
-        call.problems.includes(slug) ? header(name, text) : [],
-      ),
-    ],
-    ...(call.body === undefined
-      ? {}
-      : {
-          requestBody: { required: true, ...content('application/json', call.body, EXAMPLES[call.id]?.body) },
-        }),
-    responses: Object.fromEntries(statusesOf(call).map((status) => [String(status), response(call, status)])),
+  const replaceReference = (_key: string, value: { readonly $ref?: string } | null): unknown => {
+    if (value?.$ref === undefined) return value;
+
+    const { $ref, ...otherKeywords } = value;
+    const referencedSchema = schemasByName[$ref.slice(SCHEMA_REF_PREFIX.length)];
+    return inlineAllReferences({ ...referencedSchema, ...otherKeywords });
   };
+
+  return inlineAllReferences(openApiDocument());
 }
 
-function conditionOf({ method, id }: Call, name: 'If-Match' | 'If-None-Match'): string {
-  if (id === 'getState')
-    return 'The `ETag` of the root that you have. While it is the root, the answer is 304.';
-  const isRead = method === 'get';
-  const act = { get: 'Read', put: 'Write', post: 'Write', delete: 'Delete' }[method];
-  const local = isRead ? '' : LOCAL;
-  return name === 'If-Match'
-    ? `A list of \`ETag\`s, or \`*\`. ${act} only if the key has one of these versions, or any value (\`*\`). ` +
-        `Otherwise the answer is 412.${local} A weak tag (\`W/"…"\`) never matches.`
-    : `A list of \`ETag\`s, or \`*\`. ${act} only if the key has none of these versions, or no value at all (\`*\`). ` +
-        `Otherwise the answer is ${isRead ? 304 : 412}.${local}`;
+/** Returns the JSON Schema of each request and response body, by name. */
+function buildComponentSchemas(): Readonly<Record<string, object>> {
+  const converted = z.toJSONSchema(BODY_SCHEMAS, { io: 'input', uri: (id) => `${SCHEMA_REF_PREFIX}${id}` });
+
+  const schemasByName: Record<string, object> = {};
+  for (const [name, standaloneSchema] of Object.entries(converted.schemas)) {
+    // The keywords `$schema` and `$id` are dropped, because only a standalone schema needs them.
+    const { $schema: _dialect, $id: _id, ...embeddedSchema } = standaloneSchema;
+    schemasByName[name] = embeddedSchema;
+  }
+  return schemasByName;
 }
 
-const LOCAL =
-  ' A condition is local, and is no lock: the node checks only its own data (`"condition": "local"`). Two nodes can ' +
-  'accept the same condition, whatever `w` is. Both writes are then a conflict, which the next write replaces.';
-const IDEMPOTENCY =
-  'Makes a write safe to repeat: 1–255 visible ASCII characters, with or without quotes. If the node gets the ' +
-  'same request with the same `Idempotency-Key` again, it does not write again. It repeats its first answer and ' +
-  'adds `Idempotency-Replayed: true`. A different request with the same `Idempotency-Key` gets 422. Only this ' +
-  'node remembers it, for each token apart, and not over a restart. It keeps the last 10,000 (8 MiB of answers) for ' +
-  'at most ten minutes: at 3,000 such writes a second, that is 3 s. It does not remember requests that wrote nothing.';
-const DEADLINE =
-  'Milliseconds since the Unix epoch. If the node has not begun the write by then, it answers 408 and writes ' +
-  'nothing. Send the time at which you stop waiting. Otherwise a frozen node may apply the write much later, over ' +
-  'newer values.';
-const SESSION =
-  'To read your own writes at any node. With `new`, a write is answered with a token in the same header. Send up to ' +
-  '64 tokens, with commas between. The node waits 0.5 s for those writes, and otherwise answers 503.';
-const REQUIRE =
-  'With `contact`, a node that reaches no other member answers 503 to calls about keys. Otherwise it serves them, ' +
-  'with `Aethel-Cut-Off: true`.';
-/** A call takes the header if it can have the problem. */
-const REQUEST_HEADERS = [
-  ['idempotency-key-reused', 'Idempotency-Key', IDEMPOTENCY],
-  ['too-late', 'Aethel-Deadline', DEADLINE],
-  ['behind-session', 'Aethel-Session', SESSION],
-  ['cut-off', 'Aethel-Require', REQUIRE],
-] as const;
+function buildOperation(call: Call): JsonObject {
+  const operation: Record<string, unknown> = { operationId: call.id, tags: [call.tag], summary: call.summary };
+  if (call.description !== undefined) operation['description'] = call.description;
 
-function header(name: string, description: string): Readonly<Record<string, unknown>> {
+  // In OpenAPI, the empty requirement makes the token optional. Whether it is needed depends on the node's settings.
+  const mayNeedToken = problemsOf(call).includes('unauthorized');
+  if (mayNeedToken) operation['security'] = [{}, { apiToken: [] }];
+
+  operation['parameters'] = [
+    ...buildPathParameters(call.path),
+    ...buildQueryParameters(call.query),
+    ...buildHeaderParameters(call),
+  ];
+
+  if (call.body !== undefined) {
+    const content = buildContent('application/json', call.body, EXAMPLES[call.id]?.body);
+    operation['requestBody'] = { required: true, content };
+  }
+
+  const responses = statusesOf(call).map((status) => [String(status), buildResponse(call, status)]);
+  operation['responses'] = Object.fromEntries(responses);
+  return operation;
+}
+
+function buildPathParameters(path: string): readonly JsonObject[] {
+  const schemasByPlaceholder = { key: schemas.Key, name: z.string() };
+  return Object.entries(schemasByPlaceholder)
+    .filter(([name]) => path.includes(`{${name}}`))
+    .map(([name, schema]) => ({ name, in: 'path', required: true, schema: toJsonSchema(schema) }));
+}
+
+function buildQueryParameters(query: z.ZodObject): readonly JsonObject[] {
+  return Object.entries(query.shape).map(([name, schema]) => {
+    const isOptional = z.safeParse(schema, undefined).success;
+    return { name, in: 'query', required: !isOptional, schema: toJsonSchema(schema) };
+  });
+}
+
+function buildHeaderParameters(call: Call): readonly JsonObject[] {
+  const parameters: JsonObject[] = [];
+  for (const name of call.conditions ?? []) {
+    parameters.push(buildHeaderParameter(name, describeConditionalHeader(call, name)));
+  }
+  for (const { name, problem, description } of OPTIONAL_REQUEST_HEADERS) {
+    if (call.problems.includes(problem)) parameters.push(buildHeaderParameter(name, description));
+  }
+  return parameters;
+}
+
+function buildHeaderParameter(name: string, description: string): JsonObject {
   return { name, in: 'header', required: false, description, schema: { type: 'string' } };
 }
 
-function response(call: Call, status: number): Readonly<Record<string, unknown>> {
-  const answer = call.answers[status];
-  const headers = headersOf(call, status);
-  if (typeof answer === 'string') return { description: answer, ...headers };
-  if (answer !== undefined && call.problems.every((slug) => statusOf(slug) !== status)) {
-    const example = status < 300 ? EXAMPLES[call.id]?.answer : undefined;
-    const description = answer.description ?? 'Success.';
-    return { description, ...headers, ...content('application/json', answer, example) };
+function describeConditionalHeader(call: Call, headerName: 'If-Match' | 'If-None-Match'): string {
+  if (call.id === 'getState') {
+    return 'The `ETag` of the root that you have. While it is the root, the answer is 304.';
   }
-  const slugs = problemsOf(call).filter((slug) => statusOf(slug) === status);
+
+  const isRead = call.method === 'get';
+  const verb = VERB_BY_METHOD[call.method];
+  const writeNote = isRead ? '' : LOCAL_CONDITION_NOTE;
+  if (headerName === 'If-Match') {
+    return (
+      `A list of \`ETag\`s, or \`*\`. ${verb} only if the key has one of these versions, or any value (\`*\`). ` +
+      `Otherwise the answer is 412.${writeNote} A weak tag (\`W/"…"\`) never matches.`
+    );
+  }
+
+  const failureStatus = isRead ? 304 : 412;
+  return (
+    `A list of \`ETag\`s, or \`*\`. ${verb} only if the key has none of these versions, or no value at all (\`*\`). ` +
+    `Otherwise the answer is ${failureStatus}.${writeNote}`
+  );
+}
+
+/** Describes one status of a call, which is a response without JSON, a regular JSON response, or a problem. */
+function buildResponse(call: Call, status: number): JsonObject {
+  const schemaOrDescription = call.answers[status];
+  const headersField = buildResponseHeadersField(call, status);
+  if (typeof schemaOrDescription === 'string') return { description: schemaOrDescription, ...headersField };
+
+  const bodySchema = schemaOrDescription;
+  const isProblemStatus = call.problems.some((slug) => statusOf(slug) === status);
+  if (bodySchema !== undefined && !isProblemStatus) {
+    const isSuccess = status < 300;
+    const example = isSuccess ? EXAMPLES[call.id]?.answer : undefined;
+    return {
+      description: bodySchema.description ?? 'Success.',
+      ...headersField,
+      content: buildContent('application/json', bodySchema, example),
+    };
+  }
+
+  const problemsWithStatus = problemsOf(call).filter((slug) => statusOf(slug) === status);
   return {
-    description: slugs.map(titleOf).join('; '),
-    ...headers,
-    ...content('application/problem+json', problemSchema(call, status)),
+    description: problemsWithStatus.map(titleOf).join('; '),
+    ...headersField,
+    content: buildContent('application/problem+json', getProblemSchema(call, status)),
   };
 }
 
-const HEADERS = {
-  ETag: 'The version of the key, or the root. For `If-Match` and `If-None-Match`.',
-  'Idempotency-Replayed': '`true`: the node repeats its first answer to this `Idempotency-Key`.',
-  'Retry-After': 'Seconds until it makes sense to try again. Only with problems that pass soon.',
-  'WWW-Authenticate': 'Which kind of token the call needs.',
-} as const;
+/** Returns an object with the field `headers`, or an empty object if the response has no documented header. */
+function buildResponseHeadersField(call: Call, status: number): JsonObject {
+  const isSuccess = status < 300;
+  const isSuccessOrNotModified = status <= 304;
+  const supportsIdempotencyKey = call.problems.includes('idempotency-key-reused');
 
-/** Headers that tell more than the body. */
-function headersOf({ id, problems }: Call, status: number): Readonly<Record<string, unknown>> {
-  const names: (keyof typeof HEADERS)[] = [];
-  if (TAGGED.has(id) && status <= 304) names.push('ETag');
-  if (problems.includes('idempotency-key-reused') && status < 300) names.push('Idempotency-Replayed');
-  if (status === 401) names.push('WWW-Authenticate');
-  if (status === 503) names.push('Retry-After');
-  if (names.length === 0) return {};
-  const headers = names.map((name) => [name, { description: HEADERS[name], schema: { type: 'string' } }]);
-  return { headers: Object.fromEntries(headers) };
+  const headerNames: (keyof typeof RESPONSE_HEADER_DESCRIPTIONS)[] = [];
+  if (CALL_IDS_WITH_ETAG.has(call.id) && isSuccessOrNotModified) headerNames.push('ETag');
+  if (supportsIdempotencyKey && isSuccess) headerNames.push('Idempotency-Replayed');
+  if (status === 401) headerNames.push('WWW-Authenticate');
+  if (status === 503) headerNames.push('Retry-After');
+  if (headerNames.length === 0) return {};
+
+  const headers: Record<string, unknown> = {};
+  for (const name of headerNames) {
+    headers[name] = { description: RESPONSE_HEADER_DESCRIPTIONS[name], schema: { type: 'string' } };
+  }
+  return { headers };
 }
 
-/** Calls whose answers have an ETag. */
-const TAGGED: ReadonlySet<string> = new Set(['getState', 'getKey', 'putKey', 'getEntry', 'writeEntry']);
-
-/** The problem of RFC 9457, with the members that this status adds. */
-function problemSchema(call: Call, status: number): z.ZodType {
+/** Returns the schema of the problems with this status. Some statuses add fields to the standard fields of RFC 9457. */
+function getProblemSchema(call: Call, status: number): z.ZodType {
   switch (status) {
     case 404:
       if (call.tag !== 'Keys') return schemas.Problem;
@@ -194,37 +282,27 @@ function problemSchema(call: Call, status: number): z.ZodType {
   }
 }
 
-function pathParameters(path: string): readonly unknown[] {
-  const parameter = (name: string, schema: z.ZodType): readonly unknown[] =>
-    path.includes(`{${name}}`) ? [{ name, in: 'path', required: true, schema: jsonSchema(schema) }] : [];
-  return [...parameter('key', schemas.Key), ...parameter('name', z.string())];
+/** Builds the value of the field `content` of a request body or a response. */
+function buildContent(mediaType: string, schema: z.ZodType, example?: unknown): JsonObject {
+  const mediaTypeObject: Record<string, unknown> = { schema: toReferenceOrInlineSchema(schema) };
+  if (example !== undefined) mediaTypeObject['example'] = example;
+  return { [mediaType]: mediaTypeObject };
 }
 
-function queryParameters(query: z.ZodObject): readonly unknown[] {
-  return Object.entries(query.shape).map(([name, schema]) => ({
-    name,
-    in: 'query',
-    required: !z.safeParse(schema, undefined).success,
-    schema: jsonSchema(schema),
-  }));
+/** Returns a `$ref` for a named body schema, an `anyOf` for a union of bodies, and otherwise the JSON Schema itself. */
+function toReferenceOrInlineSchema(schema: z.core.$ZodType): unknown {
+  // A call may give a named schema its own description with `describe`, which returns a copy. The original schema is
+  // then the copy's parent.
+  const originalSchema = schema._zod.parent ?? schema;
+  const name = BODY_SCHEMAS.get(originalSchema)?.id ?? BODY_SCHEMAS.get(schema)?.id;
+  if (name !== undefined) return { $ref: `${SCHEMA_REF_PREFIX}${name}` };
+
+  if (schema instanceof z.ZodUnion) return { anyOf: schema.options.map(toReferenceOrInlineSchema) };
+  return toJsonSchema(schema);
 }
 
-function content(
-  type: string,
-  schema: z.ZodType,
-  example?: unknown,
-): { readonly content: Readonly<Record<string, unknown>> } {
-  return { content: { [type]: { schema: referenceTo(schema), ...(example !== undefined && { example }) } } };
-}
-
-/** A call may describe a body in its own words, or answer with one of several. */
-function referenceTo(schema: z.core.$ZodType): unknown {
-  const id = BODIES.get(schema._zod.parent ?? schema)?.id ?? BODIES.get(schema)?.id;
-  if (id !== undefined) return { $ref: `${COMPONENTS}${id}` };
-  return schema instanceof z.ZodUnion ? { anyOf: schema.options.map(referenceTo) } : jsonSchema(schema);
-}
-
-function jsonSchema(schema: z.core.$ZodType): unknown {
-  const { $schema: _, ...rest } = z.toJSONSchema(schema, { io: 'input' });
-  return rest;
+/** Converts a zod schema to JSON Schema, and drops the keyword `$schema`, which only a standalone schema needs. */
+function toJsonSchema(schema: z.core.$ZodType): unknown {
+  const { $schema: _dialect, ...embeddedSchema } = z.toJSONSchema(schema, { io: 'input' });
+  return embeddedSchema;
 }

@@ -1,14 +1,16 @@
 /**
- * What each problem means and what helps, in English and Portuguese. `GET /problems/<name>` shows it. The `detail` of
- * an answer says more about the single case.
+ * Help texts for the problems (error responses as in RFC 9457) of the HTTP API, in English and Portuguese. Each text
+ * explains what a type of problem means and what the client can do about it. `GET /problems/<name>` shows these texts.
+ *
+ * The texts are general. The field `detail` of an error response describes the individual case.
  */
 import type { ProblemSlug } from '../../errors.ts';
 
-/** In the order of the texts in `PROBLEM_HELP`. */
+/** The supported languages, in the same order as the texts of each entry in `PROBLEM_HELP`. */
 export const LANGUAGES = ['en', 'pt-BR'] as const;
 export type Language = (typeof LANGUAGES)[number];
 
-/** Plain text; code stands in backticks. */
+/** The help for each type of problem. The texts are plain text, with code in backticks. */
 export const PROBLEM_HELP: Readonly<Record<ProblemSlug, readonly [en: string, pt: string]>> = {
   'bad-request': [
     'The request has a mistake: an unknown parameter, a wrong value, or broken HTTP. Correct it as `detail` says.',
@@ -151,34 +153,35 @@ export const PROBLEM_HELP: Readonly<Record<ProblemSlug, readonly [en: string, pt
     'The disk is full, or a limit for records is reached. Free space, raise the limit, or delete keys.',
     'O disco está cheio, ou um limite de registros foi atingido. Libere espaço, aumente o limite ou apague chaves.',
   ],
-  'not-a-member': member(
+  'not-a-member': createMemberOnlyHelp(
     'It does not prove that it has the cluster key.',
     'Ele não prova que tem a chave do cluster.',
   ),
-  outsider: member('The operator has not admitted it.', 'O operador não o admitiu.'),
-  'unknown-session': member(
+  outsider: createMemberOnlyHelp('The operator has not admitted it.', 'O operador não o admitiu.'),
+  'unknown-session': createMemberOnlyHelp(
     'The session has ended, and a new one begins.',
     'A sessão terminou, e uma nova começa.',
   ),
-  replayed: member('The message is a replay.', 'A mensagem já veio antes.'),
-  'other-body': member('The message was changed on its way.', 'A mensagem foi alterada no caminho.'),
-  'not-understood': member(
+  replayed: createMemberOnlyHelp('The message is a replay.', 'A mensagem já veio antes.'),
+  'other-body': createMemberOnlyHelp('The message was changed on its way.', 'A mensagem foi alterada no caminho.'),
+  'not-understood': createMemberOnlyHelp(
     'The versions of the nodes may differ.',
     'As versões dos nós podem ser diferentes.',
   ),
-  busy: member(
+  busy: createMemberOnlyHelp(
     'This node is busy, and the other one tries again.',
     'Este nó está ocupado, e o outro tenta de novo.',
   ),
-  'no-answer': member(
+  'no-answer': createMemberOnlyHelp(
     'This node took too long, and the other one tries again.',
     'Este nó demorou demais, e o outro tenta de novo.',
   ),
 };
 
-function member(en: string, pt: string): readonly [string, string] {
+/** Creates the help for a problem that occurs only between members (the nodes of a cluster) and never for clients. */
+function createMemberOnlyHelp(english: string, portuguese: string): readonly [string, string] {
   return [
-    `Only members get this answer, when they exchange data. ${en}`,
-    `Só membros recebem esta resposta, ao trocar dados. ${pt}`,
+    `Only members get this answer, when they exchange data. ${english}`,
+    `Só membros recebem esta resposta, ao trocar dados. ${portuguese}`,
   ];
 }

@@ -1,6 +1,11 @@
 /**
- * Reads a request's body: `application/json` in UTF-8, uncompressed, bounded, and parsed without loss. Wrong headers
- * are refused before any of the body is read, or asked for with `100 Continue`.
+ * Reads and validates the JSON body of a request for the routes of the HTTP API. A body must be uncompressed
+ * `application/json` in UTF-8 and must fit a size limit. json.ts parses it without loss.
+ *
+ * A request with unsuitable headers is refused before any of its body is read, and before `100 Continue` is sent.
+ *
+ * The other files in this folder parse the query (query.ts), conditional headers (etags.ts) and the cursors of listings
+ * (cursor.ts).
  */
 import type { IncomingMessage, ServerResponse } from 'node:http';
 import type { z } from 'zod';
@@ -8,123 +13,173 @@ import { parseJsonExactly, type ExactJson } from './json.ts';
 import { HttpProblem } from '../../errors.ts';
 import { awaitsContinue, describeIssues } from '../middleware/problems.ts';
 
-/** No two `*` can match the same spaces, which would make backtracking take quadratic time. */
-const JSON_TYPE = /^application\/json(?: *; *charset="?utf-8"?)?$/i;
+/** In this pattern, no two `*` can match the same spaces. Otherwise backtracking would take quadratic time. */
+const JSON_CONTENT_TYPE_PATTERN = /^application\/json(?: *; *charset="?utf-8"?)?$/i;
 
-/** This much of a body is read without a lease. All connections together then hold 16 MiB. */
-const UNASKED_BYTES = 4_096;
+/** This much of a body is read before memory is reserved for it. That is at most 16 MiB over all connections. */
+const MAX_UNRESERVED_BYTES = 4_096;
+
+/** Receives the size of each chunk of the body that arrives after memory has been reserved. */
+type ProgressListener = (chunkBytes: number) => void;
 
 /**
- * Resolves when there is memory for a body of this size. Rejects with HttpProblem when there is none.
+ * Reserves memory for a body. The promise resolves when the memory is available, and rejects with an HttpProblem if no
+ * memory becomes available.
  *
- * @param refuse rejects the read, frees what has arrived, and drops the rest
- * @returns a function that is called with the size of each further chunk
+ * @param abortRead May be called later to fail the read with a problem. The part of the body that has arrived is then
+ *   freed, and the rest is discarded.
  */
-type Acquire = (
-  bytes: number,
-  refuse: (problem: HttpProblem) => void,
-) => Promise<(chunkBytes: number) => void>;
+type ReserveMemory = (bodyBytes: number, abortRead: (problem: HttpProblem) => void) => Promise<ProgressListener>;
 
-/** Reads a body that must fit the schema. Rejects with HttpProblem. */
+/** Reads a JSON body and validates it against the schema. Rejects with an HttpProblem if the body is not acceptable. */
 export async function readBody<S extends z.ZodType>(
   request: IncomingMessage,
   schema: S,
-  bytesMax: number,
+  maxBytes: number,
 ): Promise<z.infer<S>> {
-  return parseBody(parseJsonBody(await readJsonBytes(request, bytesMax)), schema);
-}
-
-/** For routes that also need the exact text of the body. @throws HttpProblem */
-export function parseBody<S extends z.ZodType>({ value }: ExactJson, schema: S): z.infer<S> {
-  const body = schema.safeParse(value);
-  if (!body.success) throw new HttpProblem('bad-request', `Body: ${describeIssues(body.error.issues)}`);
-  return body.data;
+  const bytes = await readJsonBytes(request, maxBytes);
+  return parseBody(parseJsonBody(bytes), schema);
 }
 
 /**
- * @param acquire called once for a large body. Reading pauses meanwhile, and the result never settles earlier
- * @throws HttpProblem, or rejects with it
+ * Validates a parsed body against the schema. Routes that also need the exact JSON text of a value call this function
+ * instead of `readBody`.
+ *
+ * @throws HttpProblem if the body does not match the schema.
+ */
+export function parseBody<S extends z.ZodType>(json: ExactJson, schema: S): z.infer<S> {
+  const result = schema.safeParse(json.value);
+  if (!result.success) throw new HttpProblem('bad-request', `Body: ${describeIssues(result.error.issues)}`);
+  return result.data;
+}
+
+/**
+ * Checks the headers that describe the body, and then reads the body without parsing it.
+ *
+ * @param reserveMemory Called once if the body is larger than 4 KiB. Reading pauses until the reservation has settled,
+ *   and the returned promise does not settle before the reservation does.
+ * @throws HttpProblem synchronously for unsuitable headers. Later failures reject the promise with an HttpProblem.
  */
 export function readJsonBytes(
   request: IncomingMessage & { readonly res?: ServerResponse },
-  bytesMax: number,
-  acquire?: Acquire,
+  maxBytes: number,
+  reserveMemory?: ReserveMemory,
 ): Promise<Uint8Array> {
-  const type = request.headers['content-type'] ?? '';
-  if (type !== 'application/json' && !JSON_TYPE.test(type.trimEnd())) {
-    throw new HttpProblem('unsupported-media-type', 'The body must be application/json in UTF-8.');
-  }
-  const encoding = request.headers['content-encoding'];
-  if (encoding !== undefined && encoding.toLowerCase() !== 'identity') {
-    throw new HttpProblem(
-      'unsupported-media-type',
-      'Content-Encoding is not supported. Send the body uncompressed.',
-    );
-  }
-  if (Number(request.headers['content-length'] ?? 0) > bytesMax) throw tooLarge(bytesMax);
+  assertBodyHeaders(request, maxBytes);
   if (awaitsContinue(request)) request.res?.writeContinue();
-  return request.readableEnded ? Promise.resolve(new Uint8Array()) : readBytes(request, bytesMax, acquire);
+
+  if (request.readableEnded) return Promise.resolve(new Uint8Array());
+  return readBytes(request, maxBytes, reserveMemory);
 }
 
-/** @throws HttpProblem */
+/** Parses the bytes of a body. Throws an HttpProblem if the body is empty or cannot be parsed without loss. */
 export function parseJsonBody(bytes: Uint8Array): ExactJson {
   if (bytes.length === 0) throw new HttpProblem('bad-request', 'The body is empty.');
   return parseJsonExactly(bytes);
 }
 
-function readBytes(request: IncomingMessage, bytesMax: number, acquire?: Acquire): Promise<Uint8Array> {
+function assertBodyHeaders({ headers }: IncomingMessage, maxBytes: number): void {
+  const contentType = headers['content-type'] ?? '';
+  const isJson = contentType === 'application/json' || JSON_CONTENT_TYPE_PATTERN.test(contentType.trimEnd());
+  if (!isJson) throw new HttpProblem('unsupported-media-type', 'The body must be application/json in UTF-8.');
+
+  const encoding = headers['content-encoding'];
+  const isCompressed = encoding !== undefined && encoding.toLowerCase() !== 'identity';
+  if (isCompressed) {
+    throw new HttpProblem(
+      'unsupported-media-type',
+      'Content-Encoding is not supported. Send the body uncompressed.',
+    );
+  }
+
+  const announcedBytes = Number(headers['content-length'] ?? 0);
+  if (announcedBytes > maxBytes) throw createTooLargeProblem(maxBytes);
+}
+
+/** Collects the chunks of the body, enforces the size limit, and reserves memory once the body proves to be large. */
+function readBytes(
+  request: IncomingMessage,
+  maxBytes: number,
+  reserveMemory?: ReserveMemory,
+): Promise<Uint8Array> {
   const { promise, resolve, reject } = Promise.withResolvers<Uint8Array>();
-  /** null: the rest of the body is dropped */
+  /** The chunks so far. Null means that the read has failed, and that further chunks are discarded. */
   let chunks: Buffer[] | null = [];
-  let length = 0;
-  let admission: Promise<unknown> | null = null;
-  let onProgress: ((chunkBytes: number) => void) | undefined;
-  const afterAdmission = (finish: () => void): void =>
-    admission === null ? finish() : void admission.then(finish);
-  const fail = (problem: unknown): void => {
+  let receivedBytes = 0;
+  /** Resolves when the reservation of memory has succeeded or failed. Null if no reservation has been started. */
+  let reservation: Promise<unknown> | null = null;
+  let onProgress: ProgressListener | undefined;
+
+  const failRead = (problem: unknown): void => {
     chunks = null;
     reject(problem);
   };
+
+  const pauseUntilReserved = (reserve: ReserveMemory): void => {
+    request.pause();
+    const expectedBytes = Number(request.headers['content-length'] ?? maxBytes);
+    const onReserved = (listener: ProgressListener): void => {
+      onProgress = listener;
+    };
+    // Reading also resumes after a refusal. The client then gets the error response instead of a connection reset.
+    reservation = reserve(expectedBytes, failRead)
+      .then(onReserved, failRead)
+      .then(() => request.resume());
+  };
+
+  /** Delays the outcome of the read, so that the caller has its reservation in hand when it cleans up. */
+  const runAfterReservation = (finish: () => void): void => {
+    if (reservation === null) finish();
+    else void reservation.then(finish);
+  };
+
   const onData = (chunk: Buffer): void => {
-    length += chunk.length;
+    receivedBytes += chunk.length;
     chunks?.push(chunk);
     onProgress?.(chunk.length);
-    if (length > bytesMax) {
+
+    if (receivedBytes > maxBytes) {
       request.off('data', onData);
-      fail(tooLarge(bytesMax));
-    } else if (length > UNASKED_BYTES && admission === null && acquire !== undefined) {
-      request.pause();
-      // A refused body is read to its end too, so that its client gets the answer instead of a reset.
-      admission = acquire(Number(request.headers['content-length'] ?? bytesMax), fail)
-        .then((listener) => (onProgress = listener), fail)
-        .then(() => request.resume());
+      failRead(createTooLargeProblem(maxBytes));
+      return;
     }
+
+    const needsReservation = receivedBytes > MAX_UNRESERVED_BYTES && reservation === null;
+    if (needsReservation && reserveMemory !== undefined) pauseUntilReserved(reserveMemory);
   };
+
   const onEnd = (): void => {
-    // An idle connection keeps its last request, and these listeners would keep the body.
-    if (length > UNASKED_BYTES) request.off('data', onData).off('end', onEnd).off('error', onError);
-    afterAdmission(() => resolve(joined(chunks?.splice(0) ?? [])));
+    // An idle connection keeps a reference to its last request. Through the listeners, it would also keep a large body.
+    if (receivedBytes > MAX_UNRESERVED_BYTES) {
+      request.off('data', onData).off('end', onEnd).off('error', onError);
+    }
+
+    runAfterReservation(() => {
+      // `splice` empties the array, so that the chunks can be freed once they have been concatenated.
+      const allChunks = chunks?.splice(0) ?? [];
+      resolve(concatenateChunks(allChunks));
+    });
   };
-  const onError = (): void => afterAdmission(() => fail(cutShort()));
+
+  const onError = (): void => runAfterReservation(() => failRead(createIncompleteBodyProblem()));
+
   request.on('data', onData).on('end', onEnd).on('error', onError);
   return promise;
 }
 
-function joined(chunks: readonly Buffer[]): Buffer {
-  return chunks.length === 1 && chunks[0] !== undefined ? chunks[0] : Buffer.concat(chunks);
+/** Joins the chunks, and avoids the copy if there is only one chunk. */
+function concatenateChunks(chunks: readonly Buffer[]): Buffer {
+  const firstChunk = chunks[0];
+  if (chunks.length === 1 && firstChunk !== undefined) return firstChunk;
+  return Buffer.concat(chunks);
 }
 
-function cutShort(): HttpProblem {
+function createIncompleteBodyProblem(): HttpProblem {
   return new HttpProblem('bad-request', 'The connection closed before the whole body had arrived.');
 }
 
-/** The connection closes after the answer, because the body may never end. */
-function tooLarge(bytesMax: number): HttpProblem {
-  return new HttpProblem(
-    'too-large',
-    `The body is larger than ${bytesMax} bytes, the most this node accepts.`,
-    {
-      headers: { Connection: 'close' },
-    },
-  );
+/** The response closes the connection, because the rest of the body may never end. */
+function createTooLargeProblem(maxBytes: number): HttpProblem {
+  const detail = `The body is larger than ${maxBytes} bytes, the most this node accepts.`;
+  return new HttpProblem('too-large', detail, { headers: { Connection: 'close' } });
 }

@@ -1,29 +1,36 @@
 /**
- * The cursor of a listing: the last key of the previous page, as one word that needs no encoding in a URL.
+ * Encodes and decodes the cursor with which a client requests the next page of a listing. The cursor contains the last
+ * key of the previous page, in a form that needs no escaping in a URL:
  *
- *   k1.<base64url of the key's UTF-8>
+ *   k1.<base64url of the key's UTF-8 bytes>
  *
- * It names a position in the order of keys, so it never expires and is valid on every node.
+ * A cursor only identifies a position in the order of keys. It therefore never expires, and is valid on every node.
  */
 import { KEY_BYTES_MAX } from '../schemas.ts';
 
-const FORM = 'k1.';
-const strictUtf8 = new TextDecoder('utf-8', { fatal: true, ignoreBOM: true });
+/** Identifies the format of the cursor. */
+const CURSOR_PREFIX = 'k1.';
+const strictUtf8Decoder = new TextDecoder('utf-8', { fatal: true, ignoreBOM: true });
 
-/** The `next_cursor` of a page that ends with this key. */
-export function cursorAfter(key: string): string {
-  return FORM + Buffer.from(key).toString('base64url');
+/** Returns the `next_cursor` for a page that ends with this key. */
+export function cursorAfter(lastKey: string): string {
+  return CURSOR_PREFIX + Buffer.from(lastKey).toString('base64url');
 }
 
-/** @returns the last key of the previous page; null for a cursor that no node made */
+/** Returns the last key of the previous page, or null if the cursor is malformed. */
 export function keyOfCursor(cursor: string): string | null {
-  if (!cursor.startsWith(FORM)) return null;
-  const text = cursor.slice(FORM.length);
-  const bytes = Buffer.from(text, 'base64url');
-  // Buffer skips characters that are not base64url, so only the canonical spelling is accepted.
-  if (bytes.length === 0 || bytes.length > KEY_BYTES_MAX || bytes.toString('base64url') !== text) return null;
+  if (!cursor.startsWith(CURSOR_PREFIX)) return null;
+
+  const encodedKey = cursor.slice(CURSOR_PREFIX.length);
+  const keyBytes = Buffer.from(encodedKey, 'base64url');
+  if (keyBytes.length === 0 || keyBytes.length > KEY_BYTES_MAX) return null;
+
+  // `Buffer.from` silently skips characters that are not base64url. Encoding the bytes again detects such input.
+  const isCanonical = keyBytes.toString('base64url') === encodedKey;
+  if (!isCanonical) return null;
+
   try {
-    return strictUtf8.decode(bytes);
+    return strictUtf8Decoder.decode(keyBytes);
   } catch {
     return null;
   }

@@ -1,75 +1,96 @@
 /**
- * Entity tags of conditional requests (RFC 9110 section 13): `*`, or a list of quoted tags.
+ * Parses the headers of conditional requests, If-Match and If-None-Match (RFC 9110, section 13), for the routes of the
+ * HTTP API. Each header contains either `*` or a list of quoted entity tags. In this API, an entity tag is the version
+ * of a key or the Merkle root of the whole state.
  */
 import type { IncomingMessage } from 'node:http';
 import type { Precondition } from '../../protocol/inputs-effects.ts';
 import { HttpProblem } from '../../errors.ts';
 
-const TAGS_MAX = 64;
-/** One element of the list: optional W/, then a quoted tag, in which commas are allowed and quotes are not. */
-const TAG = /[ \t]*(W\/)?"([\x21\x23-\x7e\x80-\xff]*)"[ \t]*(,|$)/y;
-/** Lists may have empty elements (RFC 9110 section 5.6.1). */
-const NOTHING = /[ \t]*(,|$)/y;
+const MAX_TAGS = 64;
+/**
+ * Matches one element of the list and the comma after it. Group 1 is the optional `W/` that marks a weak tag. Group 2
+ * is the text between the quotes, which may contain commas but no quotes.
+ */
+const TAG_PATTERN = /[ \t]*(W\/)?"([\x21\x23-\x7e\x80-\xff]*)"[ \t]*(,|$)/y;
+/** Matches an empty element, which a list may contain (RFC 9110, section 5.6.1). */
+const EMPTY_ELEMENT_PATTERN = /[ \t]*(,|$)/y;
 
-/** The tags of a condition, without quotes; null: the header is absent. */
+/** The content of a conditional header: the tags without their quotes, `*`, or null if the header is absent. */
 export type Tags = readonly string[] | '*' | null;
 
-/** The value of the header `ETag` for a version or a root. */
+/** Returns the value of the `ETag` header for a key's version or a Merkle root. */
 export function etag(version: string): string {
   return `"${version}"`;
 }
 
-/** The tags of If-None-Match, compared weakly as RFC 9110 requires; null when the header is absent. */
+/** Parses If-None-Match. Weak tags are included, because RFC 9110 requires the weak comparison for this header. */
 export function ifNoneMatch(request: IncomingMessage): Tags {
   const header = request.headers['if-none-match'];
   return header === undefined ? null : parseTags('If-None-Match', header, 'weak');
 }
 
-/** The tags of If-Match, compared strongly: a weak tag matches nothing. */
+/** Parses If-Match. Weak tags are omitted, because this header uses the strong comparison, in which they never match. */
 export function ifMatch(request: IncomingMessage): Tags {
   const header = request.headers['if-match'];
   return header === undefined ? null : parseTags('If-Match', header, 'strong');
 }
 
-/** The conditions of a write, or null. */
+/** Returns the precondition of a write, or null if the request has neither If-Match nor If-None-Match. */
 export function preconditionOf(request: IncomingMessage): Precondition | null {
-  const match = ifMatch(request);
-  const noneMatch = ifNoneMatch(request);
-  if (match === null && noneMatch === null) return null;
+  const ifMatchTags = ifMatch(request);
+  const ifNoneMatchTags = ifNoneMatch(request);
+  if (ifMatchTags === null && ifNoneMatchTags === null) return null;
+
   return {
-    ...(match === null ? {} : { ifMatch: match }),
-    ...(noneMatch === null ? {} : { ifNoneMatch: noneMatch }),
+    ...(ifMatchTags === null ? {} : { ifMatch: ifMatchTags }),
+    ...(ifNoneMatchTags === null ? {} : { ifNoneMatch: ifNoneMatchTags }),
   };
 }
 
-/** A sentence that explains why the current version did not match; '' when no tag was weak. */
+/**
+ * Returns a hint to append to the message of a failed precondition if If-Match contains a weak tag. Otherwise, returns
+ * an empty string.
+ */
 export function weakTagsNote({ headers }: IncomingMessage): string {
-  const isWeak = /(^|[\t ,])W\//.test(headers['if-match'] ?? '');
-  return isWeak ? ' A weak tag (W/"…") never matches If-Match (RFC 9110, 13.1.1): send it without W/.' : '';
+  const hasWeakTag = /(^|[\t ,])W\//.test(headers['if-match'] ?? '');
+  if (!hasWeakTag) return '';
+  return ' A weak tag (W/"…") never matches If-Match (RFC 9110, 13.1.1): send it without W/.';
 }
 
-/** Whether the condition names this tag, or any (`*`). */
+/** Returns whether the header lists this tag or is `*`. An absent header matches no tag. */
 export function includes(tags: Tags, tag: string): boolean {
-  return tags !== null && (tags === '*' || tags.includes(tag));
+  if (tags === null) return false;
+  return tags === '*' || tags.includes(tag);
 }
 
-function parseTags(name: string, header: string, how: 'weak' | 'strong'): Exclude<Tags, null> {
+function parseTags(headerName: string, header: string, comparison: 'weak' | 'strong'): Exclude<Tags, null> {
   if (header.trim() === '*') return '*';
+
   const tags: string[] = [];
-  let at = 0;
-  for (let elements = 0; at < header.length; elements += 1) {
-    if (elements >= TAGS_MAX) throw new HttpProblem('bad-request', `${name}: more than ${TAGS_MAX} tags.`);
-    const tag = matchAt(TAG, header, at);
-    const element = tag ?? matchAt(NOTHING, header, at);
-    if (element === null)
-      throw new HttpProblem('bad-request', `${name}: must be * or a list of quoted entity tags.`);
-    if (tag !== null && (how === 'weak' || tag[1] === undefined)) tags.push(tag[2] ?? '');
-    at += element[0].length;
+  let position = 0;
+  for (let elementCount = 0; position < header.length; elementCount += 1) {
+    if (elementCount >= MAX_TAGS) {
+      throw new HttpProblem('bad-request', `${headerName}: more than ${MAX_TAGS} tags.`);
+    }
+
+    const tagMatch = matchAtPosition(TAG_PATTERN, header, position);
+    const elementMatch = tagMatch ?? matchAtPosition(EMPTY_ELEMENT_PATTERN, header, position);
+    if (elementMatch === null) {
+      throw new HttpProblem('bad-request', `${headerName}: must be * or a list of quoted entity tags.`);
+    }
+
+    if (tagMatch !== null) {
+      const isWeakTag = tagMatch[1] !== undefined;
+      const tag = tagMatch[2] ?? '';
+      if (comparison === 'weak' || !isWeakTag) tags.push(tag);
+    }
+    position += elementMatch[0].length;
   }
   return tags;
 }
 
-function matchAt(pattern: RegExp, text: string, at: number): RegExpExecArray | null {
-  pattern.lastIndex = at;
-  return pattern.exec(text);
+function matchAtPosition(stickyPattern: RegExp, text: string, position: number): RegExpExecArray | null {
+  stickyPattern.lastIndex = position;
+  return stickyPattern.exec(text);
 }

@@ -1,129 +1,165 @@
 /**
- * Reads JSON member by member, for the few bodies that JSON.parse would change silently:
+ * A slow but exact JSON reader. json.ts uses it for the few request bodies that JSON.parse might change silently. There
+ * are three such cases:
  *
- *   two members of one name     it keeps the last one
- *   numbers                     it rounds what a double cannot hold
- *   a name like "\\n"           V8 in Node 24 and 26 misreads a name that is a single escape as "\\", once it has seen
- *                               "\\" at the same position in another object (nodejs/node#63785)
+ * - An object has two members with the same name. JSON.parse keeps only the last member.
+ * - A number does not fit into a double. JSON.parse rounds the number.
+ * - A member's name is a single escape sequence, such as "\n". V8 in Node.js 24 and 26 misreads such a name as "\\"
+ *   after it has seen the name "\\" at the same position in another object (nodejs/node#63785).
  *
- * It tracks its position, so a refusal names the place as a JSON pointer (RFC 6901).
+ * The reader refuses the first two cases, and reads the third case correctly. An error message identifies the offending
+ * value with a JSON pointer (RFC 6901).
  */
 import { endOfString, isExactNumber } from './json-scan.ts';
 import { HttpProblem } from '../../errors.ts';
 
-const POINTER_CHARS_MAX = 200;
-const BLANK = /[ \t\n\r]*/y;
-/** A number, true, false or null. */
-const TOKEN = /[-+.0-9a-zA-Z]+/y;
+/** Error messages quote at most this many characters of a JSON pointer or a number. */
+const MAX_QUOTED_POINTER_LENGTH = 200;
+const MAX_QUOTED_NUMBER_LENGTH = 40;
+
+const WHITESPACE_PATTERN = /[ \t\n\r]*/y;
+/** Matches a number, `true`, `false` or `null`. */
+const LITERAL_PATTERN = /[-+.0-9a-zA-Z]+/y;
+
+/** The attributes that a property has if it is created by assignment. */
+const ORDINARY_PROPERTY_ATTRIBUTES = { configurable: true, enumerable: true, writable: true };
 
 /**
- * @param text valid JSON, nested no deeper than the stack allows
- * @throws HttpProblem for a value that cannot be stored unchanged
+ * Parses JSON text without changing any value.
+ *
+ * @param text Valid JSON. The reader does not check the syntax. It is recursive, so the caller must limit the nesting.
+ * @throws HttpProblem if the text contains a duplicate member name or a number that a double cannot hold.
  */
 export function readCarefully(text: string): unknown {
-  return new Reader(text).value();
+  return new ExactJsonReader(text).readValue();
 }
 
-const MEMBER = { configurable: true, enumerable: true, writable: true };
-
-class Reader {
+/** A recursive descent parser. Each `read…` method consumes one value at the current position. */
+class ExactJsonReader {
   readonly #text: string;
-  #at = 0;
+  #position = 0;
+  /** The member names and array indexes that lead from the top level to the current value. */
   readonly #path: (string | number)[] = [];
 
   constructor(text: string) {
     this.#text = text;
   }
 
-  value(): unknown {
-    switch (this.#next()) {
+  readValue(): unknown {
+    this.#skipWhitespace();
+    switch (this.#text[this.#position]) {
       case '{':
-        return this.#object();
+        return this.#readObject();
       case '[':
-        return this.#list();
+        return this.#readArray();
       case '"':
-        return this.#string();
+        return this.#readString();
       default:
-        return this.#token();
+        return this.#readLiteral();
     }
   }
 
-  #object(): Record<string, unknown> {
+  #readObject(): Record<string, unknown> {
     const object: Record<string, unknown> = {};
-    this.#at += 1;
-    if (this.#isAtEnd('}')) return object;
-    do {
-      this.#next();
-      const name = this.#string();
-      this.#path.push(name);
-      if (Object.hasOwn(object, name)) {
-        throw new HttpProblem(
-          'malformed-json',
-          `An object in the body has two members of the same name, at ${this.#place()}.`,
-        );
-      }
-      this.#next();
-      this.#at += 1;
-      const value = this.value();
-      // As in JSON.parse, `__proto__` is an ordinary member.
-      if (name === '__proto__') Object.defineProperty(object, name, { value, ...MEMBER });
-      else object[name] = value;
-      this.#path.pop();
-    } while (!this.#isAtEnd('}'));
+    this.#skipPunctuation(); // Skips the opening brace.
+    while (this.#advanceToNextItem('}')) this.#readMemberInto(object);
     return object;
   }
 
-  #list(): readonly unknown[] {
-    const list: unknown[] = [];
-    this.#at += 1;
-    if (this.#isAtEnd(']')) return list;
-    do {
-      this.#path.push(list.length);
-      list.push(this.value());
-      this.#path.pop();
-    } while (!this.#isAtEnd(']'));
-    return list;
-  }
-
-  /** Skips the end of the container, or the comma before its next part. */
-  #isAtEnd(end: '}' | ']'): boolean {
-    const next = this.#next();
-    if (next === end || next === ',') this.#at += 1;
-    return next === end;
-  }
-
-  #string(): string {
-    const start = this.#at;
-    this.#at = endOfString(this.#text, start);
-    // Parsing copies. A slice would keep the whole body alive for as long as its key is cached.
-    return JSON.parse(this.#text.slice(start, this.#at)) as string;
-  }
-
-  #token(): unknown {
-    TOKEN.lastIndex = this.#at;
-    const token = TOKEN.exec(this.#text)?.[0] ?? '';
-    this.#at += token.length;
-    if (token === 'true' || token === 'false') return token === 'true';
-    if (token === 'null') return null;
-    if (!isExactNumber(token)) {
+  #readMemberInto(object: Record<string, unknown>): void {
+    this.#skipWhitespace();
+    const name = this.#readString();
+    this.#path.push(name);
+    if (Object.hasOwn(object, name)) {
       throw new HttpProblem(
-        'bad-request',
-        `The number ${token.slice(0, 40)} at ${this.#place()} does not fit a double exactly; send it as a string.`,
+        'malformed-json',
+        `An object in the body has two members of the same name, at ${this.#describeLocation()}.`,
       );
     }
-    return Number(token);
+
+    this.#skipPunctuation(); // Skips the colon.
+    const value = this.readValue();
+    if (name === '__proto__') {
+      // An assignment would change the object's prototype. JSON.parse treats this name as an ordinary member.
+      Object.defineProperty(object, name, { value, ...ORDINARY_PROPERTY_ATTRIBUTES });
+    } else {
+      object[name] = value;
+    }
+    this.#path.pop();
   }
 
-  /** Skips whitespace and returns the next character without consuming it. */
-  #next(): string {
-    BLANK.lastIndex = this.#at;
-    this.#at += BLANK.exec(this.#text)?.[0].length ?? 0;
-    return this.#text[this.#at] ?? '';
+  #readArray(): readonly unknown[] {
+    const array: unknown[] = [];
+    this.#skipPunctuation(); // Skips the opening bracket.
+    while (this.#advanceToNextItem(']')) {
+      this.#path.push(array.length);
+      array.push(this.readValue());
+      this.#path.pop();
+    }
+    return array;
   }
 
-  #place(): string {
+  #readString(): string {
+    const start = this.#position;
+    this.#position = endOfString(this.#text, start);
+    // JSON.parse returns a copy. A plain slice would keep the whole body in memory for as long as the string is in use,
+    // for example as a cached key.
+    return JSON.parse(this.#text.slice(start, this.#position)) as string;
+  }
+
+  /** Reads a number, `true`, `false` or `null`. */
+  #readLiteral(): unknown {
+    LITERAL_PATTERN.lastIndex = this.#position;
+    const literal = LITERAL_PATTERN.exec(this.#text)?.[0] ?? '';
+    this.#position += literal.length;
+
+    if (literal === 'true') return true;
+    if (literal === 'false') return false;
+    if (literal === 'null') return null;
+    if (isExactNumber(literal)) return Number(literal);
+
+    const shownNumber = literal.slice(0, MAX_QUOTED_NUMBER_LENGTH);
+    const location = this.#describeLocation();
+    throw new HttpProblem(
+      'bad-request',
+      `The number ${shownNumber} at ${location} does not fit a double exactly; send it as a string.`,
+    );
+  }
+
+  /**
+   * Skips the comma before the next item of an object or array, if there is a comma.
+   *
+   * @returns False if the object or array ends here. Its closing character has then been skipped.
+   */
+  #advanceToNextItem(closingCharacter: '}' | ']'): boolean {
+    this.#skipWhitespace();
+    const character = this.#text[this.#position];
+    if (character === closingCharacter || character === ',') this.#position += 1;
+    return character !== closingCharacter;
+  }
+
+  /** Skips any whitespace and the one character that follows it. */
+  #skipPunctuation(): void {
+    this.#skipWhitespace();
+    this.#position += 1;
+  }
+
+  #skipWhitespace(): void {
+    WHITESPACE_PATTERN.lastIndex = this.#position;
+    const whitespace = WHITESPACE_PATTERN.exec(this.#text)?.[0] ?? '';
+    this.#position += whitespace.length;
+  }
+
+  /** Describes the location of the current value for an error message, normally as a quoted JSON pointer. */
+  #describeLocation(): string {
     if (this.#path.length === 0) return 'the top level';
-    const steps = this.#path.map((step) => `/${String(step).replaceAll('~', '~0').replaceAll('/', '~1')}`);
-    return JSON.stringify(steps.join('').slice(0, POINTER_CHARS_MAX));
+
+    const pointer = this.#path.map((segment) => `/${escapePointerSegment(segment)}`).join('');
+    return JSON.stringify(pointer.slice(0, MAX_QUOTED_POINTER_LENGTH));
   }
+}
+
+/** Escapes the two characters that have a special meaning in a JSON pointer. */
+function escapePointerSegment(segment: string | number): string {
+  return String(segment).replaceAll('~', '~0').replaceAll('/', '~1');
 }

@@ -1,70 +1,88 @@
 /**
- * JSON that survives reading and writing unchanged, or is refused. JSON.parse rounds numbers that a double cannot hold
- * (12345678901234567890 becomes …8000), replaces broken UTF-8 with U+FFFD, and keeps only the last of two members with
- * one name. JSON.stringify drops the sign of -0. A store must not do any of that silently.
+ * Parses the JSON body of a request so that its values are either stored unchanged or refused. body.ts calls this file.
  *
- * JSON.parse decides what is valid JSON. One pass over the text then finds what it may have changed and counts members:
- * if the parsed value has fewer members than the text, a name appeared twice. Only such a body is read again, by
- * json-careful.ts.
+ * The built-in functions change some input silently, which a data store must not do. JSON.parse rounds numbers that a
+ * double cannot hold (12345678901234567890 loses its last digits), and keeps only the last of two members with the same
+ * name. The default text decoder replaces invalid UTF-8 with U+FFFD. JSON.stringify drops the sign of -0.
+ *
+ * JSON.parse still decides what is valid JSON. json-scan.ts then makes one pass over the text, looks for anything that
+ * may have been changed, and counts the members of objects. If the parsed value has fewer members than the text, a name
+ * appeared twice. Only a body with such a finding is parsed again, by the slower exact-json-reader.ts.
  */
 import { readCarefully } from './json-careful.ts';
 import { survey } from './json-scan.ts';
 import { HttpProblem } from '../../errors.ts';
 
 /**
- * Nesting of a whole body. JSON.stringify recurses, so this limit keeps every reader of a value far from a stack
- * overflow.
+ * The deepest nesting that a body may have. JSON.stringify is recursive, and this limit keeps all code that later
+ * processes a value far from a stack overflow.
  */
-const JSON_DEPTH_MAX = 128;
+const MAX_JSON_DEPTH = 128;
 
-const strictUtf8 = new TextDecoder('utf-8', { fatal: true, ignoreBOM: true });
+const strictUtf8Decoder = new TextDecoder('utf-8', { fatal: true, ignoreBOM: true });
 
-/** A parsed body, which can also give the text of its parts. */
+/** A parsed body, together with a function that serialises its parts without loss. */
 export interface ExactJson {
   readonly value: unknown;
-  /** Compact JSON text of the value, or of a part of it. */
+  /** Returns the compact JSON text of `value`, or of any value nested in it. */
   readonly textOf: (part: unknown) => string;
 }
 
-/** @throws HttpProblem for invalid JSON, and for a value that cannot be stored unchanged */
+/**
+ * Parses a request body.
+ *
+ * @throws HttpProblem if the body is not valid JSON, or contains a value that cannot be stored unchanged.
+ */
 export function parseJsonExactly(bytes: Uint8Array): ExactJson {
-  let text: string;
+  const text = decodeUtf8(bytes);
+  const value = parseJsonText(text);
+
+  const scan = survey(text);
+  if (scan.depth > MAX_JSON_DEPTH) {
+    throw new HttpProblem('bad-request', `The body is nested deeper than ${MAX_JSON_DEPTH} levels.`);
+  }
+
+  const isValueExact = !scan.needsCare && scan.members === countMembers(value);
+  if (isValueExact) return { value, textOf: JSON.stringify };
+  return { value: readCarefully(text), textOf: stringifyWithNegativeZero };
+}
+
+function decodeUtf8(bytes: Uint8Array): string {
   try {
-    text = strictUtf8.decode(bytes);
+    return strictUtf8Decoder.decode(bytes);
   } catch {
     throw new HttpProblem('malformed-json', 'The body is not UTF-8.');
   }
-  let value: unknown;
+}
+
+function parseJsonText(text: string): unknown {
   try {
-    value = JSON.parse(text);
+    return JSON.parse(text);
   } catch (error) {
-    throw new HttpProblem(
-      'malformed-json',
-      `The body is not JSON: ${error instanceof Error ? error.message : ''}`,
-    );
+    const reason = error instanceof Error ? error.message : '';
+    throw new HttpProblem('malformed-json', `The body is not JSON: ${reason}`);
   }
-  const { depth, members, needsCare } = survey(text);
-  if (depth > JSON_DEPTH_MAX)
-    throw new HttpProblem('bad-request', `The body is nested deeper than ${JSON_DEPTH_MAX} levels.`);
-  if (!needsCare && members === membersOf(value)) return { value, textOf: JSON.stringify };
-  return { value: readCarefully(text), textOf: signedText };
 }
 
-/** Counts the members of all objects in the value. */
-function membersOf(value: unknown): number {
+/** Counts the members of all objects in the value, at any depth. */
+function countMembers(value: unknown): number {
   if (typeof value !== 'object' || value === null) return 0;
-  const isList = Array.isArray(value);
-  const parts: readonly unknown[] = isList ? value : Object.values(value);
-  let members = isList ? 0 : parts.length;
-  for (const part of parts) members += membersOf(part);
-  return members;
+
+  const isArray = Array.isArray(value);
+  const children: readonly unknown[] = isArray ? value : Object.values(value);
+  let count = isArray ? 0 : children.length;
+  for (const child of children) count += countMembers(child);
+  return count;
 }
 
-/** Like JSON.stringify, but keeps the sign of -0. */
-function signedText(value: unknown): string {
+/** Works like JSON.stringify, but keeps the sign of -0. */
+function stringifyWithNegativeZero(value: unknown): string {
   if (Object.is(value, -0)) return '-0';
-  if (Array.isArray(value)) return `[${value.map(signedText).join(',')}]`;
+  if (Array.isArray(value)) return `[${value.map(stringifyWithNegativeZero).join(',')}]`;
   if (typeof value !== 'object' || value === null) return JSON.stringify(value);
-  const members = Object.entries(value).map(([name, part]) => `${JSON.stringify(name)}:${signedText(part)}`);
-  return `{${members.join(',')}}`;
+
+  const memberTexts = Object.entries(value).map(
+    ([name, child]) => `${JSON.stringify(name)}:${stringifyWithNegativeZero(child)}`,
+  );
+  return `{${memberTexts.join(',')}}`;
 }

@@ -1,6 +1,7 @@
 /**
- * Reads query strings strictly: every parameter once, none unknown, percent encoding valid. Otherwise a misspelt
- * `wiat=30` or a second `mode=` would pass unnoticed.
+ * Parses query strings strictly for the routes and access checks of the HTTP API. A query is refused if it repeats a
+ * parameter, has an unknown parameter, or contains invalid percent-encoding. With a lenient parser, a misspelt
+ * `wiat=30` or a second `mode=` would go unnoticed.
  */
 import type { IncomingMessage } from 'node:http';
 import type { RequestHandler } from 'express';
@@ -9,37 +10,54 @@ import { HttpProblem } from '../../errors.ts';
 import { describeIssues } from '../middleware/problems.ts';
 import { NoQuery } from '../schemas.ts';
 
-/** Middleware for routes that take no parameters. */
+/** An error message quotes at most this many characters of a parameter's name. */
+const MAX_QUOTED_NAME_LENGTH = 80;
+
+/** Express middleware for routes that take no query parameters. It refuses a request that has any. */
 export const noQuery: RequestHandler = (request, _response, next) => {
   parseQuery(request, NoQuery);
   next();
 };
 
-/** @throws HttpProblem if the query does not fit the schema */
+/** Returns the request's query parameters. Throws an HttpProblem if they do not match the schema. */
 export function parseQuery<S extends z.ZodType>(request: IncomingMessage, schema: S): z.infer<S> {
-  const parsed = schema.safeParse(Object.fromEntries(parametersOf(request)));
-  if (!parsed.success) throw new HttpProblem('bad-request', `Query: ${describeIssues(parsed.error.issues)}`);
-  return parsed.data;
+  const parameters = Object.fromEntries(parametersOf(request));
+  const result = schema.safeParse(parameters);
+  if (!result.success) throw new HttpProblem('bad-request', `Query: ${describeIssues(result.error.issues)}`);
+  return result.data;
 }
 
-/** The only parser of queries, so that the check of rights and the route see the same. @throws HttpProblem */
+/**
+ * Splits the query string into decoded names and values. No other code parses query strings, so the access checks and
+ * the routes always see the same parameters.
+ *
+ * @throws HttpProblem if a parameter appears twice or its percent-encoding is invalid.
+ */
 export function parametersOf(request: IncomingMessage): ReadonlyMap<string, string> {
-  const given = new Map<string, string>();
+  const parameters = new Map<string, string>();
   const url = request.url ?? '';
-  const mark = url.indexOf('?');
-  const parts = mark < 0 ? [] : url.slice(mark + 1).split('&');
-  for (const part of parts) {
-    if (part === '') continue;
-    const equals = part.indexOf('=');
-    const name = decode(equals < 0 ? part : part.slice(0, equals));
-    if (given.has(name))
-      throw new HttpProblem('bad-request', `The query parameter ${name.slice(0, 80)} is given twice.`);
-    given.set(name, equals < 0 ? '' : decode(part.slice(equals + 1)));
+  const separatorIndex = url.indexOf('?');
+  if (separatorIndex < 0) return parameters;
+
+  const queryString = url.slice(separatorIndex + 1);
+  for (const pair of queryString.split('&')) {
+    if (pair === '') continue;
+
+    const equalsIndex = pair.indexOf('=');
+    const hasValue = equalsIndex >= 0;
+    const name = decodeQueryComponent(hasValue ? pair.slice(0, equalsIndex) : pair);
+    if (parameters.has(name)) {
+      const shownName = name.slice(0, MAX_QUOTED_NAME_LENGTH);
+      throw new HttpProblem('bad-request', `The query parameter ${shownName} is given twice.`);
+    }
+
+    const value = hasValue ? decodeQueryComponent(pair.slice(equalsIndex + 1)) : '';
+    parameters.set(name, value);
   }
-  return given;
+  return parameters;
 }
 
-function decode(text: string): string {
+function decodeQueryComponent(text: string): string {
   try {
     return decodeURIComponent(text.replaceAll('+', ' '));
   } catch {

@@ -1,6 +1,10 @@
 /**
- * The final content of a backup. Checks every signature, and that the records that count match the signed root. Takes
- * about 100 bytes of memory for a record, because it keeps ids only.
+ * Verifies a backup, and computes which of its records belong to the final state. The commands that check and restore
+ * backups use this class.
+ *
+ * A backup may contain records that a later part of the file supersedes (see format.ts). The records that remain must
+ * have the Merkle root that the node signed at the end of the file. Only the ids of the records are stored here, which
+ * takes about 100 bytes of memory per record.
  */
 import { CodecError } from '../codec.ts';
 import type { Digest, RecordId } from '../ids.ts';
@@ -10,23 +14,25 @@ import { signedOf, verifySigned, type Signed, type SignedRecord } from '../state
 import type { StateNote } from '../state/proof/state-note.ts';
 import type { BackupPart } from './format.ts';
 
-/** Replays the parts of a backup, and checks their signatures and the root. */
+/** Applies the parts of a backup in order, and verifies the signatures of the records and the final Merkle root. */
 export class BackupContent {
+  /** Holds the ids of the current records of each key. The trie addresses a key by its path, a hash of the key. */
   readonly #trie = new MerkleTrie();
-  /** the last signature checked; the records of a commit share one */
-  #checked: Signed | null = null;
+  /** The signature that was verified last. Records that were signed together share it, so it is verified only once. */
+  #lastVerifiedSignature: Signed | null = null;
   #note: StateNote | null = null;
-  /** keys that lack a record, because the node could not read it */
+  /** The keys for which a record is missing from the backup, because the node could not read that record. */
   readonly omitted: string[] = [];
 
-  /** @throws CodecError when something is not genuine */
+  /** @throws CodecError if a signature or the root is wrong, or if the part refers to records outside this backup. */
   add(part: BackupPart): void {
     switch (part.type) {
       case 'anew':
+        // The earlier records of these keys are superseded.
         for (const path of part.paths) this.#trie.set(path, []);
         return;
       case 'records':
-        for (const record of part.records) this.#add(record);
+        for (const record of part.records) this.#addRecord(record);
         return;
       case 'omitted':
         for (const key of part.keys) this.omitted.push(key);
@@ -36,50 +42,59 @@ export class BackupContent {
       case 'end': {
         this.#note = part.note;
         const root = this.#trie.root();
-        if (root !== part.note.root)
+        if (root !== part.note.root) {
           throw new CodecError(`the records have the root ${root}, but ${part.note.root} was signed`);
+        }
       }
     }
   }
 
-  /** @throws CodecError if the `end` part has not been read yet */
+  /**
+   * The node's signed statement about the final state.
+   *
+   * @throws CodecError if the `end` part has not been added yet.
+   */
   get note(): StateNote {
     if (this.#note === null) throw new CodecError('the backup is cut off');
     return this.#note;
   }
 
-  /** The root of the records that count so far. */
+  /** The Merkle root of the current records, after the parts that have been added so far. */
   get root(): Digest {
     return this.#trie.root();
   }
 
-  /** Keys with records, deleted ones and those of the cluster itself included. */
+  /** The number of keys that have records. This includes deleted keys and the cluster's internal keys. */
   get keyCount(): number {
     return this.#trie.size;
   }
 
-  /** How many records of this key count. */
+  /** Returns the number of current records of this key. */
   countOf(key: string): number {
     return this.#trie.ids(pathOf(key), Infinity).length;
   }
 
-  /** Whether this record counts. Returns true only once per record, because the file may contain a record twice. */
+  /**
+   * Removes the record, and returns whether it was one of the current records. The result is true at most once for each
+   * record, so the caller can skip the duplicates that a backup file may contain.
+   */
   remove({ key, id }: SignedRecord): boolean {
     const path = pathOf(key);
     const ids = this.#trie.ids(path, Infinity);
     if (!ids.includes(id)) return false;
-    this.#trie.set(
-      path,
-      ids.filter((other) => other !== id),
-    );
+
+    const remainingIds = ids.filter((otherId) => otherId !== id);
+    this.#trie.set(path, remainingIds);
     return true;
   }
 
-  #add(record: SignedRecord): void {
-    const signed = signedOf(record);
-    if (signed !== this.#checked && !verifySigned(signed))
+  #addRecord(record: SignedRecord): void {
+    const signature = signedOf(record);
+    const isValid = signature === this.#lastVerifiedSignature || verifySigned(signature);
+    if (!isValid)
       throw new CodecError(`a record of the key ${JSON.stringify(record.key)} has a wrong signature`);
-    this.#checked = signed;
+    this.#lastVerifiedSignature = signature;
+
     const path = pathOf(record.key);
     const ids: readonly RecordId[] = this.#trie.ids(path, Infinity);
     if (!ids.includes(record.id)) this.#trie.set(path, [...ids, record.id]);

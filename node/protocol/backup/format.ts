@@ -1,14 +1,17 @@
 /**
- * The backup file format: a stream that a node writes while it keeps running (ADR 46).
+ * Writes and reads the backup file format (ADR 46). This folder also has content.ts, which verifies a backup, and
+ * scan.ts, which salvages the intact parts of a damaged backup.
  *
- *     "aethel/backup/v2\n"
- *     parts     u8 kind, u32 length, body:
- *       1 anew      32-byte paths of keys: earlier records of these keys no longer count
- *       2 records   a list as in a message (record-list.ts)
- *       3 end       the node's signed note (state-note.ts) with the root of the final state; the last part
- *       4 held      32-byte ids, in place of records that the reader has; only in a stream that resumes another
- *       5 omitted   a JSON list of keys that lack a record, because the node could not read it; only from such a node
- *     32        SHA-256 of everything before
+ * A node writes a backup as a stream while it keeps running. If a key changes during the backup, the node writes that
+ * key's records again. The file consists of the line "aethel/backup/v2\n", a sequence of parts, and the SHA-256 hash
+ * (32 bytes) of everything before the hash. Each part consists of a u8 kind, a u32 length and a body:
+ *
+ *   1  anew      Supersedes all earlier records of some keys. Each key is given by its 32-byte hash, called its path.
+ *   2  records   Contains a list of records, encoded as in a message (record-list.ts).
+ *   3  end       Contains the node's signed note with the Merkle root of the final state (state-note.ts). It is last.
+ *   4  held      Contains the 32-byte ids of records that the reader already has, in place of those records. This part
+ *                occurs only in a stream that resumes an interrupted backup.
+ *   5  omitted   Contains a JSON list of keys for which a record is missing, because the node could not read it.
  */
 import { createHash, type Hash } from 'node:crypto';
 import { ByteReader, ByteWriter, CodecError } from '../codec.ts';
@@ -19,125 +22,155 @@ import type { SignedRecord } from '../state/record.ts';
 
 const FORMAT = 'aethel/backup/v2';
 const BACKUP_MAGIC = Buffer.from(`${FORMAT}\n`, 'latin1');
+
+/** The value of the first byte of each kind of part. The comment at the top of this file describes the kinds. */
 export const KIND = { anew: 1, records: 2, end: 3, held: 4, omitted: 5 } as const;
-export const HEAD_BYTES = 1 + 4;
+
+/** The offset of the u32 length within a part. The length follows the u8 kind. */
+export const PART_LENGTH_OFFSET = 1;
+/** The size of a part's kind and length together. */
+export const HEAD_BYTES = PART_LENGTH_OFFSET + 4;
 const DIGEST_BYTES = 32;
-/** Size limit of one part. Writers stay far below it; a reader holds one part in memory. */
+
+/** The size limit of a part's body (8 MiB). A reader holds one part in memory. Writers stay far below the limit. */
 export const PART_BYTES_MAX = 8_388_608;
 
-/** For each author, the sequence up to which a reader has the records from an interrupted backup. */
+/** For each author, the sequence number up to which a reader already has the records from an interrupted backup. */
 export type Held = ReadonlyMap<NodeId, number>;
-/** The authors are sent in a URL, at 70 bytes each. */
+
+/** The number of authors in a `ResumePosition` is limited because they are sent in a URL, at 70 bytes each. */
 export const HELD_AUTHORS_MAX = 64;
 
+/** A decoded part of a backup. The comment at the top of this file describes the types. */
 export type BackupPart =
-  /** paths in hex */
+  /** The paths are in hex. */
   | { readonly type: 'anew'; readonly paths: readonly string[] }
-  /** signatures are not verified yet */
+  /** The signatures of the records have not been verified yet. */
   | { readonly type: 'records'; readonly records: readonly SignedRecord[] }
   | { readonly type: 'held'; readonly ids: readonly RecordId[] }
   | { readonly type: 'omitted'; readonly keys: readonly string[] }
-  /** its signature is checked; `text` is the note as it was signed */
+  /** The signature of the note has been verified. `text` is the note exactly as it was signed. */
   | { readonly type: 'end'; readonly note: StateNote; readonly text: string };
 
-/** Each call returns the next bytes of the file. */
+/** Encodes a backup. Each method returns the next bytes of the file, and includes them in the final checksum. */
 export class BackupWriter {
-  readonly #hash = createHash('sha256');
+  readonly #checksum = createHash('sha256');
 
   begin(): Uint8Array {
-    this.#hash.update(BACKUP_MAGIC);
+    this.#checksum.update(BACKUP_MAGIC);
     return BACKUP_MAGIC;
   }
 
-  /** @param paths in hex */
+  /** Encodes an `anew` part, which supersedes the earlier records of the keys with these paths (in hex). */
   anew(paths: readonly string[]): Uint8Array {
-    return this.#part(KIND.anew, Buffer.from(paths.join(''), 'hex'));
+    return this.#encodePart(KIND.anew, Buffer.from(paths.join(''), 'hex'));
   }
 
   records(records: readonly SignedRecord[]): Uint8Array {
     const writer = new ByteWriter(PART_BYTES_MAX);
     writeRecords(writer, records);
-    return this.#part(KIND.records, writer.finish());
+    return this.#encodePart(KIND.records, writer.finish());
   }
 
+  /** Encodes a `held` part, which stands in for records that the reader already has. */
   held(ids: readonly RecordId[]): Uint8Array {
-    return this.#part(KIND.held, Buffer.from(ids.join(''), 'hex'));
+    return this.#encodePart(KIND.held, Buffer.from(ids.join(''), 'hex'));
   }
 
   omitted(keys: readonly string[]): Uint8Array {
-    return this.#part(KIND.omitted, Buffer.from(JSON.stringify(keys)));
+    return this.#encodePart(KIND.omitted, Buffer.from(JSON.stringify(keys)));
   }
 
-  /** @param note as `writeStateNote` makes it */
+  /**
+   * Encodes the last part, followed by the checksum.
+   *
+   * @param note The signed note, as `writeStateNote` returns it.
+   */
   end(note: string): Uint8Array {
-    return Buffer.concat([this.#part(KIND.end, Buffer.from(note)), this.#hash.digest()]);
+    const endPart = this.#encodePart(KIND.end, Buffer.from(note));
+    return Buffer.concat([endPart, this.#checksum.digest()]);
   }
 
-  #part(kind: number, body: Uint8Array): Uint8Array {
+  #encodePart(kind: number, body: Uint8Array): Uint8Array {
     const part = Buffer.allocUnsafe(HEAD_BYTES + body.length);
-    part.writeUInt32BE(body.length, part.writeUInt8(kind));
+    part.writeUInt8(kind);
+    part.writeUInt32BE(body.length, PART_LENGTH_OFFSET);
     part.set(body, HEAD_BYTES);
-    this.#hash.update(part);
+
+    this.#checksum.update(part);
     return part;
   }
 }
 
-/** Reads a backup as it comes, in pieces of any size. */
+/** Decodes a backup from a stream of chunks, which may have any size. */
 export class BackupReader {
-  readonly #hash: Hash = createHash('sha256');
-  #waiting: Buffer = Buffer.alloc(0);
-  #isBegun = false;
-  #hasEnd = false;
+  readonly #checksum: Hash = createHash('sha256');
+  #unreadBytes: Buffer = Buffer.alloc(0);
+  #hasReadMagic = false;
+  #hasReadEndPart = false;
 
-  /** @returns the parts that are complete now @throws CodecError on anything but a backup */
-  *push(piece: Uint8Array): Generator<BackupPart, void, undefined> {
-    this.#waiting = this.#waiting.length === 0 ? Buffer.from(piece) : Buffer.concat([this.#waiting, piece]);
-    if (!this.#isBegun) {
-      const start = this.#waiting.subarray(0, BACKUP_MAGIC.length);
-      if (!start.equals(BACKUP_MAGIC.subarray(0, start.length))) {
-        const [found] = /^aethel\/backup\/v\d+/.exec(start.toString('latin1')) ?? [];
-        throw found === undefined || found === FORMAT
-          ? new CodecError('not a backup file')
-          : new BackupFormatError(found);
-      }
-      if (start.length < BACKUP_MAGIC.length) return;
+  /**
+   * Adds the next chunk of the file, and yields the parts that are now complete.
+   *
+   * @throws CodecError if the bytes are not a valid backup.
+   */
+  *push(chunk: Uint8Array): Generator<BackupPart, void, undefined> {
+    this.#unreadBytes =
+      this.#unreadBytes.length === 0 ? Buffer.from(chunk) : Buffer.concat([this.#unreadBytes, chunk]);
+
+    if (!this.#hasReadMagic) {
+      const fileStart = this.#unreadBytes.subarray(0, BACKUP_MAGIC.length);
+      checkMagic(fileStart);
+      if (fileStart.length < BACKUP_MAGIC.length) return;
+
       this.#consume(BACKUP_MAGIC.length);
-      this.#isBegun = true;
+      this.#hasReadMagic = true;
     }
-    while (!this.#hasEnd && this.#waiting.length >= HEAD_BYTES) {
-      const length = this.#waiting.readUInt32BE(1);
-      if (length > PART_BYTES_MAX) throw new CodecError(`part of ${length} bytes, at most ${PART_BYTES_MAX}`);
-      if (this.#waiting.length < HEAD_BYTES + length) return;
-      const part = this.#consume(HEAD_BYTES + length);
-      this.#hasEnd = part[0] === KIND.end;
-      yield decodePart(part[0] ?? 0, part.subarray(HEAD_BYTES));
+
+    while (!this.#hasReadEndPart && this.#unreadBytes.length >= HEAD_BYTES) {
+      const bodyLength = this.#unreadBytes.readUInt32BE(PART_LENGTH_OFFSET);
+      if (bodyLength > PART_BYTES_MAX) {
+        throw new CodecError(`part of ${bodyLength} bytes, at most ${PART_BYTES_MAX}`);
+      }
+      if (this.#unreadBytes.length < HEAD_BYTES + bodyLength) return;
+
+      const part = this.#consume(HEAD_BYTES + bodyLength);
+      const kind = part[0] ?? 0;
+      this.#hasReadEndPart = kind === KIND.end;
+      yield decodePart(kind, part.subarray(HEAD_BYTES));
     }
   }
 
-  /** @throws CodecError when the file is truncated, has trailing bytes, or has a wrong checksum */
+  /**
+   * Checks the end of the file. This must be called after the last chunk.
+   *
+   * @throws CodecError if the file is truncated, has trailing bytes, or has a wrong checksum.
+   */
   end(): void {
-    if (!this.#hasEnd || this.#waiting.length < DIGEST_BYTES) throw new CodecError('the backup is cut off');
-    if (this.#waiting.length > DIGEST_BYTES) throw new CodecError('extra data after the backup');
-    if (!this.#hash.digest().equals(this.#waiting)) throw new CodecError('the checksum is wrong');
+    const isTruncated = !this.#hasReadEndPart || this.#unreadBytes.length < DIGEST_BYTES;
+    if (isTruncated) throw new CodecError('the backup is cut off');
+    if (this.#unreadBytes.length > DIGEST_BYTES) throw new CodecError('extra data after the backup');
+    if (!this.#checksum.digest().equals(this.#unreadBytes)) throw new CodecError('the checksum is wrong');
   }
 
-  #consume(bytes: number): Buffer {
-    const taken = this.#waiting.subarray(0, bytes);
-    this.#waiting = this.#waiting.subarray(bytes);
-    this.#hash.update(taken);
-    return taken;
+  /** Removes the next bytes from the unread bytes, includes them in the checksum, and returns them. */
+  #consume(byteCount: number): Buffer {
+    const consumedBytes = this.#unreadBytes.subarray(0, byteCount);
+    this.#unreadBytes = this.#unreadBytes.subarray(byteCount);
+    this.#checksum.update(consumedBytes);
+    return consumedBytes;
   }
 }
 
-/** @throws CodecError if the body is no part of this kind */
+/** @throws CodecError if the kind is unknown, or if the body is not valid for that kind. */
 export function decodePart(kind: number, body: Buffer): BackupPart {
   switch (kind) {
     case KIND.anew:
-      return { type: 'anew', paths: digestsIn(body) };
+      return { type: 'anew', paths: decodeDigests(body) };
     case KIND.held:
-      return { type: 'held', ids: digestsIn(body) as RecordId[] };
+      return { type: 'held', ids: decodeDigests(body) as RecordId[] };
     case KIND.omitted:
-      return { type: 'omitted', keys: keysIn(body) };
+      return { type: 'omitted', keys: decodeKeys(body) };
     case KIND.records: {
       const reader = new ByteReader(body);
       const records = readRecords(reader, PART_BYTES_MAX);
@@ -153,28 +186,43 @@ export function decodePart(kind: number, body: Buffer): BackupPart {
   }
 }
 
-function keysIn(body: Buffer): readonly string[] {
+/** Throws unless the start of the file, which may still be incomplete, matches the first line of this format. */
+function checkMagic(fileStart: Buffer): void {
+  const expectedStart = BACKUP_MAGIC.subarray(0, fileStart.length);
+  if (fileStart.equals(expectedStart)) return;
+
+  const formatMatch = /^aethel\/backup\/v\d+/.exec(fileStart.toString('latin1'));
+  const fileFormat = formatMatch?.[0];
+  const isOtherVersion = fileFormat !== undefined && fileFormat !== FORMAT;
+  if (isOtherVersion) throw new BackupFormatError(fileFormat);
+  throw new CodecError('not a backup file');
+}
+
+function decodeKeys(body: Buffer): readonly string[] {
   try {
-    return (JSON.parse(body.toString('utf8')) as readonly unknown[]).map(String);
+    const keys = JSON.parse(body.toString('utf8')) as readonly unknown[];
+    return keys.map(String);
   } catch {
     throw new CodecError('malformed list of omitted keys');
   }
 }
 
-/** In hex. */
-function digestsIn(body: Buffer): string[] {
+/** Splits the body into 32-byte digests, and returns them in hex. */
+function decodeDigests(body: Buffer): string[] {
   if (body.length % DIGEST_BYTES !== 0) throw new CodecError(`digests of ${body.length} bytes`);
+
   const digests: string[] = [];
-  for (let at = 0; at < body.length; at += DIGEST_BYTES)
-    digests.push(body.toString('hex', at, at + DIGEST_BYTES));
+  for (let offset = 0; offset < body.length; offset += DIGEST_BYTES) {
+    digests.push(body.toString('hex', offset, offset + DIGEST_BYTES));
+  }
   return digests;
 }
 
-/** Another version wrote the backup. */
+/** Thrown if the backup has the format of another version of this program. */
 export class BackupFormatError extends CodecError {
-  constructor(found: string) {
+  constructor(fileFormat: string) {
     super(
-      `the backup has the format "${found}"; this program reads "${FORMAT}". To carry keys and values over, ` +
+      `the backup has the format "${fileFormat}"; this program reads "${FORMAT}". To carry keys and values over, ` +
         'restore it with the version that wrote it and run "aethel list --json > FILE". ' +
         'Then run "aethel import FILE" with this version. See "Upgrades" in docs/how-to/run.md',
     );

@@ -1,87 +1,127 @@
 /**
- * Finds the intact parts of a damaged backup (format.ts). The scan trusts neither the header nor the length of any
- * part. At each offset it looks for a group of records whose signature verifies, so it finds the next group after
- * changed, missing or inserted bytes. The records of a group share one signature, and are therefore lost together.
+ * Salvages the intact parts of a damaged backup file. format.ts describes the file and its kinds of parts.
+ *
+ * The scan trusts neither the header of the file nor the length of any part. Instead, it checks at every offset whether
+ * a group of records with a valid signature begins there (see record-list.ts). It therefore finds the next group even
+ * after bytes that were changed, removed or inserted. The records of a group share one signature, so damage to one
+ * record loses the whole group.
  */
 import { ByteReader, CodecError } from '../codec.ts';
 import { mayBeginGroup, readRecordGroup } from '../record-list.ts';
 import { signedOf, verifySigned, type SignedRecord } from '../state/record.ts';
-import { decodePart, HEAD_BYTES, KIND, PART_BYTES_MAX, type BackupPart } from './format.ts';
-
-/** A scan needs this many bytes after its last offset: an `anew` part and the records that follow it. */
-export const SCAN_LOOKAHEAD_BYTES = PART_BYTES_MAX;
-
-/** The signed note is a few lines long, and begins with this text. */
-const NOTE_START = Buffer.from('aethel/note/');
-const NOTE_BYTES_MAX = 1_024;
+import {
+  decodePart,
+  HEAD_BYTES,
+  KIND,
+  PART_BYTES_MAX,
+  PART_LENGTH_OFFSET,
+  type BackupPart,
+} from './format.ts';
 
 /**
- * Yields the intact records, `anew` parts and signed notes that begin before `until`. All signatures are verified.
- *
- * @returns the offset at which the next scan must continue
+ * A scan reads up to this many bytes beyond its end offset, because it accepts an `anew` part only together with the
+ * records that follow that part.
  */
-export function* scanBackup(bytes: Buffer, until = bytes.length): Generator<BackupPart, number, undefined> {
-  let at = 0;
-  while (at < Math.min(until, bytes.length)) {
-    const group = findGroup(bytes, at);
+export const SCAN_LOOKAHEAD_BYTES = PART_BYTES_MAX;
+
+/** The node's signed note at the end of a backup begins with this text, and is only a few lines long. */
+const NOTE_PREFIX = Buffer.from('aethel/note/');
+const MAX_NOTE_BYTES = 1_024;
+
+interface GroupMatch {
+  readonly records: readonly SignedRecord[];
+  /** The offset of the first byte after the group. */
+  readonly endOffset: number;
+}
+
+/**
+ * Yields the intact records, `anew` parts and signed notes that begin before `endOffset`. All signatures are verified.
+ *
+ * @returns The offset at which the next scan must continue.
+ */
+export function* scanBackup(
+  bytes: Buffer,
+  endOffset = bytes.length,
+): Generator<BackupPart, number, undefined> {
+  let offset = 0;
+  while (offset < Math.min(endOffset, bytes.length)) {
+    const group = findGroup(bytes, offset);
     if (group !== null) {
       yield { type: 'records', records: group.records };
-      at = group.end;
+      offset = group.endOffset;
       continue;
     }
 
-    // No signature covers the length of a part, so the scan never skips a part's body.
-    const part = findAnew(bytes, at) ?? findNote(bytes, at);
+    const part = findAnewPart(bytes, offset) ?? findNote(bytes, offset);
     if (part !== null) yield part;
-    at += 1;
+
+    // No signature protects the length of a part, so the scan never skips the body of a part.
+    offset += 1;
   }
-  return at;
+  return offset;
 }
 
-function findGroup(
-  bytes: Buffer,
-  at: number,
-): { readonly records: readonly SignedRecord[]; readonly end: number } | null {
-  if (!mayBeginGroup(bytes, at)) return null;
-  const reader = new ByteReader(bytes.subarray(at));
+/** Returns the correctly signed group of records that begins at this offset, or null if there is none. */
+function findGroup(bytes: Buffer, offset: number): GroupMatch | null {
+  if (!mayBeginGroup(bytes, offset)) return null;
+
+  const reader = new ByteReader(bytes.subarray(offset));
   const records = tryDecode(() => readRecordGroup(reader, PART_BYTES_MAX));
-  return records !== null && areGenuine(records) ? { records, end: bytes.length - reader.remaining } : null;
+  if (records === null || !hasOnlyValidSignatures(records)) return null;
+
+  return { records, endOffset: bytes.length - reader.remaining };
 }
 
-/** An `anew` part withdraws earlier records. It counts only if the next part, which replaces them, is intact too. */
-function findAnew(bytes: Buffer, at: number): BackupPart | null {
-  const paths = findBody(bytes, at, KIND.anew);
-  if (paths === null) return null;
-  const nextAt = at + HEAD_BYTES + paths.length;
-  const nextKind = bytes[nextAt] === KIND.end ? KIND.end : KIND.records;
-  const nextBody = findBody(bytes, nextAt, nextKind);
+/**
+ * Returns the `anew` part that begins at this offset, or null if there is none. Such a part supersedes the earlier
+ * records of some keys. It is therefore accepted only if the next part, which has their replacements, is intact too.
+ */
+function findAnewPart(bytes: Buffer, offset: number): BackupPart | null {
+  const body = findPartBody(bytes, offset, KIND.anew);
+  if (body === null) return null;
+
+  const nextOffset = offset + HEAD_BYTES + body.length;
+  const nextKind = bytes[nextOffset] === KIND.end ? KIND.end : KIND.records;
+  const nextBody = findPartBody(bytes, nextOffset, nextKind);
   if (nextBody === null) return null;
 
-  const next = tryDecode(() => decodePart(nextKind, nextBody));
-  if (next === null || (next.type === 'records' && !areGenuine(next.records))) return null;
-  return tryDecode(() => decodePart(KIND.anew, paths));
+  const nextPart = tryDecode(() => decodePart(nextKind, nextBody));
+  if (nextPart === null) return null;
+  if (nextPart.type === 'records' && !hasOnlyValidSignatures(nextPart.records)) return null;
+
+  return tryDecode(() => decodePart(KIND.anew, body));
 }
 
-/** The note ends with the line of its signature, which follows an empty line. */
-function findNote(bytes: Buffer, at: number): BackupPart | null {
-  if (bytes[at] !== NOTE_START[0] || !bytes.subarray(at, at + NOTE_START.length).equals(NOTE_START))
-    return null;
-  const text = bytes.subarray(at, at + NOTE_BYTES_MAX);
-  const end = text.indexOf('\n', text.indexOf('\n\n') + 2) + 1;
-  return tryDecode(() => decodePart(KIND.end, text.subarray(0, end)));
+/** Returns the signed note that begins at this offset as an `end` part, or null if there is no valid note. */
+function findNote(bytes: Buffer, offset: number): BackupPart | null {
+  // Comparing the first byte is a cheap way to rule out most offsets.
+  if (bytes[offset] !== NOTE_PREFIX[0]) return null;
+  const hasNotePrefix = bytes.subarray(offset, offset + NOTE_PREFIX.length).equals(NOTE_PREFIX);
+  if (!hasNotePrefix) return null;
+
+  // A note ends with an empty line and then one line with the signature.
+  const text = bytes.subarray(offset, offset + MAX_NOTE_BYTES);
+  const signatureLineOffset = text.indexOf('\n\n') + 2;
+  const noteLength = text.indexOf('\n', signatureLineOffset) + 1;
+  return tryDecode(() => decodePart(KIND.end, text.subarray(0, noteLength)));
 }
 
-/** Returns the body of the part at this offset, if that part has this kind and is not cut off. */
-function findBody(bytes: Buffer, at: number, kind: number): Buffer | null {
-  if (bytes[at] !== kind || at + HEAD_BYTES > bytes.length) return null;
-  const end = at + HEAD_BYTES + bytes.readUInt32BE(at + 1);
-  return end > bytes.length ? null : bytes.subarray(at + HEAD_BYTES, end);
+/** Returns the body of the part at this offset, or null if the part has another kind or is cut off. */
+function findPartBody(bytes: Buffer, offset: number, kind: number): Buffer | null {
+  const bodyOffset = offset + HEAD_BYTES;
+  if (bytes[offset] !== kind || bodyOffset > bytes.length) return null;
+
+  const bodyEnd = bodyOffset + bytes.readUInt32BE(offset + PART_LENGTH_OFFSET);
+  if (bodyEnd > bytes.length) return null;
+  return bytes.subarray(bodyOffset, bodyEnd);
 }
 
-function areGenuine(records: readonly SignedRecord[]): boolean {
-  return [...new Set(records.map(signedOf))].every(verifySigned);
+function hasOnlyValidSignatures(records: readonly SignedRecord[]): boolean {
+  const distinctSignatures = new Set(records.map(signedOf));
+  return [...distinctSignatures].every(verifySigned);
 }
 
+/** Returns the result of `decode`, or null if it throws a `CodecError`. */
 function tryDecode<T>(decode: () => T): T | null {
   try {
     return decode();

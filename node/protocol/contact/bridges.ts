@@ -1,47 +1,83 @@
 /**
- * Chooses the neighbours of a node that has a zone: most in its own zone, and a few in others (ADR 58).
+ * Selects the neighbours (the closely monitored peers) of a node that is in a zone, which is a site or rack that may
+ * fail as a whole. Most neighbours are in the node's own zone, and a few are in other zones (ADR 58).
  *
- * Within a zone, the rings of neighbours.ts choose the neighbours. The same rings, applied to zone names, decide which
- * zones are neighbours. Between two such zones, two pairs of members watch each other: the bridges. So every zone is
- * connected, the zones are connected, and all who know the same members choose the same pairs. Members without a zone
- * count as one extra zone.
+ * Within a zone, the hash rings of neighbours.ts select the neighbours. The same rings, applied to the names of the
+ * zones, decide which zones are adjacent. Two adjacent zones are connected by two bridges. A bridge is a pair of
+ * neighbours with one member in each zone.
+ *
+ * As a result, the members of each zone are connected, and so are the zones. All nodes that know the same members
+ * select the same bridges. The members that have no zone are treated as one additional zone.
  */
 import type { NodeId } from '../ids.ts';
 import { BRIDGES, EVERYBODY_MAX } from './options.ts';
 import { neighboursOf, placesOf, type Placed } from './neighbours.ts';
 
 export interface Zoned extends Placed {
+  /** The member's zone, or null if it has none. */
   readonly zone: string | null;
 }
 
-/** No zone has this name. */
+/** The group name for members without a zone. No real zone has an empty name. */
 const NO_ZONE = '';
 
-/** @param others without this node itself */
-export function zonedNeighboursOf(self: Zoned, others: readonly Zoned[]): ReadonlySet<NodeId> {
-  const own = self.zone;
-  if (own === null || others.length <= EVERYBODY_MAX) return neighboursOf(self.places, others);
-  const byZone = Map.groupBy(others, ({ zone }) => zone ?? NO_ZONE);
-  const near = byZone.get(own) ?? [];
-  byZone.delete(own);
-  const chosen = new Set(neighboursOf(self.places, near));
-  const zones = Array.from(byZone.keys(), (id) => ({ id, places: placesOf(id) }));
-  for (const zone of neighboursOf(placesOf(own), zones)) {
-    const [place = 0] = placesOf([own, zone].sort().join(' '));
-    const theirs = endsOf(byZone.get(zone) ?? [], place);
-    for (const [bridge, end] of endsOf([self, ...near], place).entries())
-      if (end === self.id && theirs[bridge] !== undefined) chosen.add(theirs[bridge]);
+/**
+ * Selects the neighbours of a node. Zones are ignored if the node has no zone, or if the cluster is so small that all
+ * peers are neighbours.
+ *
+ * @param candidates The possible neighbours, without the node itself.
+ */
+export function zonedNeighboursOf(self: Zoned, candidates: readonly Zoned[]): ReadonlySet<NodeId> {
+  const ownZone = self.zone;
+  if (ownZone === null || candidates.length <= EVERYBODY_MAX) return neighboursOf(self.places, candidates);
+
+  const candidatesByZone = Map.groupBy(candidates, ({ zone }) => zone ?? NO_ZONE);
+  const sameZoneCandidates = candidatesByZone.get(ownZone) ?? [];
+  const neighbours = new Set(neighboursOf(self.places, sameZoneCandidates));
+
+  const otherZoneNames = [...candidatesByZone.keys()].filter((zone) => zone !== ownZone);
+  const otherZones = otherZoneNames.map((zone) => ({ id: zone, places: placesOf(zone) }));
+  const adjacentZones = neighboursOf(placesOf(ownZone), otherZones);
+
+  for (const adjacentZone of adjacentZones) {
+    const pairHash = hashZonePair(ownZone, adjacentZone);
+    const localEnds = selectBridgeEnds([self, ...sameZoneCandidates], pairHash);
+    const remoteEnds = selectBridgeEnds(candidatesByZone.get(adjacentZone) ?? [], pairHash);
+
+    for (const [bridgeIndex, localEnd] of localEnds.entries()) {
+      const remoteEnd = remoteEnds[bridgeIndex];
+      if (localEnd === self.id && remoteEnd !== undefined) neighbours.add(remoteEnd);
+    }
   }
-  return chosen;
+  return neighbours;
+}
+
+/** Computes a 32-bit hash of two zone names that does not depend on their order. */
+function hashZonePair(firstZone: string, secondZone: string): number {
+  const pairName = [firstZone, secondZone].sort().join(' ');
+  return placesOf(pairName)[0] ?? 0;
 }
 
 /**
- * The end of each bridge in one zone. A zone with too few members uses one twice.
+ * Selects the member of one zone at which each bridge ends. A zone with too few members uses the same member twice. The
+ * entries are undefined only if the zone has no members.
  *
- * @param place ring position of the pair of zones, so that each pair gets different members as bridges
+ * @param pairHash The hash of the two connected zones. The members whose first ring position is closest to it by XOR
+ *   distance are selected, so that different pairs of zones use different members.
  */
-function endsOf(members: readonly Placed[], place: number): readonly (NodeId | undefined)[] {
-  const distance = ({ places: [first = 0] }: Placed): number => (first ^ place) >>> 0;
-  const nearest = members.toSorted((a, b) => distance(a) - distance(b) || (a.id < b.id ? -1 : 1));
-  return Array.from({ length: BRIDGES }, (_, bridge) => nearest[bridge % nearest.length]?.id);
+function selectBridgeEnds(zoneMembers: readonly Placed[], pairHash: number): readonly (NodeId | undefined)[] {
+  const computeDistance = (member: Placed): number => {
+    const position = member.places[0] ?? 0;
+    return (position ^ pairHash) >>> 0;
+  };
+  const nearestFirst = zoneMembers.toSorted((a, b) => {
+    const difference = computeDistance(a) - computeDistance(b);
+    if (difference !== 0) return difference;
+    return a.id < b.id ? -1 : 1;
+  });
+
+  return Array.from(
+    { length: BRIDGES },
+    (_, bridgeIndex) => nearestFirst[bridgeIndex % nearestFirst.length]?.id,
+  );
 }

@@ -1,73 +1,79 @@
 /**
- * When the node wakes: heartbeats at a fixed pace, slower while it rests, and ticks that judge health.
+ * Schedules the two periodic timers of the protocol core (core.ts). The heartbeat timer fires at a fixed interval,
+ * which is longer while the node is idle. The tick timer triggers the checks of peer health and other background work.
  *
- * An idle node ticks only with each heartbeat, and once more exactly when a silent member becomes suspect. The reason:
- * a wake-up costs an idle node more than the work done in it.
+ * Waking up costs an idle node more than the work that it then does. An idle node therefore has no separate periodic
+ * tick. It runs a tick together with each heartbeat, and an additional tick at the exact moment when a silent peer
+ * would become suspect.
  */
 import type { SyncMode } from '../events.ts';
 import { OVERLOADED } from '../local-health.ts';
 import type { Step } from '../step.ts';
 import type { ContactOptions } from './options.ts';
 
+interface ModeState {
+  /** The transport (P2P or HTTP) that currently carries data. */
+  readonly mode: SyncMode;
+}
+
 export interface CadenceModules {
   readonly step: Step;
-  readonly mode: () => { readonly mode: SyncMode };
-  /** in how many ms the next member would become suspect or dead */
+  readonly mode: () => ModeState;
+  /** Returns the time until the next peer becomes suspect or dead if no more messages arrive. */
   readonly nextDoubtMs: () => number;
-  /** the cluster is large: every event wakes many nodes, so heartbeats always keep the slow pace */
+  /** In a large cluster, every event wakes many nodes, so heartbeats always use the longer interval. */
   readonly isLarge: () => boolean;
 }
 
-/** All times are ms, monotonic. */
+/** Sets the heartbeat timer and the tick timer. All points in time are in ms on the monotonic clock. */
 export class Cadence {
-  readonly #modules: CadenceModules;
+  readonly #dependencies: CadenceModules;
   readonly #options: ContactOptions;
-  /** something happened that a tick must look at soon */
+  /** Whether something has happened that a tick must handle soon. */
   #isTickRequested = false;
-  #activeAt = 0;
-  /** interval until the next heartbeat */
-  #beatMs: number;
-  #beatAt = Infinity;
-  /** null: the next tick comes with the next heartbeat */
-  #tickAt: number | null = null;
-  /** the next tick only looks for members that are still silent by then */
-  #isTickForDoubt = false;
+  #lastActivityAt = 0;
+  /** The interval between the latest heartbeat and the next. */
+  #heartbeatIntervalMs: number;
+  #nextHeartbeatAt = Infinity;
+  /** When the tick timer fires. It is null if the timer is not set, and the next tick runs with the next heartbeat. */
+  #nextTickAt: number | null = null;
+  /** Whether the only purpose of the next tick is to detect peers that are still silent by then. */
+  #isNextTickOnlyTimeoutCheck = false;
 
-  constructor(modules: CadenceModules, options: ContactOptions) {
-    this.#modules = modules;
+  constructor(dependencies: CadenceModules, options: ContactOptions) {
+    this.#dependencies = dependencies;
     this.#options = options;
-    this.#beatMs = options.beatMs;
+    this.#heartbeatIntervalMs = options.beatMs;
   }
 
   start(): void {
-    this.#activeAt = this.#modules.step.now;
-    this.#setTick(this.#options.tickMs);
-    this.#setBeat(this.#options.beatMs);
+    this.#lastActivityAt = this.#dependencies.step.now;
+    this.#setTickTimer(this.#options.tickMs);
+    this.#setHeartbeatTimer(this.#options.beatMs);
   }
 
-  /** The latest time at which the next step is due. */
+  /** The time at which the earlier of the two timers is due. */
   get dueAt(): number {
-    return Math.min(this.#tickAt ?? Infinity, this.#beatAt);
+    return Math.min(this.#nextTickAt ?? Infinity, this.#nextHeartbeatAt);
   }
 
   get beatMs(): number {
-    return this.#beatMs;
+    return this.#heartbeatIntervalMs;
   }
 
-  /** Heartbeats are further apart than usual. */
+  /** Whether heartbeats currently use a longer interval than normal. */
   get isSlow(): boolean {
-    return this.#beatMs > this.#options.beatMs;
+    return this.#heartbeatIntervalMs > this.#options.beatMs;
   }
 
-  /** Nothing has happened for a while, and the mode is P2P. */
+  /** Whether the mode is P2P, and nothing has happened for `idleAfterMs`. */
   get isResting(): boolean {
-    return (
-      this.#modules.mode().mode === 'P2P' &&
-      this.#modules.step.now - this.#activeAt >= this.#options.restAfterMs
-    );
+    const { step, mode } = this.#dependencies;
+    const inactiveMs = step.now - this.#lastActivityAt;
+    return mode().mode === 'P2P' && inactiveMs >= this.#options.restAfterMs;
   }
 
-  /** Requests a tick soon. */
+  /** Notes that a tick is needed soon. The contact module schedules that tick at the end of the current step. */
   requestTick(): void {
     this.#isTickRequested = true;
   }
@@ -77,88 +83,123 @@ export class Cadence {
   }
 
   /**
-   * Something happened: schedules a tick soon, and returns heartbeats to their usual pace.
+   * Records activity, schedules a tick soon, and returns the heartbeats to their normal interval.
    *
-   * @returns whether a heartbeat is due now, because members expect the next one at the slow pace
+   * @returns Whether the interval has changed. The caller must then send a heartbeat now, because the peers still
+   *   expect the longer interval.
    */
   wake(): boolean {
-    const { step } = this.#modules;
-    this.#activeAt = step.now;
+    this.#lastActivityAt = this.#dependencies.step.now;
     this.lookSoon();
-    if (this.#beatMs === this.#options.beatMs || this.#staysSlow) return false;
-    this.#setBeat(this.#options.beatMs);
+
+    if (this.#hasNormalInterval || this.#mustUseLongInterval) return false;
+    this.#setHeartbeatTimer(this.#options.beatMs);
     return true;
   }
 
-  /** A tick comes soon; heartbeats stay as they are. */
+  /** Ensures that a tick runs soon, without changing the heartbeat interval. */
   lookSoon(): void {
-    const isSoon = this.#tickAt !== null && this.#tickAt - this.#modules.step.now <= this.#options.tickMs;
-    if (!isSoon) this.#setTick(this.#options.wakeMs);
-  }
-
-  /** Call when a heartbeat is sent. @returns whether a tick comes with it */
-  beat(): boolean {
-    const isSlow = this.isResting || this.#staysSlow;
-    this.#setBeat(isSlow ? this.#options.restBeatMs : this.#options.beatMs);
-    return this.#tickAt === null;
+    const { now } = this.#dependencies.step;
+    const isTickDueSoon = this.#nextTickAt !== null && this.#nextTickAt - now <= this.#options.tickMs;
+    if (!isTickDueSoon) this.#setTickTimer(this.#options.wakeMs);
   }
 
   /**
-   * Whether this node sends its heartbeat early because a member's heartbeat has just arrived. A resting node does so
-   * if its own is due soon. After a while all heartbeats coincide, and each node wakes only once. Distant members are
-   * excluded: their answer would arrive late enough to trigger the next heartbeat.
+   * Sets the timer for the next heartbeat. This must be called when the periodic heartbeat is sent.
+   *
+   * @returns Whether the caller must also run a tick now, because no separate tick is scheduled.
    */
-  joins(isPeerResting: boolean, rttMs: number | null): boolean {
-    if (!isPeerResting || this.#beatMs === this.#options.beatMs || !this.isResting) return false;
-    const { joinRoundTripMs, joinShare } = this.#options;
-    const isNear = rttMs !== null && rttMs <= joinRoundTripMs;
-    return isNear && this.#beatAt - this.#modules.step.now <= joinShare * this.#beatMs;
+  beat(): boolean {
+    const usesLongInterval = this.isResting || this.#mustUseLongInterval;
+    this.#setHeartbeatTimer(usesLongInterval ? this.#options.restBeatMs : this.#options.beatMs);
+    return this.#nextTickAt === null;
   }
 
+  /**
+   * Returns whether this node should send its heartbeat early, because a peer's heartbeat has just arrived.
+   *
+   * An idle node does so if its own heartbeat is due soon. After a while, the heartbeats of all nodes coincide, and
+   * each node wakes up only once per interval. Distant peers are excluded, because their response would arrive so late
+   * that it would trigger the next heartbeat.
+   *
+   * @param rttMs The round-trip time to the peer, or null if none was measured.
+   */
+  joins(isPeerIdle: boolean, rttMs: number | null): boolean {
+    if (!isPeerIdle || this.#hasNormalInterval || !this.isResting) return false;
+
+    const { joinRoundTripMs, joinShare } = this.#options;
+    const isPeerNearby = rttMs !== null && rttMs <= joinRoundTripMs;
+    const remainingMs = this.#nextHeartbeatAt - this.#dependencies.step.now;
+    const isHeartbeatDueSoon = remainingMs <= joinShare * this.#heartbeatIntervalMs;
+    return isPeerNearby && isHeartbeatDueSoon;
+  }
+
+  /** Records that the tick timer has fired, and is therefore no longer set. */
   tickCame(): void {
-    this.#tickAt = null;
+    this.#nextTickAt = null;
   }
 
   beginTick(): void {
     this.#isTickRequested = false;
   }
 
-  /** @param isBusy something is under way that a tick must look after */
+  /**
+   * Schedules the next tick.
+   *
+   * @param isBusy Whether some work is in progress that needs regular ticks.
+   */
   endTick(isBusy: boolean): void {
-    if (!isBusy && !this.#isTickRequested) return this.#setTickForDoubt();
-    this.#setTick(Math.min(this.#options.tickMs, Math.max(1, Math.ceil(this.#modules.nextDoubtMs()))));
+    if (isBusy || this.#isTickRequested) {
+      this.#setTickTimer(Math.min(this.#options.tickMs, this.#getTimeoutCheckDelayMs()));
+    } else {
+      this.#scheduleTimeoutCheck();
+    }
   }
 
-  /** A member was heard: if the next tick only looks for silence, it may come later. */
+  /** Postpones the next tick if it only checks for silent peers. This is called when a peer's heartbeat arrives. */
   postponeDoubt(): void {
-    if (this.#isTickForDoubt) this.#setTickForDoubt();
+    if (this.#isNextTickOnlyTimeoutCheck) this.#scheduleTimeoutCheck();
   }
 
-  get #staysSlow(): boolean {
-    return this.#modules.step.health.multiplier >= OVERLOADED || this.#modules.isLarge();
+  get #hasNormalInterval(): boolean {
+    return this.#heartbeatIntervalMs === this.#options.beatMs;
   }
 
-  #setBeat(afterMs: number): void {
-    this.#beatMs = afterMs;
-    this.#beatAt = this.#modules.step.now + afterMs;
-    this.#modules.step.setTimer('beat', afterMs);
+  get #mustUseLongInterval(): boolean {
+    const isOverloaded = this.#dependencies.step.health.multiplier >= OVERLOADED;
+    return isOverloaded || this.#dependencies.isLarge();
   }
 
-  #setTick(afterMs: number): void {
-    this.#isTickForDoubt = false;
-    this.#tickAt = this.#modules.step.now + afterMs;
-    this.#modules.step.setTimer('tick', afterMs);
+  /** Returns the time until a silent peer would become suspect or dead, as a whole number of at least 1 ms. */
+  #getTimeoutCheckDelayMs(): number {
+    return Math.max(1, Math.ceil(this.#dependencies.nextDoubtMs()));
   }
 
-  /** Schedules a tick for when a silent member becomes suspect, unless a heartbeat brings one earlier. */
-  #setTickForDoubt(): void {
-    const { step, nextDoubtMs } = this.#modules;
-    const doubtMs = Math.max(1, Math.ceil(nextDoubtMs()));
-    if (step.now + doubtMs < this.#beatAt) this.#setTick(doubtMs);
-    else if (this.#tickAt !== null) {
-      this.#tickAt = null;
+  #setHeartbeatTimer(afterMs: number): void {
+    const { step } = this.#dependencies;
+    this.#heartbeatIntervalMs = afterMs;
+    this.#nextHeartbeatAt = step.now + afterMs;
+    step.setTimer('beat', afterMs);
+  }
+
+  #setTickTimer(afterMs: number): void {
+    const { step } = this.#dependencies;
+    this.#isNextTickOnlyTimeoutCheck = false;
+    this.#nextTickAt = step.now + afterMs;
+    step.setTimer('tick', afterMs);
+  }
+
+  /** Schedules a tick for the moment when a silent peer would time out, unless the next heartbeat runs a tick first. */
+  #scheduleTimeoutCheck(): void {
+    const { step } = this.#dependencies;
+    const delayMs = this.#getTimeoutCheckDelayMs();
+
+    if (step.now + delayMs < this.#nextHeartbeatAt) {
+      this.#setTickTimer(delayMs);
+    } else if (this.#nextTickAt !== null) {
+      this.#nextTickAt = null;
       step.setTimer('tick', null);
     }
-    this.#isTickForDoubt = true;
+    this.#isNextTickOnlyTimeoutCheck = true;
   }
 }

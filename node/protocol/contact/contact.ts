@@ -1,12 +1,23 @@
 /**
- * Tracks which members are reachable, and over which lung. This module receives the transports' inputs. It keeps links,
- * health, neighbours, polls and heartbeats, and tells the other modules when a member's health changes, or the lung
- * that serves it does.
+ * Tracks which peers are reachable, and over which lung. A lung is one of the node's two transports: P2P (libp2p),
+ * which carries heartbeats and gossip, or HTTP, which carries polls and is the fallback for data.
  *
- *     peers ─▶ detector ─▶ reach (which lung serves whom) ─▶ polls (how often HTTP is asked) ─▶ detector
- *                  └─▶ watch (who is a neighbour) ◀─ view (in a large cluster: whom to keep contact with)
+ * This is the main file of the folder. The protocol core (core.ts) passes it the inputs about links and received
+ * messages. It sends the heartbeats, and notifies the other modules when a peer's health or lung changes. It
+ * coordinates the other files, which are best read in this order:
  *
- * There is only one cycle: `#serve` tells the detector how often HTTP is polled, never the other way round.
+ *   peers.ts                Holds one entry for each peer that this node is in contact with.
+ *   detector.ts             Marks each peer on each lung as alive, suspect or dead.
+ *   reachability.ts         Chooses the lung for each peer, based on that health.
+ *   polls.ts                Polls each peer over HTTP, frequently if HTTP carries the peer's data and rarely otherwise.
+ *   neighbour-selector.ts   Chooses the neighbours, which are the peers that get every heartbeat.
+ *   view.ts                 Chooses the active view, the few members that a node of a large cluster stays in contact
+ *                           with. The other members are called passive.
+ *   members.ts              Remembers all members across restarts, and how long each has been silent.
+ *   timer-scheduler.ts      Sets the timers for heartbeats and for ticks, which are the core's periodic checks.
+ *
+ * These parts depend on each other in only one cycle. The detector's results determine how often a peer is polled, and
+ * `#updateServingLung` passes that decision back to the detector, which needs it to choose its HTTP timeout.
  */
 import type { Beacon, Input } from '../inputs-effects.ts';
 import type { LungName } from '../events.ts';
@@ -22,15 +33,14 @@ import { Reachability, type ReachModules } from './reach.ts';
 import { PartialView, type ViewModules } from './view.ts';
 import { NeighbourSelector } from './neighbour-selector.ts';
 
-/** What the other modules do when something changes here. */
+/** The callbacks by which the other modules of the core react to changes of the peers. */
 export interface ContactListeners {
   met(id: NodeId): void;
   forgot(id: NodeId): void;
-  /** its health over this lung changed */
   changed(transition: Transition): void;
-  /** gossip alone serves this member again */
+  /** This is called when HTTP is not needed to deliver data to the peer, usually because gossip reaches it again. */
   unassisted(id: NodeId): void;
-  /** a session with this member may be due */
+  /** This is called when an anti-entropy session (a comparison and repair of states) with the peer may be due. */
   consider(id: NodeId): void;
 }
 
@@ -39,47 +49,59 @@ export interface ContactModules extends Pick<ViewModules, 'isOutsider' | 'isSusp
   readonly self: NodeId;
   readonly rng: () => number;
   readonly mode: ReachModules['mode'];
+  /** Returns the Merkle root of this node's state. */
   readonly root: () => Digest;
+  /** Returns the zone (site or rack) of a node, or null if none is known. */
   readonly zoneOf: (id: NodeId) => string | null;
-  /** gossip or a push has brought fresh records lately */
+  /** Returns whether new records have recently arrived without polling, by gossip or by a direct push. */
   readonly isFed: () => boolean;
-  /** what a heartbeat says of our state */
+  /** Returns the summary of this node's state for the beacon, which is the content of a heartbeat to this peer. */
   readonly beaconFor: (
     id: NodeId,
   ) => Pick<Beacon, 'root' | 'records' | 'isHealing' | 'isCatchingUp' | 'isWaiting' | 'vector'>;
   readonly listeners: ContactListeners;
 }
 
-type Of<T extends Input['type']> = Input & { readonly type: T };
+/** The input with the given type tag. */
+type TaggedInput<T extends Input['type']> = Input & { readonly type: T };
 
-/** Takes the lungs' inputs, and drives the failure detector, the heartbeats and the polls. */
+/** Processes the inputs from the lungs, and runs the failure detector, the heartbeats and the polls. */
 export class Contact {
   readonly members: Members;
   readonly reach: Reachability;
   readonly cadence: Cadence;
   readonly view: PartialView;
-  readonly #modules: ContactModules;
+  readonly #dependencies: ContactModules;
   readonly #options: ContactOptions;
   readonly #peers = new Peers();
   readonly #detector: FailureDetector;
-  readonly #watch: NeighbourSelector;
+  readonly #neighbourSelector: NeighbourSelector;
   readonly #polls: Polls;
 
-  constructor(modules: ContactModules, options: ContactOptions & MembersOptions, detection: DetectorOptions) {
-    const { step, self, rng, mode, root, zoneOf } = modules;
+  constructor(
+    dependencies: ContactModules,
+    options: ContactOptions & MembersOptions,
+    detectorOptions: DetectorOptions,
+  ) {
+    const { step, self, rng, mode, root, zoneOf } = dependencies;
     const peers = this.#peers;
-    const detector = new FailureDetector(peers, step.health, { ...options, ...detection });
+
+    const detector = new FailureDetector(peers, step.health, { ...options, ...detectorOptions });
     const members = new Members(options);
     const reach = new Reachability({ step, peers, detector, mode });
     const view = new PartialView(
-      { ...modules, members, reach, hasP2pLink: (id) => peers.isUp(id, 'p2p') },
+      { ...dependencies, members, reach, hasP2pLink: (id) => peers.isUp(id, 'p2p') },
       options,
     );
-    const watch = new NeighbourSelector({ self, step, peers, detector, view, zoneOf, root }, options);
-    this.#modules = modules;
+    const neighbourSelector = new NeighbourSelector(
+      { self, step, peers, detector, view, zoneOf, root },
+      options,
+    );
+
+    this.#dependencies = dependencies;
     this.#options = options;
     this.#detector = detector;
-    this.#watch = watch;
+    this.#neighbourSelector = neighbourSelector;
     this.reach = reach;
     this.view = view;
     this.members = members;
@@ -87,12 +109,22 @@ export class Contact {
       { step, mode, nextDoubtMs: () => detector.nextDoubtMs, isLarge: () => view.active !== null },
       options,
     );
-    const delayMs = (): number =>
-      [...peers.ids()].some((id) => this.dependsOnPolls(id)) ? 0 : options.pushedDelayMs;
-    this.#polls = new Polls({ step, rng, peers, detector, watch, reach, root, delayMs }, options);
+    this.#polls = new Polls(
+      {
+        step,
+        rng,
+        peers,
+        detector,
+        watch: neighbourSelector,
+        reach,
+        root,
+        delayMs: () => this.#getExtraLongPollPauseMs(),
+      },
+      options,
+    );
   }
 
-  /** Known members, in the order first met. */
+  /** Lists the peers that this node is in contact with, in the order of first contact. */
   ids(): Iterable<NodeId> {
     return this.#peers.ids();
   }
@@ -101,7 +133,7 @@ export class Contact {
     return this.#detector.health(id, lung);
   }
 
-  /** The health of each, in the same order. */
+  /** Lists the health of each peer on both lungs, in the order of first contact. */
   report(): readonly { readonly id: NodeId; readonly p2p: LinkHealth; readonly http: LinkHealth }[] {
     return Array.from(this.ids(), (id) => ({
       id,
@@ -114,7 +146,7 @@ export class Contact {
     return this.#detector.isWatched(id);
   }
 
-  /** Members that each lung reaches by evidence. */
+  /** Counts the peers from which messages have recently arrived over each lung. The counts may be capped at 2. */
   reached(): { readonly p2pReached: number; readonly httpReached: number } {
     // mutation point: p2p-evidence
     const p2pReached = this.#detector.reached('p2p');
@@ -122,294 +154,402 @@ export class Contact {
     return { p2pReached, httpReached };
   }
 
-  /** Once at the start of every step. */
+  /** Advances the clocks that measure silence. This must be called once at the start of every step of the core. */
   advance(): void {
-    const { now, health } = this.#modules.step;
+    const { now, health } = this.#dependencies.step;
     health.advance(now, this.cadence.dueAt);
     this.members.advance(now);
   }
 
-  /** Registers a member; does nothing if it is known. */
+  /** Adds a peer that has made contact, and marks it as seen in the member table. A known peer is left unchanged. */
   meet(id: NodeId): void {
     if (this.#peers.has(id)) return;
-    this.members.heard(id, this.#modules.step.wallMs);
-    this.#enter(id);
+
+    this.members.heard(id, this.#dependencies.step.wallMs);
+    this.#addPeer(id);
   }
 
-  /** Starts or extends contact with a member of a large cluster. This is no evidence that the member is alive. */
+  /**
+   * Starts or extends a temporary contact with a member of a large cluster. This does not count as evidence that the
+   * member is alive.
+   */
   invite(id: NodeId): void {
-    if (this.#peers.has(id)) this.#peers.heard(id, this.#modules.step.now);
-    else if (!this.#modules.isOutsider(id)) this.#enter(id);
+    if (this.#peers.has(id)) {
+      // Updating the peer's entry only postpones the moment at which the peer is forgotten.
+      this.#peers.heard(id, this.#dependencies.step.now);
+    } else if (!this.#dependencies.isOutsider(id)) {
+      this.#addPeer(id);
+    }
   }
 
-  /** Whether this node presumes that an unwatched member is up, because no rumour says otherwise. */
+  /**
+   * Returns whether this is a passive member that is presumed to be up, because nobody has reported it as down. A node
+   * that reaches no peer at all presumes nothing.
+   */
   presumes(id: NodeId): boolean {
-    if (!this.view.isPassive(id) || this.#modules.mode().mode === 'NONE') return false;
+    if (!this.view.isPassive(id)) return false;
+    if (this.#dependencies.mode().mode === 'NONE') return false;
     return !this.view.isDown(id);
   }
 
-  #enter(id: NodeId): void {
-    const { step, listeners } = this.#modules;
-    this.#peers.meet(id, step.now);
-    if (this.view.urls.has(id)) this.#peers.up(id, 'http', step.now);
-    this.#watch.meet(id);
-    listeners.met(id);
-    this.#detector.setEager(id, this.reach.isAssisted(id));
-    const { surplus } = this.#peers;
-    if (surplus !== null) this.#forget(surplus);
-  }
-
-  /** Whether it was heard lately. */
+  /** Returns whether this node is in contact with the peer, and has not forgotten it because of a long silence. */
   knows(id: NodeId): boolean {
     return this.#peers.has(id);
   }
 
-  linkUp({ peer: id, lung }: Of<'link'>): void {
-    if (id === this.#modules.self) return;
-    if (this.view.isOutgrown) this.#followView();
-    if (lung === 'http' && this.view.isPassive(id) && !this.#peers.has(id))
-      this.members.heard(id, this.#modules.step.wallMs);
+  /** Handles a new link, which is a connection for P2P and a known URL for HTTP. */
+  linkUp({ peer: id, lung }: TaggedInput<'link'>): void {
+    const { self, step } = this.#dependencies;
+    if (id === self) return;
+    if (this.view.isOutgrown) this.#applyActiveView();
+
+    // Learning the URL of a passive member does not start a contact with that member.
+    const isUrlOfPassiveMember = lung === 'http' && this.view.isPassive(id) && !this.#peers.has(id);
+    if (isUrlOfPassiveMember) this.members.heard(id, step.wallMs);
     else this.meet(id);
+
     if (lung === 'http') this.view.setUrl(id, true);
     else this.view.invalidate();
+
     if (!this.#peers.has(id) || this.#peers.isUp(id, lung)) return;
     // mutation point: link-opened
-    this.#peers.up(id, lung, this.#modules.step.now);
-    this.#watch.invalidate();
+    this.#peers.up(id, lung, step.now);
+    this.#neighbourSelector.invalidate();
     this.cadence.requestTick();
-    if (lung === 'p2p') return this.#beat(id);
-    this.#detector.setEager(id, this.reach.isAssisted(id));
-    this.#polls.poll(id);
+
+    if (lung === 'p2p') {
+      this.#sendHeartbeat(id);
+    } else {
+      this.#detector.setEager(id, this.reach.isAssisted(id));
+      this.#polls.poll(id);
+    }
   }
 
-  linkDown({ peer: id, lung, reason }: Of<'link'>): void {
+  linkDown({ peer: id, lung, reason }: TaggedInput<'link'>): void {
     if (lung === 'http') this.view.setUrl(id, false);
     else this.view.invalidate();
+
     if (!this.#peers.has(id)) return;
     this.#peers.down(id, lung);
-    this.#changed(this.#detector.lost(id, lung, reason));
+    this.#markLinkDead(id, lung, reason);
   }
 
-  silent({ peer: id, lung, reason }: Of<'silent'>): void {
+  silent({ peer: id, lung, reason }: TaggedInput<'silent'>): void {
     if (!this.#peers.has(id)) return;
-    this.#changed(this.#detector.failed(id, lung, reason));
+
+    const transition = this.#detector.failed(id, lung, reason);
+    this.#applyHealthTransition(transition);
     if (lung === 'http') this.#polls.ended(id);
   }
 
-  /** Something from this member arrived over this lung. @param rttMs null where none was measured */
+  /**
+   * Records that a message from this peer has arrived over this lung.
+   *
+   * @param rttMs The round-trip time, or null if none was measured.
+   */
   heard(id: NodeId, lung: LungName, rttMs: number | null = null): void {
-    const { now, wallMs } = this.#modules.step;
+    const { now, wallMs } = this.#dependencies.step;
     this.meet(id);
     this.#peers.heard(id, now);
     this.members.heard(id, wallMs);
-    // A connection that is not a link (yet, or any more) does not show that this lung carries data.
+
+    // A P2P message may arrive before its link is reported as up, or after the link was closed. Such a message does not
+    // prove that the lung can carry data.
     if (lung === 'p2p' && !this.#peers.isUp(id, 'p2p')) return;
-    this.#changed(this.#detector.heard(id, lung, now, rttMs));
+
+    const transition = this.#detector.heard(id, lung, now, rttMs);
+    this.#applyHealthTransition(transition);
     if (lung === 'http') this.#polls.heard(id);
   }
 
-  /** Notes from a heartbeat or a poll's answer how often the sender beats, and whether to watch it. */
-  onPace(id: NodeId, lung: LungName, { isWatching, isResting, root }: Beacon): void {
-    this.#watch.onRoot(id, root);
-    if (isWatching) this.#watch.answerTo(id);
-    if (lung === 'p2p') this.#detector.setResting(id, isResting);
+  /** Handles the beacon (the peer's summary of its state) from a heartbeat or from the response to a poll. */
+  onPace(id: NodeId, lung: LungName, beacon: Beacon): void {
+    this.#neighbourSelector.onRoot(id, beacon.root);
+    if (beacon.isWatching) this.#neighbourSelector.answerTo(id);
+
+    if (lung === 'p2p') this.#detector.setResting(id, beacon.isResting);
     else this.#polls.ended(id);
   }
 
-  /** A member has changed its zone. */
+  /** Causes the active view and the neighbours to be chosen again, because a member's zone has changed. */
   zoneChanged(): void {
     this.view.invalidate();
-    this.#watch.invalidate();
+    this.#neighbourSelector.invalidate();
   }
 
-  /** The member left a request unanswered. */
+  /** Monitors the peer closely for a while, if a request to it failed over P2P or the peer is in another zone. */
   doubt(id: NodeId, lung: LungName): void {
-    if (lung === 'p2p' || this.#watch.isFar(id)) this.#watch.doubt(id);
+    if (lung === 'p2p' || this.#neighbourSelector.isFar(id)) this.#neighbourSelector.doubt(id);
   }
 
-  /** The timer of this member's next poll fired. */
+  /** Polls the peer. This is called when the peer's poll timer fires. */
   poll(id: NodeId): void {
     this.#polls.poll(id);
   }
 
-  /** Neighbours hear from us with every heartbeat, all others in turn. */
+  /** Sends a heartbeat to every neighbour, and to the next non-neighbour in the rotation. */
   beatAll(): void {
-    for (const id of this.#peers.ids()) if (this.#detector.isWatched(id)) this.#beat(id);
-    const nonNeighbour = this.#watch.nextNonNeighbour();
-    if (nonNeighbour !== null) this.#beat(nonNeighbour);
+    for (const id of this.#peers.ids()) {
+      if (this.#detector.isWatched(id)) this.#sendHeartbeat(id);
+    }
+
+    const nonNeighbour = this.#neighbourSelector.nextNonNeighbour();
+    if (nonNeighbour !== null) this.#sendHeartbeat(nonNeighbour);
   }
 
   /**
-   * If something happened in this step, schedules a tick soon and returns heartbeats to their usual pace. With more
-   * members than a node watches, new records alone do not speed up heartbeats: each member would speed up all others.
-   *
-   * @param isNews records were added or removed
+   * Wakes the node from idleness if records have changed or a tick was requested. Waking schedules a tick soon, and
+   * returns the heartbeats to their normal interval. This must be called at the end of every step of the core.
    */
-  respond(isNews: boolean): void {
-    if (!this.cadence.isTickRequested && isNews && this.#hasNonNeighbours) return this.cadence.lookSoon();
-    if ((isNews || this.cadence.isTickRequested) && this.cadence.wake()) this.beatAll();
+  respond(hasRecordChanges: boolean): void {
+    const { isTickRequested } = this.cadence;
+    if (!hasRecordChanges && !isTickRequested) return;
+
+    // In a cluster with more peers than neighbours, changed records alone do not shorten the heartbeat interval.
+    // Otherwise each member's writes would speed up the heartbeats of all other members.
+    if (!isTickRequested && this.#hasNonNeighbours) {
+      this.cadence.lookSoon();
+      return;
+    }
+
+    const hasIntervalChanged = this.cadence.wake();
+    if (hasIntervalChanged) this.beatAll();
   }
 
   /**
-   * A member's root differs from ours. With more members than a node watches, that is normal until the member's next
-   * slow heartbeat.
-   *
-   * @param unlikeMs for how long
+   * Requests a tick because a peer's Merkle root has differed from this node's root for `divergenceMs`. In a cluster
+   * with more peers than neighbours, a short divergence is ignored. It is normal there until the peer's next heartbeat,
+   * which comes at the longer interval.
    */
-  onDifferentRoot(unlikeMs: number): void {
-    if (!this.#hasNonNeighbours || unlikeMs > 2 * this.#options.restBeatMs) this.cadence.requestTick();
+  onDifferentRoot(divergenceMs: number): void {
+    const isExpectedDivergence = this.#hasNonNeighbours && divergenceMs <= 2 * this.#options.restBeatMs;
+    if (!isExpectedDivergence) this.cadence.requestTick();
   }
 
-  /** Whether this author's records may reach us only because we poll: it is out of reach, or nobody pushes to us. */
+  /**
+   * Returns whether polling may be the only way for this node to get the author's new records. That is the case if not
+   * every peer is a neighbour, if no records have recently arrived without polling, or if the author is unreachable.
+   */
   dependsOnPolls(author: NodeId): boolean {
-    return this.#hasNonNeighbours || !this.#modules.isFed() || !this.reach.mayAnswer(author);
+    return this.#hasNonNeighbours || !this.#dependencies.isFed() || !this.reach.mayAnswer(author);
   }
 
-  get #hasNonNeighbours(): boolean {
-    return this.#watch.nonNeighbourCount > 0 || this.view.active !== null;
-  }
-
-  /** Warm polls that are due soon go with this heartbeat, if the node rests. */
+  /** If the node is idle, sends the keep-alive polls that are due soon, so that they need no wake-up of their own. */
   pollTogether(): void {
     if (this.cadence.isResting) this.#polls.pollTogether(this.cadence.beatMs);
   }
 
-  /** Checks every member's silence, and updates the set of neighbours. */
+  /** Updates the active view and the neighbours, and then checks all peers for timeouts. This runs in every tick. */
   sweep(): void {
-    this.#followView();
-    for (const id of this.#watch.look()) {
-      if (this.#detector.isWatched(id)) this.#beat(id);
-      this.#serve(id);
+    this.#applyActiveView();
+
+    const changedPeers = this.#neighbourSelector.look();
+    for (const id of changedPeers) {
+      if (this.#detector.isWatched(id)) this.#sendHeartbeat(id);
+      this.#updateServingLung(id);
     }
+
+    // Each non-neighbour has one turn per round of the rotation, so it may be silent for longer than a neighbour.
     const { nonNeighbourTurns, restBeatMs } = this.#options;
     this.#detector.setNonNeighbourGrace({
-      p2p: nonNeighbourTurns * this.#watch.nonNeighbourCount * restBeatMs,
+      p2p: nonNeighbourTurns * this.#neighbourSelector.nonNeighbourCount * restBeatMs,
       http: nonNeighbourTurns * this.#polls.nonNeighbourPollMs,
     });
-    for (const transition of this.#detector.sweep()) this.#changed(transition);
+
+    for (const transition of this.#detector.sweep()) this.#applyHealthTransition(transition);
   }
 
-  /** Looks after one member's links and polls. @returns false: it is gone, and forgotten */
+  /**
+   * Resets the peer's P2P connection if it carries no messages, repeats a lost poll, and forgets the peer if it has no
+   * link and has been silent for too long.
+   *
+   * @returns False if the peer was forgotten.
+   */
   lookAt(id: NodeId): boolean {
-    const { step } = this.#modules;
-    if (this.#detector.isMute(id, step.now)) this.#reset(id);
+    const { step } = this.#dependencies;
+    if (this.#detector.isMute(id, step.now)) this.#resetP2pLink(id);
     this.#polls.replaceLost(id);
-    // A lung does not report a member twice, so a member that still has a link must not be forgotten. The view
-    // remembers the URL of a guest.
-    const isGuest = this.#watch.isGuest(id);
-    const isLinked = this.#peers.isUp(id, 'p2p') || (!isGuest && this.#peers.isUp(id, 'http'));
-    const limitMs = isGuest ? step.scaledMs(this.#options.guestMs) : this.#options.forgetMs;
-    if (isLinked || this.#peers.silentMs(id, step.now) <= limitMs) return true;
-    this.#forget(id);
+
+    // A lung reports each link only once, so a peer that still has a link must not be forgotten. The HTTP link of a
+    // temporary contact is an exception, because the view remembers that the URL is known.
+    const isTemporaryContact = this.#neighbourSelector.isGuest(id);
+    const hasLinkToKeep =
+      this.#peers.isUp(id, 'p2p') || (!isTemporaryContact && this.#peers.isUp(id, 'http'));
+    if (hasLinkToKeep) return true;
+
+    const maxSilentMs = isTemporaryContact ? step.scaledMs(this.#options.guestMs) : this.#options.forgetMs;
+    if (this.#peers.silentMs(id, step.now) <= maxSilentMs) return true;
+
+    this.#forgetPeer(id);
     return false;
   }
 
   /**
-   * Declares the P2P links of all non-neighbours dead. No neighbour is heard over P2P, so our own lung is probably cut.
+   * Marks the P2P links of all non-neighbours as dead. This is called when P2P reaches no neighbour any more, which
+   * suggests that this node's own P2P lung is cut off.
    */
   giveUpNonNeighbours(reason: string): void {
-    for (const id of this.#peers.ids())
-      if (!this.#detector.isWatched(id) && this.#peers.isUp(id, 'p2p'))
-        this.#changed(this.#detector.lost(id, 'p2p', reason));
+    for (const id of this.#peers.ids()) {
+      const isLinkedNonNeighbour = !this.#detector.isWatched(id) && this.#peers.isUp(id, 'p2p');
+      if (isLinkedNonNeighbour) this.#markLinkDead(id, 'p2p', reason);
+    }
   }
 
-  /** The mode changed: other lungs may serve the members now. */
+  /** Decides again which lung serves each peer. This is called when the mode (the lung that carries data) changes. */
   serveAll(): void {
-    for (const id of this.#peers.ids()) this.#serve(id);
+    for (const id of this.#peers.ids()) this.#updateServingLung(id);
   }
 
-  /** Polls every member over HTTP now, although gossip may reach the member and its next poll is not due. */
+  /** Polls every peer that has no poll in flight now, even if gossip reaches the peer and no poll is due. */
   pollAll(): void {
-    for (const id of this.#peers.ids()) if (!this.#polls.isUnderWay(id)) this.#polls.poll(id, false);
+    for (const id of this.#peers.ids()) {
+      if (!this.#polls.isUnderWay(id)) this.#polls.poll(id, { allowLongPoll: false });
+    }
   }
 
-  /** Ends every connection to an outsider, and forgets it. @returns whether it had an HTTP link */
+  /**
+   * Closes all connections to a node that is not a member, and forgets that node.
+   *
+   * @returns Whether the node had an HTTP link.
+   */
   expel(id: NodeId): boolean {
-    const { step } = this.#modules;
-    const isHttpUp = this.#peers.isUp(id, 'http');
+    const hadHttpLink = this.#peers.isUp(id, 'http');
     this.#peers.down(id, 'http');
     this.view.setUrl(id, false);
-    for (const lung of ['p2p', 'http'] as const) this.#changed(this.#detector.lost(id, lung, 'not_admitted'));
-    if (this.#peers.isUp(id, 'p2p')) this.#reset(id);
-    if (isHttpUp) step.output({ type: 'reset', peer: id, lung: 'http' });
-    this.#forget(id);
-    return isHttpUp;
+
+    for (const lung of ['p2p', 'http'] as const) this.#markLinkDead(id, lung, 'not_admitted');
+
+    if (this.#peers.isUp(id, 'p2p')) this.#resetP2pLink(id);
+    if (hadHttpLink) this.#dependencies.step.output({ type: 'reset', peer: id, lung: 'http' });
+
+    this.#forgetPeer(id);
+    return hadHttpLink;
   }
 
-  /** Keeps contact with the members of the active view, and tells the P2P lung when they change. */
-  #followView(): void {
+  get #hasNonNeighbours(): boolean {
+    return this.#neighbourSelector.nonNeighbourCount > 0 || this.view.active !== null;
+  }
+
+  /** Long polls may be less frequent while the new records of all peers arrive without polling. */
+  #getExtraLongPollPauseMs(): number {
+    const isPollingNeeded = [...this.#peers.ids()].some((id) => this.dependsOnPolls(id));
+    return isPollingNeeded ? 0 : this.#options.pushedDelayMs;
+  }
+
+  /** Updates the active view, reports a change to the P2P lung, and makes contact with the members of the view. */
+  #applyActiveView(): void {
     const { view } = this;
-    const hasChanged = view.look();
-    if (hasChanged) {
-      this.#modules.step.output({ type: 'view', peers: view.active && [...view.active] });
-      this.#watch.invalidate();
+    const hasViewChanged = view.look();
+    if (hasViewChanged) {
+      const activePeers = view.active === null ? null : [...view.active];
+      this.#dependencies.step.output({ type: 'view', peers: activePeers });
+      this.#neighbourSelector.invalidate();
     }
-    for (const id of view.active ?? (hasChanged ? view.urls : [])) if (!this.#peers.has(id)) this.#greet(id);
-    const visited = view.nextVisit();
-    if (visited !== null && !this.#peers.has(visited)) this.#greet(visited);
+
+    if (view.active !== null) {
+      for (const id of view.active) this.#contactIfUnknown(id);
+    } else if (hasViewChanged) {
+      // The cluster has become small again, so this node needs contact with all members.
+      for (const id of view.urls) this.#contactIfUnknown(id);
+    }
+
+    const spotCheckTarget = view.nextVisit();
+    if (spotCheckTarget !== null) this.#contactIfUnknown(spotCheckTarget);
   }
 
-  #greet(id: NodeId): void {
+  #contactIfUnknown(id: NodeId): void {
+    if (this.#peers.has(id)) return;
+
     this.invite(id);
     this.#polls.poll(id);
   }
 
-  #forget(id: NodeId): void {
-    this.#detector.forget(id);
-    this.#watch.invalidate();
-    this.#polls.forget(id);
-    this.#modules.listeners.forgot(id);
+  #addPeer(id: NodeId): void {
+    const { step, listeners } = this.#dependencies;
+    this.#peers.meet(id, step.now);
+    if (this.view.urls.has(id)) this.#peers.up(id, 'http', step.now);
+    this.#neighbourSelector.meet(id);
+    listeners.met(id);
+    this.#detector.setEager(id, this.reach.isAssisted(id));
+
+    const peerToEvict = this.#peers.surplus;
+    if (peerToEvict !== null) this.#forgetPeer(peerToEvict);
   }
 
-  /** The one place where a change of health has consequences. */
-  #changed(transition: Transition | null): void {
+  #forgetPeer(id: NodeId): void {
+    // The detector also removes the peer from the peer table.
+    this.#detector.forget(id);
+    this.#neighbourSelector.invalidate();
+    this.#polls.forget(id);
+    this.#dependencies.listeners.forgot(id);
+  }
+
+  #markLinkDead(id: NodeId, lung: LungName, reason: string): void {
+    const transition = this.#detector.lost(id, lung, reason);
+    this.#applyHealthTransition(transition);
+  }
+
+  /** Applies all consequences of a change of a peer's health. A transition of null means that nothing has changed. */
+  #applyHealthTransition(transition: Transition | null): void {
     if (transition === null) return;
     const { peer: id, lung, to } = transition;
-    const { step, listeners } = this.#modules;
-    const isGuest = this.#watch.isGuest(id);
-    if (!isGuest) {
+    const { step, listeners } = this.#dependencies;
+
+    const isTemporaryContact = this.#neighbourSelector.isGuest(id);
+    if (!isTemporaryContact) {
       step.emit({ type: 'peer', ...transition });
-      this.#watch.invalidate();
+      this.#neighbourSelector.invalidate();
       this.cadence.requestTick();
     }
-    if (lung === 'p2p' && to === 'dead' && this.#peers.isUp(id, 'p2p')) this.#reset(id);
-    // Its HTTP was last polled minutes ago, and `w=zones` must know whether its zone can still be reached.
-    if (lung === 'p2p' && to === 'dead' && !isGuest && this.#watch.isFar(id)) this.#watch.doubt(id);
+
+    if (lung === 'p2p' && to === 'dead') {
+      if (this.#peers.isUp(id, 'p2p')) this.#resetP2pLink(id);
+
+      // A peer in another zone may have been polled minutes ago. It is monitored closely now, because a write that
+      // requires several zones must know whether the peer's zone is still reachable.
+      if (!isTemporaryContact && this.#neighbourSelector.isFar(id)) this.#neighbourSelector.doubt(id);
+    }
+
     listeners.changed(transition);
-    if (lung === 'p2p') this.#serve(id);
+    if (lung === 'p2p') this.#updateServingLung(id);
     else listeners.consider(id);
   }
 
-  /** The lung that serves this member may have changed: adjusts the poll rate, and considers a session. */
-  #serve(id: NodeId): void {
-    const { listeners } = this.#modules;
-    const isAssisted = this.reach.isAssisted(id);
-    this.#detector.setEager(id, isAssisted);
-    if (!isAssisted) listeners.unassisted(id);
-    // A running poll is enough. A new one is a short poll, because we first need to know whether the member answers.
-    if (this.#peers.isUp(id, 'http') && !this.#polls.isUnderWay(id)) {
-      if (isAssisted) this.#polls.poll(id, false);
+  /** Checks whether HTTP must carry this peer's data, and adjusts the peer's polls accordingly. */
+  #updateServingLung(id: NodeId): void {
+    const { listeners } = this.#dependencies;
+    const isServedByHttp = this.reach.isAssisted(id);
+    this.#detector.setEager(id, isServedByHttp);
+    if (!isServedByHttp) listeners.unassisted(id);
+
+    const needsNewPoll = this.#peers.isUp(id, 'http') && !this.#polls.isUnderWay(id);
+    if (needsNewPoll) {
+      // The first poll is not a long poll, because this node must quickly learn whether the peer responds at all.
+      if (isServedByHttp) this.#polls.poll(id, { allowLongPoll: false });
       else this.#polls.plan(id);
     }
+
     listeners.consider(id);
   }
 
-  #beat(id: NodeId): void {
+  #sendHeartbeat(id: NodeId): void {
     if (!this.#peers.isUp(id, 'p2p')) return;
-    const { step, beaconFor } = this.#modules;
-    const isResting = this.cadence.isSlow;
-    const isWatching = this.#watch.isWatching(id);
-    const beacon = { ...beaconFor(id), wallMs: step.wallMs, isResting, isWatching };
-    step.output({
-      type: 'beat',
-      peer: id,
-      beacon: this.view.isLazyWith(id) ? { ...beacon, isLazy: true } : beacon,
-    });
+    const { step, beaconFor } = this.#dependencies;
+
+    const baseBeacon = {
+      ...beaconFor(id),
+      wallMs: step.wallMs,
+      isResting: this.cadence.isSlow,
+      isWatching: this.#neighbourSelector.isWatching(id),
+    };
+    // The flag `isLazy` means that the peer need not forward gossip to this node.
+    const beacon = this.view.isLazyWith(id) ? { ...baseBeacon, isLazy: true } : baseBeacon;
+    step.output({ type: 'beat', peer: id, beacon });
   }
 
-  #reset(id: NodeId): void {
+  #resetP2pLink(id: NodeId): void {
     this.#peers.down(id, 'p2p');
     this.view.invalidate();
-    this.#modules.step.output({ type: 'reset', peer: id, lung: 'p2p' });
+    this.#dependencies.step.output({ type: 'reset', peer: id, lung: 'p2p' });
   }
 }

@@ -1,12 +1,20 @@
 /**
- * Turns evidence into health: for each (peer, lung) `unknown → alive → suspect → dead`, by what was heard and when.
+ * The failure detector. It marks each peer as `unknown`, `alive`, `suspect` or `dead`, depending on when the last
+ * message from that peer arrived. It does so separately for each lung, which is one of the node's two transports: P2P
+ * with its heartbeats, and HTTP with its polls.
  *
- * It is the only module that judges silence on a link. Others ask it: which lung serves a member (reach.ts), which
- * connection to reset (contact.ts), and whom to accuse in a large cluster (members/suspicions.ts).
+ * This is the only code that evaluates silence on a link. Its results decide which lung serves a peer
+ * (reachability.ts), which connection is reset (contact.ts), and which member is reported as down in a large cluster
+ * (members/suspicions.ts).
  *
- * Silence is measured on the clock of local-health.ts, so our own slowness never makes a peer suspect.
+ * The timeouts depend on the kind of peer. A neighbour sends every heartbeat to this node, whereas other peers send
+ * heartbeats only occasionally. A peer is "served by HTTP" if P2P gossip does not reach it. Such a peer is polled
+ * continuously with long polls, whereas other peers get only occasional keep-alive polls.
  *
- * @see Hayashibara et al. 2004 for accrual detectors, which fixed heartbeat intervals do not need
+ * Silence is measured on the scaled clock of local-health.ts, which runs slower while this node is overloaded. This
+ * node's own slowness therefore never makes a peer suspect.
+ *
+ * @see Hayashibara et al. 2004 for accrual failure detectors, which are not needed with fixed heartbeat intervals
  */
 import { always, sometimes } from '../assertions.ts';
 import type { LinkState, LungName } from '../events.ts';
@@ -21,6 +29,7 @@ import {
 } from './options.ts';
 import type { Link, Peer, Peers } from './peers.ts';
 
+/** A change of a peer's health on one lung. */
 export interface Transition {
   readonly peer: NodeId;
   readonly lung: LungName;
@@ -29,314 +38,375 @@ export interface Transition {
   readonly reason: string;
 }
 
-/** The verdict on one peer over one lung. `rttMs` is null until a round trip was measured. */
+/** The health of one peer on one lung. */
 export interface LinkHealth {
   readonly state: LinkState;
-  /** caller's time of the last evidence, ms; null when never heard */
+  /** When the last message arrived, in ms on the monotonic clock, or null if no message has ever arrived. */
   readonly heardAt: number | null;
+  /** The latest round-trip time, or null if none has been measured. */
   readonly rttMs: number | null;
 }
 
-/** How much longer than a neighbour another member may be silent, in ms. */
+/** For each lung, how many ms longer than a neighbour a non-neighbour may be silent. */
 export interface NonNeighbourGrace {
   readonly p2p: number;
   readonly http: number;
 }
 
-/** The detector's own options, and the pace of the heartbeats that it expects. */
-type Options = DetectorOptions & Pick<ContactOptions, 'beatMs' | 'restBeatMs' | 'overdueBeats' | 'muteBeats'>;
+/** The detector's own options, together with the options that describe the expected heartbeats. */
+type FailureDetectorOptions = DetectorOptions &
+  Pick<ContactOptions, 'beatMs' | 'restBeatMs' | 'overdueBeats' | 'muteBeats'>;
 
 const LUNGS = ['p2p', 'http'] as const;
-const NEVER: LinkHealth = { state: 'unknown', heardAt: null, rttMs: null };
+const UNKNOWN_HEALTH: LinkHealth = { state: 'unknown', heardAt: null, rttMs: null };
 
-/** Judges each (peer, lung) as alive, suspect or dead. Methods return the transitions; times are ms. */
+/** Callers only need to know whether a lung reaches no peer, one peer or several peers. */
+const MAX_REACHED_COUNT = 2;
+
+/**
+ * Decides whether each peer is alive, suspect or dead on each lung. The methods that record an event return the
+ * resulting transition, or null if the health has not changed. The parameter `now` is in ms on the monotonic clock.
+ */
 export class FailureDetector {
-  readonly #options: Options;
+  readonly #options: FailureDetectorOptions;
   readonly #peers: Peers;
-  readonly #local: LocalHealth;
-  readonly #reached: Record<LungName, number> = { p2p: 0, http: 0 };
-  #linkCount = 0;
-  /** some member is or was not a neighbour, so `reached` must look at the age of evidence as well */
-  #hasNonNeighbours = false;
-  #grace: NonNeighbourGrace = { p2p: 0, http: 0 };
+  readonly #localHealth: LocalHealth;
+  /** For each lung, the number of peers for which `countsAsReached` is true. */
+  readonly #reachedCounts: Record<LungName, number> = { p2p: 0, http: 0 };
+  #createdLinkCount = 0;
+  /** Whether any peer has ever been a non-neighbour. `#reachedCounts` may then include peers with old evidence. */
+  #hasHadNonNeighbours = false;
+  #nonNeighbourGraceMs: NonNeighbourGrace = { p2p: 0, http: 0 };
 
-  /** @param peers evidence about a peer that is not in this table is ignored */
-  constructor(peers: Peers, local: LocalHealth, options: Options) {
-    this.#local = local;
+  /** @param peers The table of peers. Events about a peer that is not in this table are ignored. */
+  constructor(peers: Peers, localHealth: LocalHealth, options: FailureDetectorOptions) {
+    this.#localHealth = localHealth;
     this.#peers = peers;
     // mutation point: suspicion-time
     this.#options = options;
   }
 
-  /** Something from this peer arrived over this lung. */
+  /**
+   * Records that a message from this peer has arrived over this lung.
+   *
+   * @param rttMs The round-trip time, or null if none was measured.
+   */
   heard(id: NodeId, lung: LungName, now: number, rttMs: number | null): Transition | null {
     const peer = this.#peers.get(id);
     if (peer === undefined) return null;
-    const link = this.#link(peer, lung);
+
+    const link = this.#getOrCreateLink(peer, lung);
     link.heardAt = now;
-    link.heardScaledMs = this.#local.scaledNow;
+    link.heardScaledMs = this.#localHealth.scaledNow;
     link.failures = 0;
     link.dueScaledMs = null;
+
     if (rttMs !== null) {
       link.rttMs = rttMs;
-      if (lung === 'http') link.recentRttMs = [...link.recentRttMs.slice(1 - ROUND_TRIPS_KEPT), rttMs];
+      if (lung === 'http') link.recentRttMs = [...link.recentRttMs, rttMs].slice(-ROUND_TRIPS_KEPT);
     }
-    return this.#move(peer, lung, link, 'alive', 'heard');
+
+    return this.#setState(peer, lung, link, 'alive', 'heard');
   }
 
   /**
-   * Notes an HTTP request to this peer; anything heard from the peer counts as the answer.
+   * Records that an HTTP poll was sent to this peer, and sets a deadline for the response unless an earlier deadline is
+   * pending. Any HTTP message from the peer counts as the response. A peer that is served by HTTP becomes suspect when
+   * the deadline passes.
    *
-   * A peer that gossip does not reach becomes suspect if it stays silent for as long as a P2P link stays suspect: so a
-   * peer that is cut off on both lungs is given up on both at the same moment. A distant peer gets three round trips if
-   * those are longer. The shortest of the recent ones counts, because a longer one may have waited for a disk or a lost
-   * packet.
-   *
-   * @param heldMs how long the peer may hold the answer
+   * @param longPollWaitMs How long the peer is allowed to delay its response.
    */
-  asked(id: NodeId, heldMs: number): void {
+  asked(id: NodeId, longPollWaitMs: number): void {
     const peer = this.#peers.get(id);
     if (peer === undefined) return;
-    const link = this.#link(peer, 'http');
-    const leastMs = this.#options.suspicionMs - this.#suspectMs(peer);
-    const [first = 0, ...others] = link.recentRttMs;
-    const answerMs = Math.max(leastMs, ROUND_TRIPS_FOR_AN_ANSWER * Math.min(first, ...others));
-    link.dueScaledMs ??= this.#local.scaledNow + heldMs + answerMs;
+    const link = this.#getOrCreateLink(peer, 'http');
+
+    // A peer is polled as soon as its P2P link becomes suspect. The timeout equals the time from suspect to dead on
+    // P2P, so a peer that is cut off on both lungs stops counting as reached on both at the same moment.
+    const minTimeoutMs = this.#options.suspicionMs - this.#getP2pSuspectMs(peer);
+
+    // A distant peer gets a multiple of its round-trip time, if that is longer. The shortest recent round trip is used,
+    // because a longer round trip may have waited for a disk or for a lost packet.
+    const shortestRttMs = link.recentRttMs.length === 0 ? 0 : Math.min(...link.recentRttMs);
+    const timeoutMs = Math.max(minTimeoutMs, ROUND_TRIPS_FOR_AN_ANSWER * shortestRttMs);
+
+    link.dueScaledMs ??= this.#localHealth.scaledNow + longPollWaitMs + timeoutMs;
   }
 
-  /** A poll of this peer failed. One failure proves little and changes nothing; two in a row make the link dead. */
+  /** Records a failed poll. A single failure proves little, but two consecutive failures make the link dead. */
   failed(id: NodeId, lung: LungName, reason: string): Transition | null {
     const peer = this.#peers.get(id);
     if (peer === undefined) return null;
-    const link = this.#link(peer, lung);
+
+    const link = this.#getOrCreateLink(peer, lung);
     link.failures += 1;
-    return link.failures >= FAILURES_TO_DEAD ? this.#move(peer, lung, link, 'dead', reason) : null;
+    if (link.failures < FAILURES_TO_DEAD) return null;
+    return this.#setState(peer, lung, link, 'dead', reason);
   }
 
-  /** Polls that failed since the last evidence. */
+  /** Returns the number of polls that have failed since the last message from this peer on this lung. */
   failures(id: NodeId, lung: LungName): number {
     return this.#peers.get(id)?.links[lung]?.failures ?? 0;
   }
 
-  /** The transport reports that the connection is gone (closed, reset, aborted). */
+  /** Marks the link as dead, for example because its connection was closed, reset or aborted. */
   lost(id: NodeId, lung: LungName, reason: string): Transition | null {
     const peer = this.#peers.get(id);
-    const link = peer?.links[lung];
-    return peer && link ? this.#move(peer, lung, link, 'dead', reason) : null;
-  }
+    if (peer === undefined) return null;
 
-  /** Ages the evidence. @returns every change, P2P first, and the oldest link first */
-  sweep(): readonly Transition[] {
-    return LUNGS.flatMap((lung) => {
-      const changes: { readonly number: number; readonly change: Transition }[] = [];
-      for (const peer of this.#peers.all()) {
-        const link = peer.links[lung];
-        if (link === null || !isJudged(link)) continue;
-        const silentMs = this.#silentMs(link);
-        const aged = this.#judge(peer, lung, link, silentMs);
-        if (aged === link.state) continue;
-        const change = this.#move(peer, lung, link, aged, `silent_${Math.round(silentMs)}ms`);
-        if (change !== null) changes.push({ number: link.number, change });
-      }
-      return changes.sort((a, b) => a.number - b.number).map(({ change }) => change);
-    });
-  }
-
-  /** In how many ms the next link becomes suspect or dead if nothing more is heard. */
-  get nextDoubtMs(): number {
-    let nextMs = Infinity;
-    for (const peer of this.#peers.all()) {
-      const { p2p, http } = peer.links;
-      if (p2p !== null && isJudged(p2p)) nextMs = Math.min(nextMs, this.#doubtMs(peer, 'p2p', p2p));
-      if (http !== null && isJudged(http)) nextMs = Math.min(nextMs, this.#doubtMs(peer, 'http', http));
-    }
-    return nextMs * this.#local.dilation;
-  }
-
-  /** Whether this peer's HTTP evidence must be fresh because gossip does not reach it. */
-  setEager(id: NodeId, isEager: boolean): void {
-    const peer = this.#peers.get(id);
-    if (peer !== undefined) peer.isEager = isEager;
+    const link = peer.links[lung];
+    if (link === null) return null;
+    return this.#setState(peer, lung, link, 'dead', reason);
   }
 
   /**
-   * Whether this peer is a neighbour, heard with every heartbeat, or one of the others, heard now and then. The silence
-   * of a new neighbour counts from now on.
+   * Updates the state of all links according to their silence.
+   *
+   * @returns All transitions. Those of P2P come first, and the transitions of each lung begin with the oldest link.
    */
-  setWatched(id: NodeId, isWatched: boolean): void {
-    const peer = this.#peers.get(id);
-    if (peer === undefined || peer.isWatched === isWatched) return;
-    peer.isWatched = isWatched;
-    if (!isWatched) this.#hasNonNeighbours = true;
-    else
-      for (const link of Object.values(peer.links))
-        if (link !== null) link.judgedFromMs = this.#local.scaledNow;
+  sweep(): readonly Transition[] {
+    return LUNGS.flatMap((lung) => this.#checkLungTimeouts(lung));
   }
 
-  /** Whether this peer is a neighbour: true until `setWatched` says otherwise. */
+  /** The real time until the next link becomes suspect or dead if no more messages arrive. It may be Infinity. */
+  get nextDoubtMs(): number {
+    let shortestScaledMs = Infinity;
+    for (const peer of this.#peers.all()) {
+      for (const lung of LUNGS) {
+        const link = peer.links[lung];
+        if (link === null || !isAliveOrSuspect(link)) continue;
+        shortestScaledMs = Math.min(shortestScaledMs, this.#getScaledMsUntilTimeout(peer, lung, link));
+      }
+    }
+    return shortestScaledMs * this.#localHealth.dilation;
+  }
+
+  /** Sets whether HTTP carries this peer's data. If it does, the peer's HTTP link has a short timeout. */
+  setEager(id: NodeId, isServedByHttp: boolean): void {
+    const peer = this.#peers.get(id);
+    if (peer !== undefined) peer.isEager = isServedByHttp;
+  }
+
+  /** Sets whether this peer is a neighbour. The silence of a new neighbour is measured from now on. */
+  setWatched(id: NodeId, isNeighbour: boolean): void {
+    const peer = this.#peers.get(id);
+    if (peer === undefined || peer.isWatched === isNeighbour) return;
+    peer.isWatched = isNeighbour;
+
+    if (!isNeighbour) {
+      this.#hasHadNonNeighbours = true;
+      return;
+    }
+
+    for (const link of Object.values(peer.links)) {
+      if (link !== null) link.judgedFromMs = this.#localHealth.scaledNow;
+    }
+  }
+
+  /** Returns whether this peer is a neighbour. Every peer is a neighbour until `setNeighbour` changes that. */
   isWatched(id: NodeId): boolean {
     return this.#peers.get(id)?.isWatched ?? true;
   }
 
-  /** Whether this peer says that it rests: its heartbeats are further apart. */
-  setResting(id: NodeId, isResting: boolean): void {
+  /** Sets whether this peer has reported that it sends heartbeats at the longer interval of an idle node. */
+  setResting(id: NodeId, isIdle: boolean): void {
     const peer = this.#peers.get(id);
-    if (peer !== undefined) peer.isResting = isResting;
+    if (peer !== undefined) peer.isResting = isIdle;
   }
 
-  setNonNeighbourGrace(grace: NonNeighbourGrace): void {
-    this.#grace = grace;
+  setNonNeighbourGrace(graceMs: NonNeighbourGrace): void {
+    this.#nonNeighbourGraceMs = graceMs;
   }
 
-  /** Stops counting this peer as reached, and deletes its entry from the table. */
+  /** Stops counting this peer as reached, and deletes its entry from the peer table. */
   forget(id: NodeId): void {
-    for (const lung of LUNGS) if (isReaching(lung, this.health(id, lung).state)) this.#reached[lung] -= 1;
+    for (const lung of LUNGS) {
+      const { state } = this.health(id, lung);
+      if (countsAsReached(lung, state)) this.#reachedCounts[lung] -= 1;
+    }
     this.#peers.forget(id);
   }
 
   health(id: NodeId, lung: LungName): LinkHealth {
-    return this.#peers.get(id)?.links[lung] ?? NEVER;
+    return this.#peers.get(id)?.links[lung] ?? UNKNOWN_HEALTH;
   }
 
-  /** Whether this member is alive or suspect on either lung. */
+  /** Returns whether this peer is alive or suspect on either lung. */
   isHeard(id: NodeId): boolean {
-    return LUNGS.some((lung) => isJudged(this.health(id, lung)));
+    return LUNGS.some((lung) => isAliveOrSuspect(this.health(id, lung)));
   }
 
-  /** Whether this neighbour's heartbeat is late, although it may not be suspect yet. @param now ms, monotonic */
+  /** Returns whether this peer is a neighbour whose heartbeat is late. The peer need not be suspect yet. */
   isOverdue(id: NodeId, now: number): boolean {
     if (!this.isWatched(id)) return false;
+
     const { heardAt } = this.health(id, 'p2p');
+    if (heardAt === null) return true;
+
     const { overdueBeats, restBeatMs, beatMs } = this.#options;
-    const intervalMs = this.#peers.get(id)?.isResting === true ? restBeatMs : beatMs;
-    return heardAt === null || now - heardAt > overdueBeats * intervalMs;
+    const isPeerIdle = this.#peers.get(id)?.isResting === true;
+    const heartbeatIntervalMs = isPeerIdle ? restBeatMs : beatMs;
+    return now - heardAt > overdueBeats * heartbeatIntervalMs;
   }
 
-  /**
-   * Whether this neighbour's P2P connection has been open for `muteBeats` without carrying any message.
-   *
-   * @param now ms, monotonic
-   */
+  /** Returns whether this peer is a neighbour whose P2P connection has been open for too long without any message. */
   isMute(id: NodeId, now: number): boolean {
-    if (!this.#peers.isUp(id, 'p2p') || !this.isWatched(id) || isJudged(this.health(id, 'p2p'))) return false;
-    return (
-      this.#peers.p2pAgeMs(id, now) > this.#options.muteBeats * this.#options.beatMs * this.#local.multiplier
-    );
+    if (!this.#peers.isUp(id, 'p2p') || !this.isWatched(id)) return false;
+    if (isAliveOrSuspect(this.health(id, 'p2p'))) return false;
+
+    const { muteBeats, beatMs } = this.#options;
+    const maxSilentMs = muteBeats * beatMs * this.#localHealth.multiplier;
+    return this.#peers.p2pAgeMs(id, now) > maxSilentMs;
+  }
+
+  /** Counts the peers from which messages have recently arrived over this lung. The result may be capped at 2. */
+  reached(lung: LungName): number {
+    // This method runs after every step. In the usual case, in which all peers are neighbours, it only reads a counter.
+    if (!this.#hasHadNonNeighbours) return this.#reachedCounts[lung];
+
+    let reachedCount = 0;
+    for (const peer of this.#peers.all()) {
+      if (this.#isRecentlyReached(peer, lung)) reachedCount += 1;
+      if (reachedCount === MAX_REACHED_COUNT) break;
+    }
+    return reachedCount;
   }
 
   /**
-   * How many members this lung reaches, by evidence; counting may stop at 2.
-   *
-   * A P2P suspect still counts, because it was heard within `suspicionMs`. An HTTP suspect does not: its evidence is
-   * older than held polls promise. Members that are not neighbours, or have just become neighbours, count over P2P
-   * while their evidence is as fresh as a neighbour's, and not over HTTP. This runs after every step, so the usual
-   * case, in which all members are neighbours, only reads a counter.
+   * Returns whether the link's state counts as reached and is based on a recent message. The state alone is not enough,
+   * because a non-neighbour, or a peer that has just become a neighbour, can be `alive` despite a long silence.
    */
-  reached(lung: LungName): number {
-    if (!this.#hasNonNeighbours) return this.#reached[lung];
-    let count = 0;
+  #isRecentlyReached(peer: Peer, lung: LungName): boolean {
+    const link = peer.links[lung];
+    if (link === null || !countsAsReached(lung, link.state)) return false;
+
+    const silentMs = this.#localHealth.scaledNow - link.heardScaledMs;
+    switch (lung) {
+      case 'p2p': {
+        const hasAlwaysBeenNeighbour = peer.isWatched && link.judgedFromMs === 0;
+        return hasAlwaysBeenNeighbour || silentMs < this.#options.suspicionMs;
+      }
+      case 'http': {
+        if (!peer.isWatched) return false;
+
+        // The long limit applies only while P2P reaches the peer. A new neighbour that P2P has not reached yet
+        // therefore needs a recent HTTP message.
+        const getsOnlyKeepAlivePolls = this.#isRecentlyReached(peer, 'p2p') && !peer.isEager;
+        const maxSilentMs = getsOnlyKeepAlivePolls ? this.#options.httpWarmMs : this.#options.httpFreshMs;
+        return silentMs < maxSilentMs;
+      }
+    }
+  }
+
+  #checkLungTimeouts(lung: LungName): readonly Transition[] {
+    const changes: { readonly link: Link; readonly transition: Transition }[] = [];
     for (const peer of this.#peers.all()) {
       const link = peer.links[lung];
-      if (link !== null && isReaching(lung, link.state) && this.#isFresh(peer, lung, link)) count += 1;
-      if (count === 2) break;
+      if (link === null || !isAliveOrSuspect(link)) continue;
+
+      const silentMs = this.#getSilentMs(link);
+      const newState = this.#computeStateAfterSilence(peer, lung, link, silentMs);
+      if (newState === link.state) continue;
+
+      const transition = this.#setState(peer, lung, link, newState, `silent_${Math.round(silentMs)}ms`);
+      if (transition !== null) changes.push({ link, transition });
     }
-    return count;
+
+    changes.sort((a, b) => a.link.number - b.link.number);
+    return changes.map(({ transition }) => transition);
   }
 
-  #isFresh(peer: Peer, lung: LungName, link: Link): boolean {
-    const silentMs = this.#local.scaledNow - link.heardScaledMs;
-    const { isWatched } = peer;
-    switch (lung) {
-      case 'p2p':
-        return (isWatched && link.judgedFromMs === 0) || silentMs < this.#options.suspicionMs;
-      case 'http':
-        if (!isWatched) return false;
-        return silentMs < (this.#isOnlyWarm(peer) ? this.#options.httpWarmMs : this.#options.httpFreshMs);
-    }
-  }
-
-  /**
-   * Whether gossip reaches this peer, so that HTTP is only kept warm. A new neighbour that gossip has not reached yet
-   * counts over HTTP only if it was heard there lately.
-   */
-  #isOnlyWarm(peer: Peer): boolean {
-    const link = peer.links.p2p;
-    const isReached = link !== null && isReaching('p2p', link.state) && this.#isFresh(peer, 'p2p', link);
-    return isReached && !peer.isEager;
-  }
-
-  #judge(peer: Peer, lung: LungName, link: Link, silentMs: number): LinkState {
-    const graceMs = peer.isWatched ? 0 : this.#grace[lung];
+  #computeStateAfterSilence(peer: Peer, lung: LungName, link: Link, silentMs: number): LinkState {
+    const graceMs = peer.isWatched ? 0 : this.#nonNeighbourGraceMs[lung];
     switch (lung) {
       case 'p2p':
         if (silentMs >= this.#options.suspicionMs + graceMs) return 'dead';
-        return silentMs >= this.#suspectMs(peer) + graceMs ? 'suspect' : 'alive';
+        if (silentMs >= this.#getP2pSuspectMs(peer) + graceMs) return 'suspect';
+        return 'alive';
       case 'http':
         if (silentMs >= this.#options.httpWarmMs + graceMs) return 'dead';
-        return peer.isEager && this.#isOpen(link, silentMs) ? 'suspect' : link.state;
+        if (peer.isEager && this.#isHttpResponseOverdue(link, silentMs)) return 'suspect';
+        return link.state;
     }
   }
 
-  #suspectMs(peer: Peer): number {
+  /** Returns the silence after which this peer's P2P link is suspect. */
+  #getP2pSuspectMs(peer: Peer): number {
     return peer.isResting ? this.#options.restingSuspectMs : this.#options.suspectMs;
   }
 
   /**
-   * How long until silence makes this link worse. Infinity where no message is expected soon: HTTP links that are only
-   * kept warm, and members that are not neighbours.
+   * Returns the time on the scaled clock until silence makes this link suspect or dead. The result is Infinity if no
+   * message is expected soon, as for non-neighbours and for HTTP links that get only keep-alive polls.
    */
-  #doubtMs(peer: Peer, lung: LungName, link: Link): number {
+  #getScaledMsUntilTimeout(peer: Peer, lung: LungName, link: Link): number {
     if (!peer.isWatched) return Infinity;
-    const suspectMs = this.#suspectMs(peer);
-    const silentMs = this.#silentMs(link);
-    if (lung === 'p2p') return (silentMs < suspectMs ? suspectMs : this.#options.suspicionMs) - silentMs;
-    if (!peer.isEager || link.state !== 'alive') return Infinity;
-    return (link.dueScaledMs ?? Infinity) - this.#local.scaledNow;
+
+    if (lung === 'p2p') {
+      const silentMs = this.#getSilentMs(link);
+      const suspectAfterMs = this.#getP2pSuspectMs(peer);
+      const nextLimitMs = silentMs < suspectAfterMs ? suspectAfterMs : this.#options.suspicionMs;
+      return nextLimitMs - silentMs;
+    }
+
+    if (!peer.isEager || link.state !== 'alive' || link.dueScaledMs === null) return Infinity;
+    return link.dueScaledMs - this.#localHealth.scaledNow;
   }
 
-  #silentMs({ heardScaledMs, judgedFromMs }: Link): number {
-    return this.#local.scaledNow - Math.max(heardScaledMs, judgedFromMs);
+  /** Returns the time on the scaled clock since the last message, or since the peer became a neighbour if later. */
+  #getSilentMs(link: Link): number {
+    return this.#localHealth.scaledNow - Math.max(link.heardScaledMs, link.judgedFromMs);
   }
 
-  /** Whether an answer over HTTP is overdue, or the silence is longer than held polls allow. */
-  #isOpen({ dueScaledMs }: Link, silentMs: number): boolean {
+  /** Returns whether a poll has missed its deadline, or the silence is longer than long polls can explain. */
+  #isHttpResponseOverdue(link: Link, silentMs: number): boolean {
     if (silentMs >= this.#options.httpFreshMs) return true;
-    return dueScaledMs !== null && this.#local.scaledNow >= dueScaledMs;
+    return link.dueScaledMs !== null && this.#localHealth.scaledNow >= link.dueScaledMs;
   }
 
-  #link(peer: Peer, lung: LungName): Link {
-    return (peer.links[lung] ??= {
-      number: this.#linkCount++,
+  #getOrCreateLink(peer: Peer, lung: LungName): Link {
+    const existingLink = peer.links[lung];
+    if (existingLink !== null) return existingLink;
+
+    const link: Link = {
+      number: this.#createdLinkCount,
       state: 'unknown',
       heardAt: null,
-      heardScaledMs: this.#local.scaledNow,
+      heardScaledMs: this.#localHealth.scaledNow,
       rttMs: null,
       recentRttMs: [],
       dueScaledMs: null,
       failures: 0,
       judgedFromMs: 0,
-    });
+    };
+    this.#createdLinkCount += 1;
+    peer.links[lung] = link;
+    return link;
   }
 
-  #move(peer: Peer, lung: LungName, link: Link, to: LinkState, reason: string): Transition | null {
-    if (link.state === to) return null;
-    const from = link.state;
-    link.state = to;
-    this.#reached[lung] += Number(isReaching(lung, to)) - Number(isReaching(lung, from));
-    always(this.#reached[lung] >= Number(isReaching(lung, to)), 'a lung counts every member that it reaches');
-    sometimes(from === 'suspect' && to === 'alive', 'a suspect is heard again');
-    return { peer: peer.id, lung, from, to, reason };
+  #setState(peer: Peer, lung: LungName, link: Link, newState: LinkState, reason: string): Transition | null {
+    const oldState = link.state;
+    if (oldState === newState) return null;
+    link.state = newState;
+
+    const oldContribution = countsAsReached(lung, oldState) ? 1 : 0;
+    const newContribution = countsAsReached(lung, newState) ? 1 : 0;
+    this.#reachedCounts[lung] += newContribution - oldContribution;
+    always(this.#reachedCounts[lung] >= newContribution, 'a lung counts every member that it reaches');
+
+    sometimes(oldState === 'suspect' && newState === 'alive', 'a suspect is heard again');
+    return { peer: peer.id, lung, from: oldState, to: newState, reason };
   }
 }
 
-function isJudged({ state }: LinkHealth): boolean {
+function isAliveOrSuspect({ state }: LinkHealth): boolean {
   return state === 'alive' || state === 'suspect';
 }
 
 /**
- * A P2P suspect still counts, it was heard within suspicionMs; an HTTP suspect does not, its evidence is older than the
- * window that eager polling promises.
+ * Returns whether a peer in this state counts as reached by the lung. A suspect P2P link still counts, because a
+ * message arrived within `suspicionMs`. A suspect HTTP link does not, because its response is already overdue.
  */
-function isReaching(lung: LungName, state: LinkState): boolean {
+function countsAsReached(lung: LungName, state: LinkState): boolean {
   return state === 'alive' || (lung === 'p2p' && state === 'suspect');
 }

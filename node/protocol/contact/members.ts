@@ -1,10 +1,15 @@
 /**
- * Every member ever met, and how long each has been silent. The store keeps it over restarts. `w=majority` and `w=all`
- * count members that were heard within the absence time; tombstones wait for those heard within the grace time.
+ * Remembers every known member of the cluster, and how long each member has been silent. The table is saved in the
+ * store, so it survives restarts.
  *
- * Silence counts only while this node runs, in steps of at most `AWAKE_STEP_MAX_MS`. So neither a wrong clock, nor a
- * night with everything switched off, nor a frozen process makes a member absent. Forgetting a member too late is safe;
- * forgetting it too early would let a minority answer as a majority (ADR 28).
+ * The table has two uses. A member "counts" towards the quorum of writes with `w=majority` or `w=all` until it has been
+ * silent for `absenceMs`. And the garbage collection of tombstones (the records of deletes) waits for a member until it
+ * has been silent for `graceMs`.
+ *
+ * Silence is measured in "running time", which advances only while this node runs, and by at most
+ * `MAX_RUNNING_TIME_PER_STEP_MS` per step. A wrong clock, a night with all machines switched off or a frozen process
+ * therefore cannot make a member absent. To stop counting a member too late is safe. To stop too early would let a
+ * minority act as a majority (ADR 28).
  */
 import { always, sometimes } from '../assertions.ts';
 import type { Counting, CountingReason } from '../events.ts';
@@ -12,298 +17,382 @@ import type { NodeId } from '../ids.ts';
 import type { AbsentMember } from '../read-view.ts';
 import { AWAKE_STEP_MAX_MS, MEMBERS_MAX, PERSIST_EVERY_MS, SWEEP_EVERY_MS } from './options.ts';
 
-/** A member in its stored form. */
+/** A member in the form in which it is stored. */
 export interface KnownMember {
   readonly id: NodeId;
-  /** how long it has been silent, ms of this node's waking time */
+  /** How long the member has been silent, in running time. */
   readonly silentMs: number;
-  /** when it was heard last, ms since the epoch by this node's clock, for display only; 0: not known */
+  /**
+   * When the member was last seen, in ms since the epoch by this node's clock. No timeout depends on this time. It is 0
+   * if this node has never seen the member.
+   */
   readonly heardAtMs: number;
 }
 
 export interface MembersOptions {
-  /** A member silent for longer does not count for `w=`, ms. */
+  /** A member that has been silent for longer than this does not count towards quorums. */
   readonly absenceMs: number;
-  /** The same for a member that announced its shutdown, ms. */
+  /** Replaces `absenceMs` for a member that has announced its shutdown. */
   readonly stoppedMs: number;
-  /** A member silent for longer does not delay the collection of tombstones, ms. */
+  /** A member that has been silent for longer than this does not delay the garbage collection of tombstones. */
   readonly graceMs: number;
-  /** `open`: every node met becomes a member; `key`: only admitted nodes do */
+  /** With `open`, every node that makes contact becomes a member. With `key`, only admitted nodes do. */
   readonly admission: 'key' | 'open';
 }
 
-interface Entry {
-  /** when it was heard last, in waking time; below 0: before the start */
-  heardAt: number;
-  heardAtMs: number;
-  counts: boolean;
-  /** its silence as last stored */
-  notedMs: number;
+/** If `absenceMs` is short, silence is still checked and stored at least this many times within that period. */
+const MIN_CHECKS_PER_ABSENCE_PERIOD = 16;
+const MIN_PERSISTS_PER_ABSENCE_PERIOD = 8;
+
+interface MemberEntry {
+  /** When the member was last seen, in running time. A negative value is a time before this process started. */
+  lastSeenRunningMs: number;
+  /** When the member was last seen, in ms since the epoch, or 0 if this node has never seen it. */
+  lastSeenWallMs: number;
+  isCounted: boolean;
+  /** The length of the member's silence when it was last stored. */
+  storedSilentMs: number;
 }
 
-/** The durable list of members, with the silence that decides whether each still counts. */
+/** The durable list of members, which excludes this node itself. */
 export class Members {
   readonly #options: MembersOptions;
-  readonly #entries = new Map<NodeId, Entry>();
-  #awakeMs = 0;
-  #advancedAt: number | null = null;
-  #counting = 0;
-  #sweptAt = 0;
-  #notedAt = 0;
-  #isDue = false;
-  #changes: Counting[] = [];
-  #stopped: ReadonlyMap<NodeId, unknown> = new Map();
+  readonly #entries = new Map<NodeId, MemberEntry>();
+  #countedMemberCount = 0;
+  /** The members that have announced their shutdown. Only the keys of the map are used. */
+  #stoppedMembers: ReadonlyMap<NodeId, unknown> = new Map();
+  /** Whether this node has reached a majority of the members since it started. */
   #hasSeenMajority = false;
+
+  /** The running time since this process started. */
+  #runningMs = 0;
+  /** The monotonic time at which the running time was last advanced, or null before the first step. */
+  #lastAdvancedAt: number | null = null;
+  #lastCheckRunningMs = 0;
+  #lastPersistCheckRunningMs = 0;
+
+  #needsPersisting = false;
+  #pendingCountChanges: Counting[] = [];
   #version = 0;
-  /** how often stored silences had to be updated */
-  #notes = 0;
+  /** Increases whenever the stored lengths of silence need to be updated. */
+  #silenceVersion = 0;
 
   constructor(options: MembersOptions) {
     this.#options = options;
   }
 
-  /** Once, before the first `advance`. */
-  load(known: Iterable<KnownMember>): void {
-    for (const { id, silentMs, heardAtMs } of known) {
+  /** Restores the stored members. This must be called once, before the first step. */
+  load(storedMembers: Iterable<KnownMember>): void {
+    for (const { id, silentMs, heardAtMs } of storedMembers) {
       if (this.#entries.has(id)) continue;
-      const counts = silentMs <= this.#options.absenceMs;
-      this.#entries.set(id, { heardAt: -silentMs, heardAtMs, counts, notedMs: silentMs });
-      this.#counting += Number(counts);
+
+      const isCounted = silentMs <= this.#options.absenceMs;
+      this.#entries.set(id, {
+        lastSeenRunningMs: -silentMs,
+        lastSeenWallMs: heardAtMs,
+        isCounted,
+        storedSilentMs: silentMs,
+      });
+      if (isCounted) this.#countedMemberCount += 1;
     }
   }
 
+  /** Advances the running time. This must be called at the start of every step of the core. */
   advance(monotonicMs: number): void {
-    const passedMs = monotonicMs - (this.#advancedAt ?? monotonicMs);
-    this.#awakeMs += Math.min(Math.max(0, passedMs), AWAKE_STEP_MAX_MS);
-    this.#advancedAt = monotonicMs;
+    const elapsedMs = monotonicMs - (this.#lastAdvancedAt ?? monotonicMs);
+    this.#runningMs += Math.min(Math.max(0, elapsedMs), AWAKE_STEP_MAX_MS);
+    this.#lastAdvancedAt = monotonicMs;
   }
 
+  /** Records that a message from this node has arrived. An unknown node becomes a member only if admission is open. */
   heard(id: NodeId, wallMs: number): void {
-    const known = this.#entries.get(id);
-    if (known === undefined) return this.#options.admission === 'open' ? this.#meet(id, wallMs) : undefined;
-    // Another member admitted it. Store that this node has now heard it too.
-    if (known.heardAtMs === 0 && wallMs > 0) this.#markChanged();
-    this.#endSilence(known);
-    known.heardAtMs = wallMs;
-    sometimes(!known.counts, 'an absent member returns');
-    if (!known.counts) this.#setCounts(id, known, 'met');
+    const entry = this.#entries.get(id);
+    if (entry === undefined) {
+      if (this.#options.admission === 'open') this.#addMember(id, wallMs);
+      return;
+    }
+
+    // This node may have known the member only from its admission by another member. The first contact must be stored.
+    const isFirstContact = entry.lastSeenWallMs === 0 && wallMs > 0;
+    if (isFirstContact) this.#markChanged();
+
+    this.#resetSilence(entry);
+    entry.lastSeenWallMs = wallMs;
+
+    sometimes(!entry.isCounted, 'an absent member returns');
+    if (!entry.isCounted) this.#changeCounting(id, entry, 'met');
   }
 
-  /** A new record signed by this member has arrived through others. */
+  /** Ends the member's silence, because a new record that the member signed has arrived through other nodes. */
   revive(id: NodeId): void {
-    const known = this.#entries.get(id);
-    if (known !== undefined) this.heard(id, known.heardAtMs);
+    const entry = this.#entries.get(id);
+    if (entry !== undefined) this.heard(id, entry.lastSeenWallMs);
   }
 
-  /** Adds a node to the member list. It counts from now on, heard or not. */
+  /** Adds a node to the member list. The node counts from now on, even if this node has never seen it. */
   admit(id: NodeId): void {
-    if (!this.#entries.has(id)) this.#meet(id, 0);
+    if (!this.#entries.has(id)) this.#addMember(id, 0);
   }
 
-  /** Removes a member. @param hasLeft the member itself signed that it left */
+  /**
+   * Removes a member from the list.
+   *
+   * @param hasLeft Whether the member itself has announced that it leaves the cluster.
+   */
   dismiss(id: NodeId, hasLeft = false): void {
     const entry = this.#entries.get(id);
-    if (entry?.counts === true) this.#setCounts(id, entry, hasLeft ? 'left' : 'dismissed');
-    if (this.#entries.delete(id)) this.#version += 1;
+    if (entry === undefined) return;
+
+    if (entry.isCounted) this.#changeCounting(id, entry, hasLeft ? 'left' : 'dismissed');
+    this.#entries.delete(id);
+    this.#version += 1;
   }
 
-  /** Whether it counts now. */
+  /** Returns whether the member currently counts towards quorums. */
   counts(id: NodeId): boolean {
-    return this.#entries.get(id)?.counts ?? false;
+    return this.#entries.get(id)?.isCounted ?? false;
   }
 
-  /** Whether the member has been silent for longer than the absence time. */
+  /** Returns whether the member has been silent for longer than `absenceMs`. */
   isAbsent(id: NodeId): boolean {
     const entry = this.#entries.get(id);
-    return entry !== undefined && this.#silentMs(entry) > this.#options.absenceMs;
+    return entry !== undefined && this.#getSilentMs(entry) > this.#options.absenceMs;
   }
 
   /** Sets the members that have announced their shutdown. */
-  setStopped(stopped: ReadonlyMap<NodeId, unknown>): void {
-    this.#stopped = stopped;
+  setStopped(stoppedMembers: ReadonlyMap<NodeId, unknown>): void {
+    this.#stoppedMembers = stoppedMembers;
     this.#version += 1;
   }
 
   hasStopped(id: NodeId): boolean {
-    return this.#stopped.has(id);
+    return this.#stoppedMembers.has(id);
   }
 
-  /** Increases whenever the counting or stopped members change, or a member is heard for the first time. */
+  /** Increases whenever the counted or stopped members change, or a member is seen for the first time. */
   get version(): number {
     return this.#version;
   }
 
   /**
-   * Members that were silent for too long stop counting.
+   * Stops counting the members that have been silent for too long.
    *
-   * @param hasSeenMajority this node has reached a majority since it started. Until then it cannot know which stopped
-   *   members are running again, perhaps across a partition
-   * @param isPresumed whether a member that this node does not watch is up, by the rumours. Such a member is not silent
+   * @param hasSeenMajority Whether this node has reached a majority since it started. Until then, it cannot know which
+   *   stopped members are running again, perhaps on the other side of a network partition.
+   * @param isPresumedUp Returns true for a member that this node does not monitor itself, and that no other member has
+   *   reported as down. Such a member is not considered silent.
    */
-  sweep(hasSeenMajority = false, isPresumed: (id: NodeId) => boolean = () => false): void {
+  sweep(hasSeenMajority = false, isPresumedUp: (id: NodeId) => boolean = () => false): void {
     this.#hasSeenMajority = hasSeenMajority;
-    const everyMs = Math.min(SWEEP_EVERY_MS, this.#options.absenceMs / 16);
-    if (this.#awakeMs - this.#sweptAt < everyMs) return;
-    this.#sweptAt = this.#awakeMs;
-    for (const [id, entry] of this.#entries) {
-      // mutation point: is-absent
-      const isAbsent = this.#silentMs(entry) > this.#options.absenceMs;
-      // Nobody watches an absent member, so the lack of rumours about it says nothing.
-      if (!isAbsent && isPresumed(id)) {
-        this.#endSilence(entry);
-        if (!entry.counts) this.#setCounts(id, entry, 'met');
-      }
-      if (!entry.counts) continue;
-      if (isAbsent) this.#setCounts(id, entry, 'silent');
-      else if (this.#stoppedForMs(id, entry) > this.#options.stoppedMs) this.#setCounts(id, entry, 'resting');
-    }
+
+    const checkIntervalMs = Math.min(SWEEP_EVERY_MS, this.#options.absenceMs / MIN_CHECKS_PER_ABSENCE_PERIOD);
+    if (this.#runningMs - this.#lastCheckRunningMs < checkIntervalMs) return;
+    this.#lastCheckRunningMs = this.#runningMs;
+
+    for (const [id, entry] of this.#entries) this.#checkSilence(id, entry, isPresumedUp);
+
+    const countedEntries = [...this.#entries.values()].filter((entry) => entry.isCounted);
     always(
-      [...this.#entries.values()].filter(({ counts }) => counts).length === this.#counting,
+      countedEntries.length === this.#countedMemberCount,
       'the size of the cluster is the number of members that count',
     );
-    this.#recordSilence();
+
+    this.#persistSilenceIfDue();
   }
 
-  /** Whether a change must be stored before anyone else learns of it. Resets the flag. */
+  /** Returns whether there are changes that must be stored before anyone learns of them, and resets that flag. */
   drainDue(): boolean {
-    const isDue = this.#isDue;
-    this.#isDue = false;
-    return isDue;
+    const needsPersisting = this.#needsPersisting;
+    this.#needsPersisting = false;
+    return needsPersisting;
   }
 
+  /** Returns the members that have started or stopped counting since the previous call. */
   drainChanges(): readonly Counting[] {
-    const changes = this.#changes;
-    if (changes.length > 0) this.#changes = [];
+    const changes = this.#pendingCountChanges;
+    if (changes.length > 0) this.#pendingCountChanges = [];
     return changes;
   }
 
-  /** Members met, whether they count or not; this node is not included. */
+  /** The number of known members, whether or not they count. */
   get size(): number {
     return this.#entries.size;
   }
 
-  /** How many of them count. */
+  /** The number of members that count towards quorums. */
   get counting(): number {
-    return this.#counting;
+    return this.#countedMemberCount;
   }
 
   getCountingIds(): readonly NodeId[] {
-    return [...this.#entries].flatMap(([id, { counts }]) => (counts ? id : []));
+    return [...this.#entries.keys()].filter((id) => this.counts(id));
   }
 
-  every(holds: (id: NodeId) => boolean): boolean {
-    for (const id of this.#entries.keys()) if (!holds(id)) return false;
+  /** Returns whether the predicate is true for all known members. */
+  every(predicate: (id: NodeId) => boolean): boolean {
+    for (const id of this.#entries.keys()) {
+      if (!predicate(id)) return false;
+    }
     return true;
   }
 
-  /** In the order in which they were first met. */
+  /** Yields all known members, in the order in which they were added. */
   *known(): Iterable<KnownMember & { readonly counts: boolean }> {
     for (const [id, entry] of this.#entries) {
-      const { heardAtMs, counts } = entry;
-      yield { id, silentMs: Math.round(this.#silentMs(entry)), heardAtMs, counts };
+      const silentMs = Math.round(this.#getSilentMs(entry));
+      yield { id, silentMs, heardAtMs: entry.lastSeenWallMs, counts: entry.isCounted };
     }
   }
 
-  /** What the store keeps. It need not be written again while the edition is the same. */
+  /** Returns the data for the store. It need not be written again as long as its version number stays the same. */
   kept(): { readonly members: readonly KnownMember[]; readonly membersEdition: number } {
-    return { members: [...this.known()], membersEdition: this.#version + this.#notes };
+    return { members: [...this.known()], membersEdition: this.#version + this.#silenceVersion };
   }
 
-  /**
-   * The members that are silent now, longest silent first.
-   *
-   * @param isHeard whether anything was heard of a member lately
-   */
-  absent(isHeard: (id: NodeId) => boolean, wallMs: number): readonly AbsentMember[] {
-    const absent: AbsentMember[] = [];
+  /** Lists the members that are currently silent, starting with the member that has been silent longest. */
+  absent(wasSeenRecently: (id: NodeId) => boolean, wallMs: number): readonly AbsentMember[] {
+    const absentMembers: AbsentMember[] = [];
     for (const { id, silentMs, heardAtMs, counts } of this.known()) {
-      if (isHeard(id)) continue;
-      const limitMs =
-        this.#hasSeenMajority && this.#stopped.has(id) ? this.#options.stoppedMs : this.#options.absenceMs;
-      const countsUntilMs = counts ? wallMs + Math.max(0, limitMs - silentMs) : null;
-      absent.push({ id, silentMs, heardAtMs: heardAtMs === 0 ? null : heardAtMs, countsUntilMs });
+      if (wasSeenRecently(id)) continue;
+
+      const isKnownToBeStopped = this.#hasSeenMajority && this.#stoppedMembers.has(id);
+      const maxSilentMs = isKnownToBeStopped ? this.#options.stoppedMs : this.#options.absenceMs;
+      const countsUntilMs = counts ? wallMs + Math.max(0, maxSilentMs - silentMs) : null;
+      absentMembers.push({ id, silentMs, heardAtMs: heardAtMs === 0 ? null : heardAtMs, countsUntilMs });
     }
-    return absent.sort((a, b) => b.silentMs - a.silentMs);
+    return absentMembers.sort((a, b) => b.silentMs - a.silentMs);
   }
 
-  /** Members that tombstones wait for. */
+  /** Yields the members that have been silent for at most `graceMs`. The collection of tombstones waits for them. */
   *graced(): Iterable<NodeId> {
-    for (const [id, entry] of this.#entries) if (this.#silentMs(entry) <= this.#options.graceMs) yield id;
+    for (const [id, entry] of this.#entries) {
+      if (this.#getSilentMs(entry) <= this.#options.graceMs) yield id;
+    }
   }
 
-  #meet(id: NodeId, wallMs: number): void {
-    if (this.#entries.size >= MEMBERS_MAX && !this.#evictLongestSilent()) return;
-    const entry: Entry = { heardAt: this.#awakeMs, heardAtMs: wallMs, counts: false, notedMs: 0 };
+  #checkSilence(id: NodeId, entry: MemberEntry, isPresumedUp: (id: NodeId) => boolean): void {
+    // mutation point: is-absent
+    const isAbsent = this.#getSilentMs(entry) > this.#options.absenceMs;
+
+    // No node monitors an absent member, so the lack of reports about such a member does not mean that it is up.
+    if (!isAbsent && isPresumedUp(id)) {
+      this.#resetSilence(entry);
+      if (!entry.isCounted) this.#changeCounting(id, entry, 'met');
+    }
+
+    if (!entry.isCounted) return;
+    if (isAbsent) {
+      this.#changeCounting(id, entry, 'silent');
+    } else if (this.#getStoppedForMs(id, entry) > this.#options.stoppedMs) {
+      this.#changeCounting(id, entry, 'resting');
+    }
+  }
+
+  #addMember(id: NodeId, lastSeenWallMs: number): void {
+    if (this.#entries.size >= MEMBERS_MAX) {
+      const hasMadeRoom = this.#evictLongestSilent();
+      if (!hasMadeRoom) return;
+    }
+
+    const entry: MemberEntry = {
+      lastSeenRunningMs: this.#runningMs,
+      lastSeenWallMs,
+      isCounted: false,
+      storedSilentMs: 0,
+    };
     this.#entries.set(id, entry);
-    this.#setCounts(id, entry, 'met');
+    this.#changeCounting(id, entry, 'met');
   }
 
-  /** Forgets the member that has been silent longest, among those that do not count. */
+  /** Removes the uncounted member that has been silent longest. Returns false if all members count. */
   #evictLongestSilent(): boolean {
-    let longest: { readonly id: NodeId; readonly silentMs: number } | null = null;
-    for (const { id, silentMs, counts } of this.known())
-      if (!counts && silentMs > (longest?.silentMs ?? -1)) longest = { id, silentMs };
-    return longest !== null && this.#entries.delete(longest.id);
+    let idToEvict: NodeId | null = null;
+    let longestSilentMs = -1;
+    for (const { id, silentMs, counts } of this.known()) {
+      if (!counts && silentMs > longestSilentMs) {
+        idToEvict = id;
+        longestSilentMs = silentMs;
+      }
+    }
+
+    if (idToEvict === null) return false;
+    return this.#entries.delete(idToEvict);
   }
 
-  #setCounts(id: NodeId, entry: Entry, reason: CountingReason): void {
-    const counts = reason === 'met';
-    always(entry.counts !== counts, 'a member is counted once');
+  /** Starts counting the member if the reason is `met`, and stops counting it for any other reason (see events.ts). */
+  #changeCounting(id: NodeId, entry: MemberEntry, reason: CountingReason): void {
+    const isNowCounted = reason === 'met';
+    always(entry.isCounted !== isNowCounted, 'a member is counted once');
     always(
-      reason !== 'silent' || this.#silentMs(entry) > this.#options.absenceMs,
+      reason !== 'silent' || this.#getSilentMs(entry) > this.#options.absenceMs,
       'a silent member counts until the absence time is over',
     );
     sometimes(reason === 'silent', 'an absent member stops counting');
     sometimes(reason === 'resting', 'a member that announced its shutdown stops counting');
     sometimes(reason === 'left', 'a member leaves');
     sometimes(reason === 'dismissed', 'a member is revoked or forgotten');
-    entry.counts = counts;
-    this.#counting += counts ? 1 : -1;
+
+    entry.isCounted = isNowCounted;
+    this.#countedMemberCount += isNowCounted ? 1 : -1;
     this.#markChanged();
-    this.#changes.push({ id, counts, reason });
+    this.#pendingCountChanges.push({ id, counts: isNowCounted, reason });
   }
 
   #markChanged(): void {
-    this.#isDue = true;
+    this.#needsPersisting = true;
     this.#version += 1;
   }
 
-  /**
-   * The next flush stores that a long silence has ended. Otherwise a restarted node would consider the member absent
-   * too soon.
-   */
-  #endSilence(entry: Entry): void {
-    if (this.#silentMs(entry) >= this.#persistEveryMs) this.#notes += 1;
-    entry.heardAt = this.#awakeMs;
+  #resetSilence(entry: MemberEntry): void {
+    // A long silence may already be in the store, so the next flush must record its end. Otherwise this node would
+    // consider the member absent too early after a restart.
+    if (this.#getSilentMs(entry) >= this.#persistIntervalMs) this.#silenceVersion += 1;
+
+    entry.lastSeenRunningMs = this.#runningMs;
   }
 
-  get #persistEveryMs(): number {
-    return Math.min(PERSIST_EVERY_MS, this.#options.absenceMs / 8);
+  get #persistIntervalMs(): number {
+    return Math.min(PERSIST_EVERY_MS, this.#options.absenceMs / MIN_PERSISTS_PER_ABSENCE_PERIOD);
   }
 
-  /** Tells the store now and then how long members have been silent, so that a restart does not count from zero. */
-  #recordSilence(): void {
+  /** Periodically has the members' silence written to the store, so that a restart does not reset it to zero. */
+  #persistSilenceIfDue(): void {
+    const intervalMs = this.#persistIntervalMs;
+    if (this.#runningMs - this.#lastPersistCheckRunningMs < intervalMs) return;
+    this.#lastPersistCheckRunningMs = this.#runningMs;
+
+    // Once a silence has exceeded both limits, its exact length no longer matters, and causes no further writes.
     const { absenceMs, graceMs } = this.#options;
-    const everyMs = this.#persistEveryMs;
-    if (this.#awakeMs - this.#notedAt < everyMs) return;
-    this.#notedAt = this.#awakeMs;
-    const endMs = Math.max(absenceMs, graceMs) + everyMs;
+    const maxRelevantSilentMs = Math.max(absenceMs, graceMs) + intervalMs;
+    const getRelevantSilentMs = (entry: MemberEntry): number =>
+      Math.min(this.#getSilentMs(entry), maxRelevantSilentMs);
+
     for (const entry of this.#entries.values()) {
-      const silentMs = Math.min(this.#silentMs(entry), endMs);
-      if (Math.abs(silentMs - entry.notedMs) >= everyMs) this.#isDue = true;
+      const differenceMs = Math.abs(getRelevantSilentMs(entry) - entry.storedSilentMs);
+      if (differenceMs >= intervalMs) this.#needsPersisting = true;
     }
-    if (!this.#isDue) return;
-    this.#notes += 1;
-    for (const entry of this.#entries.values()) entry.notedMs = Math.min(this.#silentMs(entry), endMs);
+    if (!this.#needsPersisting) return;
+
+    this.#silenceVersion += 1;
+    for (const entry of this.#entries.values()) entry.storedSilentMs = getRelevantSilentMs(entry);
   }
 
-  /** How long this node has known that the member has stopped. Time before the start counts too. */
-  #stoppedForMs(id: NodeId, { heardAt }: Entry): number {
-    if (!this.#stopped.has(id)) return 0;
-    return Math.max(-heardAt, this.#hasSeenMajority ? this.#awakeMs - Math.max(0, heardAt) : 0);
+  /**
+   * Returns how long a member that announced its shutdown is known to have been stopped, or 0 for any other member. The
+   * result is the longer of its silence before this process started and its silence since then.
+   */
+  #getStoppedForMs(id: NodeId, entry: MemberEntry): number {
+    if (!this.#stoppedMembers.has(id)) return 0;
+
+    const silentBeforeStartMs = Math.max(0, -entry.lastSeenRunningMs);
+    // Without a majority, this node cannot know whether the member has restarted on the other side of a partition.
+    if (!this.#hasSeenMajority) return silentBeforeStartMs;
+
+    const silentSinceStartMs = this.#runningMs - Math.max(0, entry.lastSeenRunningMs);
+    return Math.max(silentBeforeStartMs, silentSinceStartMs);
   }
 
-  #silentMs({ heardAt }: Entry): number {
-    return this.#awakeMs - heardAt;
+  #getSilentMs(entry: MemberEntry): number {
+    return this.#runningMs - entry.lastSeenRunningMs;
   }
 }

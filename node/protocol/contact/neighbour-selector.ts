@@ -1,16 +1,18 @@
 /**
- * Which members this node watches: its neighbours, and whose turn it is among the others.
+ * Decides which peers are this node's neighbours. A neighbour gets every heartbeat and has short timeouts in the
+ * failure detector. The other peers get heartbeats in rotation. contact.ts uses this class.
  *
- * The rings choose neighbours from all known members, so that a partition and its heal are noticed, and again from
- * those that are not dead, so that the rest stays connected. Two more kinds of members are neighbours temporarily:
- * those that watch us (views can differ briefly), and those that owe us an answer. The detector stores the result
- * (`isWatched`), because it uses shorter timeouts for neighbours.
+ * The hash rings of neighbours.ts select the regular neighbours twice. They first select from all known peers, so that
+ * the start and the end of a network partition are noticed. They then select from the peers that are not dead, so that
+ * the remaining nodes stay connected. A node that has a zone (a site or rack) prefers neighbours in that zone
+ * (bridges.ts). In a large cluster, the regular neighbours are the active view, which view.ts selects with the same
+ * rings. The members outside that view are called passive.
  *
- * A node with a zone prefers neighbours in it (bridges.ts). Now and then it also watches a member of another zone whose
- * root differs, so that the zones stay in sync even if all bridges fail.
- *
- * In a large cluster the active view is what the rings chose (view.ts), and passive members are visited in the same
- * way.
+ * Three kinds of peers are neighbours temporarily:
+ * - A peer that monitors this node. Two nodes may briefly select different neighbours.
+ * - A peer that has failed to respond to a request.
+ * - A passive member or a member of another zone whose state differs from this node's. These occasional "spot checks"
+ *   keep the cluster in sync even if all regular links between its parts fail.
  */
 import type { Digest, NodeId } from '../ids.ts';
 import type { Step } from '../step.ts';
@@ -25,155 +27,194 @@ export interface NeighbourSelectorModules {
   readonly self: NodeId;
   readonly step: Step;
   readonly peers: Peers;
+  /** The detector stores which peers are neighbours, because its timeouts depend on that. */
   readonly detector: FailureDetector;
   readonly view: Pick<PartialView, 'active' | 'isPassive'>;
+  /** Returns the zone of a node, or null if none is known. */
   readonly zoneOf: (id: NodeId) => string | null;
+  /** Returns the Merkle root of this node's state. */
   readonly root: () => Digest;
 }
 
-/** Chooses the members that get every heartbeat, and takes the others in turn. */
+/** Selects the peers that get every heartbeat, and rotates through the other peers. */
 export class NeighbourSelector {
-  readonly #modules: NeighbourSelectorModules;
+  readonly #dependencies: NeighbourSelectorModules;
   readonly #options: ContactOptions;
-  readonly #places: Places;
-  #isStale = true;
+  readonly #ownRingPositions: Places;
+  /** Whether the regular neighbours must be selected again. */
+  #isSelectionStale = true;
   #nonNeighbours: readonly NodeId[] = [];
-  #turn = 0;
-  #visitedAt = -Infinity;
+  /** The index of the non-neighbour that had the latest turn in the rotation. */
+  #rotationIndex = 0;
+  #lastSpotCheckAt = -Infinity;
 
-  constructor(modules: NeighbourSelectorModules, options: ContactOptions) {
-    this.#modules = modules;
+  constructor(dependencies: NeighbourSelectorModules, options: ContactOptions) {
+    this.#dependencies = dependencies;
     this.#options = options;
-    this.#places = placesOf(modules.self);
+    this.#ownRingPositions = placesOf(dependencies.self);
   }
 
+  /** Treats a new peer as a neighbour until the next selection, unless it is a passive member. */
   meet(id: NodeId): void {
-    const { peers, view, detector } = this.#modules;
+    const { peers, view, detector } = this.#dependencies;
     const peer = peers.get(id);
     if (peer === undefined) return;
+
     peer.isChosen = !view.isPassive(id);
     detector.setWatched(id, peer.isChosen);
-    this.#isStale = true;
+    this.#isSelectionStale = true;
   }
 
-  /** A member left, or its link, health or zone changed: neighbours are recomputed by the next `look`. */
+  /** Makes `updateNeighbours` select again, because a peer has left or its link, health or zone has changed. */
   invalidate(): void {
-    this.#isStale = true;
+    this.#isSelectionStale = true;
   }
 
-  /** Watches a member for a while, because its health is in doubt. */
+  /** Makes the peer a neighbour for a while, for example because its health is uncertain. */
   doubt(id: NodeId): void {
-    const member = this.#modules.peers.get(id);
+    const { peers, step } = this.#dependencies;
+    const peer = peers.get(id);
+    if (peer === undefined) return;
+
     const { doubtBeats, beatMs } = this.#options;
-    if (member !== undefined) member.doubtedUntil = this.#modules.step.now + doubtBeats * beatMs;
+    peer.doubtedUntil = step.now + doubtBeats * beatMs;
   }
 
-  /** The member reports that it watches us. */
+  /** Makes the peer a neighbour for a while, because the peer has reported that it monitors this node. */
   answerTo(id: NodeId): void {
-    const member = this.#modules.peers.get(id);
+    const { peers, step } = this.#dependencies;
+    const peer = peers.get(id);
+    if (peer === undefined) return;
+
     const { watchingBeats, restBeatMs } = this.#options;
-    if (member !== undefined) member.watchesUntil = this.#modules.step.now + watchingBeats * restBeatMs;
+    peer.watchesUntil = step.now + watchingBeats * restBeatMs;
   }
 
-  /** The member reported its root. */
-  onRoot(id: NodeId, theirs: Digest): void {
-    const member = this.#modules.peers.get(id);
-    const isFar = this.isFar(id) || this.#modules.view.isPassive(id);
-    if (member !== undefined) member.isFarAndUnlike = isFar && theirs !== this.#modules.root();
+  /** Decides from the Merkle root that the peer has reported whether the peer needs a spot check. */
+  onRoot(id: NodeId, peerRoot: Digest): void {
+    const { peers, view, root } = this.#dependencies;
+    const peer = peers.get(id);
+    if (peer === undefined) return;
+
+    const isEligibleForSpotCheck = this.isFar(id) || view.isPassive(id);
+    peer.isFarAndUnlike = isEligibleForSpotCheck && peerRoot !== root();
   }
 
-  /** Whether this is a passive member in brief contact. This node does not track its health. */
+  /** Returns whether the peer is a passive member that is only briefly in contact, and whose health is not tracked. */
   isGuest(id: NodeId): boolean {
-    return this.#modules.view.isPassive(id) && !this.#modules.detector.isWatched(id);
+    const { view, detector } = this.#dependencies;
+    return view.isPassive(id) && !detector.isWatched(id);
   }
 
-  /** This node has a zone, and that member is not in it. */
+  /** Returns whether this node has a zone, and the given member is not in that zone. */
   isFar(id: NodeId): boolean {
-    const { self, zoneOf } = this.#modules;
-    const own = zoneOf(self);
-    return own !== null && zoneOf(id) !== own;
+    const { self, zoneOf } = this.#dependencies;
+    const ownZone = zoneOf(self);
+    return ownZone !== null && zoneOf(id) !== ownZone;
   }
 
-  /** Whether we want to hear from this member as often as it hears from us. */
+  /**
+   * Returns whether this node wants to get each of the peer's heartbeats. This is false if the peer is a neighbour only
+   * because the peer monitors this node.
+   */
   isWatching(id: NodeId): boolean {
-    const member = this.#modules.peers.get(id);
-    return member !== undefined && (member.isChosen || this.#modules.step.now < member.doubtedUntil);
+    const { peers, step } = this.#dependencies;
+    const peer = peers.get(id);
+    return peer !== undefined && (peer.isChosen || step.now < peer.doubtedUntil);
   }
 
-  /** @returns members that became neighbours, or ceased to be */
+  /**
+   * Updates the regular and temporary neighbours, and passes the result to the failure detector.
+   *
+   * @returns The peers that have become neighbours or have stopped being neighbours.
+   */
   look(): readonly NodeId[] {
-    const { detector, step, view } = this.#modules;
-    if (this.#isStale) this.#choose([...this.#modules.peers.all()]);
-    else if (view.active === null && this.#modules.peers.size <= EVERYBODY_MAX) return [];
-    this.#visit();
-    const changed: NodeId[] = [];
-    for (const { id, isChosen, watchesUntil, doubtedUntil } of this.#modules.peers.all()) {
-      const isNeighbour = isChosen || step.now < watchesUntil || step.now < doubtedUntil;
-      if (isNeighbour === detector.isWatched(id)) continue;
-      detector.setWatched(id, isNeighbour);
-      changed.push(id);
+    const { peers, detector, step, view } = this.#dependencies;
+    const isEveryPeerNeighbour = view.active === null && peers.size <= EVERYBODY_MAX;
+    if (isEveryPeerNeighbour && !this.#isSelectionStale) return [];
+
+    if (this.#isSelectionStale) this.#selectRegularNeighbours();
+    this.#startSpotCheckIfDue();
+
+    const changedPeers: NodeId[] = [];
+    for (const peer of peers.all()) {
+      const isTemporaryNeighbour = step.now < peer.watchesUntil || step.now < peer.doubtedUntil;
+      const shouldBeNeighbour = peer.isChosen || isTemporaryNeighbour;
+      if (shouldBeNeighbour === detector.isWatched(peer.id)) continue;
+
+      detector.setWatched(peer.id, shouldBeNeighbour);
+      changedPeers.push(peer.id);
     }
-    if (this.#isStale || changed.length > 0)
-      this.#nonNeighbours = [...this.#modules.peers.ids()].filter((id) => !detector.isWatched(id));
-    this.#isStale = false;
-    return changed;
+
+    if (this.#isSelectionStale || changedPeers.length > 0) {
+      this.#nonNeighbours = [...peers.ids()].filter((id) => !detector.isWatched(id));
+    }
+    this.#isSelectionStale = false;
+    return changedPeers;
   }
 
-  /** Known members that are not neighbours. */
   get nonNeighbourCount(): number {
     return this.#nonNeighbours.length;
   }
 
-  /** The next non-neighbour, in round-robin order, that has a P2P link. */
+  /** Advances the rotation to the next non-neighbour that has a P2P link. Returns that peer, or null if none has. */
   nextNonNeighbour(): NodeId | null {
-    for (let tries = this.#nonNeighbours.length; tries > 0; tries -= 1) {
-      this.#turn = (this.#turn + 1) % this.#nonNeighbours.length;
-      const id = this.#nonNeighbours[this.#turn];
-      if (id !== undefined && this.#modules.peers.isUp(id, 'p2p')) return id;
+    const candidateCount = this.#nonNeighbours.length;
+    for (let attempt = 0; attempt < candidateCount; attempt += 1) {
+      this.#rotationIndex = (this.#rotationIndex + 1) % candidateCount;
+      const id = this.#nonNeighbours[this.#rotationIndex];
+      if (id !== undefined && this.#dependencies.peers.isUp(id, 'p2p')) return id;
     }
     return null;
   }
 
-  /** The least recently visited member goes first, so a liar cannot take all visits. */
-  #visit(): void {
-    const { self, zoneOf, step, view } = this.#modules;
-    if (
-      (zoneOf(self) === null && view.active === null) ||
-      step.now - this.#visitedAt < this.#options.visitEveryMs
-    )
-      return;
-    let next: Peer | null = null;
-    for (const member of this.#modules.peers.all()) {
-      const isDue = member.isFarAndUnlike && !member.isChosen && this.#isPresent(member.id);
-      if (isDue && (next === null || member.visitedAt < next.visitedAt)) next = member;
+  #startSpotCheckIfDue(): void {
+    const { self, zoneOf, step, view } = this.#dependencies;
+    const usesSpotChecks = zoneOf(self) !== null || view.active !== null;
+    if (!usesSpotChecks) return;
+    if (step.now - this.#lastSpotCheckAt < this.#options.visitEveryMs) return;
+
+    const target = this.#findSpotCheckTarget();
+    if (target === null) return;
+
+    this.#lastSpotCheckAt = step.now;
+    target.visitedAt = step.now;
+    target.isFarAndUnlike = false;
+    this.doubt(target.id);
+  }
+
+  /** Prefers the peer whose last spot check is oldest, so that a malicious member cannot attract all spot checks. */
+  #findSpotCheckTarget(): Peer | null {
+    let target: Peer | null = null;
+    for (const peer of this.#dependencies.peers.all()) {
+      const isCandidate = peer.isFarAndUnlike && !peer.isChosen && this.#hasUsableLink(peer.id);
+      if (!isCandidate) continue;
+      if (target === null || peer.visitedAt < target.visitedAt) target = peer;
     }
-    if (next === null) return;
-    this.#visitedAt = step.now;
-    next.visitedAt = step.now;
-    next.isFarAndUnlike = false;
-    this.doubt(next.id);
+    return target;
   }
 
-  #choose(members: readonly Peer[]): void {
-    const chosen = this.#modules.view.active ?? this.#amongAll(members);
-    for (const member of members) member.isChosen = chosen.has(member.id);
+  #selectRegularNeighbours(): void {
+    const { peers, view } = this.#dependencies;
+    const allPeers = [...peers.all()];
+    const selectedIds = view.active ?? this.#selectFromRings(allPeers);
+    for (const peer of allPeers) peer.isChosen = selectedIds.has(peer.id);
   }
 
-  #amongAll(members: readonly Peer[]): ReadonlySet<NodeId> {
-    const { self: id, zoneOf } = this.#modules;
-    const self = { id, places: this.#places, zone: zoneOf(id) };
-    const others = members.map((member) => ({
-      id: member.id,
-      places: member.places,
-      zone: zoneOf(member.id),
-    }));
-    const present = others.filter((other) => this.#isPresent(other.id));
-    return new Set([...zonedNeighboursOf(self, others), ...zonedNeighboursOf(self, present)]);
+  #selectFromRings(allPeers: readonly Peer[]): ReadonlySet<NodeId> {
+    const { self, zoneOf } = this.#dependencies;
+    const thisNode = { id: self, places: this.#ownRingPositions, zone: zoneOf(self) };
+    const candidates = allPeers.map((peer) => ({ id: peer.id, places: peer.places, zone: zoneOf(peer.id) }));
+    const reachableCandidates = candidates.filter((candidate) => this.#hasUsableLink(candidate.id));
+
+    const neighboursAmongAll = zonedNeighboursOf(thisNode, candidates);
+    const neighboursAmongReachable = zonedNeighboursOf(thisNode, reachableCandidates);
+    return new Set([...neighboursAmongAll, ...neighboursAmongReachable]);
   }
 
-  /** Not known to be dead on both lungs. */
-  #isPresent(id: NodeId): boolean {
-    const { peers, detector } = this.#modules;
+  /** Returns whether the peer has a link on at least one transport that is not known to be dead. */
+  #hasUsableLink(id: NodeId): boolean {
+    const { peers, detector } = this.#dependencies;
     return (['p2p', 'http'] as const).some(
       (lung) => peers.isUp(id, lung) && detector.health(id, lung).state !== 'dead',
     );

@@ -1,79 +1,110 @@
 /**
- * Chooses the members that a node watches: all others in a cluster of nine or fewer, and at most six in a larger one,
- * so that the cost of an idle node does not grow with the cluster.
+ * Selects a node's neighbours, which are the peers that it monitors with every heartbeat. In a cluster of nine or fewer
+ * nodes, all other nodes are neighbours. In a larger cluster, at most six are, so that the cost of an idle node does
+ * not grow with the cluster.
  *
- * All members are placed on three rings, in an order that follows from their names and differs from ring to ring. A
- * node's neighbours are those before and after it on each ring. So watching is mutual, each ring alone connects
- * everybody, and the three together are an expander: cutting off any group of members cuts many of these pairs, and
- * news crosses the cluster in O(log n) hops. A member that comes or goes changes six pairs.
+ * Every member has a position on each of three hash rings. The positions are derived from the member's id, and differ
+ * from ring to ring. A node's neighbours are its predecessor and its successor on each ring. This has several benefits:
+ * - Monitoring is mutual.
+ * - Each ring alone connects all members.
+ * - The three rings together form an expander graph. Separating any group of members from the rest breaks many
+ *   neighbour pairs, and information crosses the cluster in O(log n) hops.
+ * - A member that joins or leaves changes only six pairs.
  *
  * @see Suresh et al.: Stable and Consistent Membership at Scale with Rapid, USENIX ATC 2018, section 4.1
  */
 import type { NodeId } from '../ids.ts';
 import { EVERYBODY_MAX, RINGS } from './options.ts';
 
-/** Neighbours in a larger cluster. */
+/** The maximum number of neighbours that the rings select in a larger cluster. */
 export const NEIGHBOURS_MAX = 2 * RINGS;
 
-/** A member's position on each ring, from 0 to below 2^32. */
+/** The number of positions on a ring. */
+const RING_SIZE = 2 ** 32;
+
+const FORWARD = 1;
+const BACKWARD = -1;
+type Direction = typeof FORWARD | typeof BACKWARD;
+
+const FNV_OFFSET_BASIS = 0x811c_9dc5;
+const FNV_PRIME = 0x0100_0193;
+
+/** A position on each ring. Each position is an integer from 0 to 2^32-1. */
 export type Places = readonly number[];
 
-/** A member, or a zone (bridges.ts). */
+/** Something that has positions on the rings. This is a member, or a whole zone in bridges.ts. */
 export interface Placed<Id extends string = NodeId> {
   readonly id: Id;
   readonly places: Places;
 }
 
-/** The ring positions of a member or zone, derived from its name. */
+/** Computes the ring positions of a member or zone from its id. */
 export function placesOf(id: string): Places {
-  return Array.from({ length: RINGS }, (_, ring) => hashOf(id, ring));
+  return Array.from({ length: RINGS }, (_, ringIndex) => hashToRingPosition(id, ringIndex));
 }
-
-/** @param others without this node itself */
-export function neighboursOf<Id extends string>(
-  self: Places,
-  others: readonly Placed<Id>[],
-): ReadonlySet<Id> {
-  if (others.length <= EVERYBODY_MAX) return new Set(others.map(({ id }) => id));
-  const chosen = new Set<Id>();
-  self.forEach((own, ring) => {
-    for (const direction of [1, -1]) chosen.add(nearest(others, (place) => direction * (place - own), ring));
-  });
-  return chosen;
-}
-
-/** The member behind this node on one ring. @param others at least one */
-export function behind(self: Places, others: readonly Placed[], ring: number): NodeId {
-  return nearest(others, (place) => (self[ring] ?? 0) - place, ring);
-}
-
-function nearest<Id extends string>(
-  others: readonly Placed<Id>[],
-  ahead: (place: number) => number,
-  ring: number,
-): Id {
-  const [first] = others;
-  if (first === undefined) throw new RangeError('nobody is on the ring');
-  let best = first.id;
-  let least = CIRCUMFERENCE;
-  for (const { id, places } of others) {
-    const distance = (ahead(places[ring] ?? 0) + CIRCUMFERENCE) % CIRCUMFERENCE;
-    if (distance > least || (distance === least && id >= best)) continue;
-    best = id;
-    least = distance;
-  }
-  return best;
-}
-
-const CIRCUMFERENCE = 2 ** 32;
 
 /**
- * FNV-1a over the ring's number and the name, then murmur3's finalizer, which spreads the last characters over all
- * bits.
+ * Selects the neighbours of the node that has the given ring positions.
+ *
+ * @param candidates The possible neighbours, without the node itself.
  */
-function hashOf(id: string, ring: number): number {
-  let hash = Math.imul(0x811c_9dc5 ^ ring, 0x0100_0193);
-  for (let i = 0; i < id.length; i += 1) hash = Math.imul(hash ^ id.charCodeAt(i), 0x0100_0193);
+export function neighboursOf<Id extends string>(
+  ownPositions: Places,
+  candidates: readonly Placed<Id>[],
+): ReadonlySet<Id> {
+  if (candidates.length <= EVERYBODY_MAX) return new Set(candidates.map(({ id }) => id));
+
+  const neighbours = new Set<Id>();
+  for (const [ringIndex, ownPosition] of ownPositions.entries()) {
+    neighbours.add(getNearest(candidates, ringIndex, ownPosition, FORWARD));
+    neighbours.add(getNearest(candidates, ringIndex, ownPosition, BACKWARD));
+  }
+  return neighbours;
+}
+
+/**
+ * Returns the member that precedes the node with the given positions on one ring.
+ *
+ * @param candidates The other members. The list must not be empty.
+ */
+export function behind(ownPositions: Places, candidates: readonly Placed[], ringIndex: number): NodeId {
+  const ownPosition = ownPositions[ringIndex] ?? 0;
+  return getNearest(candidates, ringIndex, ownPosition, BACKWARD);
+}
+
+/** Returns the first candidate that a walk around the ring reaches. In a tie, the smaller id wins. */
+function getNearest<Id extends string>(
+  candidates: readonly Placed<Id>[],
+  ringIndex: number,
+  startPosition: number,
+  direction: Direction,
+): Id {
+  const [firstCandidate] = candidates;
+  if (firstCandidate === undefined) throw new RangeError('nobody is on the ring');
+
+  let nearestId = firstCandidate.id;
+  let nearestDistance = RING_SIZE;
+  for (const { id, places } of candidates) {
+    const position = places[ringIndex] ?? 0;
+    const distance = (direction * (position - startPosition) + RING_SIZE) % RING_SIZE;
+
+    const isNearer = distance < nearestDistance || (distance === nearestDistance && id < nearestId);
+    if (isNearer) {
+      nearestId = id;
+      nearestDistance = distance;
+    }
+  }
+  return nearestId;
+}
+
+function hashToRingPosition(id: string, ringIndex: number): number {
+  // The first stage is the FNV-1a hash of the ring's index and the id.
+  let hash = Math.imul(FNV_OFFSET_BASIS ^ ringIndex, FNV_PRIME);
+  for (let index = 0; index < id.length; index += 1) {
+    hash = Math.imul(hash ^ id.charCodeAt(index), FNV_PRIME);
+  }
+
+  // The second stage is the finalizer of MurmurHash3, which spreads the influence of the last characters over all bits.
   hash = Math.imul(hash ^ (hash >>> 16), 0x85eb_ca6b);
   hash = Math.imul(hash ^ (hash >>> 13), 0xc2b2_ae35);
   return (hash ^ (hash >>> 16)) >>> 0;

@@ -1,135 +1,172 @@
-/** All options of this module: how often members hear from each other, and how long silence may last. */
+/**
+ * The options of the contact module (contact.ts): how often nodes send heartbeats and polls to each other, and how long
+ * a peer may be silent before it counts as failed.
+ *
+ * The comments use these terms:
+ * - A lung is one of the node's two transports. A node sends heartbeats over P2P (libp2p), and polls over HTTP.
+ * - A neighbour is a peer that gets every heartbeat. The other peers get heartbeats in rotation.
+ * - A keep-alive poll is an occasional poll of a peer that P2P gossip reaches. It keeps the HTTP lung ready for
+ *   failover.
+ * - A long poll goes to a peer that gossip does not reach. The peer delays its response until its state changes.
+ * - A tick is the periodic step in which the node checks its timeouts and does background work.
+ */
 
-/** The pace of ticks, heartbeats and polls, and the limits on peers. Each field gives its default and its cost. */
+const DAY_MS = 86_400_000;
+
+/** The intervals of ticks, heartbeats and polls, and the time limits for peers. */
 export interface ContactOptions {
   /**
-   * How often health is judged while something happens. Default 100 ms, a tenth of `suspicionMs`; a tick costs about 20
-   * µs.
+   * The interval between ticks while the node is busy. The default of 100 ms is a tenth of `suspicionMs`. A tick costs
+   * about 20 µs.
    */
   readonly tickMs: number;
-  /** How soon the first tick after idleness comes, once for all that happens in a moment. Default 10 ms, a guess. */
+  /**
+   * The delay of the first tick after an idle period. One tick then handles all events that occur within this delay.
+   * The default of 10 ms is an estimate.
+   */
   readonly wakeMs: number;
   /**
-   * Heartbeat interval of a P2P link. Default 250 ms; measured: a black hole is noticed in 1.01–1.05 s with
-   * `suspicionMs` 1000.
+   * The heartbeat interval of a P2P link. With the default of 250 ms and a `suspicionMs` of 1000, a link that silently
+   * drops all packets was measured to be detected in 1.01 to 1.05 seconds.
    */
   readonly beatMs: number;
   /**
-   * Heartbeat interval after `restAfterMs` without an event. Default 500 ms. A heartbeat and its answer cost about 0.6
-   * ms of a core, most of what an idle node costs. Two must fit into `suspicionMs`, or one late heartbeat would be a
-   * verdict.
+   * The heartbeat interval of an idle node. The default is 500 ms. A heartbeat and its response take about 0.6 ms of
+   * processor time, which is most of the cost of an idle node. Two intervals must fit into `suspicionMs`, because
+   * otherwise one late heartbeat would make the link count as dead.
    */
   readonly restBeatMs: number;
   /**
-   * A node rests after this long without an event. Default 5000 ms, a guess. Raising it keeps the fast heartbeats, and
-   * their cost, for longer.
+   * A node becomes idle after this long without activity. The default of 5000 ms is an estimate. Raising it keeps the
+   * frequent heartbeats, and their cost, for longer.
    */
   readonly restAfterMs: number;
   /**
-   * A resting node joins another's heartbeat if at most this share of its own interval is left. Default 0.6; must be
-   * above a half, or two nodes would keep taking turns.
+   * An idle node sends its heartbeat early, to align it with a peer's heartbeat, if at most this fraction of its
+   * interval remains. The default is 0.6. The value must exceed 0.5, or two nodes could keep alternating without ever
+   * aligning.
    */
   readonly joinShare: number;
   /**
-   * It joins only members whose round trip is at most this long. Default 20 ms, a tenth of the shortest interval that
-   * joining allows.
+   * A node aligns its heartbeats only with peers whose round-trip time is at most this long. The default of 20 ms is a
+   * tenth of the shortest heartbeat interval that alignment can produce.
    */
   readonly joinRoundTripMs: number;
   /**
-   * HTTP poll between two members that gossip connects, to keep the lung warm. They take turns. Default 10000 ms, ±10
-   * %.
+   * The interval of keep-alive polls between two peers, which take turns in polling each other. The default is 10000
+   * ms, with a jitter of ±10 %.
    */
   readonly warmPollMs: number;
   /**
-   * Polls of neighbours for each poll of a non-neighbour. Default 4. An HTTP poll costs an idle node 2 to 4 ms there
-   * and back, and nothing that carries data asks how a non-neighbour's HTTP is. Raising it makes the status of such
-   * members older.
+   * The number of polls of neighbours for each poll of a non-neighbour. The default is 4. A poll and its response cost
+   * an idle node 2 to 4 ms, and no data transfer depends on the HTTP health of a non-neighbour. Raising the value makes
+   * the reported status of non-neighbours less current.
    */
   readonly nonNeighbourPollShare: number;
   /**
-   * How long a member that gossip does not reach may hold a poll until its root changes. Default 1000 ms: evidence
-   * every second.
+   * The longest time for which a peer may delay its response to a long poll. The default of 1000 ms yields a sign of
+   * life every second.
    */
   readonly eagerWaitMs: number;
-  /** Least time between two such polls of one member. Default 50 ms, a guess. Raising it delays records over HTTP. */
+  /**
+   * The minimum pause between two long polls of one peer. The default of 50 ms is an estimate. Raising it delays
+   * records that travel over HTTP.
+   */
   readonly eagerGapMs: number;
   /**
-   * The gap is so much longer while authors send their records to this node themselves, so that polls only find what
-   * got lost. Default 450 ms, below `eagerWaitMs`. Raising it delays lost records.
+   * This is added to the pause between long polls while the authors of new records send them to this node directly, so
+   * that polls only have to find lost records. The default is 450 ms, which is below `longPollWaitMs`. Raising it
+   * delays lost records.
    */
   readonly pushedDelayMs: number;
   /**
-   * First delay after a failed poll, doubling to `retryMaxMs`, ±20 %. Default 250 … 1000 ms: the recovery budget is 2
-   * s.
+   * The delay after the first failed poll. It doubles with each further failure, and has a jitter of ±20 %. The default
+   * is 250 ms.
    */
   readonly retryMinMs: number;
+  /**
+   * The limit of that doubling. The default is 1000 ms, because a node must notice a recovered link within 2 seconds.
+   */
   readonly retryMaxMs: number;
   /**
-   * The driver has lost a poll that neither answered nor failed for `eagerWaitMs` and this. Default 10000 ms, above
-   * every lung's limit.
+   * A poll is presumed lost if it has neither succeeded nor failed after `longPollWaitMs` plus this time. The default
+   * of 10000 ms exceeds the request timeout of every lung.
    */
   readonly pollLostMs: number;
   /**
-   * After this many heartbeats of silence a session prefers HTTP. Default 1.5, a guess: the next heartbeat is late by
-   * half an interval.
+   * After a silence of this many heartbeat intervals, requests to the peer prefer HTTP. The default of 1.5 is an
+   * estimate, and means that the next heartbeat is late by half an interval.
    */
   readonly overdueBeats: number;
   /**
-   * A new link may stay mute for this many heartbeats before it is reset. Default 8, i.e. 2 s: both ends must subscribe
-   * first.
+   * A new P2P link is reset if it carries no message for this many heartbeat intervals. The default is 8, or 2 seconds,
+   * because both ends must subscribe before they can send.
    */
   readonly muteBeats: number;
-  /** A member that is not a neighbour may miss this many turns before it is suspected. Default 2.5, a guess. */
+  /**
+   * A non-neighbour may miss this many of its turns in the rotation before it becomes suspect. The default of 2.5 is an
+   * estimate.
+   */
   readonly nonNeighbourTurns: number;
   /**
-   * A member that says it watches us is a neighbour for this many slow heartbeats. Default 3: longer than it may be
-   * silent.
+   * A peer that reports that it monitors this node is treated as a neighbour for this many idle heartbeat intervals.
+   * The default of 3 is longer than that peer may be silent.
    */
   readonly watchingBeats: number;
   /**
-   * A member that left a P2P question unanswered is a neighbour for this many heartbeats. Default 12: enough to notice
-   * its silence.
+   * A peer that has not responded to a P2P request is treated as a neighbour for this many heartbeat intervals. The
+   * default of 12 is enough to detect its silence.
    */
   readonly doubtBeats: number;
   /**
-   * A node watches one more member, of another zone or of its passive view, at most this often, for `doubtBeats`, if
-   * their roots differ. Default 30000 ms, a guess: a tenth of a link. Raising it delays the repair where no neighbour
-   * carries.
+   * The minimum time between two spot checks. In a spot check, a node treats one more member as a neighbour for
+   * `temporaryMonitoringHeartbeats`, if their states differ. That member is in another zone or outside the active view
+   * (view.ts). The default of 30000 ms is an estimate, and costs a tenth of a permanent neighbour. Raising it delays
+   * the repair if no neighbour delivers the missing records.
    */
   readonly visitEveryMs: number;
   /**
-   * Up to so many members, this one included, all link with all. Beyond, a node keeps a bounded view (view.ts). Default
-   * Infinity, for simulations; nodes use 16 (ADR 67). Raising it shortens the way of a write, and makes joining dearer.
+   * The largest cluster, including this node, in which every member links with every other member. In a larger cluster,
+   * a node links only with its active view (view.ts). The default of Infinity is for simulations, and real nodes use 16
+   * (ADR 67). Raising it reduces the hops of a write, but makes joining the cluster more expensive.
    */
   readonly fullMeshMax: number;
   /**
-   * How long a node waits for the address of a neighbour before it also links with others. Default 5000 ms: a calm node
-   * has asked all addresses by then. Lowering it costs links that are soon closed again.
+   * How long a node waits for the address of a neighbour before it also links with other members. The default is 5000
+   * ms, because a node without load has tried all addresses by then. Lowering it creates links that are soon closed
+   * again.
    */
   readonly addressWaitMs: number;
   /**
-   * A passive member that was in contact is let go after this silence. Default 5000 ms, above every exchange's limit.
+   * A temporary contact with a member outside the active view ends after this much silence. The default of 5000 ms
+   * exceeds the timeout of every request.
    */
   readonly guestMs: number;
-  /** A member silent on both lungs for this long is forgotten until it is met again. Default 600000 ms (10 min). */
+  /**
+   * A peer that is silent on both lungs for this long is forgotten until the next contact. The default is 600000 ms (10
+   * minutes).
+   */
   readonly forgetMs: number;
   /**
-   * A member silent for this long does not delay the collection of tombstones, in waking time. Default 7 days;
-   * Cassandra's grace is 10.
+   * A member that is silent for this long no longer delays the garbage collection of tombstones (the records of
+   * deletes). Only the time during which this node runs is counted. The default is 7 days, whereas Cassandra's grace
+   * period is 10 days.
    */
   readonly graceMs: number;
   /**
-   * A member silent for this long does not count for `w=`, in waking time. Default 7 days. Must be longer than any
-   * partition to be survived: after a longer one each side has a majority of its own.
+   * A member that is silent for this long no longer counts towards write quorums. Only the time during which this node
+   * runs is counted. The default is 7 days. The value must exceed the longest network partition that the cluster has to
+   * survive, because after a longer partition each side has a majority of its own.
    */
   readonly absenceMs: number;
   /**
-   * The same for a member that signed that it stops. Default 30000 ms: most restarts take less, and a cluster that was
-   * made smaller must have its majority back within a minute.
+   * Replaces `absenceMs` for a member that has announced its shutdown. The default is 30000 ms, because most restarts
+   * take less time, and a cluster that was scaled down must regain its majority within a minute.
    */
   readonly stoppedMs: number;
 }
 
+/** The default options. The comments of `ContactOptions` explain each value. */
 export const CONTACT_DEFAULTS: ContactOptions = {
   tickMs: 100,
   wakeMs: 10,
@@ -156,32 +193,44 @@ export const CONTACT_DEFAULTS: ContactOptions = {
   addressWaitMs: 5_000,
   guestMs: 5_000,
   forgetMs: 600_000,
-  graceMs: 7 * 86_400_000,
-  absenceMs: 7 * 86_400_000,
+  graceMs: 7 * DAY_MS,
+  absenceMs: 7 * DAY_MS,
   stoppedMs: 30_000,
 };
 
 // ── detector.ts ──────────────────────────────────────────────────────────────────────────────────────────────────────
 
-/** How much silence makes a link suspect, and then dead, on a healthy node. These times decide the failover. */
+/**
+ * How much silence makes a link suspect, and then dead. These times determine how fast a node fails over to HTTP. An
+ * overloaded node lengthens them.
+ */
 export interface DetectorOptions {
   /**
-   * Silence after which a P2P link is dead, in ms. Default 1000, four heartbeats. Measured: no false
-   * alarm with both cores saturated (longest gap 363 ms). Raising it delays failover one to one.
+   * The silence after which a P2P link is dead. The default of 1000 ms is four heartbeat intervals. It caused no false
+   * alarm in a measurement with both processor cores saturated, in which the longest gap was 363 ms. Raising it delays
+   * the failover by the same amount.
    */
   readonly suspicionMs: number;
   /**
-   * Silence after which a P2P link is suspect, in ms. Default 600: two heartbeats lost. A suspect is asked over HTTP at
-   * once, so that this lung is warm when the verdict comes. Between the heartbeat interval and `suspicionMs`.
+   * The silence after which a P2P link is suspect. The default of 600 ms means that two heartbeats were lost. A suspect
+   * peer is polled over HTTP at once, so that HTTP is ready if the link is declared dead. The value must lie between
+   * the heartbeat interval and `suspicionMs`.
    */
   readonly suspectMs: number;
-  /** The same for a resting member, in ms. Default 700: one heartbeat of 500 ms, 200 ms late. */
+  /**
+   * Replaces `suspectMs` for an idle peer. The default of 700 ms lets a heartbeat with an interval of 500 ms be 200 ms
+   * late.
+   */
   readonly restingSuspectMs: number;
   /**
-   * How long an HTTP answer proves a member alive that gossip does not reach, in ms. Default 3000: three held polls.
+   * The silence after which the HTTP link of a peer that gets long polls is suspect. The default of 3000 ms is three
+   * long polls.
    */
   readonly httpFreshMs: number;
-  /** The same for a member that gossip reaches, in ms. Default 25000: two and a half warm polls. */
+  /**
+   * The silence after which an HTTP link is dead. This is the only limit for a peer that gets keep-alive polls. The
+   * default of 25000 ms is two and a half of those polls.
+   */
   readonly httpWarmMs: number;
 }
 
@@ -193,66 +242,85 @@ export const DETECTOR_DEFAULTS: DetectorOptions = {
   httpWarmMs: 25_000,
 };
 
-/** Failed polls in a row after which a link is dead. One failure may be a connection that was just closed. */
+/** The number of consecutive failed polls that make a link dead. One failure may just be a closed connection. */
 export const FAILURES_TO_DEAD = 2;
-/** A distant member may answer this many times later than its usual round trip. A guess. */
+
+/** A distant peer may take this many times its usual round-trip time to respond. The value is an estimate. */
 export const ROUND_TRIPS_FOR_AN_ANSWER = 3;
+
 /**
- * Round trips remembered per member. A guess: enough to bridge the sessions after a heal, few enough to follow a new
- * route.
+ * The number of recent round-trip times that are remembered for each peer. The value is an estimate. It is large enough
+ * to outlast the slow responses while nodes catch up after a partition, and small enough to adapt to a new route.
  */
 export const ROUND_TRIPS_KEPT = 8;
 
 // ── neighbours.ts ────────────────────────────────────────────────────────────────────────────────────────────────────
 
-/** A node watches two neighbours on each ring. Each further ring costs it the heartbeats of two members. */
+/**
+ * The number of hash rings that select neighbours. A node has two neighbours on each ring, so each additional ring
+ * costs the heartbeats of two more peers.
+ */
 export const RINGS = 3;
-/** With this many other members or fewer, everybody watches everybody, which finds a returning member soonest. */
+
+/** With this many peers or fewer, every peer is a neighbour. A returning member is then detected fastest. */
 export const EVERYBODY_MAX = 8;
 
 // ── bridges.ts ───────────────────────────────────────────────────────────────────────────────────────────────────────
 
-/** Pairs between two zones. With two, one failure or one liar leaves a bridge. Each costs up to 8 beats a second. */
+/**
+ * The number of neighbour pairs that connect two zones. With two pairs, one pair remains if a member fails or is
+ * malicious. Each pair costs up to 8 heartbeats per second.
+ */
 export const BRIDGES = 2;
 
 // ── peers.ts ─────────────────────────────────────────────────────────────────────────────────────────────────────────
 
 /**
- * Names remembered to which no lung has a way. Default 256: members that only ask us, from behind a firewall. Whoever
- * has the cluster key can invent names, and each costs some KiB and a line of the status.
+ * The maximum number of remembered peers to which neither lung has a link. Such peers can only send requests to this
+ * node, for example from behind a firewall. The number is limited because anyone with the cluster key can invent node
+ * ids, and each id costs a few KiB and a line in the status report.
  */
 export const STRANGERS_MAX = 256;
 
 // ── members.ts ───────────────────────────────────────────────────────────────────────────────────────────────────────
 
 /**
- * Longest time between two steps during which the node counts as awake, ms. One minute, above the longest heartbeat
- * interval that can be configured.
+ * At most this much of the time between two steps of the core counts as time during which the node was running. One
+ * minute exceeds the longest heartbeat interval that can be configured.
  */
 export const AWAKE_STEP_MAX_MS = 60_000;
-/** Least time between two looks at silence, ms. A guess: a second is nothing among minutes. */
-export const SWEEP_EVERY_MS = 1_000;
+
 /**
- * Least time between two reports of silence to the store, ms: one flush a minute, and only while a member is silent. A
- * restart forgets at most this much silence.
+ * The minimum time between two checks for silent members. The value is an estimate: one second is negligible compared
+ * with time limits of minutes.
+ */
+export const SWEEP_EVERY_MS = 1_000;
+
+/**
+ * The minimum time between two writes of the members' silence to the store. This causes one flush per minute, and only
+ * while a member is silent. A restart forgets at most this much silence.
  */
 export const PERSIST_EVERY_MS = 60_000;
+
 /**
- * Members remembered, silent ones included: as many as a store keeps (metadata.ts), 16 times the largest cluster
- * tried.
+ * The maximum number of remembered members, including silent members. It equals the number that the store can save
+ * (state/metadata.ts), and is 16 times the size of the largest cluster that was tested.
  */
 export const MEMBERS_MAX = 4_096;
 
 // ── polls.ts ─────────────────────────────────────────────────────────────────────────────────────────────────────────
 
 /**
- * Two members that gossip connects take turns: each polls an interval after it heard the other over HTTP, and waits so
- * many times as long after its own poll. Above the jitter of both.
+ * Makes two peers take turns in sending keep-alive polls. A node polls one interval after it last received an HTTP
+ * message from the peer. After its own poll, it waits this many intervals, so that the peer polls first. The margin
+ * exceeds the jitter of both nodes.
  */
 export const OTHERS_TURN = 1.25;
-/** Doublings after which the delay of a retry is beyond any maximum. */
+
+/** After this many doublings, the delay of a retry exceeds any configured maximum. */
 export const DOUBLINGS_MAX = 16;
-/** By this share of its interval a poll comes earlier or later: a warm one, that of a member in turn, and a retry. */
+
+// Each of these values is the fraction of its interval by which a poll may be randomly earlier or later.
 export const WARM_JITTER = 0.1;
 export const NON_NEIGHBOUR_JITTER = 0.1;
 export const RETRY_JITTER = 0.2;

@@ -1,77 +1,89 @@
 /**
- * The table of the peers that this node is in contact with: one entry for each, with all that contact/ knows about it.
- * An entry is created and deleted here only, so no part of the module can keep a forgotten peer.
+ * The table of the peers that this node is currently in contact with. Each entry holds everything that the classes in
+ * this folder know about one peer. Entries are created and deleted only here, so no class can keep data about a
+ * forgotten peer.
  *
- * Members that are out of contact have no entry. They are in members.ts, which survives a restart.
+ * A member that is not in contact has no entry here. It is still listed in members.ts, whose table survives restarts.
+ *
+ * A lung is one of the node's two transports, P2P or HTTP. A neighbour is a peer that gets every heartbeat
+ * (neighbour-selector.ts). The scaled clock runs slower while this node is overloaded (local-health.ts). All other
+ * points in time are in ms on the monotonic clock.
  */
 import type { LinkState, LungName } from '../events.ts';
 import type { NodeId } from '../ids.ts';
 import { placesOf, type Placed } from './neighbours.ts';
 import { STRANGERS_MAX } from './options.ts';
 
-/** What was heard of a peer over one lung, and the verdict. Only the failure detector writes it. */
+/** The health of one peer on one lung, and the evidence for it. Only the failure detector changes these fields. */
 export interface Link {
-  /** links are numbered in the order of their creation */
+  /** Numbers the links in the order of their creation. */
   readonly number: number;
   state: LinkState;
+  /** When the last message arrived, or null if no message has ever arrived. */
   heardAt: number | null;
-  /** `LocalHealth.scaledNow` of the last evidence */
+  /** When the last message arrived, on the scaled clock. */
   heardScaledMs: number;
-  /** the last measured round trip */
+  /** The latest round-trip time, or null if none has been measured. */
   rttMs: number | null;
-  /** the last few over HTTP, newest last */
+  /** The last few round-trip times, from the oldest to the newest. They are recorded only for HTTP. */
   recentRttMs: readonly number[];
-  /** `LocalHealth.scaledNow` by which the oldest open question should have been answered; null: none is open */
+  /** The deadline for the response to the oldest pending poll, on the scaled clock, or null if no poll is pending. */
   dueScaledMs: number | null;
-  /** consecutive failed polls since the last evidence */
+  /** The number of polls that have failed since the last message. */
   failures: number;
-  /** `LocalHealth.scaledNow` from which silence is judged, where that is later than the last evidence */
+  /**
+   * When the peer last changed from a non-neighbour to a neighbour, on the scaled clock, or 0 if it never did. Silence
+   * before that time is ignored.
+   */
   judgedFromMs: number;
 }
 
-/** One peer. Each group of fields has one writer. Times are ms, monotonic. */
+/** The entry for one peer. Each group of fields is changed by only one class. */
 export interface Peer extends Placed {
-  // Written by `Peers`.
-  /** whether the lung has a connection or a URL for it, which says nothing about its health */
+  // These fields are changed by `PeerTable`.
+  /** Whether each lung has a link to the peer: a connection for P2P, or a URL for HTTP. A link need not be healthy. */
   readonly isUp: Record<LungName, boolean>;
-  /** when its P2P link came up */
+  /** When the P2P link came up. */
   p2pSince: number;
-  /** last evidence over any lung */
+  /** When the last message arrived over either lung. */
   heardAt: number;
 
-  // Written by the failure detector.
-  /** null: nothing was sent or heard over this lung */
+  // These fields are changed by the failure detector.
+  /** The health on each lung. An entry is null until a message has been sent or received over that lung. */
   readonly links: Record<LungName, Link | null>;
-  /** it is a neighbour, and is heard with every heartbeat */
   isWatched: boolean;
-  /** gossip does not reach it, so its HTTP evidence must be fresh */
+  /** Whether HTTP carries the peer's data because gossip does not reach it. Its HTTP link then has a short timeout. */
   isEager: boolean;
-  /** it says that its heartbeats are further apart */
+  /** Whether the peer has reported that it sends heartbeats at the longer interval of an idle node. */
   isResting: boolean;
 
-  // Written by the neighbour selector.
-  /** chosen by the rings */
+  // These fields are changed by the neighbour selector.
+  /** Whether the hash rings have selected the peer as a neighbour. */
   isChosen: boolean;
-  /** a neighbour until then whatever the rings say: it owes us an answer, or it watches us */
+  /** The peer is a temporary neighbour until this time, because it failed to respond or is being spot-checked. */
   doubtedUntil: number;
+  /** The peer is a temporary neighbour until this time, because it has reported that it monitors this node. */
   watchesUntil: number;
-  /** it is in another zone or passive, and its last reported root differed from ours */
+  /**
+   * Whether the peer is in another zone or outside the active view, and last reported a state that differed from this
+   * node's.
+   */
   isFarAndUnlike: boolean;
-  /** when it was last watched for that */
+  /** When the peer last became a temporary neighbour for that reason. */
   visitedAt: number;
 
-  // Written by the polls.
-  /** when the poll under way was sent; null: none is */
+  // These fields are changed by the poll scheduler.
+  /** When the poll that is in flight was sent, or null if no poll is in flight. */
   polledAt: number | null;
-  /** when the next warm poll is due; null: none is planned */
+  /** When the next keep-alive poll is due, or null if none is scheduled. */
   warmAt: number | null;
 }
 
-/** The entries, in the order first met. Methods ignore unknown peers. Times are ms, monotonic. */
+/** Holds the peers in the order of first contact. The methods ignore ids that are not in the table. */
 export class Peers {
   readonly #peers = new Map<NodeId, Peer>();
-  /** peers without any link, least recently heard first */
-  readonly #strangers = new Set<NodeId>();
+  /** The peers that have no link on either lung, starting with the peer that was seen least recently. */
+  readonly #unlinkedPeers = new Set<NodeId>();
 
   ids(): IterableIterator<NodeId> {
     return this.#peers.keys();
@@ -112,34 +124,37 @@ export class Peers {
       polledAt: null,
       warmAt: null,
     });
-    this.#strangers.add(id);
+    this.#unlinkedPeers.add(id);
   }
 
   forget(id: NodeId): void {
     this.#peers.delete(id);
-    this.#strangers.delete(id);
+    this.#unlinkedPeers.delete(id);
   }
 
-  /** The peer to forget because there are too many strangers. */
+  /** The peer that should be forgotten because too many peers have no link, or null if the limit is not exceeded. */
   get surplus(): NodeId | null {
-    if (this.#strangers.size <= STRANGERS_MAX) return null;
-    const [longest = null] = this.#strangers;
-    return longest;
+    if (this.#unlinkedPeers.size <= STRANGERS_MAX) return null;
+
+    const [leastRecentlySeen] = this.#unlinkedPeers;
+    return leastRecentlySeen ?? null;
   }
 
   up(id: NodeId, lung: LungName, now: number): void {
     const peer = this.#peers.get(id);
     if (peer === undefined) return;
+
     peer.isUp[lung] = true;
-    this.#strangers.delete(id);
+    this.#unlinkedPeers.delete(id);
     if (lung === 'p2p') peer.p2pSince = now;
   }
 
   down(id: NodeId, lung: LungName): void {
     const peer = this.#peers.get(id);
     if (peer === undefined) return;
+
     peer.isUp[lung] = false;
-    if (!peer.isUp.p2p && !peer.isUp.http) this.#strangers.add(id);
+    if (!peer.isUp.p2p && !peer.isUp.http) this.#unlinkedPeers.add(id);
   }
 
   isUp(id: NodeId, lung: LungName): boolean {
@@ -149,11 +164,15 @@ export class Peers {
   heard(id: NodeId, now: number): void {
     const peer = this.#peers.get(id);
     if (peer === undefined) return;
+
     peer.heardAt = now;
-    if (this.#strangers.delete(id)) this.#strangers.add(id);
+
+    // Deleting an unlinked peer and adding it again moves it to the end of the set.
+    const wasUnlinked = this.#unlinkedPeers.delete(id);
+    if (wasUnlinked) this.#unlinkedPeers.add(id);
   }
 
-  /** How long the P2P link has been up. */
+  /** Returns how long ago the P2P link came up. */
   p2pAgeMs(id: NodeId, now: number): number {
     return now - (this.#peers.get(id)?.p2pSince ?? now);
   }

@@ -1,91 +1,113 @@
-/** Which lung reaches which member now, by evidence: the single source of truth for all other modules. */
+/**
+ * Decides which lung currently reaches which peer. A lung is one of the node's two transports: P2P, which carries
+ * gossip and is preferred, or HTTP, which is the fallback. All other modules of the protocol core rely on these
+ * decisions.
+ */
 import type { LinkState, LungName, SyncMode } from '../events.ts';
 import type { NodeId } from '../ids.ts';
 import type { Step } from '../step.ts';
 import type { FailureDetector } from './detector.ts';
 import type { Peers } from './peers.ts';
 
+interface ModeState {
+  /** The lung that currently carries data. */
+  readonly mode: SyncMode;
+  /** The lung that an operator has forced, or null if the node chooses the lung itself. */
+  readonly forced: 'P2P' | 'HTTP' | null;
+}
+
 export interface ReachModules {
   readonly step: Step;
   readonly peers: Peers;
   readonly detector: FailureDetector;
-  readonly mode: () => { readonly mode: SyncMode; readonly forced: 'P2P' | 'HTTP' | null };
+  readonly mode: () => ModeState;
 }
 
-/** Answers which lung to use for a member, from the failure detector's verdicts and the mode. */
+/** Chooses the lung for each peer, based on the results of the failure detector and on the mode. */
 export class Reachability {
-  readonly #modules: ReachModules;
-  readonly #isLungUp: Record<LungName, boolean> = { p2p: false, http: false };
+  readonly #dependencies: ReachModules;
+  readonly #isLungRunning: Record<LungName, boolean> = { p2p: false, http: false };
 
-  constructor(modules: ReachModules) {
-    this.#modules = modules;
+  constructor(dependencies: ReachModules) {
+    this.#dependencies = dependencies;
   }
 
-  setLung(lung: LungName, isUp: boolean): void {
-    this.#isLungUp[lung] = isUp;
+  setLung(lung: LungName, isRunning: boolean): void {
+    this.#isLungRunning[lung] = isRunning;
   }
 
-  /** The lung runs here, and no operator forbids it. */
+  /** Returns whether the lung is running on this node, and no operator has forced the other lung. */
   mayUse(lung: LungName): boolean {
-    const { forced } = this.#modules.mode();
+    const { forced } = this.#dependencies.mode();
     switch (lung) {
       case 'p2p':
-        return this.#isLungUp.p2p && forced !== 'HTTP';
+        return this.#isLungRunning.p2p && forced !== 'HTTP';
       case 'http':
-        return this.#isLungUp.http && forced !== 'P2P';
+        return this.#isLungRunning.http && forced !== 'P2P';
     }
   }
 
   /**
-   * Whether HTTP serves this neighbour: gossip does not reach it, or came back so recently that the mode is still HTTP.
+   * Returns whether HTTP must carry the data for this peer. That applies only to neighbours, which are the closely
+   * monitored peers. It is the case if gossip does not reach the peer, or if P2P has recovered so recently that the
+   * mode is still HTTP.
    */
   isAssisted(id: NodeId): boolean {
-    if (!this.#modules.detector.isWatched(id) || !this.mayUse('http')) return false;
-    const isReached = this.mayUse('p2p') && this.#state(id, 'p2p') === 'alive';
-    return !isReached || this.#modules.mode().mode === 'HTTP';
+    if (!this.#dependencies.detector.isWatched(id) || !this.mayUse('http')) return false;
+
+    const isReachedByGossip = this.mayUse('p2p') && this.#getLinkState(id, 'p2p') === 'alive';
+    return !isReachedByGossip || this.#dependencies.mode().mode === 'HTTP';
   }
 
+  /** Returns whether the peer's URL is known, and its HTTP link is not known to be dead. */
   httpAnswers(id: NodeId): boolean {
     // mutation point: http-answers
-    return this.#modules.peers.isUp(id, 'http') && this.#state(id, 'http') !== 'dead';
+    return this.#dependencies.peers.isUp(id, 'http') && this.#getLinkState(id, 'http') !== 'dead';
   }
 
-  /** Whether gossip reaches this member directly. */
+  /** Returns whether gossip reaches this peer directly, over a healthy P2P link. */
   isLinked(id: NodeId): boolean {
-    return this.mayUse('p2p') && this.#modules.peers.isUp(id, 'p2p') && this.#state(id, 'p2p') === 'alive';
+    const { peers } = this.#dependencies;
+    return this.mayUse('p2p') && peers.isUp(id, 'p2p') && this.#getLinkState(id, 'p2p') === 'alive';
   }
 
-  /**
-   * Prefers P2P while the member is heard there. A late heartbeat is reason enough to prefer HTTP, which costs nothing.
-   */
+  /** Chooses the lung for a request to this peer. Returns null if neither lung is usable. */
   lungFor(id: NodeId): LungName | null {
-    const isP2pUp = this.isLinked(id);
-    const isHttpUp = this.mayUse('http') && this.httpAnswers(id);
-    if (isP2pUp && !(isHttpUp && this.#modules.detector.isOverdue(id, this.#modules.step.now))) return 'p2p';
-    return isHttpUp ? 'http' : null;
+    const { detector, step } = this.#dependencies;
+    const canUseP2p = this.isLinked(id);
+    const canUseHttp = this.mayUse('http') && this.httpAnswers(id);
+
+    if (!canUseP2p) return canUseHttp ? 'http' : null;
+
+    // One late heartbeat is reason enough to use HTTP instead, because doing so costs nothing.
+    const prefersHttp = canUseHttp && detector.isOverdue(id, step.now);
+    return prefersHttp ? 'http' : 'p2p';
   }
 
   /**
-   * Whether this member will answer a request, as far as is known. A member that owes an answer is still asked, but not
-   * counted on.
+   * Returns whether this peer is expected to respond to a request. A peer whose HTTP link is suspect still gets
+   * requests, but this node does not rely on a response.
    */
   mayAnswer(id: NodeId): boolean {
     const lung = this.lungFor(id);
-    return lung === 'p2p' || (lung === 'http' && this.#state(id, 'http') !== 'suspect');
+    return lung === 'p2p' || (lung === 'http' && this.#getLinkState(id, 'http') !== 'suspect');
   }
 
-  /** Whether this member was heard lately. */
+  /** Returns whether this peer is alive or suspect on either lung. */
   isHeard(id: NodeId): boolean {
-    return this.#modules.detector.isHeard(id);
+    return this.#dependencies.detector.isHeard(id);
   }
 
-  /** Whether gossip reaches anybody but this member. */
-  reachesOthers(than: NodeId | null): boolean {
-    const state = than === null ? 'unknown' : this.#state(than, 'p2p');
-    return this.#modules.detector.reached('p2p') > Number(state === 'alive' || state === 'suspect');
+  /** Returns whether gossip reaches any peer other than `excludedPeer`. If that is null, no peer is excluded. */
+  reachesOthers(excludedPeer: NodeId | null): boolean {
+    const excludedState = excludedPeer === null ? 'unknown' : this.#getLinkState(excludedPeer, 'p2p');
+    const isExcludedPeerReached = excludedState === 'alive' || excludedState === 'suspect';
+
+    const reachedCount = this.#dependencies.detector.reached('p2p');
+    return reachedCount > (isExcludedPeerReached ? 1 : 0);
   }
 
-  #state(id: NodeId, lung: LungName): LinkState {
-    return this.#modules.detector.health(id, lung).state;
+  #getLinkState(id: NodeId, lung: LungName): LinkState {
+    return this.#dependencies.detector.health(id, lung).state;
   }
 }

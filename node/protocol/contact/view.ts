@@ -1,16 +1,18 @@
 /**
- * The active view: the few members with which a node of a large cluster keeps contact (ADR 67). All others are the
- * passive view. The node knows their names and perhaps their URLs, but it has no connection and no timer for them.
+ * Selects the active view, which is the small set of members that a node of a large cluster stays in contact with (ADR
+ * 67). All other members are called passive. The node knows their ids and perhaps their URLs, but has no connections or
+ * timers for them. A small cluster has no active view, because every node is in contact with all others. contact.ts
+ * uses this class.
  *
- * The rings of neighbours.ts choose the active view, from up to three sets of members:
+ * The active view combines the neighbours that the hash rings of neighbours.ts select from up to three sets:
+ * - All members, so that a dead neighbour is noticed when it returns.
+ * - The members that are not down, so that the live members stay connected.
+ * - The live members with a known address. This set is used only while the address of a live neighbour is missing.
  *
- *   all members                   so that a dead neighbour is noticed when it returns
- *   those that are not down       so that the live members stay connected
- *   those with a known address    only while a living neighbour has none
- *
- * Gossip uses only some of these links. A node is fed by the member behind it on the first ring, so a message reaches
- * everybody. Every second node is also fed by the one behind it on the second ring, which makes the paths logarithmic.
- * The other links are lazy: they carry heartbeats, and anti-entropy when roots differ.
+ * Gossip travels over only some of these links. Every node gets gossip from its predecessor on the first ring, so each
+ * message reaches all nodes. Half of the nodes also get gossip from their predecessor on the second ring, which makes
+ * the length of the paths logarithmic. The other links carry only heartbeats, and repairs by anti-entropy when two
+ * states differ.
  *
  * @see Leitão, Pereira, Rodrigues: HyParView, DSN 2007, and Epidemic Broadcast Trees, SRDS 2007
  */
@@ -28,160 +30,219 @@ export interface ViewModules {
   readonly rng: () => number;
   readonly members: Members;
   readonly reach: Pick<Reachability, 'isLinked'>;
+  /** Returns the zone (site or rack) of a node, or null if none is known. */
   readonly zoneOf: (id: NodeId) => string | null;
+  /** Returns whether the operator has revoked the node or has not admitted it. */
   readonly isOutsider: (id: NodeId) => boolean;
-  /** this node or the rumours say that it is dead */
+  /** Returns whether this node or other members have found the member to be dead. */
   readonly isSuspected: (id: NodeId) => boolean;
   readonly hasP2pLink: (id: NodeId) => boolean;
 }
 
-/** All times are ms, monotonic. */
+/** Maintains the active view. All points in time are in ms on the monotonic clock. */
 export class PartialView {
-  readonly #modules: ViewModules;
+  readonly #dependencies: ViewModules;
   readonly #options: ContactOptions;
-  /** members whose URL the HTTP lung knows; it reports each of them once */
-  readonly #urls = new Set<NodeId>();
-  #places = new Map<NodeId, Places>();
-  #active: ReadonlySet<NodeId> | null = null;
-  /** the first one is behind this node on the first ring */
-  #feeders: readonly NodeId[] = [];
+  /** The members whose URL is known. They are remembered here, because the HTTP transport reports each only once. */
+  readonly #membersWithUrl = new Set<NodeId>();
+  #ringPositionCache = new Map<NodeId, Places>();
+  #activeMembers: ReadonlySet<NodeId> | null = null;
+  /** The members that forward gossip to this node. The first is this node's predecessor on the first ring. */
+  #gossipSources: readonly NodeId[] = [];
+  /** Whether the view must be selected again. */
   #isStale = true;
-  #membersVersion = -1;
-  /** since when a living neighbour has had no address; null: all have one */
-  #lackingSince: number | null = null;
-  #isFallingBack = false;
-  /** since when no member has been down; null: one is down now */
-  #wholeSince: number | null = null;
-  #visitedAt = 0;
+  /** The version of the member table from which the view was selected. */
+  #memberTableVersion = -1;
+  /** Since when the address of some live neighbour has been missing, or null if all their addresses are known. */
+  #addressMissingSince: number | null = null;
+  /** Whether the view also includes neighbours that were selected from the members with a known address. */
+  #usesAddressFallback = false;
+  /** Since when all members have been up, or null if a member is down now. */
+  #allMembersUpSince: number | null = null;
+  #lastSpotCheckAt = 0;
 
-  constructor(modules: ViewModules, options: ContactOptions) {
-    this.#modules = modules;
+  constructor(dependencies: ViewModules, options: ContactOptions) {
+    this.#dependencies = dependencies;
     this.#options = options;
   }
 
-  /** null: the cluster is small, and this node keeps contact with everybody */
+  /** The members of the active view, or null if the cluster is small and this node is in contact with all members. */
   get active(): ReadonlySet<NodeId> | null {
-    return this.#active;
+    return this.#activeMembers;
   }
 
   isPassive(id: NodeId): boolean {
-    return this.#active !== null && !this.#active.has(id);
+    return this.#activeMembers !== null && !this.#activeMembers.has(id);
   }
 
   get urls(): ReadonlySet<NodeId> {
-    return this.#urls;
+    return this.#membersWithUrl;
   }
 
   setUrl(id: NodeId, isKnown: boolean): void {
-    if (isKnown) this.#urls.add(id);
-    else this.#urls.delete(id);
+    if (isKnown) this.#membersWithUrl.add(id);
+    else this.#membersWithUrl.delete(id);
     this.#isStale = true;
   }
 
-  /** Whether enough members have answered to make the cluster large, while this node has no active view yet. */
+  /** Whether so many members have responded that the cluster is large, although this node has no active view yet. */
   get isOutgrown(): boolean {
-    return this.#active === null && this.#urls.size >= this.#options.fullMeshMax;
+    return this.#activeMembers === null && this.#membersWithUrl.size >= this.#options.fullMeshMax;
   }
 
-  /** A P2P link, a zone or a suspicion has changed. */
+  /** Makes the next update select the view again, because a P2P link, a zone or a member's health has changed. */
   invalidate(): void {
     this.#isStale = true;
   }
 
-  /** Whether the member is suspected or has announced its shutdown. */
+  /** Returns whether the member is suspected to be dead, or has announced its shutdown. */
   isDown(id: NodeId): boolean {
-    return this.#modules.isSuspected(id) || this.#modules.members.hasStopped(id);
+    return this.#dependencies.isSuspected(id) || this.#dependencies.members.hasStopped(id);
   }
 
   hasAddress(id: NodeId): boolean {
-    return this.#urls.has(id) || this.#modules.hasP2pLink(id);
+    return this.#membersWithUrl.has(id) || this.#dependencies.hasP2pLink(id);
   }
 
-  /** For how long no member has been down, in ms. */
+  /** How long all members have been up. It is 0 while a member is down. */
   get wholeMs(): number {
-    const { now } = this.#modules.step;
-    return now - (this.#wholeSince ?? now);
-  }
-
-  /** Whether this member need not forward gossip to us. Without its first feeder, a node takes gossip from all. */
-  isLazyWith(id: NodeId): boolean {
-    const { self, reach, zoneOf } = this.#modules;
-    const [first] = this.#feeders;
-    if (first === undefined || !reach.isLinked(first)) return false;
-    return !this.#feeders.includes(id) && zoneOf(id) === zoneOf(self);
-  }
-
-  /** Recomputes the view if anything has changed. @returns whether the active view changed */
-  look(): boolean {
-    const { step, members } = this.#modules;
-    const lackingMs = step.now - (this.#lackingSince ?? step.now);
-    const mustFallBack = lackingMs > step.scaledMs(this.#options.addressWaitMs);
-    const isOld = members.version === this.#membersVersion && mustFallBack === this.#isFallingBack;
-    if (isOld && !this.#isStale) return false;
-    this.#isStale = false;
-    this.#membersVersion = members.version;
-    this.#isFallingBack = mustFallBack;
-    const before = this.#active;
-    const active = this.#choose();
-    this.#active = active;
-    if (before === null || active === null) return before !== active;
-    return before.size !== active.size || [...before].some((id) => !active.has(id));
+    if (this.#allMembersUpSince === null) return 0;
+    return this.#dependencies.step.now - this.#allMembersUpSince;
   }
 
   /**
-   * A random passive member, if it is time to compare roots with one. This protects a node whose neighbours all lie.
+   * Returns whether this member need not forward gossip to this node. Gossip from other zones is always wanted. So is
+   * gossip from all members while the first gossip source is unreachable.
+   */
+  isLazyWith(id: NodeId): boolean {
+    const { self, reach, zoneOf } = this.#dependencies;
+    const [firstSource] = this.#gossipSources;
+    if (firstSource === undefined || !reach.isLinked(firstSource)) return false;
+
+    return !this.#gossipSources.includes(id) && zoneOf(id) === zoneOf(self);
+  }
+
+  /** Selects the view again if anything relevant has changed, and returns whether the active view is now different. */
+  look(): boolean {
+    const { step, members } = this.#dependencies;
+    const addressMissingMs = this.#addressMissingSince === null ? 0 : step.now - this.#addressMissingSince;
+    const needsAddressFallback = addressMissingMs > step.scaledMs(this.#options.addressWaitMs);
+
+    const isUpToDate =
+      !this.#isStale &&
+      members.version === this.#memberTableVersion &&
+      needsAddressFallback === this.#usesAddressFallback;
+    if (isUpToDate) return false;
+
+    this.#isStale = false;
+    this.#memberTableVersion = members.version;
+    this.#usesAddressFallback = needsAddressFallback;
+
+    const previousView = this.#activeMembers;
+    this.#activeMembers = this.#selectActiveView();
+    return !areViewsEqual(previousView, this.#activeMembers);
+  }
+
+  /**
+   * Picks a random passive member whose state this node should compare with its own. These occasional spot checks
+   * protect a node whose neighbours are all malicious.
+   *
+   * @returns The member, or null if no spot check is due or the random pick was not a passive member.
    */
   nextVisit(): NodeId | null {
-    const { step, rng, isOutsider } = this.#modules;
-    if (this.#active === null || step.now - this.#visitedAt < this.#options.visitEveryMs) return null;
-    this.#visitedAt = step.now;
-    const id = [...this.#urls][Math.floor(rng() * this.#urls.size)];
-    return id !== undefined && this.isPassive(id) && !isOutsider(id) ? id : null;
+    const { step, rng, isOutsider } = this.#dependencies;
+    if (this.#activeMembers === null) return null;
+    if (step.now - this.#lastSpotCheckAt < this.#options.visitEveryMs) return null;
+    this.#lastSpotCheckAt = step.now;
+
+    const candidateIds = [...this.#membersWithUrl];
+    const id = candidateIds[Math.floor(rng() * candidateIds.length)];
+    if (id === undefined || !this.isPassive(id) || isOutsider(id)) return null;
+    return id;
   }
 
-  #choose(): ReadonlySet<NodeId> | null {
-    const { self: id, step, members, zoneOf } = this.#modules;
-    const all = this.#candidates();
-    if (all === null) {
-      this.#feeders = [];
-      this.#lackingSince = null;
+  /** Selects the gossip sources and the active view. Returns the view, or null if the cluster is small. */
+  #selectActiveView(): ReadonlySet<NodeId> | null {
+    const { self, zoneOf } = this.#dependencies;
+    const candidates = this.#listCandidates();
+    if (candidates === null) {
+      this.#gossipSources = [];
+      this.#addressMissingSince = null;
       return null;
     }
-    const self = { id, places: placesOf(id), zone: zoneOf(id) };
-    const living = all.filter((other) => !this.isDown(other.id));
-    const nearest = zonedNeighboursOf(self, living);
-    const isLacking = [...nearest].some((other) => !this.hasAddress(other));
-    this.#lackingSince = isLacking ? (this.#lackingSince ?? step.now) : null;
-    const isWhole = living.length === all.length && [...members.graced()].every((one) => members.counts(one));
-    this.#wholeSince = isWhole ? (this.#wholeSince ?? step.now) : null;
-    const usable = this.#isFallingBack ? living.filter((other) => this.hasAddress(other.id)) : living;
-    this.#feeders = feedersOf(self, usable);
-    return new Set([...zonedNeighboursOf(self, all), ...nearest, ...zonedNeighboursOf(self, usable)]);
+
+    const thisNode = { id: self, places: placesOf(self), zone: zoneOf(self) };
+    const liveCandidates = candidates.filter(({ id }) => !this.isDown(id));
+    const neighboursAmongLive = zonedNeighboursOf(thisNode, liveCandidates);
+    this.#trackMissingAddresses(neighboursAmongLive);
+    this.#trackAllMembersUp(liveCandidates.length === candidates.length);
+
+    const usableCandidates = this.#usesAddressFallback
+      ? liveCandidates.filter(({ id }) => this.hasAddress(id))
+      : liveCandidates;
+    this.#gossipSources = feedersOf(thisNode, usableCandidates);
+
+    const neighboursAmongAll = zonedNeighboursOf(thisNode, candidates);
+    const neighboursAmongUsable = zonedNeighboursOf(thisNode, usableCandidates);
+    return new Set([...neighboursAmongAll, ...neighboursAmongLive, ...neighboursAmongUsable]);
+  }
+
+  #trackMissingAddresses(liveNeighbours: ReadonlySet<NodeId>): void {
+    const isAddressMissing = [...liveNeighbours].some((id) => !this.hasAddress(id));
+    if (isAddressMissing) this.#addressMissingSince ??= this.#dependencies.step.now;
+    else this.#addressMissingSince = null;
+  }
+
+  #trackAllMembersUp(areAllCandidatesUp: boolean): void {
+    const { step, members } = this.#dependencies;
+
+    // A member that no longer counts towards quorums is not a candidate. It is still treated as down until its grace
+    // period ends.
+    const areAllMembersUp = areAllCandidatesUp && [...members.graced()].every((id) => members.counts(id));
+    if (areAllMembersUp) this.#allMembersUpSince ??= step.now;
+    else this.#allMembersUpSince = null;
   }
 
   /**
-   * Members that count, and all nodes that have answered. Names that nobody has heard do not make a cluster large: a
-   * liar can invent them.
+   * Lists the members that count towards quorums, together with all nodes that have responded over HTTP.
    *
-   * @returns null: the cluster is small
+   * @returns The candidates for the view, or null if the cluster is small.
    */
-  #candidates(): readonly Zoned[] | null {
-    const { members, zoneOf, isOutsider } = this.#modules;
-    const known = [...members.known()].filter(({ counts }) => counts);
-    const urls = [...this.#urls].filter((id) => !isOutsider(id) && !members.hasStopped(id));
-    const heard = new Set([...urls, ...known.flatMap(({ id, heardAtMs }) => (heardAtMs > 0 ? id : []))]);
-    if (heard.size < this.#options.fullMeshMax) return null;
-    const ids = [...new Set([...known.map(({ id }) => id), ...urls])];
-    const all = ids.map((id) => ({ id, places: this.#places.get(id) ?? placesOf(id), zone: zoneOf(id) }));
-    this.#places = new Map(all.map(({ id, places }) => [id, places]));
-    return all;
+  #listCandidates(): readonly Zoned[] | null {
+    const { members, zoneOf, isOutsider } = this.#dependencies;
+    const countedMembers = [...members.known()].filter((member) => member.counts);
+    const idsWithUrl = [...this.#membersWithUrl].filter((id) => !isOutsider(id) && !members.hasStopped(id));
+
+    // Only nodes that this node has actually seen make the cluster large, because a malicious member can invent ids.
+    const seenMemberIds = countedMembers.filter((member) => member.heardAtMs > 0).map(({ id }) => id);
+    const seenIds = new Set([...idsWithUrl, ...seenMemberIds]);
+    if (seenIds.size < this.#options.fullMeshMax) return null;
+
+    const countedIds = countedMembers.map(({ id }) => id);
+    const candidateIds = new Set([...countedIds, ...idsWithUrl]);
+    const candidates = Array.from(candidateIds, (id) => ({
+      id,
+      places: this.#ringPositionCache.get(id) ?? placesOf(id),
+      zone: zoneOf(id),
+    }));
+
+    this.#ringPositionCache = new Map(candidates.map(({ id, places }) => [id, places]));
+    return candidates;
   }
 }
 
-/** The members from which a node takes gossip. */
-export function feedersOf(self: Zoned, others: readonly Zoned[]): readonly NodeId[] {
-  const near = others.filter(({ zone }) => zone === self.zone);
-  if (near.length === 0) return [];
-  const rings = (self.places[2] ?? 0) % 2 === 0 ? [0] : [0, 1];
-  return rings.map((ring) => behind(self.places, near, ring));
+/** Selects the members from which a node gets gossip. They are its predecessors on one or two rings within its zone. */
+export function feedersOf(self: Zoned, candidates: readonly Zoned[]): readonly NodeId[] {
+  const sameZoneCandidates = candidates.filter(({ zone }) => zone === self.zone);
+  if (sameZoneCandidates.length === 0) return [];
+
+  // The position on the third ring serves as a stable coin toss, which gives half of the nodes a second source.
+  const thirdRingPosition = self.places[2] ?? 0;
+  const ringIndexes = thirdRingPosition % 2 === 0 ? [0] : [0, 1];
+  return ringIndexes.map((ringIndex) => behind(self.places, sameZoneCandidates, ringIndex));
+}
+
+function areViewsEqual(first: ReadonlySet<NodeId> | null, second: ReadonlySet<NodeId> | null): boolean {
+  if (first === null || second === null) return first === second;
+  return first.size === second.size && [...first].every((id) => second.has(id));
 }

@@ -1,194 +1,281 @@
 /**
- * Direct requests to members whose acknowledgement did not arrive through gossip. A request carries the records. Each
- * member has a lane: a queue of the writes' records, with one request in flight. A lane pauses after a failure, so a
- * member that fails costs only an occasional request.
+ * Queues the direct requests for acknowledgements. An acknowledgement is a member's signed statement that records are
+ * on its disk. If a write waits for one that does not arrive in response to gossip, this node sends the write's records
+ * to the member directly. acks.ts decides when that is needed, and gossip.ts sends the requests.
  *
- * A member acknowledges a request only if it takes all records. After a refusal, the writes of that request are sent
- * one by one. Those that are refused again move to a second queue, so that a full member still acknowledges deletes.
+ * Each member has its own queues, and at most one request in flight. A queue pauses after a failure, so a failing
+ * member costs only an occasional request.
+ *
+ * A member acknowledges a request only if it accepts all the records in it. After a refusal, the writes of that request
+ * are therefore sent one at a time. A write that is refused again moves to a second queue, where it cannot block other
+ * writes. A member whose store is full can thus still acknowledge deletes.
  */
 import type { NodeId } from '../ids.ts';
 import type { SignedRecord } from '../state/record.ts';
 import { countThatFits } from './batch.ts';
 import type { AckRequestsOptions } from './options.ts';
 
-/** What may go to a member in one question. */
+/** The limits of one request to a particular member. */
 export interface AckLimits {
+  /** The maximum size of the records in the request, in bytes. */
   readonly push: number;
+  /** Returns false for a record that would not reach the member, or that the member would not accept. */
   readonly mayPush: (record: SignedRecord) => boolean;
 }
 
-/** `refused`: how many records the member did not take. `abandoned`: the other lung is better, so there is no pause. */
-export type AckFailure = 'unanswered' | 'abandoned' | { readonly refused: number };
+/** The reason why a request was not acknowledged. */
+export type AckFailure =
+  /** No valid response arrived. */
+  | 'unanswered'
+  /** This node cancelled the request in order to use the other transport. The request is repeated without a pause. */
+  | 'abandoned'
+  /** The member refused this many of the records. */
+  | { readonly refused: number };
 
-interface Asked {
+interface QueuedRecord {
   readonly record: SignedRecord;
-  /** the write whose last record this is; null for a write's earlier records */
-  readonly completes: number | null;
-  /** it was in a request with a refused record */
-  isSuspect: boolean;
+  /** If this is the last record of its write, the write's request number. It is null for the earlier records. */
+  readonly completesWrite: number | null;
+  /** Whether the record was in a request that was partly refused, so that its write must now be sent alone. */
+  mustBeSentAlone: boolean;
 }
 
-/** The unacknowledged records of a write are always in one queue, in order. */
-interface Queue {
-  asked: Asked[];
-  notBefore: number;
-  /** the next pause, ms */
-  pauseMs: number;
+/** All unacknowledged records of one write are in the same queue, in order. */
+interface RetryQueue {
+  entries: QueuedRecord[];
+  /** No request is sent from this queue before this time. */
+  pausedUntil: number;
+  /** The length of the pause after the next failure. */
+  nextPauseMs: number;
 }
 
-interface Lane {
-  readonly fresh: Queue;
-  readonly refused: Queue;
-  underWay: { readonly asked: readonly Asked[]; readonly from: Queue } | null;
-  /** queued since the last sweep */
-  unsweptBytes: number;
+interface InFlightRequest {
+  readonly entries: readonly QueuedRecord[];
+  readonly sourceQueue: RetryQueue;
 }
 
-/** Per member, the queue of records whose acknowledgement must be requested directly. */
+/** The queues for one member. */
+interface MemberQueues {
+  readonly mainQueue: RetryQueue;
+  /** Holds the writes that the member has refused. */
+  readonly refusedQueue: RetryQueue;
+  inFlight: InFlightRequest | null;
+  /** The number of bytes that were queued since the records of finished writes were last removed. */
+  bytesSinceCleanup: number;
+}
+
+/**
+ * Holds, for each member, the records whose acknowledgement must be requested directly. A write is identified by its
+ * request number. The parameter `now` is in ms on the monotonic clock.
+ */
 export class AckRequests {
-  readonly #isWaited: (request: number) => boolean;
+  readonly #isWritePending: (writeNumber: number) => boolean;
   readonly #options: AckRequestsOptions;
-  readonly #lanes = new Map<NodeId, Lane>();
+  readonly #queuesByMember = new Map<NodeId, MemberQueues>();
 
-  /** @param isWaited whether this write still waits for members */
-  constructor(isWaited: (request: number) => boolean, options: AckRequestsOptions) {
-    this.#isWaited = isWaited;
+  /** @param isWritePending Returns whether the write is still waiting for acknowledgements. */
+  constructor(isWritePending: (writeNumber: number) => boolean, options: AckRequestsOptions) {
+    this.#isWritePending = isWritePending;
     this.#options = options;
   }
 
-  /** Queues a request that this member acknowledge the records of this write. */
-  offer(member: NodeId, request: number, records: readonly SignedRecord[]): void {
-    const lane = this.#lane(member);
-    if (lane.unsweptBytes > this.#options.sweepBytes) this.#sweep(lane);
-    if (lane.fresh.asked.length + lane.refused.asked.length + records.length > this.#options.waitingMax)
-      return;
-    records.forEach((record, i) => {
-      lane.fresh.asked.push({
+  /** Queues the records of a write for this member. The write is ignored if the member's queues are full. */
+  offer(member: NodeId, writeNumber: number, records: readonly SignedRecord[]): void {
+    const queues = this.#getOrCreateQueues(member);
+    if (queues.bytesSinceCleanup > this.#options.sweepBytes) this.#removeFinishedWrites(queues);
+
+    const queuedCount = queues.mainQueue.entries.length + queues.refusedQueue.entries.length;
+    if (queuedCount + records.length > this.#options.waitingMax) return;
+
+    records.forEach((record, index) => {
+      const isLastRecord = index === records.length - 1;
+      queues.mainQueue.entries.push({
         record,
-        completes: i === records.length - 1 ? request : null,
-        isSuspect: false,
+        completesWrite: isLastRecord ? writeNumber : null,
+        mustBeSentAlone: false,
       });
-      lane.unsweptBytes += record.bytes.length;
+      queues.bytesSinceCleanup += record.bytes.length;
     });
   }
 
-  /** @returns the records to send to this member now, or null */
-  next(member: NodeId, now: number, { push, mayPush }: AckLimits): readonly SignedRecord[] | null {
-    const lane = this.#lanes.get(member);
-    if (lane === undefined || lane.underWay !== null) return null;
-    for (const from of [lane.refused, lane.fresh]) {
-      if (now < from.notBefore) continue;
-      const { asked } = from;
-      // A record that would not arrive, or not be accepted, is skipped: its write times out and delays no other.
-      while (asked[0] !== undefined && !mayPush(asked[0].record)) asked.splice(0, endOfFirstWrite(asked));
-      const isAlone = from === lane.fresh && asked[0]?.isSuspect === true;
-      const ready = isAlone ? asked.slice(0, endOfFirstWrite(asked)) : asked;
-      const count = countThatFits(recordsOf(ready), Math.min(this.#options.batchBytesMax, push));
-      if (count === 0) continue;
-      lane.underWay = { asked: asked.splice(0, count), from };
-      return [...recordsOf(lane.underWay.asked)];
+  /**
+   * Takes the records for the next request to this member, and marks that request as in flight.
+   *
+   * @returns The records, or null if a request is already in flight or nothing is ready to be sent.
+   */
+  next(member: NodeId, now: number, limits: AckLimits): readonly SignedRecord[] | null {
+    const queues = this.#queuesByMember.get(member);
+    if (queues === undefined || queues.inFlight !== null) return null;
+    const maxBytes = Math.min(this.#options.batchBytesMax, limits.push);
+
+    for (const sourceQueue of [queues.refusedQueue, queues.mainQueue]) {
+      if (now < sourceQueue.pausedUntil) continue;
+      const { entries } = sourceQueue;
+
+      // A write whose next record cannot be delivered is dropped. That write times out, but delays no other write.
+      while (entries[0] !== undefined && !limits.mayPush(entries[0].record)) {
+        entries.splice(0, countRecordsOfFirstWrite(entries));
+      }
+
+      const sendsOneWrite = sourceQueue === queues.mainQueue && entries[0]?.mustBeSentAlone === true;
+      const candidates = sendsOneWrite ? entries.slice(0, countRecordsOfFirstWrite(entries)) : entries;
+      const recordCount = countThatFits(iterateRecords(candidates), maxBytes);
+      if (recordCount === 0) continue;
+
+      const requestEntries = entries.splice(0, recordCount);
+      queues.inFlight = { entries: requestEntries, sourceQueue };
+      return requestEntries.map(({ record }) => record);
     }
     return null;
   }
 
-  /** The records of the question under way; null when no write waits for them any more. */
+  /** Returns the records of the request in flight, or null if no write needs their acknowledgement any more. */
   awaited(member: NodeId): readonly SignedRecord[] | null {
-    const underWay = this.#lanes.get(member)?.underWay?.asked ?? [];
-    const isWaited = underWay.some(({ completes }) => completes !== null && this.#isWaited(completes));
-    // The next question completes this write, and its answer says nothing about these records.
-    const isContinued = underWay.at(-1)?.completes === null;
-    return isWaited || isContinued ? [...recordsOf(underWay)] : null;
+    const entries = this.#queuesByMember.get(member)?.inFlight?.entries ?? [];
+    const completesPendingWrite = entries.some(
+      ({ completesWrite }) => completesWrite !== null && this.#isWritePending(completesWrite),
+    );
+
+    // If the request ends in the middle of a write, a later request completes that write. The later acknowledgement
+    // does not cover these records, so this acknowledgement is needed too.
+    const endsWithinWrite = entries.at(-1)?.completesWrite === null;
+
+    if (!completesPendingWrite && !endsWithinWrite) return null;
+    return entries.map(({ record }) => record);
   }
 
   /**
-   * All records of the question under way are on that member's disk.
+   * Records that the member has acknowledged all records of the request in flight.
    *
-   * @returns the writes that the member now has in full
+   * @returns The request numbers of the writes that the member now has completely.
    */
   answered(member: NodeId): readonly number[] {
-    const lane = this.#lanes.get(member);
-    if (lane === undefined || lane.underWay === null) return [];
-    const { asked, from } = lane.underWay;
-    lane.underWay = null;
-    from.pauseMs = this.#options.pauseMs;
-    return asked.flatMap(({ completes }) => completes ?? []);
+    const queues = this.#queuesByMember.get(member);
+    if (queues === undefined || queues.inFlight === null) return [];
+
+    const { entries, sourceQueue } = queues.inFlight;
+    queues.inFlight = null;
+    sourceQueue.nextPauseMs = this.#options.pauseMs;
+
+    const writeNumbers = entries.map(({ completesWrite }) => completesWrite);
+    return writeNumbers.filter((writeNumber) => writeNumber !== null);
   }
 
-  /** The question under way was not acknowledged. Writes that still wait are sent again. */
+  /** Records that the request in flight was not acknowledged. The writes that are still pending will be sent again. */
   failed(member: NodeId, now: number, failure: AckFailure): void {
-    const lane = this.#lanes.get(member);
-    if (lane === undefined || lane.underWay === null) return;
-    const { asked, from } = lane.underWay;
-    lane.underWay = null;
-    from.asked = [...asked, ...from.asked];
-    if (typeof failure === 'object' && from === lane.fresh)
-      return this.#isolate(lane, asked, failure.refused, now);
-    if (failure !== 'abandoned') this.#pause(from, now);
-    this.#sweep(lane);
+    const queues = this.#queuesByMember.get(member);
+    if (queues === undefined || queues.inFlight === null) return;
+
+    const { entries, sourceQueue } = queues.inFlight;
+    queues.inFlight = null;
+    sourceQueue.entries = [...entries, ...sourceQueue.entries];
+
+    const isRefusal = typeof failure === 'object';
+    if (isRefusal && sourceQueue === queues.mainQueue) {
+      this.#isolateRefusedWrites(queues, entries, failure.refused, now);
+      return;
+    }
+
+    if (failure !== 'abandoned') this.#pauseQueue(sourceQueue, now);
+    this.#removeFinishedWrites(queues);
   }
 
   forget(member: NodeId): void {
-    this.#lanes.delete(member);
+    this.#queuesByMember.delete(member);
   }
 
-  /** @param question the first records of `fresh`, of which `count` were refused */
-  #isolate({ fresh, refused }: Lane, question: readonly Asked[], count: number, now: number): void {
-    if (refused.asked.length === 0) {
-      refused.pauseMs = this.#options.pauseMs;
-      this.#pause(refused, now);
+  /**
+   * Sorts the writes of a refused request. The response contains only the number of refused records. The writes that
+   * can be identified as refused move to the refused queue, and the other writes will be sent one at a time.
+   *
+   * @param requestEntries The records of the request, which are at the front of the main queue again.
+   */
+  #isolateRefusedWrites(
+    { mainQueue, refusedQueue }: MemberQueues,
+    requestEntries: readonly QueuedRecord[],
+    refusedCount: number,
+    now: number,
+  ): void {
+    if (refusedQueue.entries.length === 0) {
+      refusedQueue.nextPauseMs = this.#options.pauseMs;
+      this.#pauseQueue(refusedQueue, now);
     }
-    const isSingle = endOfFirstWrite(fresh.asked) >= question.length;
-    // A full member refuses all values, and then nobody needs to ask which.
-    const areValuesRefused = count >= question.filter(isValue).length;
-    const suspects: Asked[] = [];
-    for (let left = question.length; left > 0;) {
-      const write = fresh.asked.splice(0, endOfFirstWrite(fresh.asked));
-      const isRefused = isSingle || (areValuesRefused && write.slice(0, left).some(isValue));
-      (isRefused ? refused.asked : suspects).push(...write);
-      left -= write.length;
+
+    const hadOnlyOneWrite = countRecordsOfFirstWrite(mainQueue.entries) >= requestEntries.length;
+    // A member with a full store refuses every record that has a value. The writes then need no separate attempts.
+    const wereAllValuesRefused = refusedCount >= requestEntries.filter(hasValue).length;
+
+    const entriesToSendAlone: QueuedRecord[] = [];
+    let unsortedCount = requestEntries.length;
+    while (unsortedCount > 0) {
+      const writeEntries = mainQueue.entries.splice(0, countRecordsOfFirstWrite(mainQueue.entries));
+      // The request may have contained only the beginning of its last write.
+      const sentEntries = writeEntries.slice(0, unsortedCount);
+      const wasRefused = hadOnlyOneWrite || (wereAllValuesRefused && sentEntries.some(hasValue));
+
+      if (wasRefused) refusedQueue.entries.push(...writeEntries);
+      else entriesToSendAlone.push(...writeEntries);
+      unsortedCount -= writeEntries.length;
     }
-    for (const asked of suspects) asked.isSuspect = true;
-    fresh.asked = suspects.concat(fresh.asked);
+
+    for (const entry of entriesToSendAlone) entry.mustBeSentAlone = true;
+    mainQueue.entries = entriesToSendAlone.concat(mainQueue.entries);
   }
 
-  #pause(queue: Queue, now: number): void {
-    queue.notBefore = now + queue.pauseMs;
-    queue.pauseMs = Math.min(2 * queue.pauseMs, this.#options.pauseMaxMs);
+  /** Pauses the queue, and doubles the length of the next pause. */
+  #pauseQueue(queue: RetryQueue, now: number): void {
+    queue.pausedUntil = now + queue.nextPauseMs;
+    queue.nextPauseMs = Math.min(2 * queue.nextPauseMs, this.#options.pauseMaxMs);
   }
 
-  /** Drops the records of ended writes. It walks backwards, because only a write's last record names the write. */
-  #sweep(lane: Lane): void {
-    for (const queue of [lane.fresh, lane.refused]) {
-      const kept: Asked[] = [];
-      let isWaited = false;
-      for (const asked of queue.asked.toReversed()) {
-        if (asked.completes !== null) isWaited = this.#isWaited(asked.completes);
-        if (isWaited) kept.push(asked);
+  /** Removes the records of the writes that have succeeded or timed out. */
+  #removeFinishedWrites(queues: MemberQueues): void {
+    for (const queue of [queues.mainQueue, queues.refusedQueue]) {
+      // The loop runs backwards, because only the last record of a write holds the write's request number.
+      const pendingEntries: QueuedRecord[] = [];
+      let isCurrentWritePending = false;
+      for (const entry of queue.entries.toReversed()) {
+        if (entry.completesWrite !== null) isCurrentWritePending = this.#isWritePending(entry.completesWrite);
+        if (isCurrentWritePending) pendingEntries.push(entry);
       }
-      queue.asked = kept.toReversed();
+      queue.entries = pendingEntries.toReversed();
     }
-    lane.unsweptBytes = 0;
+    queues.bytesSinceCleanup = 0;
   }
 
-  #lane(member: NodeId): Lane {
-    let lane = this.#lanes.get(member);
-    const queue = (): Queue => ({ asked: [], notBefore: 0, pauseMs: this.#options.pauseMs });
-    if (lane === undefined)
-      this.#lanes.set(member, (lane = { fresh: queue(), refused: queue(), underWay: null, unsweptBytes: 0 }));
-    return lane;
+  #getOrCreateQueues(member: NodeId): MemberQueues {
+    const existingQueues = this.#queuesByMember.get(member);
+    if (existingQueues !== undefined) return existingQueues;
+
+    const queues: MemberQueues = {
+      mainQueue: this.#createQueue(),
+      refusedQueue: this.#createQueue(),
+      inFlight: null,
+      bytesSinceCleanup: 0,
+    };
+    this.#queuesByMember.set(member, queues);
+    return queues;
+  }
+
+  #createQueue(): RetryQueue {
+    return { entries: [], pausedUntil: 0, nextPauseMs: this.#options.pauseMs };
   }
 }
 
-function isValue({ record }: Asked): boolean {
+/** Returns false for the record of a delete. */
+function hasValue({ record }: QueuedRecord): boolean {
   return record.value !== null;
 }
 
-/** If a sweep has dropped the rest of the only write, that write ends with the queue. */
-function endOfFirstWrite(asked: readonly Asked[]): number {
-  return 1 + asked.findIndex(({ completes }) => completes !== null) || asked.length;
+function countRecordsOfFirstWrite(entries: readonly QueuedRecord[]): number {
+  const lastIndex = entries.findIndex(({ completesWrite }) => completesWrite !== null);
+
+  // A write's last record is missing if it was removed while the earlier records were in flight.
+  if (lastIndex === -1) return entries.length;
+  return lastIndex + 1;
 }
 
-/** A generator, because a lane may be long and a message takes only its beginning. */
-function* recordsOf(asked: readonly Asked[]): Generator<SignedRecord, void, undefined> {
-  for (const { record } of asked) yield record;
+/** This function is a generator, because a queue may be long and a request takes only its first records. */
+function* iterateRecords(entries: readonly QueuedRecord[]): Generator<SignedRecord, void, undefined> {
+  for (const { record } of entries) yield record;
 }

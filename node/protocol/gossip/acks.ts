@@ -1,7 +1,11 @@
 /**
- * Writes that wait for other members (`w=`). Gossip brings their records to everybody, with a number under which
- * members acknowledge the whole batch (ADR 33). Members that gossip misses are asked directly. After a while, so are
- * members that have not acknowledged.
+ * Tracks the writes that wait until enough members have stored them, as the `w=` parameter of a write demands.
+ * gossip.ts uses this class. A member confirms with an acknowledgement, which is its signed statement that records are
+ * on its disk.
+ *
+ * Gossip delivers the records to all members in batches. Each batch has a number, with which a member acknowledges the
+ * whole batch at once (ADR 33). A member that gossip does not reach gets a direct request instead (ack-requests.ts).
+ * After a delay, so does every member that has not acknowledged the write yet.
  */
 import { always, sometimes } from '../assertions.ts';
 import type { NodeId, RecordId } from '../ids.ts';
@@ -11,252 +15,325 @@ import { AckRequests } from './ack-requests.ts';
 import { ACK_PATIENCE_MS, ACK_REQUESTS_DEFAULTS } from './options.ts';
 import type { Signatures } from './signatures.ts';
 
+/** A write that is waiting for acknowledgements. Points in time are in ms on the monotonic clock. */
 export interface Waiting {
-  /** members that must have it, this one included */
+  /** The number of members that must have the write, including this node. */
   readonly need: number;
-  /** how many zones they must span; 0: anywhere */
+  /** The number of zones (sites or racks) that those members must span, or 0 if zones do not matter. */
   readonly zones: number;
+  /** The members that have the write, including this node. */
   readonly have: Set<NodeId>;
-  /** for the reply */
+  /** The description of the written keys, for the reply to the client. */
   readonly written: Extract<WriteOutcome, { readonly ok: true }>['written'];
   readonly records: readonly SignedRecord[];
-  /** null: the client did not ask for them */
+  /** Collects the members' signatures for the reply. It is null if the client did not request them. */
   readonly signatures: Signatures | null;
-  /** how many of the records are not published yet */
+  /** The number of the write's records that gossip has not published yet. */
   unsent: number;
-  /** numbers of the batches that carried the published records */
+  /** The numbers of the batches that carried the published records. */
   readonly batches: Set<number>;
-  /** ms, monotonic: members that have not acknowledged by then are asked */
+  /** From this time on, the members that have not acknowledged the write get direct requests. */
   readonly askAt: number;
+  /** The members for which a direct request has been queued. */
   readonly asked: Set<NodeId>;
-  /** ms, monotonic: when passive members are next contacted and asked */
+  /** In a large cluster, the next time at which requests go to members that this node is not in contact with. */
   inviteAt: number;
 }
 
-/** A write with enough acknowledgements. */
+/** The properties of a write that the caller supplies. */
+type WriteRequirements = Pick<Waiting, 'need' | 'zones' | 'written' | 'records' | 'signatures'>;
+
+/** A write that has enough acknowledgements. */
 export interface Done {
+  /** The number of the client's request. */
   readonly request: number;
   readonly waiting: Waiting;
 }
 
-/** What an acknowledgement signs of a record. */
+/** The part of a record that an acknowledgement signs. */
 export type Named = Pick<SignedRecord, 'id'>;
 
-/** A batch that was published by gossip. */
-interface Batch {
-  /** only their ids: a small write that waits must not keep the large values of other writes in memory */
+/** A batch that gossip has published, and whose acknowledgements some writes are waiting for. */
+interface PublishedBatch {
+  /** Only the ids are stored, so that a small pending write does not keep the values of other writes in memory. */
   readonly records: readonly Named[];
-  /** writes that wait for some of them */
-  readonly requests: Set<number>;
-  /** members that answered, and whether their signature was genuine */
-  readonly answers: Map<NodeId, boolean>;
-  /** members that relayed a false signature; nothing more that they relay is verified */
-  readonly badRelays: Set<NodeId>;
+  /** The request numbers of the pending writes that have records in this batch. */
+  readonly writeNumbers: Set<number>;
+  /** For each member that has sent an acknowledgement, whether its signature was valid. */
+  readonly isAckValidByMember: Map<NodeId, boolean>;
+  /** The members that have forwarded an invalid signature. Anything else that they forward is ignored. */
+  readonly untrustedRelays: Set<NodeId>;
 }
 
-/** How many zones these members span. */
+/** Returns the number of zones that these members span. */
 export type ZonesOf = (members: Iterable<NodeId>) => number;
 
-/** Counts the acknowledgements of waiting writes, by the number of their request. */
+/** Counts the acknowledgements of pending writes. A write is identified by the number of its client's request. */
 export class Acks {
-  /** oldest first */
-  readonly #waiting = new Map<number, Waiting>();
-  readonly #batches = new Map<number, Batch>();
-  /** records that writes wait for and that are not published yet, with their write */
-  readonly #unsent = new Map<RecordId, number>();
-  /** records of the writes that keep signatures */
-  readonly #toSign = new Map<RecordId, Signatures>();
-  #lastNumber: number;
-  readonly #zonesOf: ZonesOf;
-  readonly requests = new AckRequests((request) => this.#waiting.has(request), ACK_REQUESTS_DEFAULTS);
+  /** The pending writes by their number, starting with the oldest. */
+  readonly #pendingWrites = new Map<number, Waiting>();
+  readonly #batchesByNumber = new Map<number, PublishedBatch>();
+  /** Maps each record of a pending write that has not been published yet to the number of its write. */
+  readonly #unpublishedRecords = new Map<RecordId, number>();
+  /** Maps each record of a write whose client wants the signatures to that write's collection of signatures. */
+  readonly #signaturesByRecord = new Map<RecordId, Signatures>();
+  #lastBatchNumber: number;
+  readonly #countZones: ZonesOf;
+  readonly requests = new AckRequests(
+    (writeNumber) => this.#pendingWrites.has(writeNumber),
+    ACK_REQUESTS_DEFAULTS,
+  );
 
   /**
-   * @param lastNumber the last batch number. Random, so that answers to an earlier process of this node match no batch
+   * @param lastBatchNumber The numbering of batches continues after this number. It should be random, so that
+   *   acknowledgements that were meant for an earlier process of this node match no batch.
    */
-  constructor(lastNumber: number, zonesOf: ZonesOf) {
-    this.#zonesOf = zonesOf;
-    this.#lastNumber = lastNumber;
+  constructor(lastBatchNumber: number, countZones: ZonesOf) {
+    this.#countZones = countZones;
+    this.#lastBatchNumber = lastBatchNumber;
   }
 
-  /** No write waits for a member. */
+  /** Whether no write is waiting for acknowledgements. */
   get isIdle(): boolean {
-    return this.#waiting.size === 0;
+    return this.#pendingWrites.size === 0;
   }
 
-  /** Whether writes wait to be published while no earlier batch is pending. The next batch can then leave at once. */
+  /** Whether pending writes have unpublished records, and no earlier batch is still waiting for acknowledgements. */
   get isHeldUp(): boolean {
-    return this.#unsent.size > 0 && this.#batches.size === 0;
+    return this.#unpublishedRecords.size > 0 && this.#batchesByNumber.size === 0;
   }
 
+  /**
+   * Starts tracking a write. This node's own copy counts as the first acknowledgement.
+   *
+   * @param gossipWaitMs How long to wait for acknowledgements of the gossip before members get direct requests.
+   */
   open(
-    request: number,
-    {
-      need,
-      zones,
-      written,
-      records,
-      signatures,
-    }: Pick<Waiting, 'need' | 'zones' | 'written' | 'records' | 'signatures'>,
-    self: NodeId,
+    writeNumber: number,
+    requirements: WriteRequirements,
+    selfId: NodeId,
     now: number,
-    patienceMs = ACK_PATIENCE_MS,
+    gossipWaitMs = ACK_PATIENCE_MS,
   ): void {
-    always(!this.#waiting.has(request), 'a write waits only once');
-    this.#waiting.set(request, {
+    always(!this.#pendingWrites.has(writeNumber), 'a write waits only once');
+    const { need, zones, written, records, signatures } = requirements;
+
+    this.#pendingWrites.set(writeNumber, {
       need,
       zones,
       written,
       records,
       signatures,
-      have: new Set([self]),
+      have: new Set([selfId]),
       unsent: records.length,
       batches: new Set(),
-      askAt: now + patienceMs,
-      inviteAt: now + patienceMs,
+      askAt: now + gossipWaitMs,
+      inviteAt: now + gossipWaitMs,
       asked: new Set(),
     });
-    for (const { id } of records) this.#unsent.set(id, request);
-    if (signatures !== null) for (const { id } of records) this.#toSign.set(id, signatures);
-  }
 
-  /** Gives a genuine signature to the writes that keep theirs. Call it before the member is counted. */
-  keep(member: NodeId, records: readonly Named[], signature: Uint8Array): void {
-    if (this.#toSign.size === 0) return;
-    const ids = records.map(({ id }) => id);
-    for (const one of new Set(ids.map((id) => this.#toSign.get(id)))) one?.add(member, ids, signature);
-  }
-
-  /** Notes that these records are being published. @returns the number of the batch; null when no write waits for it */
-  publish(records: readonly SignedRecord[]): number | null {
-    if (this.#unsent.size === 0) return null;
-    const number = this.#lastNumber + 1;
-    const requests = new Set<number>();
     for (const { id } of records) {
-      const request = this.#unsent.get(id);
-      const waiting = request === undefined ? undefined : this.#waiting.get(request);
-      if (request === undefined || waiting === undefined) continue;
-      this.#unsent.delete(id);
-      waiting.unsent -= 1;
-      always(waiting.unsent >= 0, "a waiting write's records are counted once when they are published");
-      waiting.batches.add(number);
-      sometimes(waiting.batches.size > 1, 'a write waits for the acknowledgements of several batches');
-      requests.add(request);
+      this.#unpublishedRecords.set(id, writeNumber);
+      if (signatures !== null) this.#signaturesByRecord.set(id, signatures);
     }
-    if (requests.size === 0) return null;
-    this.#lastNumber = number;
-    this.#batches.set(number, {
+  }
+
+  /**
+   * Adds a valid signature to the writes whose clients want the signatures. This must be called before the member's
+   * acknowledgement is counted, because counting it may complete the write.
+   */
+  keep(member: NodeId, records: readonly Named[], signature: Uint8Array): void {
+    if (this.#signaturesByRecord.size === 0) return;
+
+    const recordIds = records.map(({ id }) => id);
+    const affectedCollections = new Set(recordIds.map((id) => this.#signaturesByRecord.get(id)));
+    for (const collection of affectedCollections) collection?.add(member, recordIds, signature);
+  }
+
+  /**
+   * Records that gossip is publishing these records as one batch.
+   *
+   * @returns The number of the batch, or null if no write waits for any of the records.
+   */
+  publish(records: readonly SignedRecord[]): number | null {
+    if (this.#unpublishedRecords.size === 0) return null;
+
+    const batchNumber = this.#lastBatchNumber + 1;
+    const writeNumbers = new Set<number>();
+    for (const { id } of records) {
+      const writeNumber = this.#unpublishedRecords.get(id);
+      if (writeNumber === undefined) continue;
+      const write = this.#pendingWrites.get(writeNumber);
+      if (write === undefined) continue;
+
+      this.#unpublishedRecords.delete(id);
+      write.unsent -= 1;
+      always(write.unsent >= 0, "a waiting write's records are counted once when they are published");
+      write.batches.add(batchNumber);
+      sometimes(write.batches.size > 1, 'a write waits for the acknowledgements of several batches');
+      writeNumbers.add(writeNumber);
+    }
+    if (writeNumbers.size === 0) return null;
+
+    this.#lastBatchNumber = batchNumber;
+    this.#batchesByNumber.set(batchNumber, {
       records: records.map(({ id }) => ({ id })),
-      requests,
-      answers: new Map(),
-      badRelays: new Set(),
+      writeNumbers,
+      isAckValidByMember: new Map(),
+      untrustedRelays: new Set(),
     });
-    return number;
+    return batchNumber;
   }
 
-  /** The records of this batch; null if no write waits for it any more, or if this member has answered already. */
-  published(member: NodeId, number: number): readonly Named[] | null {
-    const batch = this.#batches.get(number);
-    return batch === undefined || batch.answers.has(member) ? null : batch.records;
+  /**
+   * Returns the records that the member's acknowledgement of this batch must sign. Returns null if no write waits for
+   * the batch any more, or if the member has already sent an acknowledgement.
+   */
+  published(member: NodeId, batchNumber: number): readonly Named[] | null {
+    const batch = this.#batchesByNumber.get(batchNumber);
+    if (batch === undefined || batch.isAckValidByMember.has(member)) return null;
+    return batch.records;
   }
 
-  /** Whether what this member relays for this batch is worth verifying. */
-  mayRelay(relay: NodeId, number: number): boolean {
-    return this.#batches.get(number)?.badRelays.has(relay) === false;
+  /** Returns whether the acknowledgements that the member `relay` forwards for this batch are worth verifying. */
+  mayRelay(relay: NodeId, batchNumber: number): boolean {
+    const batch = this.#batchesByNumber.get(batchNumber);
+    return batch !== undefined && !batch.untrustedRelays.has(relay);
   }
 
-  /** Notes that this relay passed on a false signature. That says nothing about the supposed signer. */
-  recordBadRelay(relay: NodeId, number: number): void {
-    this.#batches.get(number)?.badRelays.add(relay);
+  /** Records that the member `relay` has forwarded an invalid signature. The alleged signer is not blamed. */
+  recordBadRelay(relay: NodeId, batchNumber: number): void {
+    this.#batchesByNumber.get(batchNumber)?.untrustedRelays.add(relay);
   }
 
-  /** The member answered a batch that `published` knows. @returns writes that now have all they need */
-  acknowledged(member: NodeId, number: number, isGenuine: boolean): readonly Done[] {
-    const batch = this.#batches.get(number);
-    batch?.answers.set(member, isGenuine);
-    return [...(batch?.requests ?? [])].flatMap((request) => {
-      const { unsent = 1, batches = [] } = this.#waiting.get(request) ?? {};
-      const hasAll = [...batches].every((one) => this.#batches.get(one)?.answers.get(member) === true);
-      return unsent === 0 && hasAll ? this.#count(request, member) : [];
+  /** Records the member's acknowledgement of a batch, and returns the writes that are now complete. */
+  acknowledged(member: NodeId, batchNumber: number, isSignatureValid: boolean): readonly Done[] {
+    const batch = this.#batchesByNumber.get(batchNumber);
+    if (batch === undefined) return [];
+    batch.isAckValidByMember.set(member, isSignatureValid);
+
+    // The set is copied, because completing a write removes the write from the set.
+    return [...batch.writeNumbers].flatMap((writeNumber) => {
+      if (!this.#hasAcknowledgedAllBatches(member, writeNumber)) return [];
+      return this.#countAcknowledgement(writeNumber, member);
     });
   }
 
-  /** Queues a request that this member acknowledge this write. */
-  ask(member: NodeId, request: number): void {
-    const waiting = this.#waiting.get(request);
-    if (waiting === undefined) return;
-    waiting.asked.add(member);
-    this.requests.offer(member, request, waiting.records);
+  /** Queues a direct request for this member's acknowledgement of this write. */
+  ask(member: NodeId, writeNumber: number): void {
+    const write = this.#pendingWrites.get(writeNumber);
+    if (write === undefined) return;
+
+    write.asked.add(member);
+    this.requests.offer(member, writeNumber, write.records);
   }
 
-  /** Queues requests for the writes that this member should have acknowledged by now. */
+  /** Queues direct requests for the writes that this member should have acknowledged by now. */
   askLate(member: NodeId, now: number): void {
-    for (const [request, { askAt, have, asked }] of this.#waiting) {
-      if (askAt > now) return;
-      if (!have.has(member) && !asked.has(member)) this.ask(member, request);
+    for (const [writeNumber, write] of this.#pendingWrites) {
+      // The writes are ordered by age, so the search ends at the first write that is not overdue.
+      if (write.askAt > now) return;
+
+      const needsRequest = !write.have.has(member) && !write.asked.has(member);
+      if (needsRequest) this.ask(member, writeNumber);
     }
   }
 
-  /** Writes that are late, each at most once in `ACK_PATIENCE_MS`. */
-  drainLate(now: number): readonly (readonly [request: number, Waiting])[] {
-    const late = [...this.#waiting].filter(([, { inviteAt }]) => inviteAt <= now);
-    for (const [, waiting] of late) waiting.inviteAt = now + ACK_PATIENCE_MS;
-    return late;
+  /** Returns the writes whose acknowledgements are overdue. A write is returned again after `GOSSIP_ACK_WAIT_MS`. */
+  drainLate(now: number): readonly (readonly [writeNumber: number, write: Waiting])[] {
+    const overdueWrites: [number, Waiting][] = [];
+    for (const [writeNumber, write] of this.#pendingWrites) {
+      if (write.inviteAt > now) continue;
+
+      write.inviteAt = now + ACK_PATIENCE_MS;
+      overdueWrites.push([writeNumber, write]);
+    }
+    return overdueWrites;
   }
 
-  /** The member answered the question under way. @returns writes that now have all they need */
+  /** Records that the member has acknowledged its direct request, and returns the writes that are now complete. */
   answered(member: NodeId): readonly Done[] {
-    return this.requests.answered(member).flatMap((request) => this.#count(request, member));
+    const writeNumbers = this.requests.answered(member);
+    return writeNumbers.flatMap((writeNumber) => this.#countAcknowledgement(writeNumber, member));
   }
 
-  /** Drops the member's requests, so it may be asked again. */
+  /** Drops the direct requests to this member. The member may get new requests for the same writes later. */
   forget(member: NodeId): void {
     this.requests.forget(member);
-    for (const { asked } of this.#waiting.values()) asked.delete(member);
+    for (const write of this.#pendingWrites.values()) write.asked.delete(member);
   }
 
-  /** Times a write out. @returns the write, if it still waited */
-  expire(request: number): Waiting | null {
-    const waiting = this.#waiting.get(request) ?? null;
-    if (waiting !== null) this.#close(request, waiting);
-    return waiting;
+  /** Stops tracking a write that has timed out. Returns the write, or null if it was no longer pending. */
+  expire(writeNumber: number): Waiting | null {
+    const write = this.#pendingWrites.get(writeNumber);
+    if (write === undefined) return null;
+
+    this.#removeWrite(writeNumber, write);
+    return write;
   }
 
-  /** The member has this write. @returns the write, if that was all it needed */
-  #count(request: number, member: NodeId): readonly Done[] {
-    const waiting = this.#waiting.get(request);
-    if (waiting === undefined) return [];
-    waiting.have.add(member);
+  /** Returns whether all records of the write are published, and the member has acknowledged each of their batches. */
+  #hasAcknowledgedAllBatches(member: NodeId, writeNumber: number): boolean {
+    const write = this.#pendingWrites.get(writeNumber);
+    if (write === undefined || write.unsent > 0) return false;
+
+    return [...write.batches].every((batchNumber) => {
+      const batch = this.#batchesByNumber.get(batchNumber);
+      return batch?.isAckValidByMember.get(member) === true;
+    });
+  }
+
+  /** Records that the member has the whole write. The result contains the write if it is now complete, or is empty. */
+  #countAcknowledgement(writeNumber: number, member: NodeId): readonly Done[] {
+    const write = this.#pendingWrites.get(writeNumber);
+    if (write === undefined) return [];
+    write.have.add(member);
+
     // mutation point: wait-for-acknowledgements
-    if (waiting.have.size < waiting.need) return [];
-    if (waiting.zones > 0 && this.#zonesOf(waiting.have) < waiting.zones) return [];
-    this.#close(request, waiting);
-    return [{ request, waiting }];
+    if (write.have.size < write.need) return [];
+    const lacksZones = write.zones > 0 && this.#countZones(write.have) < write.zones;
+    if (lacksZones) return [];
+
+    this.#removeWrite(writeNumber, write);
+    return [{ request: writeNumber, waiting: write }];
   }
 
-  #close(request: number, { records, batches, signatures }: Waiting): void {
-    this.#waiting.delete(request);
-    for (const { id } of records) this.#unsent.delete(id);
-    if (signatures !== null) for (const { id } of records) this.#toSign.delete(id);
-    for (const number of batches) {
-      const requests = this.#batches.get(number)?.requests;
-      requests?.delete(request);
-      if (requests?.size === 0) this.#batches.delete(number);
+  #removeWrite(writeNumber: number, write: Waiting): void {
+    this.#pendingWrites.delete(writeNumber);
+
+    for (const { id } of write.records) {
+      this.#unpublishedRecords.delete(id);
+      if (write.signatures !== null) this.#signaturesByRecord.delete(id);
     }
-    always(
-      !this.isIdle || this.#batches.size + this.#unsent.size + this.#toSign.size === 0,
-      'nothing is kept for writes that no longer wait',
-    );
+
+    for (const batchNumber of write.batches) {
+      const batch = this.#batchesByNumber.get(batchNumber);
+      if (batch === undefined) continue;
+
+      batch.writeNumbers.delete(writeNumber);
+      if (batch.writeNumbers.size === 0) this.#batchesByNumber.delete(batchNumber);
+    }
+
+    if (this.isIdle) {
+      const leftoverCount =
+        this.#batchesByNumber.size + this.#unpublishedRecords.size + this.#signaturesByRecord.size;
+      always(leftoverCount === 0, 'nothing is kept for writes that no longer wait');
+    }
   }
 }
 
-/** @param members all that are known, this one included */
-export function needOf(demand: number | 'majority' | 'all', members: number): number {
-  switch (demand) {
+/**
+ * Converts the `w=` parameter of a write into a number of members.
+ *
+ * @param memberCount The number of members that count towards quorums, including this node.
+ */
+export function needOf(requirement: number | 'majority' | 'all', memberCount: number): number {
+  switch (requirement) {
     case 'majority':
-      return Math.floor(members / 2) + 1;
+      return Math.floor(memberCount / 2) + 1;
     case 'all':
-      return members;
+      return memberCount;
     default:
-      return demand;
+      return requirement;
   }
 }

@@ -1,18 +1,21 @@
 /**
- * Records learnt in a session, waiting to be announced by gossip. After a partition heals, several members learn the
- * same records at once, so each waits for a random moment and leaves out what gossip brought meanwhile.
+ * Delays the announcement of records that this node has fetched by anti-entropy (the comparison and repair of two
+ * nodes' states). To announce a record is to pass it on to the other members by gossip. gossip.ts uses this class.
+ *
+ * After a network partition heals, several members fetch the same records at the same time. To avoid duplicates, each
+ * member waits for a random time, and omits the records that another member has gossiped in the meantime.
  */
 import type { RecordId } from '../ids.ts';
 import type { SignedRecord } from '../state/record.ts';
 import type { AnnouncementsOptions } from './options.ts';
 
-/** A bounded set of records that gossip sends after a random delay. */
+/** A bounded set of records that are gossiped after a random delay. Points in time are on the monotonic clock. */
 export class Announcements {
   readonly #options: AnnouncementsOptions;
   readonly #rng: () => number;
-  readonly #waiting = new Map<RecordId, SignedRecord>();
-  #bytes = 0;
-  /** ms, monotonic */
+  readonly #queuedRecords = new Map<RecordId, SignedRecord>();
+  /** The size of all records that were added since the queue was last empty, including any that were removed again. */
+  #addedBytes = 0;
   #dueAt = Infinity;
 
   constructor(options: AnnouncementsOptions, rng: () => number) {
@@ -20,31 +23,39 @@ export class Announcements {
     this.#rng = rng;
   }
 
+  /** Queues the records. If they would exceed a limit, none of them is queued. */
   offer(records: readonly SignedRecord[], now: number): void {
-    const { waitingMax, waitingBytesMax } = this.#options;
-    if (this.#waiting.size === 0) this.#bytes = 0;
-    const bytes = records.reduce((sum, record) => sum + record.bytes.length, this.#bytes);
-    if (records.length === 0 || this.#waiting.size + records.length > waitingMax || bytes > waitingBytesMax)
-      return;
-    this.#bytes = bytes;
-    if (this.#waiting.size === 0) this.#dueAt = now + this.#rng() * this.#options.spreadMs;
-    for (const record of records) this.#waiting.set(record.id, record);
+    const { waitingMax, waitingBytesMax, spreadMs } = this.#options;
+    const wasEmpty = this.#queuedRecords.size === 0;
+    if (wasEmpty) this.#addedBytes = 0;
+    if (records.length === 0) return;
+
+    const newBytes = records.reduce((sum, record) => sum + record.bytes.length, 0);
+    const exceedsCountLimit = this.#queuedRecords.size + records.length > waitingMax;
+    const exceedsByteLimit = this.#addedBytes + newBytes > waitingBytesMax;
+    if (exceedsCountLimit || exceedsByteLimit) return;
+
+    this.#addedBytes += newBytes;
+    if (wasEmpty) this.#dueAt = now + this.#rng() * spreadMs;
+    for (const record of records) this.#queuedRecords.set(record.id, record);
   }
 
-  /** Gossip brought these, so it brings them to the others too. */
+  /** Removes records that have arrived by gossip, because the same gossip also reaches the other members. */
   heard(records: readonly SignedRecord[]): void {
-    if (this.#waiting.size > 0) for (const { id } of records) this.#waiting.delete(id);
+    if (this.#queuedRecords.size === 0) return;
+    for (const { id } of records) this.#queuedRecords.delete(id);
   }
 
-  /** In how many ms the next ones are due; Infinity: none wait. */
+  /** Returns the time until the queued records must be announced, or Infinity if the queue is empty. */
   dueInMs(now: number): number {
-    return this.#waiting.size === 0 ? Infinity : Math.max(0, this.#dueAt - now);
+    if (this.#queuedRecords.size === 0) return Infinity;
+    return Math.max(0, this.#dueAt - now);
   }
 
-  /** Removes and returns all waiting records. */
+  /** Removes and returns all queued records. */
   drain(): readonly SignedRecord[] {
-    const records = [...this.#waiting.values()];
-    this.#waiting.clear();
+    const records = [...this.#queuedRecords.values()];
+    this.#queuedRecords.clear();
     return records;
   }
 }

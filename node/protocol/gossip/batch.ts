@@ -1,13 +1,31 @@
 /**
- * Bytes of one gossip message, and of a member's answer to it:
+ * Encodes and decodes the three messages of gossip, for the P2P transport.
  *
- *     batch             u8 version = 4, u8 whether somebody waits for acknowledgements, if so: 32 who, varint number of
- *                       the batch; records (record-list.ts)
- *     acknowledgement   varint number, 64 signature (state/acknowledgement.ts) over all records of the batch
- *     relayed ones      32 who waits, varint number, u8 n, n × (32 member, 64 signature); longer than a single one
+ * A batch carries new records to all members:
  *
- * The same records in the same order give the same bytes, unless somebody waits for them. So gossip's duplicate filter
- * (by hash of the message) also recognises a batch that several members announce.
+ *   u8         format version, which is 4
+ *   u8         1 if the sender waits for acknowledgements, otherwise 0
+ *   32 bytes   public key of the waiting node (only if the flag is 1)
+ *   varint     batch number (only if the flag is 1)
+ *   ...        list of records (record-list.ts)
+ *
+ * An acknowledgement is a member's signed statement that all records of a batch are on its disk:
+ *
+ *   varint     batch number
+ *   64 bytes   signature (state/acknowledgement.ts)
+ *
+ * A relay message forwards the acknowledgements of several members. It is always longer than a single acknowledgement:
+ *
+ *   32 bytes   public key of the waiting node
+ *   varint     batch number
+ *   u8         number of acknowledgements
+ *   for each acknowledgement:
+ *     32 bytes   public key of the member
+ *     64 bytes   signature
+ *
+ * If no node waits for acknowledgements, the same records in the same order always produce the same bytes. The
+ * duplicate filter of gossip compares hashes of messages, so it also recognises a batch that several members publish
+ * independently.
  */
 import { ByteReader, ByteWriter, CodecError } from '../codec.ts';
 import { nodeIdOf, PUBLIC_KEY_BYTES, publicKeyOf, type NodeId } from '../ids.ts';
@@ -16,18 +34,30 @@ import { ListBytes, readingRecords, writeRecords, WRITTEN_MAX } from '../record-
 import type { SignedRecord } from '../state/record.ts';
 import { SIGNATURE_BYTES } from '../state/signature.ts';
 
-const BYTES_MAX = 1_048_576;
-const VERSION = 4;
+/** The size limit of a message (1 MiB). */
+const MAX_BATCH_BYTES = 1_048_576;
+const FORMAT_VERSION = 4;
 
-/** Who waits for acknowledgements of a batch, and the number that identifies the batch in them. */
+// These are the two valid values of the second byte of a batch.
+const NO_ACKS_WANTED = 0;
+const ACKS_WANTED = 1;
+
+/** A batch number is a safe integer, which needs at most this many bytes as a varint. */
+const MAX_BATCH_NUMBER_BYTES = 8;
+/** The size of the number of acknowledgements in a relay message. */
+const ACK_COUNT_BYTES = 1;
+
+/** Identifies a batch whose author waits for acknowledgements. */
 export interface Awaited {
+  /** The node that waits. */
   readonly by: NodeId;
+  /** The batch number, which the acknowledgements refer to. */
   readonly number: number;
 }
 
 /** The sender's acknowledgement of all records of a batch. */
 export interface BatchAcknowledgement {
-  /** of the batch */
+  /** The batch number. */
   readonly number: number;
   readonly signature: Uint8Array;
 }
@@ -37,99 +67,139 @@ export interface SignedBy {
   readonly signature: Uint8Array;
 }
 
-/** Acknowledgements of one batch by members that have no link to its author. */
+/** Acknowledgements of one batch that are forwarded, because their signers have no link to the batch's author. */
 export interface Relayed extends Awaited {
-  /** 1 to `RELAYED_MAX` */
+  /** The list has at least one entry, and at most `MAX_RELAYED_ACKS`. */
   readonly signatures: readonly SignedBy[];
-}
-
-/** @returns how many records, from the first, fit into one message of at most this many bytes; the first always does */
-export function countThatFits(records: Iterable<SignedRecord>, bytesMax: number): number {
-  const list = new ListBytes();
-  let bytes = 0;
-  let count = 0;
-  for (const record of records) {
-    bytes += list.add(record);
-    if (count > 0 && bytes > bytesMax) break;
-    count += 1;
-  }
-  return count;
-}
-
-/** @throws CodecError when the batch is larger than a lung carries */
-export function encodeBatch(records: readonly SignedRecord[], awaited: Awaited | null = null): Uint8Array {
-  const writer = new ByteWriter(BYTES_MAX).u8(VERSION).u8(awaited === null ? 0 : 1);
-  if (awaited !== null) writer.bytes(publicKeyOf(awaited.by)).varint(awaited.number);
-  writeRecords(writer, records);
-  return writer.finish();
 }
 
 export interface Batch {
   readonly records: readonly SignedRecord[];
+  /** Identifies the batch if its author waits for acknowledgements, and is null otherwise. */
   readonly awaited: Awaited | null;
 }
 
-/** @throws CodecError on anything but one whole batch */
+/** Counts how many of the first records fit into `maxBytes`. The first record is counted even if it is too large. */
+export function countThatFits(records: Iterable<SignedRecord>, maxBytes: number): number {
+  const sizeEstimator = new ListBytes();
+  let totalBytes = 0;
+  let recordCount = 0;
+  for (const record of records) {
+    totalBytes += sizeEstimator.add(record);
+    if (recordCount > 0 && totalBytes > maxBytes) break;
+    recordCount += 1;
+  }
+  return recordCount;
+}
+
+/** @throws CodecError if the batch exceeds the size limit of a message. */
+export function encodeBatch(records: readonly SignedRecord[], awaited: Awaited | null = null): Uint8Array {
+  const writer = new ByteWriter(MAX_BATCH_BYTES);
+  writer.u8(FORMAT_VERSION);
+
+  if (awaited === null) {
+    writer.u8(NO_ACKS_WANTED);
+  } else {
+    writer.u8(ACKS_WANTED);
+    writeAwaitedBatch(writer, awaited);
+  }
+
+  writeRecords(writer, records);
+  return writer.finish();
+}
+
+/** @throws CodecError unless the bytes are exactly one valid batch. */
 export function decodeBatch(bytes: Uint8Array): Batch {
   return runToEnd(decodingBatch(bytes));
 }
 
-/** As `decodeBatch`. */
+/** Does the same as `decodeBatch`, but yields regularly so that the caller can do other work. */
 export function* decodingBatch(bytes: Uint8Array): CooperativeTask<Batch> {
-  if (bytes.length > BYTES_MAX) throw new CodecError(`batch of ${bytes.length} bytes, at most ${BYTES_MAX}`);
+  if (bytes.length > MAX_BATCH_BYTES) {
+    throw new CodecError(`batch of ${bytes.length} bytes, at most ${MAX_BATCH_BYTES}`);
+  }
   const reader = new ByteReader(bytes);
+
   const version = reader.u8();
-  if (version !== VERSION) throw new CodecError(`version ${version} of gossip, not ${VERSION}`);
+  if (version !== FORMAT_VERSION) throw new CodecError(`version ${version} of gossip, not ${FORMAT_VERSION}`);
+
   const flags = reader.u8();
-  if (flags > 1) throw new CodecError(`gossip with the flags ${flags}`);
-  const awaited =
-    flags === 0 ? null : { by: nodeIdOf(reader.bytes(PUBLIC_KEY_BYTES)), number: reader.varint() };
-  const records = yield* readingRecords(reader, BYTES_MAX, WRITTEN_MAX);
+  if (flags !== NO_ACKS_WANTED && flags !== ACKS_WANTED)
+    throw new CodecError(`gossip with the flags ${flags}`);
+  const awaited = flags === ACKS_WANTED ? readAwaitedBatch(reader) : null;
+
+  const records = yield* readingRecords(reader, MAX_BATCH_BYTES, WRITTEN_MAX);
   reader.end();
   return { records, awaited };
 }
 
-/** Size of the longest acknowledgement. */
-export const ACKNOWLEDGEMENT_BYTES_MAX = 8 + SIGNATURE_BYTES;
+/** The maximum size of an encoded acknowledgement. */
+export const ACKNOWLEDGEMENT_BYTES_MAX = MAX_BATCH_NUMBER_BYTES + SIGNATURE_BYTES;
 
-/** At most `ACKNOWLEDGEMENT_BYTES_MAX` bytes. */
-export function encodeAcknowledgement({ number, signature }: BatchAcknowledgement): Uint8Array {
-  return new ByteWriter(ACKNOWLEDGEMENT_BYTES_MAX).varint(number).bytes(signature).finish();
-}
-
-/** @throws CodecError on anything else */
-export function decodeAcknowledgement(bytes: Uint8Array): BatchAcknowledgement {
-  const reader = new ByteReader(bytes);
-  const acknowledgement = { number: reader.varint(), signature: reader.bytes(SIGNATURE_BYTES) };
-  reader.end();
-  return acknowledgement;
-}
-
-/** Acknowledgements in one message. The author verifies them in about 4 ms. */
-export const RELAYED_MAX = 64;
-export const RELAYED_BYTES_MAX = PUBLIC_KEY_BYTES + 9 + RELAYED_MAX * (PUBLIC_KEY_BYTES + SIGNATURE_BYTES);
-
-/** At most `RELAYED_BYTES_MAX` bytes, for up to `RELAYED_MAX` signatures. */
-export function encodeRelayed({ by, number, signatures }: Relayed): Uint8Array {
-  const writer = new ByteWriter(RELAYED_BYTES_MAX)
-    .bytes(publicKeyOf(by))
-    .varint(number)
-    .u8(signatures.length);
-  for (const { member, signature } of signatures) writer.bytes(publicKeyOf(member)).bytes(signature);
+export function encodeAcknowledgement({ number: batchNumber, signature }: BatchAcknowledgement): Uint8Array {
+  const writer = new ByteWriter(ACKNOWLEDGEMENT_BYTES_MAX);
+  writer.varint(batchNumber);
+  writer.bytes(signature);
   return writer.finish();
 }
 
-/** @throws CodecError on anything else */
+/** @throws CodecError unless the bytes are exactly one acknowledgement. */
+export function decodeAcknowledgement(bytes: Uint8Array): BatchAcknowledgement {
+  const reader = new ByteReader(bytes);
+  const batchNumber = reader.varint();
+  const signature = reader.bytes(SIGNATURE_BYTES);
+  reader.end();
+  return { number: batchNumber, signature };
+}
+
+/** The maximum number of acknowledgements in one relay message. The author needs about 4 ms to verify this many. */
+export const RELAYED_MAX = 64;
+
+const MAX_RELAY_HEADER_BYTES = PUBLIC_KEY_BYTES + MAX_BATCH_NUMBER_BYTES + ACK_COUNT_BYTES;
+
+/** The maximum size of an encoded relay message. */
+export const RELAYED_BYTES_MAX = MAX_RELAY_HEADER_BYTES + RELAYED_MAX * (PUBLIC_KEY_BYTES + SIGNATURE_BYTES);
+
+/** Encodes a relay message. */
+export function encodeRelayed(message: Relayed): Uint8Array {
+  const writer = new ByteWriter(RELAYED_BYTES_MAX);
+  writeAwaitedBatch(writer, message);
+  writer.u8(message.signatures.length);
+
+  for (const { member, signature } of message.signatures) {
+    writer.bytes(publicKeyOf(member));
+    writer.bytes(signature);
+  }
+  return writer.finish();
+}
+
+/** @throws CodecError unless the bytes are exactly one relay message. */
 export function decodeRelayed(bytes: Uint8Array): Relayed {
   const reader = new ByteReader(bytes);
-  const awaited = { by: nodeIdOf(reader.bytes(PUBLIC_KEY_BYTES)), number: reader.varint() };
-  const length = reader.u8();
-  if (length < 1 || length > RELAYED_MAX) throw new CodecError(`${length} relayed acknowledgements`);
-  const signatures = Array.from({ length }, () => ({
-    member: nodeIdOf(reader.bytes(PUBLIC_KEY_BYTES)),
-    // A copy, so that a signature that waits does not keep the lung's buffer alive.
-    signature: Uint8Array.from(reader.bytes(SIGNATURE_BYTES)),
-  }));
+  const awaited = readAwaitedBatch(reader);
+
+  const ackCount = reader.u8();
+  if (ackCount < 1 || ackCount > RELAYED_MAX) throw new CodecError(`${ackCount} relayed acknowledgements`);
+
+  const signatures = Array.from({ length: ackCount }, () => readMemberSignature(reader));
   reader.end();
   return { ...awaited, signatures };
+}
+
+function writeAwaitedBatch(writer: ByteWriter, awaited: Awaited): void {
+  writer.bytes(publicKeyOf(awaited.by));
+  writer.varint(awaited.number);
+}
+
+function readAwaitedBatch(reader: ByteReader): Awaited {
+  const waitingNode = nodeIdOf(reader.bytes(PUBLIC_KEY_BYTES));
+  const batchNumber = reader.varint();
+  return { by: waitingNode, number: batchNumber };
+}
+
+function readMemberSignature(reader: ByteReader): SignedBy {
+  const member = nodeIdOf(reader.bytes(PUBLIC_KEY_BYTES));
+  // The signature is copied, so that it does not keep the transport's whole buffer in memory while it is queued.
+  const signature = Uint8Array.from(reader.bytes(SIGNATURE_BYTES));
+  return { member, signature };
 }

@@ -1,14 +1,24 @@
-/** The gap between two messages with fresh records. It grows with the load, so a busy cluster sends fewer of them. */
+/**
+ * Computes the pause between two messages with new records, for gossip (gossip-batcher.ts) and for direct pushes
+ * (pushes.ts). The pause grows with the load, so that a busy cluster sends fewer and larger messages.
+ */
 import type { GapOptions } from './options.ts';
 
 /**
- * @param records what all members wrote within the sender's window
- * @param multiplier of local health, 1 to 9
- * @param busyWeight scales the gap that follows from the multiplier; ≥ 0
- * @returns ms, 0 to `gapMsMax`
+ * Returns the pause, which lies between 0 and `options.maxPauseMs`. It is the longer of two pauses: one for the write
+ * rate of the cluster, and one for the overload of this node.
+ *
+ * @param recentRecordCount The number of records that all members wrote within the caller's measuring window.
+ * @param healthMultiplier The measure of this node's overload, from 1 (none) to 9. See local-health.ts.
+ * @param overloadWeight A factor of at least 0 for the pause that is caused by overload.
  */
-export function gapMs(options: GapOptions, records: number, multiplier: number, busyWeight = 1): number {
-  const { calmRecords, recordGapMs, busyGapMs, gapMsMax } = options;
-  const rateGapMs = recordGapMs * (records - calmRecords);
-  return Math.min(gapMsMax, Math.max(rateGapMs, busyGapMs * (multiplier - 1) * busyWeight));
+export function gapMs(
+  options: GapOptions,
+  recentRecordCount: number,
+  healthMultiplier: number,
+  overloadWeight = 1,
+): number {
+  const pauseForRateMs = options.recordGapMs * (recentRecordCount - options.calmRecords);
+  const pauseForOverloadMs = options.busyGapMs * (healthMultiplier - 1) * overloadWeight;
+  return Math.min(options.gapMsMax, Math.max(pauseForRateMs, pauseForOverloadMs));
 }

@@ -1,16 +1,28 @@
 /**
- * Spreads fresh records. It gossips to the members that gossip reaches, pushes over HTTP to the others, and asks
- * members for the acknowledgements that writes wait for.
+ * Sends new records to the other members, and replies to a client's write once enough members have acknowledged it. An
+ * acknowledgement is a member's signed statement that records are on its disk.
+ *
+ * This is the main file of the folder, and the protocol core (core.ts) calls it. A node has two transports, called
+ * lungs. Records normally travel by gossip over the P2P lung. They are pushed over the HTTP lung to the members that
+ * gossip does not reach. Whatever is lost here is delivered later by anti-entropy, in which two nodes compare their
+ * states and repair the difference. The other files of the folder do the individual jobs:
+ *
+ *   gossip-batcher.ts   Collects records into batches for gossip. batch.ts encodes the messages.
+ *   pushes.ts           Queues the pushes for each member.
+ *   announcements.ts    Passes on, by gossip, the records that this node got from anti-entropy.
+ *   acks.ts             Counts the acknowledgements of each write.
+ *   ack-requests.ts     Queues direct requests for the acknowledgements that are missing.
+ *   relays.ts           Forwards acknowledgements in a large cluster, in which most members have no link to the author.
  */
 import { always, sometimes } from '../assertions.ts';
-import type { AckDemand } from '../inputs-effects.ts';
+import type { AckDemand, Acknowledgement } from '../inputs-effects.ts';
 import type { Cause, LungName, SyncMode } from '../events.ts';
 import type { NodeId } from '../ids.ts';
 import { isAcknowledgement, type Acknowledge } from '../state/acknowledgement.ts';
 import type { SignedRecord } from '../state/record.ts';
 import type { Written } from '../state/write.ts';
 import type { Step } from '../step.ts';
-import type { AckFailure } from './ack-requests.ts';
+import type { AckFailure, AckLimits } from './ack-requests.ts';
 import { Announcements } from './announcements.ts';
 import { Acks, type Done, type Named, type ZonesOf } from './acks.ts';
 import type { Awaited, BatchAcknowledgement, Relayed } from './batch.ts';
@@ -20,411 +32,604 @@ import { Relays } from './relays.ts';
 import { Rumors } from './rumors.ts';
 import { Signatures } from './signatures.ts';
 
+interface ModeState {
+  /** The lung that currently carries data. */
+  readonly mode: SyncMode;
+}
+
 export interface GossipModules {
   readonly step: Step;
   readonly self: NodeId;
   readonly rng: () => number;
-  /** all known members, in the order first met */
+  /** Lists the peers that this node is in contact with, in the order of first contact. */
   readonly ids: () => Iterable<NodeId>;
-  /** whether its acknowledgement counts */
+  /** Returns whether this member's acknowledgements count towards write quorums. */
   readonly isMember: (id: NodeId) => boolean;
   readonly zonesOf: ZonesOf;
-  /** the passive members of a large cluster, in which most members have no link to this node */
+  /** A node of a large cluster stays in contact with only a few members. The other members are called passive. */
   readonly passive: {
     isThere(): boolean;
     has(id: NodeId): boolean;
-    /** members that count, this one excluded */
+    /** Counts all members that count towards write quorums, excluding this node. */
     count(): number;
-    /** those that are presumed to be up, and have a URL */
+    /** Lists the passive members that are presumed to be up, and whose URL is known. */
     askable(): readonly NodeId[];
-    /** adds the member to `ids` for a few seconds */
+    /** Makes the member one of the peers that this node is in contact with, for a few seconds. */
     invite(id: NodeId): void;
   };
+  /** Reports which lung reaches which peer. The methods are documented in contact/reachability.ts. */
   readonly reach: {
     mayUse(lung: LungName): boolean;
     isLinked(id: NodeId): boolean;
     isAssisted(id: NodeId): boolean;
     httpAnswers(id: NodeId): boolean;
     lungFor(id: NodeId): LungName | null;
-    reachesOthers(than: NodeId | null): boolean;
+    reachesOthers(excludedPeer: NodeId | null): boolean;
   };
+  /** Sends requests to peers. */
   readonly exchanges: {
-    offer(id: NodeId, lung: LungName, records: readonly SignedRecord[], kind: 'push' | 'ack'): void;
-    limitsFor(
-      id: NodeId,
-      lung: LungName,
-    ): { readonly push: number; readonly mayPush: (record: SignedRecord) => boolean };
+    /** Sends records to the peer, either as a push or as a request for an acknowledgement. */
+    offer(id: NodeId, lung: LungName, records: readonly SignedRecord[], purpose: 'push' | 'ack'): void;
+    /** Returns the limits on the records in one request to the peer. */
+    limitsFor(id: NodeId, lung: LungName): AckLimits;
   };
   readonly acknowledge: Acknowledge;
-  /** whether a member may lack this record, by what it last said */
+  /** Returns whether some member may lack this record, according to the state that the member last reported. */
   readonly isLacked: (record: SignedRecord) => boolean;
-  readonly mode: () => { readonly mode: SyncMode };
-  /** requests a tick soon */
+  readonly mode: () => ModeState;
+  /** Makes the core run its next tick (its periodic checks and background work) soon. */
   readonly requestTick: () => void;
 }
 
-/** A write that was applied here, and what it waits for. */
+/** A client's write that has been applied to the local state, and has not been replied to yet. */
 export interface WaitingWrite {
+  /** The number of the client's request. */
   readonly request: number;
-  /** members that must have it, this one included */
+  /** The number of members that must have the write, including this node. */
   readonly need: number;
-  /** what the client asked for */
+  /** The acknowledgements that the client requested, or null if it requested none. */
   readonly acks: AckDemand | null;
   readonly result: { readonly written: readonly Written[]; readonly records: readonly SignedRecord[] };
 }
 
-/** A received batch. */
-interface Batch {
-  /** who sent or forwarded it */
+/** A batch of records that has arrived by gossip. */
+interface ReceivedBatch {
+  /** The peer that sent or forwarded the batch. */
   readonly peer: NodeId;
   readonly records: readonly SignedRecord[];
+  /** Identifies the batch if its author waits for acknowledgements. */
   readonly awaited?: Awaited | null;
 }
 
-/** Sends fresh records to the members, and answers writes once enough members have acknowledged them. */
+/** A member's response to a direct request for an acknowledgement. */
+interface AckResponse {
+  /** The number of records that the member refused. */
+  readonly refused: number;
+  /** The member's signature. It is empty if the member refused any record. */
+  readonly acknowledgement: Uint8Array;
+}
+
+/** Batch numbers start at a random number below this limit. */
+const FIRST_BATCH_NUMBER_LIMIT = 2 ** 32;
+
+/** This many passive members get a request for each missing acknowledgement, because some of them may be down. */
+const REQUESTS_PER_MISSING_ACK = 2;
+
+/** Sends new records to the members, and replies to writes once enough members have acknowledged them. */
 export class Gossip {
-  readonly #modules: GossipModules;
+  readonly #dependencies: GossipModules;
   readonly #options: GossipOptions;
-  readonly #rumors: Rumors;
+  readonly #batcher: Rumors;
   readonly #announcements: Announcements;
   readonly #pushes: Pushes;
   readonly #acks: Acks;
   readonly #relays: Relays;
-  /** pushed since the last tick although the mode is P2P */
-  #hedged = { records: 0, members: new Set<NodeId>() };
-  /** ms, monotonic */
-  #fedAt = Number.NEGATIVE_INFINITY;
+  /** The pushes over HTTP that were needed since the last tick, although the mode was P2P. */
+  #fallbackPushes = { recordCount: 0, members: new Set<NodeId>() };
+  /** When a new record last arrived by gossip or by a push, in ms on the monotonic clock. */
+  #lastDeliveryAt = Number.NEGATIVE_INFINITY;
 
-  constructor(modules: GossipModules, options: GossipOptions & QueuesOptions) {
-    this.#modules = modules;
+  constructor(dependencies: GossipModules, options: GossipOptions & QueuesOptions) {
+    this.#dependencies = dependencies;
     this.#options = options;
-    this.#rumors = new Rumors(options.rumors);
-    this.#announcements = new Announcements(options.announcements, modules.rng);
-    this.#pushes = new Pushes(modules.step, options.pushes);
-    this.#acks = new Acks(Math.floor(modules.rng() * 2 ** 32), modules.zonesOf);
+    this.#batcher = new Rumors(options.rumors);
+    this.#announcements = new Announcements(options.announcements, dependencies.rng);
+    this.#pushes = new Pushes(dependencies.step, options.pushes);
+
+    const randomBatchNumber = Math.floor(dependencies.rng() * FIRST_BATCH_NUMBER_LIMIT);
+    this.#acks = new Acks(randomBatchNumber, dependencies.zonesOf);
     this.#relays = new Relays(options.relayGatherMs);
   }
 
+  /** Drops the queued pushes and requests for this peer. */
   forget(id: NodeId): void {
     this.#pushes.drop(id);
     this.#acks.forget(id);
   }
 
-  /** No write waits for a member. */
+  /** Whether no write is waiting for acknowledgements. */
   get isIdle(): boolean {
     return this.#acks.isIdle;
   }
 
-  /** Gossip or a push brought a fresh record lately. */
+  /** Whether a new record has recently arrived by gossip or by a push. */
   get isFed(): boolean {
-    return this.#modules.step.now - this.#fedAt < FED_MS;
+    return this.#dependencies.step.now - this.#lastDeliveryAt < FED_MS;
   }
 
-  /** The health of a member changed: records may stop arriving unasked. */
+  /** Stops assuming that records arrive without polling, because the changed health of a peer may have ended that. */
   doubtFeed(): void {
-    this.#fedAt = Number.NEGATIVE_INFINITY;
+    this.#lastDeliveryAt = Number.NEGATIVE_INFINITY;
   }
 
+  // ── Sending records ────────────────────────────────────────────────────────────────────────────────────────────────
+
   /**
-   * Gossip relays its own messages. Records from a push or a session (`announce`) are announced by gossip; members that
-   * gossip misses poll for them.
+   * Passes on records that are new on this node. Only local writes are also pushed over HTTP. A member that gossip does
+   * not reach gets all other records by polling.
    *
-   * @param from who sent the records; null: written here
+   * @param sender The peer that sent the records, or null for local writes.
    */
-  spread(records: readonly SignedRecord[], cause: Cause, from: NodeId | null): void {
-    const { reach, exchanges, ids } = this.#modules;
-    const { announceMax, pushFanoutMax } = this.#options;
-    if (cause === 'gossip' || cause === 'push') this.#fedAt = this.#modules.step.now;
-    if (cause === 'write' || cause === 'push') this.#pushes.count(records.length);
-    const isAnnounced = cause === 'write' || (cause === 'push' && records.length <= announceMax);
-    if (isAnnounced && reach.mayUse('p2p') && reach.reachesOthers(from)) {
-      this.#rumors.offer(records, this.#modules.step.now);
-      this.pump();
+  spread(records: readonly SignedRecord[], origin: Cause, sender: NodeId | null): void {
+    const { now } = this.#dependencies.step;
+
+    switch (origin) {
+      case 'write':
+        this.#pushes.count(records.length);
+        this.#sendByGossip(records, sender);
+        this.#pushToHttpPeers(records, sender);
+        break;
+      case 'push':
+        this.#lastDeliveryAt = now;
+        this.#pushes.count(records.length);
+        if (records.length <= this.#options.announceMax) this.#sendByGossip(records, sender);
+        break;
+      case 'gossip':
+        // The P2P lung forwards gossip messages by itself.
+        this.#lastDeliveryAt = now;
+        break;
+      case 'sync':
+        this.announce(records, sender);
+        break;
     }
-    if (cause === 'sync') this.announce(records, from);
-    if (cause !== 'write') return;
-    let pushed = 0;
-    for (const id of ids()) {
-      const asked = this.askForAcks(id);
-      if (pushed >= pushFanoutMax || id === from || !reach.isAssisted(id) || !reach.httpAnswers(id)) continue;
-      const { mayPush } = exchanges.limitsFor(id, 'http');
-      const sent = new Set(asked);
-      const rest = records.filter((record) => mayPush(record) && !sent.has(record));
-      this.#pushes.enqueue(id, rest);
-      pushed += 1;
-    }
-    if (pushed > 0) this.pump();
   }
 
   /**
-   * Announces records learnt in a session, if they are few; others reconcile larger differences themselves. In a large
-   * cluster only the author's neighbours announce a record. Otherwise every member that learns it would tell all
-   * others.
+   * Gossips records that came from anti-entropy after a random delay, unless there are many of them. Other members
+   * fetch a large difference by their own anti-entropy.
    */
-  announce(learnt: readonly SignedRecord[], from: NodeId | null): void {
-    const { step, reach, passive } = this.#modules;
-    const records = passive.isThere() ? learnt.filter(({ dot }) => dot.author === from) : learnt;
+  announce(newRecords: readonly SignedRecord[], sender: NodeId | null): void {
+    const { step, passive } = this.#dependencies;
+
+    // In a large cluster, a node announces only the records that it got directly from their author. Otherwise every
+    // member that fetches a record would gossip that record to all other members.
+    const records = passive.isThere()
+      ? newRecords.filter((record) => record.dot.author === sender)
+      : newRecords;
     if (records.length === 0 || records.length > this.#options.announceMax) return;
-    if (!reach.mayUse('p2p') || !reach.reachesOthers(from)) return;
+    if (!this.#canGossip(sender)) return;
+
     this.#announcements.offer(records, step.now);
     this.pump();
   }
 
-  /** Gossip brought these: they need no announcement. */
+  /** Notes records that have arrived by gossip. They need no announcement, and they count towards the write rate. */
   heard(records: readonly SignedRecord[]): void {
     this.#announcements.heard(records);
-    this.#rumors.heard(records.length, this.#modules.step.now);
+    this.#batcher.heard(records.length, this.#dependencies.step.now);
   }
 
-  /** Publishes and pushes what is due, and sets a timer for the rest. */
+  /** Sends the gossip, forwarded acknowledgements and pushes that are due, and sets a timer for the remainder. */
   pump(): void {
-    const { step, self, reach, exchanges, isLacked } = this.#modules;
-    if (this.#announcements.dueInMs(step.now) === 0)
-      this.#rumors.offer(this.#announcements.drain().filter(isLacked), step.now);
-    if (!reach.mayUse('p2p')) this.#rumors.clear();
-    if (this.#acks.isHeldUp) this.#rumors.hurry();
-    const { batch, againMs } = this.#rumors.due(step.now, step.health.multiplier);
-    if (batch !== null) {
-      const number = this.#acks.publish(batch);
-      step.output({
-        type: 'publish',
-        records: batch,
-        awaited: number === null ? null : { by: self, number },
-      });
-    }
-    if (this.#relays.dueInMs(step.now) === 0)
-      for (const { back, ...relayed } of this.#relays.drain())
-        step.output({ type: 'relay', peer: reach.isLinked(relayed.by) ? relayed.by : back, ...relayed });
-    for (const [id, records] of this.#pushes.due((peer) => exchanges.limitsFor(peer, 'http').push))
-      this.#push(id, records);
-    const dueInMs = Math.min(
+    const { step } = this.#dependencies;
+
+    const timeUntilNextBatchMs = this.#publishDueBatch();
+    this.#forwardDueAcks();
+    this.#sendDuePushes();
+
+    const timeUntilNextMessageMs = Math.min(
+      timeUntilNextBatchMs,
       this.#pushes.dueInMs,
       this.#announcements.dueInMs(step.now),
       this.#relays.dueInMs(step.now),
     );
-    const nextMs = Math.min(againMs ?? Infinity, dueInMs);
-    if (nextMs < Infinity) step.setTimer('gossip', nextMs);
+    if (timeUntilNextMessageMs < Infinity) step.setTimer('gossip', timeUntilNextMessageMs);
   }
 
-  /** The push under way was answered: sends the next one. */
+  /** Ends the push that was in flight to this peer, and sends the next push if one is due. */
   pushed(id: NodeId): void {
     this.#pushes.answered(id);
     this.pump();
   }
 
-  /** The push under way failed, or gossip reaches this member again. */
+  /** Drops the queued pushes to this peer, because a push has failed or gossip reaches the peer again. */
   stopPushing(id: NodeId): void {
     this.#pushes.drop(id);
   }
 
+  /** Emits an event about the pushes that were needed since the previous call although the mode was P2P. */
+  emitHedged(): void {
+    const { recordCount, members } = this.#fallbackPushes;
+    if (recordCount === 0) return;
+
+    this.#dependencies.step.emit({ type: 'hedged', records: recordCount, members: members.size });
+    this.#fallbackPushes = { recordCount: 0, members: new Set() };
+  }
+
+  /** Returns whether gossip would reach any peer other than `excludedPeer`. If that is null, no peer is excluded. */
+  #canGossip(excludedPeer: NodeId | null): boolean {
+    const { reach } = this.#dependencies;
+    return reach.mayUse('p2p') && reach.reachesOthers(excludedPeer);
+  }
+
+  #sendByGossip(records: readonly SignedRecord[], sender: NodeId | null): void {
+    if (!this.#canGossip(sender)) return;
+
+    this.#batcher.offer(records, this.#dependencies.step.now);
+    this.pump();
+  }
+
+  /** Sends the due requests for acknowledgements, and pushes the records to the peers that gossip does not reach. */
+  #pushToHttpPeers(records: readonly SignedRecord[], sender: NodeId | null): void {
+    const { reach, exchanges, ids } = this.#dependencies;
+
+    let targetCount = 0;
+    for (const id of ids()) {
+      const recordsInAckRequest = this.askForAcks(id);
+
+      if (targetCount >= this.#options.pushFanoutMax || id === sender) continue;
+      const needsPush = reach.isAssisted(id) && reach.httpAnswers(id);
+      if (!needsPush) continue;
+
+      // A request for an acknowledgement delivers its records too, so they need no push.
+      const alreadySentRecords = new Set(recordsInAckRequest);
+      const limits = exchanges.limitsFor(id, 'http');
+      const recordsToPush = records.filter(
+        (record) => limits.mayPush(record) && !alreadySentRecords.has(record),
+      );
+      this.#pushes.enqueue(id, recordsToPush);
+      targetCount += 1;
+    }
+
+    if (targetCount > 0) this.pump();
+  }
+
+  /** Publishes a batch if one is due. Returns the time until the next batch, or Infinity if no records are queued. */
+  #publishDueBatch(): number {
+    const { step, self, reach, isLacked } = this.#dependencies;
+
+    if (this.#announcements.dueInMs(step.now) === 0) {
+      const recordsToAnnounce = this.#announcements.drain().filter(isLacked);
+      this.#batcher.offer(recordsToAnnounce, step.now);
+    }
+    if (!reach.mayUse('p2p')) this.#batcher.clear();
+    if (this.#acks.isHeldUp) this.#batcher.hurry();
+
+    const { batch, againMs } = this.#batcher.due(step.now, step.health.multiplier);
+    if (batch !== null) {
+      const batchNumber = this.#acks.publish(batch);
+      const awaited = batchNumber === null ? null : { by: self, number: batchNumber };
+      step.output({ type: 'publish', records: batch, awaited });
+    }
+    return againMs ?? Infinity;
+  }
+
+  #forwardDueAcks(): void {
+    const { step, reach } = this.#dependencies;
+    if (this.#relays.dueInMs(step.now) > 0) return;
+
+    for (const { by: author, number: batchNumber, back, signatures } of this.#relays.drain()) {
+      const nextHop = reach.isLinked(author) ? author : back;
+      step.output({ type: 'relay', peer: nextHop, by: author, number: batchNumber, signatures });
+    }
+  }
+
+  #sendDuePushes(): void {
+    const { mode, requestTick, exchanges } = this.#dependencies;
+    const duePushes = this.#pushes.due((id) => exchanges.limitsFor(id, 'http').push);
+
+    for (const [id, records] of duePushes) {
+      if (mode().mode === 'P2P') {
+        // The next tick reports these pushes in an event.
+        requestTick();
+        this.#fallbackPushes.recordCount += records.length;
+        this.#fallbackPushes.members.add(id);
+      }
+      exchanges.offer(id, 'http', records, 'push');
+    }
+  }
+
+  // ── Acknowledging the writes of other nodes ────────────────────────────────────────────────────────────────────────
+
   /**
-   * A write is answered once `need` members have it, this one included, or after its time limit. Call it before
-   * `spread`, so that its records ask for acknowledgements as they leave.
+   * Acknowledges a batch if its author waits for that.
+   *
+   * @param mergeOutcome Contains the number of the batch's records that this node has refused.
    */
-  await(write: WaitingWrite): void {
-    const { request, need, result } = write;
-    const { zones = 0, timeoutMs = 0 } = write.acks ?? {};
-    const { step, self, ids, reach, passive, isMember } = this.#modules;
-    const signatures = this.#ownSignature(write);
-    this.#acks.open(
-      request,
-      { ...result, need, zones, signatures },
-      self,
-      step.now,
-      this.#patienceMs(timeoutMs),
-    );
-    step.setTimer(`acks:${request}`, timeoutMs);
-    // The mesh reaches passive members. A question would keep them in contact, so that the next write asks them again.
-    for (const id of ids())
-      if (isMember(id) && !reach.isLinked(id) && !passive.has(id)) this.#acks.ask(id, request);
-  }
-
-  /** Answers a write that waits for no other member. */
-  answerAlone(write: WaitingWrite): void {
-    const { step, self } = this.#modules;
-    const { written } = write.result;
-    const acknowledgements = this.#ownSignature(write)?.of(new Set([self]));
-    const outcome = { ok: true, written, acks: 1, ...(acknowledgements && { acknowledgements }) } as const;
-    step.output({ type: 'reply', request: write.request, outcome });
-  }
-
-  /** This node signs like every other member: the answer leaves only when the records are durable here. */
-  #ownSignature({ acks, result: { records } }: WaitingWrite): Signatures | null {
-    if (acks?.withSignatures !== true || records.length === 0) return null;
-    const { self, acknowledge } = this.#modules;
-    return new Signatures().add(
-      self,
-      records.map(({ id }) => id),
-      acknowledge(records, 0),
-    );
-  }
-
-  /** Verifies an acknowledgement, and keeps a genuine one for the clients that want it. */
-  #verify(member: NodeId, records: readonly Named[], signature: Uint8Array): boolean {
-    const isGenuine = isAcknowledgement(signature, member, records);
-    if (isGenuine) this.#acks.keep(member, records, signature);
-    return isGenuine;
-  }
-
-  /** Acknowledges a batch if its author waits for that. @param refused how many of its records were refused */
-  acknowledge({ peer, records, awaited = null }: Batch, { refused }: { readonly refused: number }): void {
-    const { step, self, reach, passive, acknowledge } = this.#modules;
+  acknowledge(batch: ReceivedBatch, mergeOutcome: { readonly refused: number }): void {
+    const { step, self, reach, passive, acknowledge } = this.#dependencies;
+    const { peer, records, awaited = null } = batch;
     if (awaited === null || awaited.by === self || records.length === 0) return;
-    const { by, number } = awaited;
+
     if (passive.isThere()) {
       this.#relays.cameFrom(awaited, peer, step.now);
       this.pump();
     }
-    // After a refusal the author finds out by questions which writes were taken.
-    if (refused > 0) return;
-    const signature = acknowledge(records, 0);
-    if (passive.isThere() && !reach.isLinked(by))
-      this.relayed({ peer: self, by, number, signatures: [{ member: self, signature }] });
-    else step.output({ type: 'acknowledge', peer: by, number, signature });
+
+    // A partly refused batch is not acknowledged. The author finds out by direct requests which writes were accepted.
+    const refusedCount = mergeOutcome.refused;
+    if (refusedCount > 0) return;
+
+    const signature = acknowledge(records, refusedCount);
+    const { by: author, number: batchNumber } = awaited;
+    const mustBeForwarded = passive.isThere() && !reach.isLinked(author);
+    if (mustBeForwarded) {
+      this.relayed({
+        peer: self,
+        by: author,
+        number: batchNumber,
+        signatures: [{ member: self, signature }],
+      });
+    } else {
+      step.output({ type: 'acknowledge', peer: author, number: batchNumber, signature });
+    }
   }
 
-  /** Acknowledgements that travel along the mesh: they are counted here, or passed on. */
-  relayed({ peer, by, number, signatures }: Relayed & { readonly peer: NodeId }): void {
-    const { step, self, passive, isMember } = this.#modules;
-    if (by !== self && passive.isThere())
-      this.#relays.offer(peer, { by, number, signatures }, passive.count(), step.now);
-    for (const { member, signature } of by === self ? signatures : []) {
-      if (!this.#acks.mayRelay(peer, number)) break;
-      const records = isMember(member) ? this.#acks.published(member, number) : null;
-      if (records === null) continue;
-      if (this.#verify(member, records, signature))
-        this.#finish(this.#acks.acknowledged(member, number, true));
-      else this.#acks.recordBadRelay(peer, number);
+  /** Counts forwarded acknowledgements if this node is the author of their batch, and forwards them otherwise. */
+  relayed(message: Relayed & { readonly peer: NodeId }): void {
+    const { step, self, passive } = this.#dependencies;
+
+    if (message.by === self) {
+      this.#countRelayedAcks(message.peer, message.number, message.signatures);
+    } else if (passive.isThere()) {
+      this.#relays.offer(message.peer, message, passive.count(), step.now);
     }
     this.pump();
   }
 
+  // ── Collecting acknowledgements for this node's writes ─────────────────────────────────────────────────────────────
+
   /**
-   * Where the mesh has not brought enough acknowledgements in time, passive members are asked directly: twice as many
-   * as are missing, because some may be down.
+   * Starts waiting for the acknowledgements of a write. The client gets its reply once enough members have the write,
+   * or when the time limit has passed. This must be called before `spread`, so that the gossip with the write's records
+   * requests acknowledgements.
    */
+  await(write: WaitingWrite): void {
+    const { step, self, ids, reach, passive, isMember } = this.#dependencies;
+    const { request, need, result } = write;
+    const timeoutMs = write.acks?.timeoutMs ?? 0;
+
+    const requirements = {
+      need,
+      zones: write.acks?.zones ?? 0,
+      written: result.written,
+      records: result.records,
+      signatures: this.#signOwnAcknowledgement(write),
+    };
+    this.#acks.open(request, requirements, self, step.now, this.#computeGossipAckWaitMs(timeoutMs));
+    step.setTimer(`acks:${request}`, timeoutMs);
+
+    // Members without a P2P link get a direct request at once. Passive members are excluded, because other nodes
+    // forward the gossip to them. A request would also keep them in contact, so every later write would send one too.
+    for (const id of ids()) {
+      const needsDirectRequest = isMember(id) && !reach.isLinked(id) && !passive.has(id);
+      if (needsDirectRequest) this.#acks.ask(id, request);
+    }
+  }
+
+  /** Replies to a write that needs no acknowledgement from another member. */
+  answerAlone(write: WaitingWrite): void {
+    const signatures = this.#signOwnAcknowledgement(write);
+    const acknowledgements = signatures?.of(new Set([this.#dependencies.self]));
+    const ackCount = 1;
+    this.#replyWithSuccess(write.request, write.result.written, ackCount, acknowledgements);
+  }
+
+  /** Verifies and counts a member's acknowledgement of a batch that this node has published. */
+  acknowledged(id: NodeId, { number: batchNumber, signature }: BatchAcknowledgement): void {
+    if (!this.#dependencies.isMember(id)) return;
+    const records = this.#acks.published(id, batchNumber);
+    if (records === null) return;
+
+    // An invalid signature is not reported as misbehaviour. A third member may have sent this member other records
+    // under the same batch number.
+    const isSignatureValid = this.#verifyAndCollectSignature(id, records, signature);
+    const completedWrites = this.#acks.acknowledged(id, batchNumber, isSignatureValid);
+    this.#replyToCompletedWrites(completedWrites);
+    this.pump();
+  }
+
+  /** In a large cluster, queues direct requests to passive members for writes whose acknowledgements are overdue. */
   inviteLate(): void {
-    const { step, rng, passive } = this.#modules;
-    const late = passive.isThere() ? this.#acks.drainLate(step.now) : [];
-    if (late.length === 0) return;
-    const askable = passive.askable();
-    const first = Math.floor(rng() * askable.length);
-    const inTurn = [...askable.slice(first), ...askable.slice(0, first)];
-    for (const [request, { need, zones, have, asked }] of late) {
-      const others = inTurn.filter((id) => !have.has(id) && !asked.has(id));
-      for (const id of zones > 0 ? others : others.slice(0, 2 * (need - have.size))) {
+    const { step, rng, passive } = this.#dependencies;
+    if (!passive.isThere()) return;
+    const overdueWrites = this.#acks.drainLate(step.now);
+    if (overdueWrites.length === 0) return;
+
+    // The list is rotated to a random start, so that the requests do not always go to the same members.
+    const availableMembers = passive.askable();
+    const startIndex = Math.floor(rng() * availableMembers.length);
+    const rotatedMembers = [...availableMembers.slice(startIndex), ...availableMembers.slice(0, startIndex)];
+
+    for (const [request, write] of overdueWrites) {
+      const candidates = rotatedMembers.filter((id) => !write.have.has(id) && !write.asked.has(id));
+      const missingAckCount = write.need - write.have.size;
+      // A write that must span several zones needs members in particular places, so all candidates get a request.
+      const targets =
+        write.zones > 0 ? candidates : candidates.slice(0, REQUESTS_PER_MISSING_ACK * missingAckCount);
+
+      for (const id of targets) {
         passive.invite(id);
         this.#acks.ask(id, request);
       }
     }
   }
 
-  /** How long a write with this time limit waits for the acknowledgements of gossip before members are asked. */
-  #patienceMs(timeoutMs: number): number {
-    const { step, reach, passive } = this.#modules;
-    if (!passive.isThere())
-      return Math.min(step.scaledMs(ACK_PATIENCE_MS), Math.max(ACK_PATIENCE_MS, timeoutMs / 2));
-    if (!reach.mayUse('p2p') || !reach.reachesOthers(null)) return 0;
-    return Math.min(step.scaledMs(this.#options.relayPatienceMs), timeoutMs / 2);
-  }
-
-  /** A member has a batch of ours on its disk, if the signature is genuine. */
-  acknowledged(id: NodeId, { number, signature }: BatchAcknowledgement): void {
-    const records = this.#modules.isMember(id) ? this.#acks.published(id, number) : null;
-    if (records === null) return;
-    // A bad signature is not reported: a third member may have sent it other records under this number.
-    const isGenuine = this.#verify(id, records, signature);
-    this.#finish(this.#acks.acknowledged(id, number, isGenuine));
-    this.pump();
-  }
-
-  /** Pushes what writes wait for; the answer says that the records are on that member's disk. @returns them */
+  /**
+   * Sends the member the next direct request for an acknowledgement, if one is due. The request carries the records.
+   *
+   * @returns The records that were sent, or null if no request was sent.
+   */
   askForAcks(id: NodeId): readonly SignedRecord[] | null {
-    if (this.#acks.isIdle || !this.#modules.isMember(id)) return null;
-    const { step, reach, exchanges } = this.#modules;
+    const { step, reach, exchanges, isMember } = this.#dependencies;
+    if (this.#acks.isIdle || !isMember(id)) return null;
     this.#acks.askLate(id, step.now);
+
     const lung = reach.lungFor(id);
-    const records =
-      lung === null ? null : this.#acks.requests.next(id, step.now, exchanges.limitsFor(id, lung));
-    if (lung !== null && records !== null) exchanges.offer(id, lung, records, 'ack');
+    if (lung === null) return null;
+
+    const records = this.#acks.requests.next(id, step.now, exchanges.limitsFor(id, lung));
+    if (records !== null) exchanges.offer(id, lung, records, 'ack');
     return records;
   }
 
   /**
-   * The question of `askForAcks` was answered.
+   * Handles the member's response to a request from `sendAckRequest`.
    *
-   * @param answer null: with a refusal
+   * @param response The response, or null if the member rejected the request as a whole.
    */
-  answered(
-    id: NodeId,
-    lung: LungName,
-    answer: { readonly refused: number; readonly acknowledgement: Uint8Array } | null,
-  ): void {
-    if (answer === null) return this.failedToAcknowledge(id);
-    const awaited = this.#acks.requests.awaited(id);
-    sometimes(answer.refused > 0, 'a member refuses a record that a write waits for');
-    const isGiven =
-      awaited === null ? answer.refused === 0 : this.#verify(id, awaited, answer.acknowledgement);
+  answered(id: NodeId, lung: LungName, response: AckResponse | null): void {
+    if (response === null) {
+      this.failedToAcknowledge(id);
+      return;
+    }
+    sometimes(response.refused > 0, 'a member refuses a record that a write waits for');
+
+    // If no write needs the acknowledgement any more, its signature need not be verified.
+    const recordsToVerify = this.#acks.requests.awaited(id);
+    const isAcknowledged =
+      recordsToVerify === null
+        ? response.refused === 0
+        : this.#verifyAndCollectSignature(id, recordsToVerify, response.acknowledgement);
+
     // mutation point: check-acknowledgement
-    if (!isGiven) {
-      // A member that refused some of the records does not acknowledge; that is not misbehaviour.
-      if (answer.refused > 0) return this.askAgain(id, answer);
-      const reason = 'bad_acknowledgement';
-      this.#modules.step.emit({ type: 'refused', peer: id, lung, what: 'message', reason });
-      return this.failedToAcknowledge(id);
+    if (!isAcknowledged) {
+      this.#handleMissingAcknowledgement(id, lung, response);
+      return;
     }
-    this.#finish(this.#acks.answered(id));
+
+    const completedWrites = this.#acks.answered(id);
+    this.#replyToCompletedWrites(completedWrites);
     this.askForAcks(id);
   }
 
-  /** The next tick asks again, over whichever lung is right then, until the write's time limit. */
+  /** Handles a failed direct request. Later ticks repeat it, over whichever lung is best, until the write times out. */
   failedToAcknowledge(id: NodeId): void {
-    this.#acks.requests.failed(id, this.#modules.step.now, 'unanswered');
+    this.#acks.requests.failed(id, this.#dependencies.step.now, 'unanswered');
   }
 
-  /** The question under way has failed, but the next one need not wait for a tick. */
+  /** Handles a failed direct request, and sends the next request without waiting for a tick. */
   askAgain(id: NodeId, failure: AckFailure): void {
-    this.#acks.requests.failed(id, this.#modules.step.now, failure);
+    this.#acks.requests.failed(id, this.#dependencies.step.now, failure);
     this.askForAcks(id);
   }
 
-  /** A write has timed out. */
+  /** Replies with a failure to a write whose time limit has passed, unless the write has already succeeded. */
   expire(request: number): void {
-    const late = this.#acks.expire(request);
-    if (late === null) return;
-    const { need, have } = late;
-    always(have.size < need || late.zones > 0, 'a write that enough members have does not time out');
-    sometimes(have.size > 1, 'a write times out although another member has it');
-    const zones = late.zones > 0 && { zones: { have: this.#modules.zonesOf(have), need: late.zones } };
-    const outcome = { ok: false, reason: 'acks', acks: have.size, need, ...zones } as const;
-    this.#modules.step.output({ type: 'reply', request, outcome });
+    const { step, zonesOf } = this.#dependencies;
+    const write = this.#acks.expire(request);
+    if (write === null) return;
+
+    const ackCount = write.have.size;
+    const requiresZones = write.zones > 0;
+    always(ackCount < write.need || requiresZones, 'a write that enough members have does not time out');
+    sometimes(ackCount > 1, 'a write times out although another member has it');
+
+    const failure = { ok: false, reason: 'acks', acks: ackCount, need: write.need } as const;
+    const outcome = requiresZones
+      ? { ...failure, zones: { have: zonesOf(write.have), need: write.zones } }
+      : failure;
+    step.output({ type: 'reply', request, outcome });
   }
 
-  emitHedged(): void {
-    const { records, members } = this.#hedged;
-    if (records === 0) return;
-    this.#modules.step.emit({ type: 'hedged', records, members: members.size });
-    this.#hedged = { records: 0, members: new Set() };
-  }
+  #countRelayedAcks(relay: NodeId, batchNumber: number, signatures: Relayed['signatures']): void {
+    for (const { member, signature } of signatures) {
+      if (!this.#acks.mayRelay(relay, batchNumber)) return;
+      if (!this.#dependencies.isMember(member)) continue;
 
-  #finish(writes: readonly Done[]): void {
-    const { step } = this.#modules;
-    for (const { request, waiting } of writes) {
-      step.setTimer(`acks:${request}`, null);
-      const { written, have, signatures } = waiting;
-      always(have.size >= waiting.need, 'a write succeeds only when enough members have it');
-      const signed = signatures && { acknowledgements: signatures.of(have) };
-      step.output({ type: 'reply', request, outcome: { ok: true, written, acks: have.size, ...signed } });
+      const records = this.#acks.published(member, batchNumber);
+      if (records === null) continue;
+
+      const isSignatureValid = this.#verifyAndCollectSignature(member, records, signature);
+      if (isSignatureValid) {
+        const completedWrites = this.#acks.acknowledged(member, batchNumber, isSignatureValid);
+        this.#replyToCompletedWrites(completedWrites);
+      } else {
+        this.#acks.recordBadRelay(relay, batchNumber);
+      }
     }
   }
 
-  #push(id: NodeId, records: readonly SignedRecord[]): void {
-    const { mode, requestTick, exchanges } = this.#modules;
-    if (mode().mode === 'P2P') {
-      requestTick();
-      this.#hedged.records += records.length;
-      this.#hedged.members.add(id);
+  #handleMissingAcknowledgement(id: NodeId, lung: LungName, response: AckResponse): void {
+    // A member that has refused some of the records does not acknowledge the request. That is not misbehaviour.
+    if (response.refused > 0) {
+      this.askAgain(id, response);
+      return;
     }
-    exchanges.offer(id, 'http', records, 'push');
+
+    const reason = 'bad_acknowledgement';
+    this.#dependencies.step.emit({ type: 'refused', peer: id, lung, what: 'message', reason });
+    this.failedToAcknowledge(id);
+  }
+
+  /** Computes how long a write with this time limit waits for acknowledgements of the gossip before direct requests. */
+  #computeGossipAckWaitMs(timeoutMs: number): number {
+    const { step, passive } = this.#dependencies;
+    const halfTimeoutMs = timeoutMs / 2;
+
+    // In a small cluster, overload lengthens the usual wait, but not beyond half of the time limit.
+    if (!passive.isThere()) {
+      const maxWaitMs = Math.max(ACK_PATIENCE_MS, halfTimeoutMs);
+      return Math.min(step.scaledMs(ACK_PATIENCE_MS), maxWaitMs);
+    }
+
+    if (!this.#canGossip(null)) return 0;
+    return Math.min(step.scaledMs(this.#options.relayPatienceMs), halfTimeoutMs);
+  }
+
+  /**
+   * Starts the write's collection of signatures with this node's own signature. Signing before the flush is safe,
+   * because the reply is sent only once the records are durable.
+   *
+   * @returns The collection, or null if the client did not request signatures or nothing was written.
+   */
+  #signOwnAcknowledgement(write: WaitingWrite): Signatures | null {
+    const { records } = write.result;
+    if (write.acks?.withSignatures !== true || records.length === 0) return null;
+
+    const { self, acknowledge } = this.#dependencies;
+    const recordIds = records.map(({ id }) => id);
+    const refusedCount = 0;
+    return new Signatures().add(self, recordIds, acknowledge(records, refusedCount));
+  }
+
+  /** Returns whether the signature is valid. A valid signature is saved for the clients that requested signatures. */
+  #verifyAndCollectSignature(member: NodeId, records: readonly Named[], signature: Uint8Array): boolean {
+    const isValid = isAcknowledgement(signature, member, records);
+    if (isValid) this.#acks.keep(member, records, signature);
+    return isValid;
+  }
+
+  #replyToCompletedWrites(completedWrites: readonly Done[]): void {
+    for (const { request, waiting } of completedWrites) {
+      this.#dependencies.step.setTimer(`acks:${request}`, null);
+
+      const ackCount = waiting.have.size;
+      always(ackCount >= waiting.need, 'a write succeeds only when enough members have it');
+      const acknowledgements = waiting.signatures?.of(waiting.have);
+      this.#replyWithSuccess(request, waiting.written, ackCount, acknowledgements);
+    }
+  }
+
+  /** @param acknowledgements The members' signatures, or undefined if the client did not request them. */
+  #replyWithSuccess(
+    request: number,
+    written: readonly Written[],
+    ackCount: number,
+    acknowledgements: readonly Acknowledgement[] | undefined,
+  ): void {
+    const success = { ok: true, written, acks: ackCount } as const;
+    const outcome = acknowledgements === undefined ? success : { ...success, acknowledgements };
+    this.#dependencies.step.output({ type: 'reply', request, outcome });
   }
 }

@@ -1,25 +1,34 @@
-/** All options of this module: how far and how fast fresh records are carried, and how many may wait. */
+/**
+ * The options of the gossip module (gossip.ts): how fast new records are sent to other members, and how many records
+ * may wait in queues.
+ *
+ * The comments use these terms:
+ * - Gossip sends records to all members over P2P. A push sends them over HTTP to one member that gossip does not reach.
+ * - Anti-entropy compares the states of two nodes and repairs the difference. It delivers whatever is dropped here.
+ * - An announcement passes on, by gossip, records that this node got from anti-entropy or from a push.
+ * - An acknowledgement is a member's signed statement that records are on its disk. A write may wait for several.
+ */
 
-/** Limits and delays for spreading fresh records and their acknowledgements. Times are ms. */
+/** The limits and delays for sending new records and their acknowledgements. */
 export interface GossipOptions {
   /**
-   * The most members that get a fresh record pushed over HTTP because gossip misses them. Default 16; raising it costs
-   * the writer one message per member.
+   * The maximum number of members to which a new record is pushed. The default is 16. Raising it costs the writing node
+   * one message for each additional member.
    */
   readonly pushFanoutMax: number;
   /**
-   * Records learnt in a session are announced by gossip up to this many. Default 100, one message; beyond, others
-   * reconcile for themselves.
+   * Received records are announced only if they number at most this many. The default of 100 fits into one message.
+   * Other members fetch larger differences by anti-entropy.
    */
   readonly announceMax: number;
   /**
-   * How long a member gathers acknowledgements of others before it passes them on. Default 5 ms. Each hop adds this to
-   * a write with `w=`; lowering it costs messages.
+   * How long a member collects the acknowledgements of other members before it forwards them. The default is 5 ms. Each
+   * hop adds this delay to a write that waits for acknowledgements. Lowering it causes more messages.
    */
   readonly relayGatherMs: number;
   /**
-   * How long a write in a large cluster waits for relayed acknowledgements before it asks members directly. Default
-   * 1000 ms, a guess: ten times what a majority takes among 1,000 simulated nodes.
+   * How long a write in a large cluster waits for forwarded acknowledgements before this node requests them directly.
+   * The default of 1000 ms is an estimate. It is ten times as long as a majority takes among 1,000 simulated nodes.
    */
   readonly relayPatienceMs: number;
 }
@@ -31,82 +40,109 @@ export const GOSSIP_DEFAULTS: GossipOptions = {
   relayPatienceMs: 1_000,
 };
 
-/** How long after a gossiped or pushed record a node expects more to arrive that way, ms. A guess: two held polls. */
+/**
+ * After a record has arrived by gossip or by a push, the node expects further records to arrive like that for this
+ * long. The value is an estimate, and equals two HTTP long polls.
+ */
 export const FED_MS = 2_000;
 
-// ── gap.ts, rumors.ts ────────────────────────────────────────────────────────────────────────────────────────────────
+// ── send-pause.ts, gossip-batcher.ts ─────────────────────────────────────────────────────────────────────────────────
 
-/** Each sender counts the records of all members in its own window: 100 ms for rumors, a second for pushes. */
+/**
+ * Determines the pause between two messages with new records. The pause grows with the number of records that all
+ * members have written within a recent time window. That window is 100 ms for gossip, and one second for pushes.
+ */
 export interface GapOptions {
-  /** Up to this many records cause no gap. Raising it slows a lone writer: all nodes then process each write. */
+  /**
+   * Up to this many records in the window cause no pause. Raising it slows down a single busy writer, because all nodes
+   * then process each write separately.
+   */
   readonly calmRecords: number;
-  /** Each further record lengthens the gap by this many ms. */
+  /** Each further record in the window lengthens the pause by this much. */
   readonly recordGapMs: number;
-  /** The least gap per point of the health multiplier above 1, ms. Raising it delays records after a GC pause. */
+  /**
+   * The minimum pause for each point by which the local health multiplier (local-health.ts) exceeds 1. Raising it
+   * delays records after a garbage collection pause.
+   */
   readonly busyGapMs: number;
-  /** Longest gap, ms. Raising it saves processor time, and delays writes. */
+  /** The upper limit of the pause. Raising it saves processor time, but delays writes. */
   readonly gapMsMax: number;
 }
 
 export interface RumorsOptions extends GapOptions {
   /**
-   * Gap after a full batch, in ms. Default 1, the next turn. With 20, values of 60 KB queued up here, and sessions sent
-   * them a second time.
+   * The pause after a full batch. The default of 1 ms means the next turn of the event loop. With 20 ms, values of
+   * 60 KB accumulated in the queue, and anti-entropy sent them a second time.
    */
   readonly fullGapMs: number;
-  /** Bytes of records in one batch; default 256 KiB. */
+  /** The maximum size of the records in one batch. The default is 256 KiB. */
   readonly batchBytesMax: number;
-  /** The most waiting records; beyond that, the oldest are left to anti-entropy. Default 20000. */
+  /** The maximum number of queued records. Beyond it, the oldest records are dropped. The default is 20000. */
   readonly waitingMax: number;
-  /** Their bytes at most; default 8 MiB. Writes of 60 KB outrun a busy machine's gossip. */
+  /**
+   * The maximum size of the queued records. The default is 8 MiB. The limit is needed because a busy machine accepts
+   * writes of 60 KB faster than it can gossip them.
+   */
   readonly waitingBytesMax: number;
 }
 
 export const RUMORS_DEFAULTS: RumorsOptions = {
-  calmRecords: 11, // 100 writes a second
-  recordGapMs: 1.5, // 20 ms at 250 writes a second
-  busyGapMs: 400, // twice the delay of the timers
-  gapMsMax: 50, // half of the budget for gossip's p99
+  // There is no pause up to about 100 writes per second.
+  calmRecords: 11,
+  // The pause is about 20 ms at 250 writes per second.
+  recordGapMs: 1.5,
+  // The pause is twice as long as the delay of this node's timers.
+  busyGapMs: 400,
+  // This is half of the latency that 99 % of gossiped records must meet.
+  gapMsMax: 50,
   fullGapMs: 1,
   batchBytesMax: 262_144,
   waitingMax: 20_000,
   waitingBytesMax: 8_388_608,
 };
-/** Long enough to tell 100 writes a second from 150, and short enough to follow a burst. */
+
+/**
+ * The window in which the write rate is measured for gossip. It is long enough to distinguish 100 writes per second
+ * from 150, and short enough to react to a burst.
+ */
 export const RECENT_MS = 100;
 
 // ── pushes.ts ────────────────────────────────────────────────────────────────────────────────────────────────────────
 
 export interface PushesOptions extends GapOptions {
-  /** Bytes of records in one push; default 512 KiB, half of what a lung carries in one message. */
+  /** The maximum size of the records in one push. The default of 512 KiB is half of the limit for one message. */
   readonly batchBytesMax: number;
-  /** Records waiting per member; default 5000. */
+  /** The maximum number of queued records for each member. The default is 5000. */
   readonly waitingMax: number;
-  /** Their bytes at most; default 4 MiB. */
+  /** The maximum size of the queued records for each member. The default is 4 MiB. */
   readonly waitingBytesMax: number;
 }
 
-const PUSHES_DEFAULTS: PushesOptions = {
+const PUSH_QUEUE_DEFAULTS: PushesOptions = {
   batchBytesMax: 524_288,
-  calmRecords: 30, // a guess
+  // This value is an estimate.
+  calmRecords: 30,
   recordGapMs: 15,
-  busyGapMs: 1_000, // a guess
+  // This value is an estimate.
+  busyGapMs: 1_000,
   gapMsMax: 200,
   waitingMax: 5_000,
   waitingBytesMax: 4_194_304,
 };
 
+/** The window in which the write rate is measured for pushes. */
+export const PUSH_RATE_WINDOW_MS = 1_000;
+
 // ── announcements.ts ─────────────────────────────────────────────────────────────────────────────────────────────────
 
 export interface AnnouncementsOptions {
-  /**
-   * The most waiting records, and their bytes; beyond that, others reconcile for themselves. Default 1000, and 1 MiB.
-   */
+  /** The maximum number of queued records. Further records are left to anti-entropy. The default is 1000. */
   readonly waitingMax: number;
+  /** The maximum size of the queued records. The default is 1 MiB. */
   readonly waitingBytesMax: number;
   /**
-   * Longest wait in ms, the mean is half of it. Default 60: gossip takes a few ms, so of twenty members one or two
-   * announce.
+   * The upper limit of the random delay before an announcement. The mean delay is half as long. The default is 60 ms.
+   * Gossip takes only a few ms, so one or two out of twenty members send the announcement.
    */
   readonly spreadMs: number;
 }
@@ -119,6 +155,7 @@ export const ANNOUNCEMENTS_DEFAULTS: AnnouncementsOptions = {
 
 // ── gossip.ts ────────────────────────────────────────────────────────────────────────────────────────────────────────
 
+/** The options of the gossip module's three queues of records. */
 export interface QueuesOptions {
   readonly rumors: RumorsOptions;
   readonly pushes: PushesOptions;
@@ -127,24 +164,28 @@ export interface QueuesOptions {
 
 export const QUEUES_DEFAULTS: QueuesOptions = {
   rumors: RUMORS_DEFAULTS,
-  pushes: PUSHES_DEFAULTS,
+  pushes: PUSH_QUEUE_DEFAULTS,
   announcements: ANNOUNCEMENTS_DEFAULTS,
 };
 
 // ── ack-requests.ts ──────────────────────────────────────────────────────────────────────────────────────────────────
 
 export interface AckRequestsOptions {
-  /** Bytes of records in one question; default 512 KiB, half of what a lung carries in one message. */
+  /** The maximum size of the records in one request. The default of 512 KiB is half of the limit for one message. */
   readonly batchBytesMax: number;
-  /** Records waiting per member. Default 20000. Beyond that the member is not asked, and the write may time out. */
+  /**
+   * The maximum number of queued records for each member. The default is 20000. For further writes, the member gets no
+   * request, and those writes may time out.
+   */
   readonly waitingMax: number;
   /**
-   * Each time that this many bytes were queued for a member, its records of ended writes are dropped. Default 4 MiB, as
-   * for pushes. A member that does not answer costs this much memory.
+   * Whenever this many bytes have been queued for a member, the records of finished writes are removed from its queues.
+   * The default is 4 MiB, as for pushes. A member that does not respond costs this much memory.
    */
   readonly sweepBytes: number;
-  /** Pause after a failed question, in ms. Default 100, doubling to `pauseMaxMs`, default 2000. */
+  /** The pause after the first failed request. It doubles with each further failure. The default is 100 ms. */
   readonly pauseMs: number;
+  /** The limit of that doubling. The default is 2000 ms. */
   readonly pauseMaxMs: number;
 }
 
@@ -159,12 +200,16 @@ export const ACK_REQUESTS_DEFAULTS: AckRequestsOptions = {
 // ── acks.ts ──────────────────────────────────────────────────────────────────────────────────────────────────────────
 
 /**
- * How long a member that gossip reaches has to acknowledge before it is asked directly, in ms. A guess: the worst p99
- * of a write on a machine in full use was 114. Raising it delays writes whose gossip was lost.
+ * How long this node waits for a member to acknowledge a gossiped write, before it sends the member a direct request.
+ * The value is an estimate. On a fully loaded machine, the worst 99th percentile of a write's latency was 114 ms.
+ * Raising it delays the writes whose gossip was lost.
  */
 export const ACK_PATIENCE_MS = 400;
 
 // ── relays.ts ────────────────────────────────────────────────────────────────────────────────────────────────────────
 
-/** Batches whose return path is remembered. A guess: an author has one or two under way. */
+/**
+ * The maximum number of batches whose return path is remembered. The value is an estimate, given that each author has
+ * one or two batches in flight.
+ */
 export const RETURN_PATHS_MAX = 1_024;

@@ -1,90 +1,112 @@
 /**
- * Pushes fresh records to members that gossip does not reach, one message at a time per member. Later records wait for
- * the answer, so a slow or dead member costs one exchange and a bounded queue. Anti-entropy carries what overflows or
- * fails.
+ * Queues the new records that are pushed over HTTP to members that P2P gossip does not reach. gossip.ts sends the
+ * pushes.
  *
- * A push costs both nodes a request and the receiver a flush, whatever it carries. So a node leaves a gap between
- * two pushes while the cluster writes much, or while it is short of processor time.
+ * Each member has at most one push in flight, and later records wait for the response. A slow or dead member therefore
+ * costs only one request and a bounded queue. Records that overflow the queue, or whose push fails, are delivered later
+ * by anti-entropy (the comparison and repair of two nodes' states).
+ *
+ * Regardless of its size, a push costs both nodes a request, and costs the receiver a flush to disk. A node therefore
+ * pauses between two pushes while the cluster has many writes, or while the node is short of processor time.
  */
 import { always, sometimes } from '../assertions.ts';
 import type { NodeId } from '../ids.ts';
 import type { SignedRecord } from '../state/record.ts';
 import type { Step } from '../step.ts';
 import { gapMs } from './gap.ts';
-import type { PushesOptions } from './options.ts';
+import { PUSH_RATE_WINDOW_MS, type PushesOptions } from './options.ts';
 import { RecentCount } from './recent-count.ts';
 import { WaitingRecords } from './waiting.ts';
 
-interface Lane {
-  readonly waiting: WaitingRecords;
-  isUnderWay: boolean;
-  /** the end of the gap, ms monotonic */
-  notBefore: number;
+/** The pushes to one member. */
+interface MemberQueue {
+  readonly records: WaitingRecords;
+  isPushInFlight: boolean;
+  /** No push is sent before this time, in ms on the monotonic clock. */
+  pausedUntil: number;
 }
 
-/** Per member, a bounded queue of records to push over HTTP. */
+type DuePush = readonly [peer: NodeId, records: readonly SignedRecord[]];
+
+/** Holds a bounded queue of records for each member that gets pushes. */
 export class Pushes {
   readonly #step: Step;
   readonly #options: PushesOptions;
-  readonly #recent = new RecentCount(1_000);
-  readonly #lanes = new Map<NodeId, Lane>();
+  readonly #recentRecords = new RecentCount(PUSH_RATE_WINDOW_MS);
+  readonly #queuesByPeer = new Map<NodeId, MemberQueue>();
 
   constructor(step: Step, options: PushesOptions) {
     this.#step = step;
     this.#options = options;
   }
 
-  /** Counts records that were written here, or pushed by other members. */
-  count(records: number): void {
-    this.#recent.add(records, this.#step.now);
+  /** Adds records that were written on this node, or pushed by other members, to the measured write rate. */
+  count(recordCount: number): void {
+    this.#recentRecords.add(recordCount, this.#step.now);
   }
 
   enqueue(peer: NodeId, records: readonly SignedRecord[]): void {
-    const lane = this.#lanes.get(peer) ?? {
-      waiting: new WaitingRecords(this.#options),
-      isUnderWay: false,
-      notBefore: -Infinity,
-    };
-    this.#lanes.set(peer, lane);
-    lane.waiting.push(records);
+    let queue = this.#queuesByPeer.get(peer);
+    if (queue === undefined) {
+      queue = { records: new WaitingRecords(this.#options), isPushInFlight: false, pausedUntil: -Infinity };
+      this.#queuesByPeer.set(peer, queue);
+    }
+    queue.records.push(records);
   }
 
   /**
-   * The pushes to send now. Each counts as under way until `answered` or `drop`.
+   * Takes the pushes that must be sent now from the queues. Each push is then in flight until `handleResponse` or
+   * `drop` is called for its peer.
    *
-   * @param bytesMax of records in one push to this member, if that is less than usual
+   * @param getMaxBytes Returns a peer's own limit on the size of the records in one push. It applies if it is lower
+   *   than the general limit.
    */
-  due(bytesMax: (peer: NodeId) => number): readonly (readonly [NodeId, readonly SignedRecord[]])[] {
-    const { now, health } = this.#step;
-    return this.#ready()
-      .filter(([, lane]) => lane.notBefore <= now)
-      .map(([peer, lane]) => {
-        const records = lane.waiting.dequeue(Math.min(this.#options.batchBytesMax, bytesMax(peer)));
-        const isFull = lane.waiting.length > 0;
-        always(records.length > 0, 'a push carries a record');
-        sometimes(isFull, 'a push is full');
-        lane.isUnderWay = true;
-        lane.notBefore = isFull ? now : now + gapMs(this.#options, this.#recent.at(now), health.multiplier);
-        return [peer, records];
-      });
+  due(getMaxBytes: (peer: NodeId) => number): readonly DuePush[] {
+    const duePushes: DuePush[] = [];
+    for (const [peer, queue] of this.#queuesByPeer) {
+      if (!isWaitingToSend(queue) || queue.pausedUntil > this.#step.now) continue;
+
+      const maxBytes = Math.min(this.#options.batchBytesMax, getMaxBytes(peer));
+      duePushes.push([peer, this.#startPush(queue, maxBytes)]);
+    }
+    return duePushes;
   }
 
-  /** Infinity: nothing waits for the end of a gap. */
+  /** The time until the next push is due, or Infinity if no queue is waiting for the end of its pause. */
   get dueInMs(): number {
-    return Math.min(...this.#ready().map(([, lane]) => lane.notBefore)) - this.#step.now;
+    let earliestDueAt = Infinity;
+    for (const queue of this.#queuesByPeer.values()) {
+      if (isWaitingToSend(queue)) earliestDueAt = Math.min(earliestDueAt, queue.pausedUntil);
+    }
+    return earliestDueAt - this.#step.now;
   }
 
   answered(peer: NodeId): void {
-    const lane = this.#lanes.get(peer);
-    if (lane !== undefined) lane.isUnderWay = false;
+    const queue = this.#queuesByPeer.get(peer);
+    if (queue !== undefined) queue.isPushInFlight = false;
   }
 
-  /** The push under way failed, or gossip reaches this member again. */
+  /** Discards the peer's queue, because a push has failed or gossip reaches the peer again. */
   drop(peer: NodeId): void {
-    this.#lanes.delete(peer);
+    this.#queuesByPeer.delete(peer);
   }
 
-  #ready(): readonly (readonly [NodeId, Lane])[] {
-    return [...this.#lanes].filter(([, lane]) => !lane.isUnderWay && lane.waiting.length > 0);
+  /** Takes the records for one push from the queue, and starts the pause before the next push. */
+  #startPush(queue: MemberQueue, maxBytes: number): readonly SignedRecord[] {
+    const { now, health } = this.#step;
+    const records = queue.records.dequeue(maxBytes);
+    const isPushFull = queue.records.length > 0;
+    always(records.length > 0, 'a push carries a record');
+    sometimes(isPushFull, 'a push is full');
+
+    // A pause only serves to collect more records for the next push, so a full push is not followed by a pause.
+    const pauseMs = isPushFull ? 0 : gapMs(this.#options, this.#recentRecords.at(now), health.multiplier);
+    queue.isPushInFlight = true;
+    queue.pausedUntil = now + pauseMs;
+    return records;
   }
+}
+
+function isWaitingToSend(queue: MemberQueue): boolean {
+  return !queue.isPushInFlight && queue.records.length > 0;
 }

@@ -1,33 +1,45 @@
+/** Measures the recent write rate, from which the gossip module derives the pause between its messages. */
+
 /**
- * A sliding-window counter over the last `windowMs`, in constant memory. It adds the current window and the share of
- * the previous one that still falls within that time.
+ * Estimates the number of events in the last `windowMs`, in constant memory. Time is divided into fixed windows. The
+ * estimate is the count of the current window, plus the fraction of the previous window's count that corresponds to its
+ * overlap with the last `windowMs`. Points in time are in ms on the monotonic clock.
  */
 export class RecentCount {
   readonly #windowMs: number;
-  /** ms, monotonic */
-  #since = Number.NEGATIVE_INFINITY;
-  #current = 0;
-  #previous = 0;
+  #windowStartAt = Number.NEGATIVE_INFINITY;
+  #currentWindowCount = 0;
+  #previousWindowCount = 0;
 
   constructor(windowMs: number) {
     this.#windowMs = windowMs;
   }
 
   add(count: number, now: number): void {
-    this.#turn(now);
-    this.#current += count;
+    this.#advanceWindow(now);
+    this.#currentWindowCount += count;
   }
 
   at(now: number): number {
-    this.#turn(now);
-    return this.#current + this.#previous * (1 - (now - this.#since) / this.#windowMs);
+    this.#advanceWindow(now);
+
+    const elapsedFraction = (now - this.#windowStartAt) / this.#windowMs;
+    return this.#currentWindowCount + this.#previousWindowCount * (1 - elapsedFraction);
   }
 
-  #turn(now: number): void {
-    const windows = Math.floor((now - this.#since) / this.#windowMs);
-    if (windows < 1) return;
-    this.#previous = windows === 1 ? this.#current : 0;
-    this.#current = 0;
-    this.#since = windows === 1 ? this.#since + this.#windowMs : now;
+  /** Starts a new window if the current window has ended. */
+  #advanceWindow(now: number): void {
+    const elapsedWindows = Math.floor((now - this.#windowStartAt) / this.#windowMs);
+    if (elapsedWindows < 1) return;
+
+    if (elapsedWindows === 1) {
+      this.#previousWindowCount = this.#currentWindowCount;
+      this.#windowStartAt += this.#windowMs;
+    } else {
+      // At least one whole window has passed without events.
+      this.#previousWindowCount = 0;
+      this.#windowStartAt = now;
+    }
+    this.#currentWindowCount = 0;
   }
 }

@@ -1,87 +1,125 @@
 /**
- * In a large cluster, most members have no link to the author of a batch. Their acknowledgements go back the way that
- * the batch came, and each member on the way sends those that it has gathered in one message (ADR 67).
+ * Forwards acknowledgements in a large cluster (ADR 67). An acknowledgement is a member's signed statement that a
+ * gossiped batch of records is on its disk. gossip.ts uses this class.
  *
- * Every acknowledgement keeps its member's signature, and only the author verifies it. A member on the way can drop or
- * corrupt one. The author then asks the signer directly.
+ * In a large cluster, most members have no link to the author of a batch. Their acknowledgements therefore travel back
+ * along the path by which the batch came. Each member on that path collects acknowledgements for a short time, and
+ * forwards them in one message.
+ *
+ * Every acknowledgement keeps the signature of its member, and only the author verifies that signature. A member on the
+ * path can drop or corrupt an acknowledgement. The author then sends a direct request to the signer.
  */
 import type { NodeId } from '../ids.ts';
 import { RELAYED_MAX, type Awaited, type Relayed, type SignedBy } from './batch.ts';
 import { RETURN_PATHS_MAX } from './options.ts';
 
-interface ReturnPath extends Awaited {
-  /** who sent us the batch; null: it is still being verified here */
-  back: NodeId | null;
-  waiting: SignedBy[];
-  /** how many acknowledgements were taken from each member */
-  readonly counts: Map<NodeId, number>;
+/** Acknowledgements that are ready to be forwarded in one message. */
+export interface OutgoingRelayMessage extends Relayed {
+  /** The member from which this node received the batch. */
+  readonly back: NodeId;
 }
 
-/** Acknowledgements that may wait for a batch that has not arrived here. */
-const EARLY_MAX = RELAYED_MAX;
+/** The state of the forwarding for one batch. */
+interface ReturnPath extends Awaited {
+  /** The member from which this node received the batch, or null while this node is still verifying the batch. */
+  previousHop: NodeId | null;
+  readonly queuedAcks: SignedBy[];
+  /** The number of acknowledgements that were accepted from each sender. */
+  readonly acceptedCountBySender: Map<NodeId, number>;
+}
 
-/** Gathers acknowledgements, and sends them back along the path of their batch. */
+/** The maximum number of acknowledgements that are queued for a batch that this node has not processed yet. */
+const MAX_EARLY_ACKS = RELAYED_MAX;
+
+/** Collects acknowledgements for forwarding. Points in time are in ms on the monotonic clock. */
 export class Relays {
-  /** oldest first */
-  readonly #paths = new Map<string, ReturnPath>();
-  readonly #ready = new Set<ReturnPath>();
-  /** ms, monotonic */
+  /** The paths by author and batch number, starting with the oldest. */
+  readonly #returnPaths = new Map<string, ReturnPath>();
+  /** The paths that have queued acknowledgements and a known previous hop. */
+  readonly #readyPaths = new Set<ReturnPath>();
   #dueAt = Infinity;
-  readonly #gatherMs: number;
+  readonly #batchingMs: number;
 
-  /** @param gatherMs how long the first acknowledgement waits for others */
-  constructor(gatherMs: number) {
-    this.#gatherMs = gatherMs;
+  /** @param batchingMs How long the first queued acknowledgement waits for further acknowledgements. */
+  constructor(batchingMs: number) {
+    this.#batchingMs = batchingMs;
   }
 
-  /** The batch came from this member. @param now ms, monotonic */
-  cameFrom(awaited: Awaited, member: NodeId, now: number): void {
-    const path = this.#pathOf(awaited);
-    path.back ??= member;
-    this.#plan(path, now);
+  /** Records the member from which a batch has arrived. If the batch arrives several times, the first sender counts. */
+  cameFrom(batch: Awaited, sender: NodeId, now: number): void {
+    const path = this.#getOrCreatePath(batch);
+    path.previousHop ??= sender;
+    this.#scheduleIfReady(path, now);
   }
 
-  /** @param max per batch and sender: the number of members. Stops a liar from looping acknowledgements */
-  offer(from: NodeId, { signatures, ...awaited }: Relayed, max: number, now: number): void {
-    const path = this.#pathOf(awaited);
-    const count = path.counts.get(from) ?? 0;
-    const allowed = Math.min(max - count, path.back === null ? EARLY_MAX - path.waiting.length : Infinity);
-    const taken = signatures.slice(0, Math.max(0, allowed));
-    path.counts.set(from, count + taken.length);
-    path.waiting.push(...taken);
-    this.#plan(path, now);
+  /**
+   * Queues acknowledgements for forwarding. Acknowledgements beyond the limits are dropped.
+   *
+   * @param maxAcksPerSender The limit for each batch and sender, which should be the number of members. It stops a
+   *   malicious member from sending acknowledgements around in a loop.
+   */
+  offer(sender: NodeId, message: Relayed, maxAcksPerSender: number, now: number): void {
+    const path = this.#getOrCreatePath(message);
+    const previousCount = path.acceptedCountBySender.get(sender) ?? 0;
+
+    const senderAllowance = maxAcksPerSender - previousCount;
+    const queueCapacity = path.previousHop === null ? MAX_EARLY_ACKS - path.queuedAcks.length : Infinity;
+    const allowedCount = Math.max(0, Math.min(senderAllowance, queueCapacity));
+    const acceptedAcks = message.signatures.slice(0, allowedCount);
+
+    path.acceptedCountBySender.set(sender, previousCount + acceptedAcks.length);
+    path.queuedAcks.push(...acceptedAcks);
+    this.#scheduleIfReady(path, now);
   }
 
+  /** Returns the time until the queued acknowledgements must be forwarded, or Infinity if none are ready. */
   dueInMs(now: number): number {
     return Math.max(0, this.#dueAt - now);
   }
 
-  /** The messages to send now, each with the member from which its batch came. */
-  drain(): readonly (Relayed & { readonly back: NodeId })[] {
-    const messages: (Relayed & { readonly back: NodeId })[] = [];
-    for (const { by, number, back, waiting } of this.#ready)
-      if (back !== null)
-        while (waiting.length > 0)
-          messages.push({ by, number, back, signatures: waiting.splice(0, RELAYED_MAX) });
-    this.#ready.clear();
+  /** Removes the acknowledgements that are ready, and returns them as messages. */
+  drain(): readonly OutgoingRelayMessage[] {
+    const messages: OutgoingRelayMessage[] = [];
+    for (const path of this.#readyPaths) {
+      const { previousHop, queuedAcks } = path;
+      if (previousHop === null) continue;
+
+      while (queuedAcks.length > 0) {
+        const signatures = queuedAcks.splice(0, RELAYED_MAX);
+        messages.push({ by: path.by, number: path.number, back: previousHop, signatures });
+      }
+    }
+
+    this.#readyPaths.clear();
     this.#dueAt = Infinity;
     return messages;
   }
 
-  #plan(path: ReturnPath, now: number): void {
-    if (path.back === null || path.waiting.length === 0) return;
-    this.#ready.add(path);
-    this.#dueAt = Math.min(this.#dueAt, now + this.#gatherMs);
+  #scheduleIfReady(path: ReturnPath, now: number): void {
+    if (path.previousHop === null || path.queuedAcks.length === 0) return;
+
+    this.#readyPaths.add(path);
+    this.#dueAt = Math.min(this.#dueAt, now + this.#batchingMs);
   }
 
-  #pathOf({ by, number }: Awaited): ReturnPath {
-    const key = `${by} ${number}`;
-    const known = this.#paths.get(key);
-    if (known !== undefined) return known;
-    const [oldest] = this.#paths.keys();
-    if (oldest !== undefined && this.#paths.size >= RETURN_PATHS_MAX) this.#paths.delete(oldest);
-    const path: ReturnPath = { by, number, back: null, waiting: [], counts: new Map() };
-    this.#paths.set(key, path);
+  #getOrCreatePath({ by: author, number: batchNumber }: Awaited): ReturnPath {
+    const key = `${author} ${batchNumber}`;
+    const existingPath = this.#returnPaths.get(key);
+    if (existingPath !== undefined) return existingPath;
+
+    if (this.#returnPaths.size >= RETURN_PATHS_MAX) {
+      const [oldestKey] = this.#returnPaths.keys();
+      if (oldestKey !== undefined) this.#returnPaths.delete(oldestKey);
+    }
+
+    const path: ReturnPath = {
+      by: author,
+      number: batchNumber,
+      previousHop: null,
+      queuedAcks: [],
+      acceptedCountBySender: new Map(),
+    };
+    this.#returnPaths.set(key, path);
     return path;
   }
 }

@@ -1,7 +1,10 @@
 /**
- * Rumor mongering: fresh records leave in batches. Every batch of every author costs every node, so the gap between
- * two batches depends on the write rate of the whole cluster. In a quiet cluster each record leaves at once, and a busy
- * one sends few messages. A node that is short of processor time also waits longer.
+ * Collects new records into batches, which gossip.ts publishes to all members. The literature calls this way of
+ * spreading updates "rumor mongering".
+ *
+ * Every node must process every batch of every author. The pause between two batches therefore depends on the write
+ * rate of the whole cluster. In a quiet cluster, each record is sent at once, whereas a busy cluster sends few large
+ * messages. A node that is short of processor time also pauses for longer.
  */
 import type { SignedRecord } from '../state/record.ts';
 import { gapMs } from './gap.ts';
@@ -9,66 +12,77 @@ import { RECENT_MS, type RumorsOptions } from './options.ts';
 import { RecentCount } from './recent-count.ts';
 import { WaitingRecords } from './waiting.ts';
 
-/** Batches fresh records for gossip, with a gap that grows with the load. */
+interface BatchResult {
+  /** The records to publish now, or null if no batch is due. */
+  readonly batch: readonly SignedRecord[] | null;
+  /** The time until the next batch is due, or null if no records remain in the queue. */
+  readonly againMs: number | null;
+}
+
+/** Queues records for gossip, and decides when the next batch is due. Points in time are on the monotonic clock. */
 export class Rumors {
   readonly #options: RumorsOptions;
-  readonly #waiting: WaitingRecords;
-  /** records that all members wrote, as far as gossip brings them */
-  readonly #recent = new RecentCount(RECENT_MS);
-  /** those of them that leave from here */
-  readonly #offered = new RecentCount(RECENT_MS);
-  #lastAt = Number.NEGATIVE_INFINITY;
-  #gapMs = 0;
+  readonly #queue: WaitingRecords;
+  /** Counts the recent records that any member has gossiped, including this node. */
+  readonly #recentClusterRecords = new RecentCount(RECENT_MS);
+  /** Counts the recent records that this node has queued for gossip. */
+  readonly #recentLocalRecords = new RecentCount(RECENT_MS);
+  #lastBatchAt = Number.NEGATIVE_INFINITY;
+  /** The pause between the latest batch and the next. */
+  #pauseMs = 0;
 
   constructor(options: RumorsOptions) {
     this.#options = options;
-    this.#waiting = new WaitingRecords(options);
+    this.#queue = new WaitingRecords(options);
   }
 
-  /** @param now ms, monotonic, here and below */
   offer(records: readonly SignedRecord[], now: number): void {
-    this.#waiting.push(records);
-    this.#offered.add(records.length, now);
-    this.#recent.add(records.length, now);
+    this.#queue.push(records);
+    this.#recentLocalRecords.add(records.length, now);
+    this.#recentClusterRecords.add(records.length, now);
   }
 
-  /** Counts records that arrived through other members' gossip. */
-  heard(records: number, now: number): void {
-    this.#recent.add(records, now);
+  /** Adds records that other members have gossiped to the measured write rate. */
+  heard(recordCount: number, now: number): void {
+    this.#recentClusterRecords.add(recordCount, now);
   }
 
-  /** The next batch need not wait for the gap. */
+  /** Ends the current pause, so that the next batch is due at once. */
   hurry(): void {
-    this.#gapMs = 0;
+    this.#pauseMs = 0;
   }
 
   /**
-   * @param multiplier of local health
-   * @returns the batch to publish now (null: none), and in how many ms to come back (null: nothing waits)
+   * Takes the next batch from the queue, if the pause after the previous batch has ended.
+   *
+   * @param healthMultiplier The measure of this node's overload, from 1 (none) to 9. See local-health.ts.
    */
-  due(
-    now: number,
-    multiplier = 1,
-  ): { readonly batch: readonly SignedRecord[] | null; readonly againMs: number | null } {
-    if (this.#waiting.length === 0) return { batch: null, againMs: null };
-    const waitMs = this.#lastAt + this.#gapMs - now;
-    if (waitMs > 0) return { batch: null, againMs: waitMs };
-    const batch = this.#waiting.dequeue(this.#options.batchBytesMax);
-    const isFull = this.#waiting.length > 0;
-    this.#lastAt = now;
-    this.#gapMs = isFull ? this.#options.fullGapMs : this.#gapAt(now, multiplier);
-    return { batch, againMs: isFull ? this.#gapMs : null };
+  due(now: number, healthMultiplier = 1): BatchResult {
+    if (this.#queue.length === 0) return { batch: null, againMs: null };
+
+    const remainingPauseMs = this.#lastBatchAt + this.#pauseMs - now;
+    if (remainingPauseMs > 0) return { batch: null, againMs: remainingPauseMs };
+
+    const batch = this.#queue.dequeue(this.#options.batchBytesMax);
+    const isBatchFull = this.#queue.length > 0;
+    this.#lastBatchAt = now;
+    this.#pauseMs = isBatchFull ? this.#options.fullGapMs : this.#computePauseMs(now, healthMultiplier);
+    return { batch, againMs: isBatchFull ? this.#pauseMs : null };
   }
 
-  /** ms. A busy machine limits the batches of all authors, so each of four equal ones waits four times as long. */
-  #gapAt(now: number, multiplier: number): number {
-    const records = this.#recent.at(now);
-    if (records <= this.#options.calmRecords) return 0;
-    return gapMs(this.#options, records, multiplier, records / Math.max(1, this.#offered.at(now)));
-  }
-
-  /** Drops the waiting records when gossip is unusable; anti-entropy will carry them. */
+  /** Drops the queued records. This is called when gossip is unusable, and anti-entropy then delivers the records. */
   clear(): void {
-    this.#waiting.clear();
+    this.#queue.clear();
+  }
+
+  #computePauseMs(now: number, healthMultiplier: number): number {
+    const clusterRecordCount = this.#recentClusterRecords.at(now);
+    if (clusterRecordCount <= this.#options.calmRecords) return 0;
+
+    // An overloaded machine can process only a limited number of batches from all authors together. If four authors
+    // write equally much, each of them must therefore pause four times as long as a single author would.
+    const localRecordCount = Math.max(1, this.#recentLocalRecords.at(now));
+    const overloadWeight = clusterRecordCount / localRecordCount;
+    return gapMs(this.#options, clusterRecordCount, healthMultiplier, overloadWeight);
   }
 }

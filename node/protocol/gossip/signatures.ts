@@ -1,29 +1,44 @@
-/** Keeps the acknowledgements of one write, for a client that wants to check them itself (ADR 33). */
+/**
+ * Collects the acknowledgements of one write, for a client that wants to verify them itself (ADR 33). An
+ * acknowledgement is a member's signature over a list of record ids, by which the member states that those records are
+ * on its disk. gossip.ts includes the collected signatures in its reply to the client.
+ */
 import type { Acknowledgement } from '../inputs-effects.ts';
 import type { NodeId, RecordId } from '../ids.ts';
 
-/** The members' signatures for one write, grouped by the records that they cover. */
-export class Signatures {
-  /** by the joined ids: most members sign for the same batch */
-  readonly #kept = new Map<string, { records: readonly RecordId[]; by: Map<NodeId, Uint8Array> }>();
+/** The signatures of several members over the same list of records. */
+interface SignatureGroup {
+  readonly recordIds: readonly RecordId[];
+  readonly signatureByMember: Map<NodeId, Uint8Array>;
+}
 
-  /** @param signature a genuine one of `member` over `records` */
-  add(member: NodeId, records: readonly RecordId[], signature: Uint8Array): this {
-    const name = records.join('');
-    const kept = this.#kept.get(name) ?? { records, by: new Map() };
-    // A copy, because the signature may be a view of a large message.
-    kept.by.set(member, Uint8Array.from(signature));
-    this.#kept.set(name, kept);
+/** Holds the members' signatures for one write. They are grouped, because most members sign the same batch. */
+export class Signatures {
+  /** The key of a group is the concatenation of its record ids. */
+  readonly #groups = new Map<string, SignatureGroup>();
+
+  /** Adds the member's signature over these records. The caller must have verified the signature. */
+  add(member: NodeId, recordIds: readonly RecordId[], signature: Uint8Array): this {
+    const groupKey = recordIds.join('');
+    const group = this.#groups.get(groupKey) ?? { recordIds, signatureByMember: new Map() };
+
+    // The signature is copied, because it may be a view that would keep a large message in memory.
+    group.signatureByMember.set(member, Uint8Array.from(signature));
+    this.#groups.set(groupKey, group);
     return this;
   }
 
-  /** What these members signed. Other members may have signed for a part of the write only. */
+  /**
+   * Lists the signatures of the given members, which should be the members that have the whole write. Other members
+   * may have signed only a part of the write.
+   */
   of(members: ReadonlySet<NodeId>): readonly Acknowledgement[] {
-    return [...this.#kept.values()].flatMap(({ records, by }) => {
-      const signatures = [...by].flatMap(([member, signature]) =>
-        members.has(member) ? [{ member, signature }] : [],
-      );
-      return signatures.length === 0 ? [] : [{ records, signatures }];
-    });
+    const acknowledgements: Acknowledgement[] = [];
+    for (const { recordIds, signatureByMember } of this.#groups.values()) {
+      const allSignatures = Array.from(signatureByMember, ([member, signature]) => ({ member, signature }));
+      const signatures = allSignatures.filter(({ member }) => members.has(member));
+      if (signatures.length > 0) acknowledgements.push({ records: recordIds, signatures });
+    }
+    return acknowledgements;
   }
 }

@@ -1,6 +1,10 @@
 /**
- * A queue of records to be sent, oldest first, limited in number and in bytes, because one record may be two hundred
- * times as large as another. What exceeds a limit is dropped, oldest first, and left to anti-entropy.
+ * A first-in, first-out queue of records that are waiting to be sent, for gossip (gossip-batcher.ts) and for direct
+ * pushes (pushes.ts).
+ *
+ * The queue limits both the number of records and their total size, because one record may be two hundred times as
+ * large as another. When a limit is exceeded, the oldest records are dropped. Anti-entropy, in which two nodes compare
+ * their states and repair the difference, delivers those records later.
  */
 import { always, sometimes } from '../assertions.ts';
 import type { SignedRecord } from '../state/record.ts';
@@ -11,11 +15,11 @@ export interface WaitingLimits {
   readonly waitingBytesMax: number;
 }
 
-/** A bounded queue of records that drops the oldest. */
+/** A bounded queue that drops its oldest records when it is full. */
 export class WaitingRecords {
   readonly #limits: WaitingLimits;
   #records: SignedRecord[] = [];
-  #bytes = 0;
+  #totalBytes = 0;
 
   constructor(limits: WaitingLimits) {
     this.#limits = limits;
@@ -28,30 +32,39 @@ export class WaitingRecords {
   push(records: readonly SignedRecord[]): void {
     for (const record of records) {
       this.#records.push(record);
-      this.#bytes += record.bytes.length;
+      this.#totalBytes += record.bytes.length;
     }
-    const { waitingMax, waitingBytesMax } = this.#limits;
-    let excess = Math.max(0, this.#records.length - waitingMax);
-    let left = this.#bytes;
-    for (let at = 0; at < this.#records.length && (at < excess || left > waitingBytesMax); at += 1) {
-      left -= this.#records[at]?.bytes.length ?? 0;
-      excess = Math.max(excess, at + 1);
-    }
-    this.#bytes = left;
-    if (excess > 0) this.#records.splice(0, excess);
-    always(this.#records.length <= waitingMax, 'a queue of records stays within its limit');
-    sometimes(excess > 0, 'a full queue drops records');
+    this.#dropOldestBeyondLimits();
   }
 
-  /** Takes the oldest records that fit into a message; at least one, unless the queue is empty. */
-  dequeue(bytesMax: number): readonly SignedRecord[] {
-    const taken = this.#records.splice(0, countThatFits(this.#records, bytesMax));
-    for (const { bytes } of taken) this.#bytes -= bytes.length;
-    return taken;
+  /** Takes as many of the oldest records as fit into `maxBytes`. It takes at least one, unless the queue is empty. */
+  dequeue(maxBytes: number): readonly SignedRecord[] {
+    const recordCount = countThatFits(this.#records, maxBytes);
+    const dequeuedRecords = this.#records.splice(0, recordCount);
+    for (const { bytes } of dequeuedRecords) this.#totalBytes -= bytes.length;
+    return dequeuedRecords;
   }
 
   clear(): void {
     this.#records = [];
-    this.#bytes = 0;
+    this.#totalBytes = 0;
+  }
+
+  #dropOldestBeyondLimits(): void {
+    const { waitingMax, waitingBytesMax } = this.#limits;
+
+    let dropCount = 0;
+    for (const record of this.#records) {
+      const remainingCount = this.#records.length - dropCount;
+      const isWithinLimits = remainingCount <= waitingMax && this.#totalBytes <= waitingBytesMax;
+      if (isWithinLimits) break;
+
+      this.#totalBytes -= record.bytes.length;
+      dropCount += 1;
+    }
+    if (dropCount > 0) this.#records.splice(0, dropCount);
+
+    always(this.#records.length <= waitingMax, 'a queue of records stays within its limit');
+    sometimes(dropCount > 0, 'a full queue drops records');
   }
 }

@@ -1,55 +1,84 @@
-/** Limits how fast a node admits newcomers, and decides when it is this node's turn. */
+/**
+ * Limits how fast this node admits new members to the cluster. The roster (roster.ts) consults the limiter before it
+ * signs a membership certificate for a newcomer.
+ */
 import type { NodeId } from '../ids.ts';
 import { KEPT_MS, WAITING_MAX, type MembershipOptions } from './options.ts';
 
-/** A token bucket for admissions, with a larger allowance while a cluster is founded. */
+/**
+ * A token bucket for admissions. During the founding period, which begins with this node's first admission, a larger
+ * fixed allowance applies instead of the bucket. All times are on the monotonic clock.
+ */
 export class AdmissionLimiter {
   readonly #options: MembershipOptions;
-  /** since when each newcomer has been known, ms monotonic */
-  readonly #waiting = new Map<NodeId, number>();
-  /** when the first newcomer was admitted, ms monotonic, and how many since then */
-  #foundedAt: number | null = null;
-  #founders = 0;
-  /** how many may be admitted at once, as of `#filledAt` */
-  #left: number;
-  #filledAt = 0;
+  /** The time at which each newcomer began to wait for admission. */
+  readonly #waitingSinceMs = new Map<NodeId, number>();
+  /** The start of the founding period, or null before the first admission. */
+  #foundingStartMs: number | null = null;
+  /** The number of admissions that were requested during the founding period. */
+  #founderCount = 0;
+  /** The number of tokens that were in the bucket at `#lastRefillMs`. Each admission takes one token. */
+  #tokens: number;
+  #lastRefillMs = 0;
 
   constructor(options: MembershipOptions) {
     this.#options = options;
-    this.#left = options.admissionsAtOnce;
+    this.#tokens = options.admissionsAtOnce;
   }
 
   /**
-   * Takes one of the admissions that the rate allows.
+   * Tries to obtain the permission to admit a newcomer now, and returns whether it was granted.
    *
-   * @param turn how many members go before this node; they have `turnMs` each
-   * @param now ms, monotonic
-   * @returns whether the newcomer may be admitted now
+   * Members take turns, so that they do not all sign a certificate for the same newcomer. After the founding period,
+   * this node therefore waits until each member ahead of it has had `turnMs` to admit the newcomer.
+   *
+   * @param turnsAhead The number of members whose turn comes before this node's turn.
    */
-  tryAcquire(id: NodeId, turn: number, now: number): boolean {
-    const { foundingMs, foundersMax, admissionsAtOnce, admissionEveryMs, turnMs } = this.#options;
-    const isFounding = now - (this.#foundedAt ?? now) < foundingMs;
-    if (!isFounding && now - this.#knownSince(id, now) < turn * turnMs) return false;
-    this.#foundedAt ??= now;
-    if (isFounding) {
-      this.#waiting.delete(id);
-      return (this.#founders += 1) <= foundersMax;
+  tryAcquire(newcomer: NodeId, turnsAhead: number, nowMs: number): boolean {
+    const { foundingMs, foundersMax, turnMs } = this.#options;
+    const msSinceFounding = nowMs - (this.#foundingStartMs ?? nowMs);
+    const isFounding = msSinceFounding < foundingMs;
+
+    if (!isFounding) {
+      const waitedMs = nowMs - this.#trackWaitingTime(newcomer, nowMs);
+      if (waitedMs < turnsAhead * turnMs) return false;
     }
-    this.#left = Math.min(admissionsAtOnce, this.#left + (now - this.#filledAt) / admissionEveryMs);
-    this.#filledAt = now;
-    if (this.#left < 1) return false;
-    this.#left -= 1;
-    this.#waiting.delete(id);
+
+    this.#foundingStartMs ??= nowMs;
+    if (isFounding) {
+      this.#waitingSinceMs.delete(newcomer);
+      this.#founderCount += 1;
+      return this.#founderCount <= foundersMax;
+    }
+
+    this.#refillTokens(nowMs);
+    if (this.#tokens < 1) return false;
+    this.#tokens -= 1;
+    this.#waitingSinceMs.delete(newcomer);
     return true;
   }
 
-  #knownSince(id: NodeId, now: number): number {
-    const since = this.#waiting.get(id);
-    if (since !== undefined) return since;
-    // Those who still wait keep their place, so a crowd of newcomers cannot reset their time.
-    if (this.#waiting.size >= WAITING_MAX)
-      for (const [other, at] of this.#waiting) if (now - at > KEPT_MS) this.#waiting.delete(other);
-    if (this.#waiting.size < WAITING_MAX) this.#waiting.set(id, now);
-    return now;
+  #refillTokens(nowMs: number): void {
+    const { admissionsAtOnce, admissionEveryMs } = this.#options;
+    const newTokens = (nowMs - this.#lastRefillMs) / admissionEveryMs;
+    this.#tokens = Math.min(admissionsAtOnce, this.#tokens + newTokens);
+    this.#lastRefillMs = nowMs;
+  }
+
+  /** Returns the time at which the newcomer began to wait. Adds an unknown newcomer to the table if there is room. */
+  #trackWaitingTime(newcomer: NodeId, nowMs: number): number {
+    const waitingSinceMs = this.#waitingSinceMs.get(newcomer);
+    if (waitingSinceMs !== undefined) return waitingSinceMs;
+
+    // Only old entries are evicted, so a flood of newcomers cannot reset the time of a node that is already waiting.
+    if (this.#waitingSinceMs.size >= WAITING_MAX) this.#evictOldEntries(nowMs);
+    if (this.#waitingSinceMs.size < WAITING_MAX) this.#waitingSinceMs.set(newcomer, nowMs);
+    return nowMs;
+  }
+
+  #evictOldEntries(nowMs: number): void {
+    for (const [newcomer, waitingSinceMs] of this.#waitingSinceMs) {
+      if (nowMs - waitingSinceMs > KEPT_MS) this.#waitingSinceMs.delete(newcomer);
+    }
   }
 }

@@ -1,5 +1,8 @@
 /**
- * Where the audit log of a node ends (observe/audit-log.ts). All members keep it, so truncating the file is detected.
+ * Defines the record in which a node publishes the hash of the last line of its audit log (observe/audit-log.ts). All
+ * members replicate the record, so anybody can detect that lines were cut from the end of the log file.
+ *
+ * The record has a reserved key, which only the node itself may write (state/reserved.ts):
  *
  *     key      \0aethel/<node>/audit
  *     value    {"version":1,"last":"<SHA-256 of the last line, hex>"}
@@ -8,17 +11,22 @@ import type { NodeId } from '../ids.ts';
 import { partOf } from '../state/reserved.ts';
 import type { WriteEntry } from '../state/write.ts';
 
-/** @param last 64 hex digits */
-export function auditEndEntry(self: NodeId, last: string): WriteEntry {
-  return { key: auditEndKey(self), value: JSON.stringify({ version: 1, last }) };
+/**
+ * Creates the write entry that publishes the end of this node's audit log.
+ *
+ * @param lastLineHash The SHA-256 hash of the log's last line, as 64 hex digits.
+ */
+export function auditEndEntry(self: NodeId, lastLineHash: string): WriteEntry {
+  return { key: auditEndKey(self), value: JSON.stringify({ version: 1, last: lastLineHash }) };
 }
 
-/** The reserved key under which a node signs the end of its audit log. */
-export function auditEndKey(self: NodeId): string {
-  return `${partOf(self)}audit`;
+/** Returns the reserved key under which a node publishes the end of its audit log. */
+export function auditEndKey(nodeId: NodeId): string {
+  return `${partOf(nodeId)}audit`;
 }
 
-/** @returns the hash in such an entry; null: there is none */
+/** Extracts the hash of the last line from the record's value. Returns null if there is no value or it has no hash. */
 export function auditEndIn(value: string | null | undefined): string | null {
-  return /"last":"([0-9a-f]{64})"/.exec(value ?? '')?.[1] ?? null;
+  const match = /"last":"([0-9a-f]{64})"/.exec(value ?? '');
+  return match?.[1] ?? null;
 }

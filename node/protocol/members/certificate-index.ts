@@ -1,9 +1,14 @@
 /**
- * What the reserved records say: who admitted whom, who stopped on purpose, and whom this node was told to remove. The
- * list of members follows from it.
+ * Indexes the replicated records about membership, and computes the member list from them for the roster (roster.ts).
+ * These records are the certificates, by which one node admits or removes another (certificate.ts), and the shutdown
+ * notices (shutdown.ts).
  *
- * Without an operator's key, no node can remove a member on behalf of others: each node believes only what it was told
- * itself (ADR 28).
+ * A cluster may have an operator, who holds a key that admits and revokes members. Then only the operator's
+ * certificates count. Without an operator, every member may admit nodes, but no member can remove a node on behalf of
+ * the others: each node applies only the removals that it has signed itself, at an administrator's request (ADR 28).
+ *
+ * A node can be removed in two ways. A revoked node may not return by itself. A forgotten node is admitted again when
+ * it reappears.
  */
 import type { NodeId } from '../ids.ts';
 import type { SignedRecord } from '../state/record.ts';
@@ -26,161 +31,227 @@ export interface CertificateIndexModules {
   readonly replica: { live(key: string): readonly SignedRecord[] };
 }
 
-type Out = Exclude<MemberAction, 'admit'>;
+type CertificateIndexOptions = Pick<MembershipOptions, 'operator' | 'membersMax'>;
 
-/** An index of the certificates and shutdown notices in the state. `list` derives the members from it. */
+type RemovalAction = Exclude<MemberAction, 'admit'>;
+
+/** An index of the certificates and shutdown notices in this node's replica. */
 export class CertificateIndex {
-  readonly #modules: CertificateIndexModules;
-  readonly #options: Pick<MembershipOptions, 'operator' | 'membersMax'>;
-  readonly #admitted = new Map<NodeId, Set<NodeId>>();
-  /** members that stopped on purpose */
+  readonly #dependencies: CertificateIndexModules;
+  readonly #options: CertificateIndexOptions;
+  /** Maps each signer of certificates (an admitter) to the nodes that it has admitted. */
+  readonly #admissions = new Map<NodeId, Set<NodeId>>();
+  /** The members that have announced that they have stopped or left. */
   readonly shutdowns = new Map<NodeId, ShutdownState>();
-  /** nodes that this node was told to remove */
-  readonly #out = new Map<NodeId, Out>();
-  /** The keys of the certificates that decide the list: the operator's or, without an operator, this node's. */
+  /** The nodes that this node has revoked or forgotten. */
+  readonly #removals = new Map<NodeId, RemovalAction>();
+  /**
+   * The record keys of the decisions. A decision is a certificate that the operator has signed or, in a cluster without
+   * an operator, that this node has signed.
+   */
   readonly #decisionKeys = new Set<string>();
   #decisionsVersion = 0;
 
-  constructor(modules: CertificateIndexModules, options: Pick<MembershipOptions, 'operator' | 'membersMax'>) {
-    this.#modules = modules;
+  constructor(dependencies: CertificateIndexModules, options: CertificateIndexOptions) {
+    this.#dependencies = dependencies;
     this.#options = options;
   }
 
-  /** The records of this reserved key have changed. */
+  /** Updates the index after the records of this reserved key have changed. */
   read(key: string): void {
-    const live = this.#modules.replica.live(key);
-    const owner = shutdownOwnerOf(key);
-    const state = owner === null ? null : shutdownStateOf(live);
-    if (owner !== null && state !== null) this.shutdowns.set(owner, state);
-    else if (owner !== null) this.shutdowns.delete(owner);
+    const liveRecords = this.#dependencies.replica.live(key);
+    this.#indexShutdownNotice(key, liveRecords);
+    this.#indexCertificate(key, liveRecords);
+  }
+
+  /** Does nothing unless the key belongs to a shutdown notice. */
+  #indexShutdownNotice(key: string, liveRecords: readonly SignedRecord[]): void {
+    const member = shutdownOwnerOf(key);
+    if (member === null) return;
+
+    const state = shutdownStateOf(liveRecords);
+    if (state === null) this.shutdowns.delete(member);
+    else this.shutdowns.set(member, state);
+  }
+
+  /** Does nothing unless the key belongs to a certificate. */
+  #indexCertificate(key: string, liveRecords: readonly SignedRecord[]): void {
     const parties = partiesOf(key);
     if (parties === null) return;
     const { admitter, member } = parties;
-    const members = this.#admitted.get(admitter) ?? new Set();
-    this.#admitted.set(admitter, members);
-    if (isValid(live)) members.add(member);
-    else members.delete(member);
-    if (admitter === (this.#options.operator ?? this.#modules.self)) this.#setDecision(key, live);
-    if (admitter !== this.#modules.self) return;
-    const verdict = verdictIn(live);
-    if (verdict === 'revoke' || verdict === 'forget') this.#out.set(member, verdict);
-    else this.#out.delete(member);
+    const { self } = this.#dependencies;
+
+    const admittedNodes = this.#admissions.get(admitter) ?? new Set();
+    this.#admissions.set(admitter, admittedNodes);
+    if (isValid(liveRecords)) admittedNodes.add(member);
+    else admittedNodes.delete(member);
+
+    const authority = this.#options.operator ?? self;
+    if (admitter === authority) this.#indexDecision(key, liveRecords);
+
+    if (admitter === self) {
+      const action = verdictIn(liveRecords);
+      if (action === 'revoke' || action === 'forget') this.#removals.set(member, action);
+      else this.#removals.delete(member);
+    }
   }
 
-  #setDecision(key: string, live: readonly SignedRecord[]): void {
-    if (live.length > 0) this.#decisionKeys.add(key);
+  #indexDecision(key: string, liveRecords: readonly SignedRecord[]): void {
+    if (liveRecords.length > 0) this.#decisionKeys.add(key);
     else this.#decisionKeys.delete(key);
     this.#decisionsVersion += 1;
   }
 
-  /** Increases whenever the result of `getDecisions` changes. */
+  /** A counter that increases whenever the result of `getDecisions` changes. */
   get decisionsVersion(): number {
     return this.#decisionsVersion;
   }
 
-  /** The number of nodes about which there is such a certificate. */
+  /** The number of nodes for which `getDecisions` has a certificate. */
   get decisionCount(): number {
     return this.#decisionKeys.size;
   }
 
+  /** Returns the operator's certificates or, in a cluster without an operator, this node's own certificates. */
   getDecisions(): readonly SignedRecord[] {
-    return [...this.#decisionKeys].flatMap((key) => this.#modules.replica.live(key));
+    return [...this.#decisionKeys].flatMap((key) => this.#dependencies.replica.live(key));
   }
 
-  /** Whether this key, already read, is only another member's certificate for a node that is on the list anyway. */
-  repeats(key: string, list: ReadonlySet<NodeId>): boolean {
+  /**
+   * Returns whether the key holds another member's admission of a node that is already on the member list, so that the
+   * list need not be computed again. The key must already have been indexed.
+   */
+  repeats(key: string, memberList: ReadonlySet<NodeId>): boolean {
     const parties = partiesOf(key);
-    if (parties === null || parties.admitter === this.#modules.self || !list.has(parties.member))
-      return false;
-    const isAdmitted = this.#admitted.get(parties.admitter)?.has(parties.member) === true;
-    // On a full list, a shorter chain to one member can displace another member.
-    return isAdmitted && this.#options.operator === null && list.size < this.#options.membersMax;
+    if (parties === null) return false;
+    const { admitter, member } = parties;
+    if (admitter === this.#dependencies.self || !memberList.has(member)) return false;
+
+    const isAdmission = this.#admissions.get(admitter)?.has(member) === true;
+    // If the list is full, a new certificate can shorten the chain to one member, and so displace another member.
+    const listHasRoom = memberList.size < this.#options.membersMax;
+    return isAdmission && this.#options.operator === null && listHasRoom;
   }
 
-  /** Whom the operator admitted; null: there is no operator, or it has signed nothing yet. */
+  /** The nodes that the operator has admitted. Null if there is no operator, or none of its certificates is known. */
   get byOperator(): ReadonlySet<NodeId> | null {
     const { operator } = this.#options;
-    const admitted = operator === null ? undefined : this.#admitted.get(operator);
-    return admitted === undefined ? null : new Set(admitted);
+    if (operator === null) return null;
+
+    const admittedNodes = this.#admissions.get(operator);
+    return admittedNodes === undefined ? null : new Set(admittedNodes);
   }
 
-  /** The nodes that this node was told to remove. */
+  /** The nodes that this node has revoked or forgotten. */
   get out(): Iterable<NodeId> {
-    return this.#out.keys();
+    return this.#removals.keys();
   }
 
-  /** The removed nodes that may not return by themselves. */
+  /** The nodes that this node has revoked. */
   get revoked(): ReadonlySet<NodeId> {
-    return new Set([...this.#out].flatMap(([id, word]) => (word === 'revoke' ? id : [])));
+    const revokedIds = [...this.#removals.keys()].filter((id) => this.isRevoked(id));
+    return new Set(revokedIds);
   }
 
   isRevoked(id: NodeId): boolean {
-    return this.#out.get(id) === 'revoke';
+    return this.#removals.get(id) === 'revoke';
   }
 
-  /** Whether this node was told to revoke or to forget the member. */
+  /** Returns whether this node has revoked or forgotten the given node. */
   isOut(id: NodeId): boolean {
-    return this.#out.has(id);
+    return this.#removals.has(id);
   }
 
+  /** Returns whether the member has announced that it has left the cluster permanently. */
   hasLeft(id: NodeId): boolean {
     return this.shutdowns.get(id) === 'left';
   }
 
+  /** Computes which nodes are members now. Nodes that have left or were removed are not on the list. */
   list(): ReadonlySet<NodeId> {
-    const { operator } = this.#options;
-    const hasLeft = (id: NodeId): boolean => this.hasLeft(id);
     // mutation point: list-of-operator
-    if (operator !== null) return new Set([...(this.byOperator ?? [])].filter((id) => !hasLeft(id)));
-    return this.#listWithout(this.#out);
+    if (this.#options.operator !== null) return this.#computeOperatorList();
+    return this.#computeTrustedList(this.#removals);
   }
 
-  #listWithout(out: ReadonlyMap<NodeId, Out>): ReadonlySet<NodeId> {
-    const isGone = (id: NodeId): boolean => this.hasLeft(id) || out.has(id);
+  #computeOperatorList(): ReadonlySet<NodeId> {
+    const admittedNodes = [...(this.byOperator ?? [])];
+    return new Set(admittedNodes.filter((id) => !this.hasLeft(id)));
+  }
+
+  /** Computes the member list of a cluster without an operator (trust-closure.ts), given these removals. */
+  #computeTrustedList(removals: ReadonlyMap<NodeId, RemovalAction>): ReadonlySet<NodeId> {
+    const { self } = this.#dependencies;
+    const hasLeftOrIsRemoved = (id: NodeId): boolean => this.hasLeft(id) || removals.has(id);
+
     // A node that a revoked member admitted stays on the list only if another member admitted it too.
-    const ways = new Map([...this.#admitted].filter(([id]) => out.get(id) !== 'revoke'));
-    const closure = trustClosureOf(this.#modules.self, ways, this.#options.membersMax, isGone);
-    return new Set([...closure].filter((id) => !isGone(id)));
+    const trustedEntries = [...this.#admissions].filter(([admitter]) => removals.get(admitter) !== 'revoke');
+    const trustedAdmissions = new Map(trustedEntries);
+
+    const closure = trustClosureOf(self, trustedAdmissions, this.#options.membersMax, hasLeftOrIsRemoved);
+    return new Set([...closure].filter((id) => !hasLeftOrIsRemoved(id)));
   }
 
   /**
-   * The entries that this node signs for a decision about members.
+   * Creates the certificates that this node must write to carry out an administrator's decision.
    *
-   * @param wasHeard whether this node ever heard a member. Such members stay on the list even if only a revoked one had
-   *   admitted them; invented ones do not
+   * Revoking a member also invalidates that member's certificates, which can drop further nodes from the list. This
+   * node admits such orphans itself if it has ever seen them. An unseen orphan may be fake, and is dropped.
+   *
+   * @param hasEverSeen Returns whether this node has ever received a message from a member.
    */
-  entriesOf({ word, about }: MemberVerdict, wasHeard: (id: NodeId) => boolean): readonly WriteEntry[] {
-    const { self } = this.#modules;
+  entriesOf(decision: MemberVerdict, hasEverSeen: (id: NodeId) => boolean): readonly WriteEntry[] {
+    const { word, about } = decision;
+    const { self } = this.#dependencies;
     const entries = about.map((id) => verdictEntry(self, id, word));
     if (word !== 'revoke') return entries;
-    const left = this.#listWithout(new Map([...this.#out, ...about.map((id) => [id, word] as const)]));
+
+    const futureRemovals = new Map(this.#removals);
+    for (const id of about) futureRemovals.set(id, word);
+    const futureList = this.#computeTrustedList(futureRemovals);
+
+    const orphans = [...this.list()].filter((id) => !futureList.has(id) && !about.includes(id));
     // mutation point: keep-orphans
-    const orphans = [...this.list()].filter((id) => !left.has(id) && !about.includes(id) && wasHeard(id));
-    return [...entries, ...orphans.map((id) => verdictEntry(self, id, 'admit'))];
+    const orphansToKeep = orphans.filter((id) => hasEverSeen(id));
+    const admissionEntries = orphansToKeep.map((id) => verdictEntry(self, id, 'admit'));
+    return [...entries, ...admissionEntries];
   }
 
-  /** The nodes that this one has admitted. */
   admittedBy(admitter: NodeId): Iterable<NodeId> {
-    return this.#admitted.get(admitter) ?? [];
+    return this.#admissions.get(admitter) ?? [];
   }
 
-  /** Withdraws this node's certificates for members that are gone, where nothing depends on them. */
+  /** Creates the deletes for those of this node's certificates that no longer affect the member list. */
   superfluous(): readonly WriteEntry[] {
-    const { self } = this.#modules;
-    const admitted = [...this.#admitted.values()];
-    const forgotten = [...this.#out].flatMap(([id, word]) =>
-      word === 'forget' && !admitted.some((members) => members.has(id)) ? id : [],
-    );
-    return [...forgotten, ...this.#needless()].map((id) => ({ key: certificateKey(self, id), value: null }));
+    const { self } = this.#dependencies;
+    const formerMembers = [...this.#listUnadmittedForgottenNodes(), ...this.#listUnneededDepartedMembers()];
+    return formerMembers.map((id) => ({ key: certificateKey(self, id), value: null }));
   }
 
-  /** Members that have left and that this node admitted, if nobody is on the list only through them. */
-  #needless(): readonly NodeId[] {
-    const { self } = this.#modules;
-    const left = [...(this.#admitted.get(self) ?? [])].filter((id) => this.hasLeft(id));
-    if (left.length === 0) return [];
-    const stay = new Map([...this.#admitted].filter(([id]) => !this.hasLeft(id)));
-    const closure = trustClosureOf(self, stay, this.#options.membersMax);
-    return [...this.list()].some((id) => !closure.has(id)) ? [] : left;
+  /** Lists the nodes that this node has forgotten, and that no certificate admits any more. */
+  #listUnadmittedForgottenNodes(): readonly NodeId[] {
+    const admittedSets = [...this.#admissions.values()];
+    const isAdmitted = (id: NodeId): boolean => admittedSets.some((admittedNodes) => admittedNodes.has(id));
+
+    const nodeIds: NodeId[] = [];
+    for (const [id, action] of this.#removals) {
+      if (action === 'forget' && !isAdmitted(id)) nodeIds.push(id);
+    }
+    return nodeIds;
+  }
+
+  /**
+   * Lists the members that this node admitted and that have since left the cluster. The result is empty as long as some
+   * current member is on the list only because of a certificate that a departed member signed.
+   */
+  #listUnneededDepartedMembers(): readonly NodeId[] {
+    const { self } = this.#dependencies;
+    const departedMembers = [...this.admittedBy(self)].filter((id) => this.hasLeft(id));
+    if (departedMembers.length === 0) return [];
+
+    const remainingEntries = [...this.#admissions].filter(([admitter]) => !this.hasLeft(admitter));
+    const closure = trustClosureOf(self, new Map(remainingEntries), this.#options.membersMax);
+    const wouldLoseMember = [...this.list()].some((id) => !closure.has(id));
+    return wouldLoseMember ? [] : departedMembers;
   }
 }

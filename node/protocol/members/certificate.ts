@@ -1,15 +1,20 @@
 /**
- * A certificate of membership. It is a record: its author, stamp and sequence say who admitted the member, when, and
- * under which serial number, and its signature proves it:
+ * Defines membership certificates, and creates and parses them. A certificate is an ordinary signed record by which one
+ * party (the admitter) admits a node to the cluster, or removes it. The record's author, timestamp and sequence number
+ * show who made the decision, when, and in which order. The certificate has a reserved key, which only the admitter may
+ * write (state/reserved.ts):
  *
  *     key      \0aethel/<admitter>/member/<member>
- *     value    {"version":1,"roles":["replica"],"until":null}      admitted
- *              {"version":1,"roles":[],"until":null}               revoked (a delete may be collected)
- *              {"version":1,"roles":[],"until":"heard"}            removed until it is heard again
- *     none     withdrawn
+ *     value    {"version":1,"roles":["replica"],"until":null}      The node is admitted.
+ *              {"version":1,"roles":[],"until":null}               The node is revoked.
+ *              {"version":1,"roles":[],"until":"heard"}            The node is forgotten until it reappears.
+ *              no value                                            The certificate is withdrawn.
  *
- * An operator is not a node, but signs records of the same form. Without one, members sign them for themselves, see
- * certificate-index.ts.
+ * A revocation is a value and not a delete, because the record of a delete is eventually garbage-collected.
+ *
+ * The admitter is usually a member. If the cluster has an operator (the holder of a key that admits and revokes
+ * members), the admitter is the operator, who is not a node but signs records of the same form. certificate-index.ts
+ * derives the member list from the certificates.
  */
 import { CodecError } from '../codec.ts';
 import { isNodeId, type NodeId } from '../ids.ts';
@@ -25,82 +30,100 @@ import { isInPlace, partOf } from '../state/reserved.ts';
 import type { Signer } from '../state/signature.ts';
 import type { WriteEntry } from '../state/write.ts';
 
+/** The value of a certificate that admits a node. */
 export const CERTIFICATE = '{"version":1,"roles":["replica"],"until":null}';
 
 /** A decision about a node's membership. */
 export type MemberAction = 'admit' | 'revoke' | 'forget';
 
-/** A decision that a member was told to sign. */
+/** An administrator's request that a member sign certificates for some nodes. */
 export interface MemberVerdict {
   readonly word: MemberAction;
+  /** The nodes to admit, revoke or forget. */
   readonly about: readonly NodeId[];
 }
 
-const VALUES: Readonly<Record<MemberAction, string>> = {
+/** The two parties that the key of a certificate names. */
+interface CertificateParties {
+  readonly admitter: NodeId;
+  readonly member: NodeId;
+}
+
+const VALUE_BY_ACTION: Readonly<Record<MemberAction, string>> = {
   admit: CERTIFICATE,
   revoke: '{"version":1,"roles":[],"until":null}',
   forget: '{"version":1,"roles":[],"until":"heard"}',
 };
 
-/** The reserved key of one admitter's decision about one member. */
+/** Returns the reserved key of one admitter's certificate for one member. */
 export function certificateKey(admitter: NodeId, member: NodeId): string {
   return `${partOf(admitter)}member/${member}`;
 }
 
-/** Who admits whom under this key; null: it is not the key of a certificate. */
-export function partiesOf(key: string): { readonly admitter: NodeId; readonly member: NodeId } | null {
-  const [, admitter = '', kind, member = '', ...rest] = key.split('/');
-  if (kind !== 'member' || rest.length > 0 || !isNodeId(admitter) || !isNodeId(member)) return null;
+/** Parses the key of a certificate. Returns null for any other reserved key. */
+export function partiesOf(key: string): CertificateParties | null {
+  const [, admitter = '', recordType, member = '', ...extraSegments] = key.split('/');
+  if (recordType !== 'member' || extraSegments.length > 0) return null;
+  if (!isNodeId(admitter) || !isNodeId(member)) return null;
   return { admitter, member };
 }
 
-/** Whether the live records of a certificate key admit the member. */
-export function isValid(live: readonly Pick<SignedRecord, 'key' | 'dot' | 'value'>[]): boolean {
-  return live.some((record) => record.value === CERTIFICATE && isInPlace(record));
+/** Returns whether one of the live (not yet replaced) records of a certificate's key admits the member. */
+export function isValid(liveRecords: readonly Pick<SignedRecord, 'key' | 'dot' | 'value'>[]): boolean {
+  return liveRecords.some((record) => record.value === CERTIFICATE && isInPlace(record));
 }
 
-/** A member's own decision about another node. */
-export function verdictEntry(self: NodeId, member: NodeId, word: MemberAction): WriteEntry {
-  return { key: certificateKey(self, member), value: VALUES[word] };
-}
-
-/** The decision in the live records of a certificate key; null: none. */
-export function verdictIn(live: readonly Pick<SignedRecord, 'value'>[]): MemberAction | null {
-  const [newest] = live;
-  return (['admit', 'revoke', 'forget'] as const).find((word) => VALUES[word] === newest?.value) ?? null;
+/** Creates the write entry with which this node admits, revokes or forgets another node. */
+export function verdictEntry(self: NodeId, member: NodeId, action: MemberAction): WriteEntry {
+  return { key: certificateKey(self, member), value: VALUE_BY_ACTION[action] };
 }
 
 /**
- * Signs the operator's decision about a node. It replaces every earlier one, which need not be known.
+ * Returns the action that a certificate states, or null if the certificate is missing, withdrawn or malformed.
  *
- * @param wallMs of the operator's clock, which orders the decisions about a node
- * @param number of this certificate among those signed in this millisecond
+ * @param liveRecords The live records of the certificate's key, newest first.
+ */
+export function verdictIn(liveRecords: readonly Pick<SignedRecord, 'value'>[]): MemberAction | null {
+  const [newestRecord] = liveRecords;
+  const actions = ['admit', 'revoke', 'forget'] as const;
+  return actions.find((action) => VALUE_BY_ACTION[action] === newestRecord?.value) ?? null;
+}
+
+/**
+ * Signs the operator's certificate for a node. The certificate replaces all of the operator's earlier certificates for
+ * that node, and the operator does not need to know them.
+ *
+ * @param wallMs The operator's clock, in ms since the epoch. It orders the certificates for one node.
+ * @param indexInMillisecond The number of certificates that the operator has already signed with the same `wallMs`.
  */
 export function signCertificate(
   operator: Signer,
   member: NodeId,
-  word: MemberAction,
+  action: MemberAction,
   wallMs: number,
-  number = 0,
+  indexInMillisecond = 0,
 ): VerifiedRecord {
-  const sequence = firstSequence(1, wallMs) + number;
+  // The operator stores no counter, so the sequence number is derived from the clock.
+  const sequence = firstSequence(1, wallMs) + indexInMillisecond;
   const fields = {
     key: certificateKey(operator.id, member),
-    // The list has only nodes that the operator admitted, so `forget` can be a plain delete.
-    value: word === 'forget' ? null : VALUES[word],
+    // The member list contains only nodes that the operator has admitted, so a plain delete suffices to forget a node.
+    value: action === 'forget' ? null : VALUE_BY_ACTION[action],
     dot: { author: operator.id, sequence },
+    // The context lists what a record replaces, which here is every lower sequence number of the operator.
     context: [{ author: operator.id, sequence: sequence - 1 }],
     stamp: { wallMs, counter: 0 },
   };
   return signRecord(fields, (bytes) => operator.sign(bytes));
 }
 
-/** Returns null unless the bytes are a certificate that this operator signed. */
+/** Decodes and verifies a certificate. Returns null unless the bytes are a certificate that this operator signed. */
 export function readCertificate(bytes: Uint8Array, operator: NodeId): VerifiedRecord | null {
   try {
     const record = decodeRecord(bytes);
-    const isOperators = record.dot.author === operator && partiesOf(record.key)?.admitter === operator;
-    return isOperators ? verifyRecord(record) : null;
+    if (record.dot.author !== operator) return null;
+    if (partiesOf(record.key)?.admitter !== operator) return null;
+    return verifyRecord(record);
   } catch (error) {
     if (error instanceof CodecError) return null;
     throw error;

@@ -1,49 +1,80 @@
-/** All options of this module: who may become a member, and how fast. */
+/**
+ * Defines the options and limits of cluster membership: who may become a member, how fast members are admitted, and
+ * when a member is considered to be down. A value that is described as an estimate was not derived from a measurement.
+ */
 import type { NodeId } from '../ids.ts';
 
-/** Who may admit members, how many and how fast, and this node’s zone. Times are ms. */
 export interface MembershipOptions {
   /**
-   * `key`: a member admits whoever has the cluster's key and proved its identity. `open`: every node met counts, and
-   * nobody writes certificates. Default `open`, for simulations; nodes use `key`.
+   * How a node becomes a member. The default is `open`, which simulations use. Real nodes use `key`.
+   *
+   * - `key`: A member signs a certificate for any node that has the cluster's key and has proved its identity.
+   * - `open`: Every node that makes contact is a member, and nobody signs certificates.
    */
   readonly admission: 'key' | 'open';
-  /** If set, only this key's certificates count; null: every member's do. Default null. This key lives on no node. */
+  /**
+   * The public key of the operator, who admits and revokes members. The private key is stored on no node. If the option
+   * is set, only the operator's certificates count. With null, the default, every member's certificates count.
+   */
   readonly operator: NodeId | null;
-  /** The zone of this node, see zones.ts. Default null: it has none, and signs nothing about it. */
+  /**
+   * The site or rack in which this node runs (zones.ts). With null, the default, the node has no zone and publishes
+   * none.
+   */
   readonly zone: string | null;
-  /** Members on the list, this node included. Default 4096, as many as a store remembers (`contact/options.ts`). */
+  /**
+   * The maximum length of the member list, including this node. The default of 4096 is the number of members that a
+   * node can store (`contact/options.ts`).
+   */
   readonly membersMax: number;
   /**
-   * For this long after its first admission, a node admits every node that it meets. Default 10000 ms: nodes that start
-   * together must all count before anybody writes, or a minority could pass for a majority.
+   * The length of the founding period, which begins with a node's first admission. During this period, the node admits
+   * other nodes without delay. The default is 10000 ms. Nodes that start together must all be members before any of
+   * them accepts a write, or a minority could mistake itself for a majority.
    */
   readonly foundingMs: number;
-  /** The most nodes admitted during `foundingMs`. Default 32; others admit the rest. */
+  /** The most nodes that a node admits during the founding period. The default is 32. Other members admit the rest. */
   readonly foundersMax: number;
-  /** After `foundingMs`, the most members that a node admits in a burst. Default 4, a guess. */
+  /** The most nodes that a node admits in one burst after the founding period. The default of 4 is an estimate. */
   readonly admissionsAtOnce: number;
-  /** After such a burst, a node admits one member per this interval. Default 1000 ms, a guess. */
+  /** The interval between admissions once a burst is used up. The default of 1000 ms is an estimate. */
   readonly admissionEveryMs: number;
-  /** If the list is longer than this, members take turns to admit a newcomer. Default 8, as many as a node watches. */
+  /**
+   * The largest cluster in which all members may admit a newcomer at the same time. In a larger cluster, the members
+   * take turns. The default of 8 is the number of neighbours, which are the members that a node monitors closely.
+   */
   readonly admittersMax: number;
-  /** Time until the next member in turn admits the newcomer. Default 500 ms: gossip takes a few. */
+  /**
+   * The length of one member's turn to admit a newcomer. The default of 500 ms leaves ample time for the certificate to
+   * reach the next member, because gossip takes only a few milliseconds.
+   */
   readonly turnMs: number;
   /**
-   * A neighbour that neither lung hears is suspected after this long, see suspicions.ts. Default 2000 ms, a guess: a
-   * restart or a first contact takes about that long. Raising it delays the choice of another neighbour.
+   * How long a neighbour must be silent on both transports before this node suspects that it is down (suspicions.ts).
+   * The default of 2000 ms is an estimate of how long a restart or a first contact takes. A higher value delays the
+   * choice of another neighbour.
    */
   readonly suspectAfterMs: number;
-  /** The same for one whose address is not known. Default 30000 ms: addresses are passed on every five seconds. */
+  /**
+   * The timeout that replaces `suspectAfterMs` for a neighbour whose address is unknown. The default is 30000 ms,
+   * because members exchange addresses only every five seconds.
+   */
   readonly suspectUnfoundAfterMs: number;
-  /** Least time between two records with suspicions or a refutation. Default 2000 ms, a guess. */
+  /**
+   * The minimum time between two records in which this node publishes its suspicions, or refutes a suspicion against
+   * itself. The default of 2000 ms is an estimate.
+   */
   readonly rumourEveryMs: number;
   /**
-   * The same for refuting a single watcher's suspicion, which convinces nobody. Default 30000 ms, a guess. Lowering it
-   * lets one liar make all members write more often.
+   * The minimum time since its last such record before this node refutes a suspicion that only one member holds. This
+   * is not urgent, because a single suspicion does not mark a member as down. The default of 30000 ms is an estimate. A
+   * lower value lets one malicious member make all members write more often.
    */
   readonly refuteOneEveryMs: number;
-  /** A suspected member that has not refuted within this time is down. Default 5000 ms; above `rumourEveryMs`. */
+  /**
+   * How long a suspected member has to refute the suspicions before it is considered to be down. The default is 5000
+   * ms. The value must be greater than `minSuspicionWriteIntervalMs`.
+   */
   readonly refuteWithinMs: number;
 }
 
@@ -67,37 +98,51 @@ export const MEMBERS_DEFAULTS: MembershipOptions = {
 
 // ── admission-limiter.ts ─────────────────────────────────────────────────────────────────────────────────────────────
 
-/** The most newcomers that wait for admission. */
+/** The maximum number of newcomers whose waiting time for admission is tracked. */
 export const WAITING_MAX = 64;
-/** A waiting newcomer keeps its place for at least this long. A guess: one behind a firewall asks every 10 s. */
+/**
+ * A newcomer stays in the table of waiting newcomers for at least this long. The value is an estimate, based on a node
+ * behind a firewall, which makes contact every 10 seconds.
+ */
 export const KEPT_MS = 30_000;
 
 // ── roster.ts ────────────────────────────────────────────────────────────────────────────────────────────────────────
 
 /**
- * A member is named in a warning if it has admitted this many nodes that were never heard. A guess: nodes that start
- * together admit each other, and hear each other soon.
+ * A warning names a member that has admitted at least this many nodes that were never seen, because those nodes may be
+ * fake. The value is an estimate. It can be low because nodes that start together see each other soon after they have
+ * admitted each other.
  */
 export const SUSPICIOUS_MIN = 3;
-/** Least time between two events about refused newcomers, ms. */
+/** The minimum time between two events that report a refused newcomer. */
 export const TELL_EVERY_MS = 60_000;
 
 // ── trust-closure.ts ─────────────────────────────────────────────────────────────────────────────────────────────────
 
-/** At most this many times `membersMax` nodes are visited, including members that have left. A guess. */
+/**
+ * The search for members visits at most this factor times `maxMembers` nodes, including the members that have left. The
+ * value is an estimate.
+ */
 export const LEFT_TIMES = 4;
 
-// ── outsiders.ts ─────────────────────────────────────────────────────────────────────────────────────────────────────
+// ── non-members.ts ───────────────────────────────────────────────────────────────────────────────────────────────────
 
 /**
- * Delay before an outsider's connections are closed, ms. Gossip takes a few; the budget for a lost connection is 1.5 s.
- * A guess.
+ * The delay before the connections of a revoked member are closed, during which the revocation can still reach that
+ * member. The value is an estimate. It lies between the few milliseconds that gossip takes and the 1.5 seconds that the
+ * node is allowed for handling a lost connection.
  */
 export const OUTSIDER_GRACE_MS = 300;
 
 // ── suspicions.ts ────────────────────────────────────────────────────────────────────────────────────────────────────
 
-/** Watchers that must agree. One alone may lie, or may have a broken path. */
+/**
+ * The number of members that must suspect a member before it is considered to be down. One suspicion is not enough,
+ * because its author may be malicious or may have a broken network path.
+ */
 export const CONFIRMATIONS = 2;
-/** A member that refutes and stays silent is suspected again after twice the time, up to 2^8 times: 8.5 minutes. */
+/**
+ * If a member refutes a suspicion but stays unreachable, the delay before it is suspected again doubles each time. This
+ * is the maximum number of doublings, which gives 8.5 minutes with the default options.
+ */
 export const DOUBLINGS_MAX = 8;

@@ -1,7 +1,21 @@
 /**
- * Decides which nodes belong to the cluster and which of them count. It is the only source of the cluster's size
- * (ADR 35). The list follows from the certificates in the replicated state, see `trust-closure.ts`. The roster also
- * admits nodes that are not on the list and have proved their identity.
+ * The roster decides which nodes are members of the cluster, and which of those count towards a write quorum (the `w=`
+ * parameter of a write). It is the protocol core's only source of the cluster's size (ADR 35). It also admits new nodes
+ * that have proved their identity.
+ *
+ * This folder implements cluster membership. All of its data consists of signed, replicated records under reserved
+ * keys, which clients cannot write. The member list follows from certificates, which are records that admit or remove a
+ * node. If the cluster has an operator (the holder of a key that admits and revokes members), only the operator's
+ * certificates count. Otherwise the members admit each other.
+ *
+ * Read these files next:
+ *
+ * - certificate.ts and certificate-index.ts define the certificates, and compute the member list from them.
+ * - non-members.ts disconnects the nodes that are not on the list.
+ * - suspicions.ts finds the members that are down in a large cluster, in which a node monitors only a few neighbours.
+ * - zones.ts tracks each member's zone, which is a site or rack that may fail as a whole.
+ *
+ * In this folder, a member is *seen* when this node receives a message from it.
  */
 import { always, sometimes } from '../assertions.ts';
 import type { Input, WriteOutcome, WriteRequest } from '../inputs-effects.ts';
@@ -23,357 +37,524 @@ import { shutdownEntry } from './shutdown.ts';
 import type { Suspicions } from './suspicions.ts';
 import type { Zones } from './zones.ts';
 
-type Refusal = Extract<WriteOutcome, { readonly reason: 'members' | 'zones' | 'invalid' }>;
+type WriteRefusal = Extract<WriteOutcome, { readonly reason: 'members' | 'zones' | 'invalid' }>;
 
-/** Members with the time of their silence. A member counts until it has been silent for too long. */
-interface Presence {
+/**
+ * Tracks how long each of the other members has been silent. A member counts towards write quorums until it has been
+ * silent for too long. contact/members.ts implements this interface.
+ */
+interface PresenceTracker {
+  /** The number of members that count, not including this node. */
   readonly counting: number;
+  /** Returns whether the member counts towards write quorums now. */
   counts(id: NodeId): boolean;
+  /** Lists all tracked members with the time at which each was last seen, which is 0 if it was never seen. */
   known(): Iterable<{ readonly id: NodeId; readonly heardAtMs: number }>;
+  /** Starts to track a new member, which counts from now on. */
   admit(id: NodeId): void;
-  /** @param hasLeft the member itself signed that it left */
+  /**
+   * Stops tracking a former member.
+   *
+   * @param hasLeft Whether the member announced its own departure, as opposed to being removed.
+   */
   dismiss(id: NodeId, hasLeft: boolean): void;
-  /** sets the members that have announced their shutdown */
-  setStopped(stopped: ReadonlyMap<NodeId, unknown>): void;
-  /** @param hasSeenMajority this node has reached a majority since it started */
-  sweep(hasSeenMajority: boolean, isPresumed: (id: NodeId) => boolean): void;
+  /** Sets the members that have announced their shutdown. */
+  setStopped(stoppedMembers: ReadonlyMap<NodeId, unknown>): void;
+  /**
+   * Stops counting the members that have been silent for too long.
+   *
+   * @param hasSeenMajority Whether this node has reached a majority since it started.
+   * @param isPresumedUp See `RosterDependencies.isPresumedUp`.
+   */
+  sweep(hasSeenMajority: boolean, isPresumedUp: (id: NodeId) => boolean): void;
+  /** Returns the members that have started or stopped counting since the last call. */
   drainChanges(): readonly Counting[];
-  absent(isHeard: (id: NodeId) => boolean, wallMs: number): MembersReport['absent'];
+  /** Lists the members for which `isPresent` returns false, with the length of their silence. */
+  absent(isPresent: (id: NodeId) => boolean, wallMs: number): MembersReport['absent'];
 }
 
 export interface RosterModules extends OutsidersModules {
   readonly self: NodeId;
   readonly replica: Pick<Replica, 'live' | 'reserved' | 'write'>;
-  readonly presence: Presence;
+  readonly presence: PresenceTracker;
   readonly zones: Zones;
   readonly suspicions: Suspicions;
-  /** `active` null: the cluster is small. `urls`: members that have answered over HTTP since the start */
-  readonly view: { readonly active: ReadonlySet<NodeId> | null; readonly urls: ReadonlySet<NodeId> };
-  /** it is a passive member, and no rumour says that it is down */
+  readonly view: {
+    /** The neighbours, which this node monitors closely. Null in a small cluster, where it monitors all members. */
+    readonly active: ReadonlySet<NodeId> | null;
+    /** The members that have responded over HTTP since this node started, and whose URL is therefore known. */
+    readonly urls: ReadonlySet<NodeId>;
+  };
+  /** Returns whether a member that is not a neighbour is presumed to be up, because nobody reports it as down. */
   readonly isPresumed: (id: NodeId) => boolean;
-  /** it was heard lately */
+  /** Returns whether this node has recently received a message from the member. */
   readonly isHeard: (id: NodeId) => boolean;
-  /** it will answer a question, as far as is known */
+  /** Returns whether the member would respond to a request now, as far as this node knows. */
   readonly mayAnswer: (id: NodeId) => boolean;
-  /** its clock agrees with ours; null: it has not reported its clock */
+  /** Returns whether the peer's clock agrees with this node's clock, or null if the peer has not reported its time. */
   readonly hasOurTime: (id: NodeId) => boolean | null;
-  /** this node has fetched the members' records since its start */
+  /** Returns whether this node has fetched the other members' records since it started. */
   readonly hasCaughtUp: () => boolean;
-  /** false while this node recovers from a loss of records */
+  /** Returns false while this node is recovering from a loss of records. */
   readonly countsForQuorum: () => boolean;
-  /** the size of a majority of this many members */
-  readonly majorityOf: (members: number) => number;
-  /** this node takes writes */
+  /** Returns how many members form a majority in a cluster of the given size. */
+  readonly majorityOf: (memberCount: number) => number;
+  /** Returns whether this node may write records now. */
   readonly mayWrite: () => boolean;
 }
 
-const NOTHING: readonly SignedRecord[] = [];
+const NO_RECORDS: readonly SignedRecord[] = [];
 
-/** The membership: who is on the list, who counts for `w=`, and whom this node admits. */
 export class Roster {
   readonly zones: Zones;
-  readonly #modules: RosterModules;
+  readonly #dependencies: RosterModules;
   readonly #options: MembershipOptions;
-  #list: ReadonlySet<NodeId>;
-  readonly #outsiders: Outsiders;
-  readonly #admissions: AdmissionLimiter;
-  readonly #register: CertificateIndex;
-  /** our certificates were checked for superfluous ones since the last change */
-  #isTidy = true;
-  /** this process has signed that this node stops */
+  #memberList: ReadonlySet<NodeId>;
+  readonly #nonMembers: Outsiders;
+  readonly #admissionLimiter: AdmissionLimiter;
+  readonly #certificateIndex: CertificateIndex;
+  /** Whether this node has looked for obsolete certificates of its own since the membership records last changed. */
+  #isCleanupDone = true;
+  /** Whether this process has announced that the node stops or has left. */
   #isShuttingDown = false;
-  /** it has reached a majority since it started */
+  /** Whether this node has reached a majority of the members since it started. */
   #hasSeenMajority = false;
-  #toldAt = -Infinity;
-  /** the operator's list while it is arriving, and keeps nobody out yet */
-  #partialList: ReadonlySet<NodeId> | null = null;
+  /** When the last event about a refused newcomer was emitted, on the monotonic clock. */
+  #lastRefusalEventMs = -Infinity;
+  /**
+   * The operator's member list while it may still be incomplete, and is therefore not yet used to exclude nodes. Null
+   * if no list is waiting to be enforced.
+   */
+  #pendingOperatorList: ReadonlySet<NodeId> | null = null;
 
-  constructor(modules: RosterModules, options: MembershipOptions) {
-    this.#modules = modules;
+  constructor(dependencies: RosterModules, options: MembershipOptions) {
+    this.#dependencies = dependencies;
     this.#options = options;
-    this.#list = new Set(options.operator === null ? [modules.self] : []);
-    this.#outsiders = new Outsiders(modules);
-    this.#admissions = new AdmissionLimiter(options);
-    this.#register = new CertificateIndex(modules, options);
-    this.zones = modules.zones;
+    this.#memberList = new Set(options.operator === null ? [dependencies.self] : []);
+    this.#nonMembers = new Outsiders(dependencies);
+    this.#admissionLimiter = new AdmissionLimiter(options);
+    this.#certificateIndex = new CertificateIndex(dependencies, options);
+    this.zones = dependencies.zones;
   }
 
-  /** Members that count now, this node included. */
+  /** The number of members that count towards write quorums now, including this node. */
   get count(): number {
-    return 1 + this.#modules.presence.counting;
+    return 1 + this.#dependencies.presence.counting;
   }
 
-  /** This node is on the list. */
+  /** Whether this node is on the member list. */
   get isMember(): boolean {
-    return this.#list.has(this.#modules.self);
+    return this.#memberList.has(this.#dependencies.self);
   }
 
-  /** The operator has signed a list, and this node is not on it. */
+  /** Whether this node knows certificates of the operator, and none of them admits this node. */
   get isUnadmitted(): boolean {
-    return this.#register.byOperator?.has(this.#modules.self) === false;
+    const admittedIds = this.#certificateIndex.byOperator;
+    return admittedIds !== null && !admittedIds.has(this.#dependencies.self);
   }
 
-  /** The certificates that decide the list. */
+  /** Gives access to the operator's certificates or, without an operator, to this node's own certificates. */
   get certificates(): Pick<CertificateIndex, 'decisionsVersion' | 'getDecisions'> {
-    return this.#register;
+    return this.#certificateIndex;
   }
 
-  /** How many nodes were revoked or forgotten, as far as this node knows. */
+  /** The number of nodes that were revoked or forgotten, as far as this node knows. */
   get removedCount(): number {
-    if (this.#options.operator === null) return [...this.#register.out].length;
-    return this.#register.decisionCount - this.#list.size;
+    if (this.#options.operator === null) return [...this.#certificateIndex.out].length;
+    return this.#certificateIndex.decisionCount - this.#memberList.size;
   }
 
-  /** Whether a former member was revoked or forgotten, or has left. */
+  /** Returns whether a former member was revoked or forgotten, or has left. */
   isRemoved(id: NodeId): boolean {
-    if (this.#options.operator !== null) return this.#list.size > 0 && !this.#list.has(id);
-    return this.#register.isOut(id) || this.#register.hasLeft(id);
+    if (this.#options.operator !== null) return this.#memberList.size > 0 && !this.#memberList.has(id);
+    return this.#certificateIndex.isOut(id) || this.#certificateIndex.hasLeft(id);
   }
 
-  /** See `ReadView.isOutsider`. */
+  /** Returns whether the node is excluded from the cluster, so that its messages are ignored (non-members.ts). */
   isOutsider(id: NodeId): boolean {
     // mutation point: is-outsider
-    return this.#outsiders.has(id);
+    return this.#nonMembers.has(id);
   }
 
-  /** Refuses a write that `need` members must have, if fewer would answer now. */
-  refusal(need: number): Refusal | null {
-    const reachable = this.#reachable;
-    return reachable < need ? { ok: false, reason: 'members', reachable, need } : null;
+  /** Returns a refusal if too few members are reachable to store a write, or null if the write may proceed. */
+  refusal(requiredMembers: number): WriteRefusal | null {
+    const reachableCount = this.#countReachableMembers();
+    if (reachableCount < requiredMembers) {
+      return { ok: false, reason: 'members', reachable: reachableCount, need: requiredMembers };
+    }
+    return null;
   }
 
-  /** The same for a write that members in this many zones must have. */
-  refusalOfZones(need: number): Refusal | null {
-    if (this.#options.zone === null)
+  /** Returns a refusal if too few zones are reachable to store a write, or null if the write may proceed. */
+  refusalOfZones(requiredZones: number): WriteRefusal | null {
+    if (this.#options.zone === null) {
       return { ok: false, reason: 'invalid', detail: 'w=zones needs a node with a zone; set AETHEL_ZONE.' };
-    const reached = this.zones.tally(this.#answering);
-    if (reached.size >= need) return null;
-    const unreachable = this.#zones.flatMap(({ name }) => (reached.has(name) ? [] : name));
-    return { ok: false, reason: 'zones', reachable: [...reached.keys()].sort(), unreachable, need };
+    }
+
+    const reachableByZone = this.zones.tally(this.#listReachableMembers());
+    if (reachableByZone.size >= requiredZones) return null;
+
+    const allZones = this.#createZoneReports().map(({ name }) => name);
+    const reachable = [...reachableByZone.keys()].sort();
+    const unreachable = allZones.filter((zone) => !reachableByZone.has(zone));
+    return { ok: false, reason: 'zones', reachable, unreachable, need: requiredZones };
   }
 
-  get #reachable(): number {
-    return this.#answering.length;
+  #countReachableMembers(): number {
+    return this.#listReachableMembers().length;
   }
 
-  /** Members that count and would answer now, this node included. */
-  get #answering(): readonly NodeId[] {
-    const { self, contact, presence, view, mayAnswer, isPresumed } = this.#modules;
-    const answering = [self];
-    const ids = view.active === null ? contact.ids() : Array.from(presence.known(), ({ id }) => id);
-    for (const id of ids) if (presence.counts(id) && (mayAnswer(id) || isPresumed(id))) answering.push(id);
-    always(answering.length <= this.count, 'only members that count are reachable');
-    return answering;
+  /** Lists the members that count towards write quorums and would respond now, including this node. */
+  #listReachableMembers(): readonly NodeId[] {
+    const { self, contact, presence, view, mayAnswer, isPresumed } = this.#dependencies;
+    const isSmallCluster = view.active === null;
+    const candidates = isSmallCluster ? contact.ids() : this.#listTrackedMembers();
+
+    const reachableMembers = [self];
+    for (const id of candidates) {
+      if (!presence.counts(id)) continue;
+      if (mayAnswer(id) || isPresumed(id)) reachableMembers.push(id);
+    }
+    always(reachableMembers.length <= this.count, 'only members that count are reachable');
+    return reachableMembers;
   }
 
-  get #zones(): readonly ZoneReport[] {
-    const { self, presence } = this.#modules;
-    const others = Array.from(presence.known(), ({ id }) => id).filter((id) => presence.counts(id));
-    const reached = this.zones.tally(this.#answering);
-    return [...this.zones.tally([self, ...others])]
-      .map(([name, counted]) => ({ name, counted, reachable: reached.get(name) ?? 0 }))
-      .sort((a, b) => (a.name < b.name ? -1 : 1));
+  /** Lists all other members that the presence tracker knows, whether or not they count. */
+  #listTrackedMembers(): readonly NodeId[] {
+    return Array.from(this.#dependencies.presence.known(), ({ id }) => id);
   }
 
+  /** Reports for each zone how many of its members count and how many are reachable, sorted by the zone's name. */
+  #createZoneReports(): readonly ZoneReport[] {
+    const { self, presence } = this.#dependencies;
+    const otherCountedMembers = this.#listTrackedMembers().filter((id) => presence.counts(id));
+    const reachableByZone = this.zones.tally(this.#listReachableMembers());
+    const countedByZone = this.zones.tally([self, ...otherCountedMembers]);
+
+    const reports = Array.from(countedByZone, ([name, counted]) => ({
+      name,
+      counted,
+      reachable: reachableByZone.get(name) ?? 0,
+    }));
+    return reports.sort((a, b) => (a.name < b.name ? -1 : 1));
+  }
+
+  /** Describes the membership for the node's status and health checks. */
   report(): MembersReport {
-    const { presence, view, isHeard, isPresumed, step, majorityOf } = this.#modules;
-    const admitted = this.#options.admission === 'open' ? null : this.#list.size;
+    const { presence, view, isHeard, isPresumed, step, majorityOf } = this.#dependencies;
+    const admitted = this.#options.admission === 'open' ? null : this.#memberList.size;
     const absent = presence.absent((id) => isHeard(id) || isPresumed(id), step.wallMs);
+
     return {
       admitted,
       isMember: this.isMember,
       counted: this.count,
-      reachable: this.#reachable,
+      reachable: this.#countReachableMembers(),
       majority: majorityOf(this.count),
       absent,
-      activeView: view.active && [...view.active],
-      zones: this.#zones,
-      suspects: this.#suspects,
+      activeView: view.active === null ? null : [...view.active],
+      zones: this.#createZoneReports(),
+      suspects: this.#findSuspiciousAdmitters(),
     };
   }
 
-  /** Members that admitted many nodes never heard here, which may be invented. Empty while a majority answers. */
-  get #suspects(): readonly Admitter[] {
-    if (this.#options.operator !== null || this.#reachable >= this.#modules.majorityOf(this.count)) return [];
-    const wasHeard = this.#wasHeard();
-    const { self } = this.#modules;
-    const [heard, unheard] = [new Set([self]), new Set<NodeId>()];
-    for (const id of this.#list) (id === self || wasHeard(id) ? heard : unheard).add(id);
-    const by = (id: NodeId): Iterable<NodeId> => this.#register.admittedBy(id);
-    return admittersOf({ heard, unheard, by }, SUSPICIOUS_MIN).filter(({ id }) => id !== self);
-  }
+  /**
+   * Finds the members that have admitted many nodes that this node has never seen, and that may therefore be fake. The
+   * result is empty if the cluster has an operator, or as long as a majority is reachable.
+   */
+  #findSuspiciousAdmitters(): readonly Admitter[] {
+    const { self, majorityOf } = this.#dependencies;
+    if (this.#options.operator !== null) return [];
+    if (this.#countReachableMembers() >= majorityOf(this.count)) return [];
 
-  /** What a request writes: a client's entries, or this node's statement about itself or others. */
-  entriesOf({ entries, shutdown, verdict, auditEnd }: WriteRequest): readonly WriteEntry[] {
-    if (auditEnd !== undefined) return [auditEndEntry(this.#modules.self, auditEnd)];
-    if (verdict !== undefined) return this.#register.entriesOf(verdict, this.#wasHeard());
-    if (shutdown === undefined) return fromClient(entries);
-    this.#isShuttingDown ||= shutdown !== 'leaving';
-    return [shutdownEntry(this.#modules.self, shutdown)];
+    const everSeenMembers = this.#collectEverSeenMembers();
+    const heard = new Set([self]);
+    const unheard = new Set<NodeId>();
+    for (const id of this.#memberList) {
+      if (id === self || everSeenMembers.has(id)) heard.add(id);
+      else unheard.add(id);
+    }
+
+    const by = (admitter: NodeId): Iterable<NodeId> => this.#certificateIndex.admittedBy(admitter);
+    const admitters = admittersOf({ heard, unheard, by }, SUSPICIOUS_MIN);
+    return admitters.filter(({ id }) => id !== self);
   }
 
   /**
-   * Runs on every tick, and checks which members are silent.
+   * Returns the entries to write for a request. These are either a client's entries, or this node's own records: the
+   * end of its audit log, certificates, or a shutdown notice.
+   */
+  entriesOf(request: WriteRequest): readonly WriteEntry[] {
+    const { entries, shutdown, verdict, auditEnd } = request;
+    const { self } = this.#dependencies;
+
+    if (auditEnd !== undefined) return [auditEndEntry(self, auditEnd)];
+
+    if (verdict !== undefined) {
+      const everSeenMembers = this.#collectEverSeenMembers();
+      return this.#certificateIndex.entriesOf(verdict, (id) => everSeenMembers.has(id));
+    }
+
+    if (shutdown !== undefined) {
+      if (shutdown !== 'leaving') this.#isShuttingDown = true;
+      return [shutdownEntry(self, shutdown)];
+    }
+
+    return fromClient(entries);
+  }
+
+  /**
+   * Checks which members are silent, and brings this node's own membership records up to date. The core calls this
+   * method on every tick of its periodic timer.
    *
-   * @returns new records: that this node runs again, its zone and its suspects
+   * @returns The records that were written, which the caller must send to the other members.
    */
   sweep(): readonly SignedRecord[] {
-    const { self, replica, step, presence, suspicions, isPresumed, mayWrite } = this.#modules;
-    this.#hasSeenMajority ||= this.#reachesMajority;
+    const { self, presence, suspicions, isPresumed, mayWrite } = this.#dependencies;
+
+    if (!this.#hasSeenMajority) this.#hasSeenMajority = this.#hasContactWithMajority();
     presence.sweep(this.#hasSeenMajority, isPresumed);
-    const rumours = suspicions.look();
-    if (!mayWrite()) return NOTHING;
-    const isAwake = this.#isShuttingDown || !this.#register.shutdowns.has(self);
-    const news = this.isMember ? [...this.zones.due, ...rumours] : [];
-    const entries = [...(isAwake ? [] : [shutdownEntry(self, null)]), ...news, ...this.#tidied()];
-    if (entries.length === 0) return NOTHING;
+    const suspicionEntries = suspicions.look();
+    if (!mayWrite()) return NO_RECORDS;
+
+    const entries: WriteEntry[] = [];
+    // A notice from before the last restart is withdrawn, to announce that this node is running again.
+    const hasStaleShutdownNotice = !this.#isShuttingDown && this.#certificateIndex.shutdowns.has(self);
+    if (hasStaleShutdownNotice) entries.push(shutdownEntry(self, null));
+    if (this.isMember) entries.push(...this.zones.due, ...suspicionEntries);
+    entries.push(...this.#takeCleanupEntries());
+
+    return entries.length === 0 ? NO_RECORDS : this.#writeEntries(entries);
+  }
+
+  /** Returns the new records, or no records if the replica refuses the write. */
+  #writeEntries(entries: readonly WriteEntry[]): readonly SignedRecord[] {
+    const { replica, step } = this.#dependencies;
     const result = replica.write(entries, null, step.wallMs);
-    return result.ok ? result.records : NOTHING;
+    return result.ok ? result.records : NO_RECORDS;
   }
 
-  #tidied(): readonly WriteEntry[] {
-    if (this.#isTidy || this.#options.operator !== null) return [];
-    // A recovery would wait for a forgotten member again if the certificate that removes the member were gone.
-    if (!this.#modules.countsForQuorum()) return [];
-    this.#isTidy = true;
-    return this.#register.superfluous();
+  /** Returns the deletes of this node's obsolete certificates, once after each change of the membership records. */
+  #takeCleanupEntries(): readonly WriteEntry[] {
+    if (this.#isCleanupDone || this.#options.operator !== null) return [];
+    // During a recovery from lost records, the certificate that removes a forgotten member must stay. Without that
+    // certificate, the recovery would wait for the member again.
+    if (!this.#dependencies.countsForQuorum()) return [];
+
+    this.#isCleanupDone = true;
+    return this.#certificateIndex.superfluous();
   }
 
-  /** At the end of each step: applies changed certificates, and emits who starts or stops counting. */
+  /**
+   * Applies the membership records that have changed, and emits an event for each member that has started or stopped
+   * counting. The core calls this method at the end of each step.
+   */
   learn(): void {
-    const { step, presence } = this.#modules;
-    this.#follow();
-    if (this.#partialList !== null && this.#mayEnforce(this.#partialList)) this.#enforce(this.#partialList);
-    this.#outsiders.update();
-    for (const { id, ...change } of presence.drainChanges())
+    const { step, presence } = this.#dependencies;
+    this.#applyChangedRecords();
+
+    const pendingList = this.#pendingOperatorList;
+    if (pendingList !== null && this.#canEnforceList(pendingList)) this.#enforceOperatorList(pendingList);
+    this.#nonMembers.update();
+
+    for (const { id, ...change } of presence.drainChanges()) {
       step.emit({ type: 'member', peer: id, ...change, members: this.count });
+    }
   }
 
-  /** Enforces the operator's list if it was still held back as partial. A node calls this before it trusts peers. */
+  /**
+   * Enforces the operator's member list now, even if it may still be incomplete. A recovering node calls this method
+   * before it begins to trust its peers.
+   */
   enforceList(): void {
-    if (this.#partialList !== null) this.#enforce(this.#partialList);
+    if (this.#pendingOperatorList !== null) this.#enforceOperatorList(this.#pendingOperatorList);
   }
 
-  /** @returns whether the input comes from an outsider, so that the other modules must not get it */
+  /**
+   * Rejects an input if it comes from a non-member.
+   *
+   * @returns Whether the input was rejected, in which case no other module may receive it.
+   */
   rejects(input: Input): boolean {
-    if (!('peer' in input) || input.type === 'twin' || !this.isOutsider(input.peer)) return false;
+    if (!('peer' in input)) return false;
+    // An input of the type 'twin' reports that another process runs with this node's identity. It is never rejected.
+    if (input.type === 'twin' || !this.isOutsider(input.peer)) return false;
+
     sometimes(true, 'a node that is no member is turned away');
-    this.#outsiders.reject(input);
+    this.#nonMembers.reject(input);
     return true;
   }
 
   /**
-   * A node with the cluster's key has proved its identity.
+   * Admits a peer if it is not yet a member and may become one now. The caller has established that the peer has the
+   * cluster's key and has proved its identity.
    *
-   * @returns the certificate, to be spread as a write, if one is due
+   * @param lung The transport over which the peer made contact.
+   * @returns The new certificate, which the caller must send to the other members. Empty if the peer was not admitted.
    */
   meet(id: NodeId, lung: LungName): readonly SignedRecord[] {
-    if (this.#options.admission === 'open' || this.#list.has(id)) return NOTHING;
-    if (this.#register.hasLeft(id) || this.#register.isRevoked(id)) return NOTHING;
-    const { self, replica, step, mayWrite, hasOurTime, hasMemberList } = this.#modules;
-    // An admission could overrule a revocation that this node has lost.
-    if (!hasMemberList()) return NOTHING;
-    const refusal = this.#refusalOf(id);
-    if (refusal !== null) this.#report(id, lung, refusal);
-    if (refusal !== null || !mayWrite() || hasOurTime(id) === null) return NOTHING;
-    if (!this.#admissions.tryAcquire(id, this.#turn, step.now)) return NOTHING;
-    const result = replica.write([verdictEntry(self, id, 'admit')], null, step.wallMs);
-    return result.ok ? result.records : NOTHING;
+    const { self, step, mayWrite, hasOurTime, hasMemberList } = this.#dependencies;
+    if (this.#options.admission === 'open' || this.#memberList.has(id)) return NO_RECORDS;
+    if (this.#certificateIndex.hasLeft(id) || this.#certificateIndex.isRevoked(id)) return NO_RECORDS;
+    // While the member list is being recovered, an admission could overrule a revocation that this node has lost.
+    if (!hasMemberList()) return NO_RECORDS;
+
+    const refusalReason = this.#findReasonToRefuseAdmission(id);
+    if (refusalReason !== null) {
+      this.#reportRefusedAdmission(id, lung, refusalReason);
+      return NO_RECORDS;
+    }
+
+    if (!mayWrite()) return NO_RECORDS;
+    const isPeerClockUnknown = hasOurTime(id) === null;
+    if (isPeerClockUnknown) return NO_RECORDS;
+
+    if (!this.#admissionLimiter.tryAcquire(id, this.#countTurnsAhead(), step.now)) return NO_RECORDS;
+    return this.#writeEntries([verdictEntry(self, id, 'admit')]);
   }
 
-  #follow(): void {
-    const { self, replica, presence, suspicions } = this.#modules;
-    const taken = replica.reserved.drainChanged();
-    if (taken.size === 0) return;
-    const changed = [...taken].filter((key) => !suspicions.read(key));
-    for (const key of changed) this.zones.read(key);
-    if (changed.length === 0 || this.#options.admission === 'open') return;
-    const register = this.#register;
-    for (const key of changed) register.read(key);
-    this.#isTidy = false;
-    // Most certificates of a large cluster are redundant, and rebuilding the list reads all of them.
-    if (!this.#outsiders.areNamed && changed.every((key) => register.repeats(key, this.#list))) return;
-    const list = register.list();
-    for (const id of list) if (id !== self && !this.#list.has(id)) presence.admit(id);
-    // Stored members whose certificates are missing count too, unless an operator's list leaves them out.
-    const { byOperator, revoked } = register;
-    const known = byOperator === null ? this.#list : Array.from(presence.known(), ({ id }) => id);
+  /** Passes the reserved keys that have changed to the indexes, and updates the member list if necessary. */
+  #applyChangedRecords(): void {
+    const { replica, suspicions } = this.#dependencies;
+    const changedKeys = replica.reserved.drainChanged();
+    if (changedKeys.size === 0) return;
+
+    const membershipKeys: string[] = [];
+    for (const key of changedKeys) {
+      const isSuspectsKey = suspicions.read(key);
+      if (!isSuspectsKey) membershipKeys.push(key);
+    }
+    for (const key of membershipKeys) this.zones.read(key);
+    if (membershipKeys.length === 0 || this.#options.admission === 'open') return;
+
+    for (const key of membershipKeys) this.#certificateIndex.read(key);
+    this.#isCleanupDone = false;
+
+    // Computing the list reads all certificates, so it is skipped if possible. In a large cluster, most new
+    // certificates admit a node that is already a member.
+    const isRedundant = (key: string): boolean => this.#certificateIndex.repeats(key, this.#memberList);
+    if (!this.#nonMembers.areNamed && membershipKeys.every(isRedundant)) return;
+    this.#updateMemberList();
+  }
+
+  /** Computes the member list again, and passes the changes to the presence tracker and to `NonMembers`. */
+  #updateMemberList(): void {
+    const { self, presence } = this.#dependencies;
+    const index = this.#certificateIndex;
+    const newList = index.list();
+    const { byOperator, revoked } = index;
+
+    for (const id of newList) {
+      if (id !== self && !this.#memberList.has(id)) presence.admit(id);
+    }
+
+    // The presence tracker may have loaded members from disk whose certificates are missing. They continue to count,
+    // unless there is an operator's list that does not contain them.
+    const previousMembers = byOperator === null ? this.#memberList : this.#listTrackedMembers();
+    const formerMembers = [...previousMembers, ...index.out].filter((id) => !newList.has(id));
     // mutation point: dismiss-members
-    for (const id of [...known, ...register.out])
-      if (!list.has(id)) presence.dismiss(id, register.hasLeft(id));
-    presence.setStopped(register.shutdowns);
-    this.#list = list;
+    for (const id of formerMembers) presence.dismiss(id, index.hasLeft(id));
+
+    presence.setStopped(index.shutdowns);
+    this.#memberList = newList;
     always(
-      byOperator !== null || ![...revoked].some((id) => list.has(id)),
+      byOperator !== null || [...revoked].every((id) => !newList.has(id)),
       'a revoked member is not on the list',
     );
-    // A member that left may come back; a revoked one may not.
-    if (byOperator !== null) this.#onOperatorList(byOperator);
-    else if (this.#options.operator === null && (revoked.size > 0 || this.#outsiders.areNamed))
-      this.#outsiders.follow((id) => !revoked.has(id));
+
+    // Neither of the following rules excludes a member that has left, because such a member may come back.
+    if (byOperator !== null) {
+      this.#onOperatorListChanged(byOperator);
+    } else if (this.#options.operator === null) {
+      const needsRule = revoked.size > 0 || this.#nonMembers.areNamed;
+      if (needsRule) this.#nonMembers.follow((id) => !revoked.has(id));
+    }
   }
 
-  /** A list that changes while nobody is heard comes from the store, or from the operator. */
-  #onOperatorList(list: ReadonlySet<NodeId>): void {
-    const { self, contact, isHeard, hasMemberList } = this.#modules;
-    const hearsNobody = ![...contact.ids()].some(isHeard);
-    // Such a list would keep out every member from which a newcomer could fetch the rest.
-    const isOnlyOwnAdmission = !hasMemberList() && list.size === 1 && list.has(self);
-    if (this.#outsiders.areNamed || (hearsNobody && !isOnlyOwnAdmission)) this.#enforce(list);
-    else this.#partialList = list;
+  /** Enforces the operator's new list at once if that is safe, and otherwise keeps it pending. */
+  #onOperatorListChanged(operatorList: ReadonlySet<NodeId>): void {
+    const { self, contact, isHeard, hasMemberList } = this.#dependencies;
+
+    // If no peer was seen recently, the list cannot be arriving piecemeal from a peer. It must have come from this
+    // node's disk, or directly from the operator.
+    const isIsolated = ![...contact.ids()].some(isHeard);
+    // A newcomer that knows only its own certificate would exclude every member from which it could fetch the others.
+    const knowsOnlyOwnAdmission = !hasMemberList() && operatorList.size === 1 && operatorList.has(self);
+    const isListComplete = isIsolated && !knowsOnlyOwnAdmission;
+
+    if (this.#nonMembers.areNamed || isListComplete) this.#enforceOperatorList(operatorList);
+    else this.#pendingOperatorList = operatorList;
   }
 
   /**
-   * A newcomer gets the certificates in any order. If it enforced the first ones, it could cut off all members that
-   * have the others, for good. So it waits until the list has a member that it hears, or until it has caught up.
+   * Returns whether a pending list is safe to enforce. A newcomer receives the certificates in any order. If it
+   * enforced the first few, it could permanently cut off all members that have the rest. It therefore waits until it
+   * has caught up, or until it has recently seen a member that is on the list.
    */
-  #mayEnforce(list: ReadonlySet<NodeId>): boolean {
-    const { contact, isHeard, hasCaughtUp, hasMemberList } = this.#modules;
-    // Empty nodes that hear only each other count as caught up, although they may have met no member yet.
+  #canEnforceList(operatorList: ReadonlySet<NodeId>): boolean {
+    const { contact, isHeard, hasCaughtUp, hasMemberList } = this.#dependencies;
+    // Having caught up is not enough. Empty nodes that see only each other catch up without meeting any member.
     if (hasCaughtUp() && hasMemberList()) return true;
-    return [...contact.ids()].some((id) => list.has(id) && isHeard(id));
+    return [...contact.ids()].some((id) => operatorList.has(id) && isHeard(id));
   }
 
-  #enforce(list: ReadonlySet<NodeId>): void {
-    this.#partialList = null;
-    this.#outsiders.follow((id) => list.has(id));
+  #enforceOperatorList(operatorList: ReadonlySet<NodeId>): void {
+    this.#pendingOperatorList = null;
+    this.#nonMembers.follow((id) => operatorList.has(id));
   }
 
-  /** Rumours do not count here: after a start, there are none yet about members across a partition. */
-  get #reachesMajority(): boolean {
-    const { contact, presence, view, isHeard, majorityOf } = this.#modules;
-    const heard = new Set([
-      ...[...contact.ids()].filter(isHeard),
-      ...(view.active === null ? [] : view.urls),
-    ]);
-    return 1 + [...heard].filter((id) => presence.counts(id)).length >= majorityOf(this.count);
+  /**
+   * Returns whether this node has had direct contact with a majority of the members. Members that are only presumed to
+   * be up are not included: just after a start, nobody has yet reported the members beyond a partition as down.
+   */
+  #hasContactWithMajority(): boolean {
+    const { contact, presence, view, isHeard, majorityOf } = this.#dependencies;
+    const contactedPeers = new Set([...contact.ids()].filter(isHeard));
+    const isLargeCluster = view.active !== null;
+    if (isLargeCluster) {
+      for (const id of view.urls) contactedPeers.add(id);
+    }
+
+    const contactedMembers = [...contactedPeers].filter((id) => presence.counts(id));
+    const countIncludingSelf = 1 + contactedMembers.length;
+    return countIncludingSelf >= majorityOf(this.count);
   }
 
-  /** Whether this node ever heard a member. */
-  #wasHeard(): (id: NodeId) => boolean {
-    const heard = new Set(
-      [...this.#modules.presence.known()].flatMap(({ id, heardAtMs }) => (heardAtMs > 0 ? id : [])),
-    );
-    return (id) => heard.has(id);
+  /** Returns the members from which this node has ever received a message. */
+  #collectEverSeenMembers(): ReadonlySet<NodeId> {
+    const seenMembers = new Set<NodeId>();
+    for (const member of this.#dependencies.presence.known()) {
+      if (member.heardAtMs > 0) seenMembers.add(member.id);
+    }
+    return seenMembers;
   }
 
-  #refusalOf(id: NodeId): string | null {
+  /** Returns null if there is no reason to refuse the newcomer. */
+  #findReasonToRefuseAdmission(newcomer: NodeId): string | null {
     if (this.#options.operator !== null) return 'not_admitted';
-    if (this.#list.size >= this.#options.membersMax) return 'too_many_members';
-    return this.#modules.hasOurTime(id) === false ? 'wrong_clock' : null;
+    if (this.#memberList.size >= this.#options.membersMax) return 'too_many_members';
+    if (this.#dependencies.hasOurTime(newcomer) === false) return 'wrong_clock';
+    return null;
   }
 
-  /** In a large cluster members with smaller ids go first; the others wait for the certificate to arrive. */
-  get #turn(): number {
-    const { self, isHeard } = this.#modules;
-    if (this.#list.size <= this.#options.admittersMax) return 0;
-    return [...this.#list].filter((member) => member < self && isHeard(member)).length;
+  /**
+   * Counts the members whose turn to admit a newcomer comes before this node's turn. In a large cluster, members with
+   * smaller ids go first, and the others wait for the certificate to arrive.
+   */
+  #countTurnsAhead(): number {
+    const { self, isHeard } = this.#dependencies;
+    if (this.#memberList.size <= this.#options.admittersMax) return 0;
+
+    const membersAhead = [...this.#memberList].filter((member) => member < self && isHeard(member));
+    return membersAhead.length;
   }
 
-  #report(peer: NodeId, lung: LungName, reason: string): void {
-    const { step } = this.#modules;
-    if (step.now - this.#toldAt < TELL_EVERY_MS) return;
-    this.#toldAt = step.now;
+  /** Emits an event about a refused newcomer, unless such an event was emitted recently. */
+  #reportRefusedAdmission(peer: NodeId, lung: LungName, reason: string): void {
+    const { step } = this.#dependencies;
+    if (step.now - this.#lastRefusalEventMs < TELL_EVERY_MS) return;
+
+    this.#lastRefusalEventMs = step.now;
     step.emit({ type: 'refused', peer, lung, what: 'peer', reason });
   }
 }

@@ -1,12 +1,16 @@
 /**
- * Graceful shutdown: a member signs that it stops, or that it has left for good. Only then does a cluster get
- * smaller: silence alone must not turn a minority into a majority (ADR 28).
+ * Defines the shutdown notice, a signed record in which a member announces that it has stopped, or that it has left the
+ * cluster permanently. The other members then require fewer acknowledgements for a majority. They must not do so just
+ * because a member has fallen silent, because that could turn the minority side of a network partition into a majority
+ * (ADR 28).
+ *
+ * The notice has a reserved key, which only the member itself may write (state/reserved.ts):
  *
  *     key      \0aethel/<member>/rest
- *     value    {"version":1,"returns":true}      it has stopped, and will return
- *              {"version":1,"returns":false}     it has left
- *              {"version":1}                     it wants to leave, and still runs (runtime/leaving.ts)
- *     none     it runs, or stopped without notice
+ *     value    {"version":1,"returns":true}      The member has stopped, and will return.
+ *              {"version":1,"returns":false}     The member has left.
+ *              {"version":1}                     The member wants to leave, but still runs (runtime/leaving.ts).
+ *              no value                          The member is running, or has stopped without a notice.
  */
 import { isNodeId, type NodeId } from '../ids.ts';
 import type { SignedRecord } from '../state/record.ts';
@@ -16,25 +20,35 @@ import type { WriteEntry } from '../state/write.ts';
 export type ShutdownState = 'stopped' | 'left';
 export type ShutdownNotice = ShutdownState | 'leaving';
 
-const VALUES: Readonly<Record<ShutdownNotice, string>> = {
+const VALUE_BY_NOTICE: Readonly<Record<ShutdownNotice, string>> = {
   leaving: '{"version":1}',
   stopped: '{"version":1,"returns":true}',
   left: '{"version":1,"returns":false}',
 };
 
-/** @param notice null: it runs again */
+/**
+ * Creates the write entry for this node's shutdown notice.
+ *
+ * @param notice Pass null to withdraw the notice when the node is running again.
+ */
 export function shutdownEntry(self: NodeId, notice: ShutdownNotice | null): WriteEntry {
-  return { key: `${partOf(self)}rest`, value: notice === null ? null : VALUES[notice] };
+  return { key: `${partOf(self)}rest`, value: notice === null ? null : VALUE_BY_NOTICE[notice] };
 }
 
-/** The member whose `rest` key this is; null for any other key. */
+/** Returns the member that the key of a shutdown notice belongs to, or null for any other reserved key. */
 export function shutdownOwnerOf(key: string): NodeId | null {
-  const [, member = '', kind, ...more] = key.split('/');
-  return kind === 'rest' && more.length === 0 && isNodeId(member) ? member : null;
+  const [, member = '', recordType, ...extraSegments] = key.split('/');
+  if (recordType !== 'rest' || extraSegments.length > 0) return null;
+  return isNodeId(member) ? member : null;
 }
 
-/** What the live records of a member's `rest` key say; null: nothing. */
-export function shutdownStateOf(live: readonly Pick<SignedRecord, 'value'>[]): ShutdownState | null {
-  const [newest] = live;
-  return (['stopped', 'left'] as const).find((state) => VALUES[state] === newest?.value) ?? null;
+/**
+ * Returns the state that a shutdown notice announces, or null if the member has neither stopped nor left.
+ *
+ * @param liveRecords The current records of the notice's key, newest first.
+ */
+export function shutdownStateOf(liveRecords: readonly Pick<SignedRecord, 'value'>[]): ShutdownState | null {
+  const [newestRecord] = liveRecords;
+  const states = ['stopped', 'left'] as const;
+  return states.find((state) => VALUE_BY_NOTICE[state] === newestRecord?.value) ?? null;
 }

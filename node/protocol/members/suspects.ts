@@ -1,44 +1,62 @@
 /**
- * A member of a large cluster signs which other members it could not reach (suspicions.ts).
+ * Defines the suspects record, in which a member of a large cluster publishes which other members it cannot reach.
+ * suspicions.ts writes and evaluates these records. The record has a reserved key, which only its author (the watcher)
+ * may write:
  *
  *     key      \0aethel/<watcher>/suspects
  *     value    {"version":1,"suspects":{"<member>":<incarnation>,…}}
  *
- * A member's incarnation is the sequence of its own record of this kind; 0: it has none.
+ * A member's incarnation is the sequence number of that member's own suspects record, or 0 if it has none. A member can
+ * therefore refute all suspicions against it by writing its own record again.
  */
 import { isNodeId, type NodeId } from '../ids.ts';
 import { partOf } from '../state/reserved.ts';
 import type { WriteEntry } from '../state/write.ts';
 
-/** The incarnation of each suspected member. */
+/** Maps each suspected member to the incarnation in which it is suspected. */
 export type Suspects = ReadonlyMap<NodeId, number>;
 
-/** Members in one record. A node that has lost two thirds of its cluster suspects about 18. */
+/** The most suspects in one record. A node that has lost contact with two thirds of its cluster suspects about 18. */
 export const SUSPECTS_MAX = 64;
-/** A name has 52 characters, an incarnation at most 16. */
-const CHARS_MAX = 32 + 72 * SUSPECTS_MAX;
-const START = '{"version":1,"suspects":';
 
-/** The write with which this node signs its suspicions. */
+/** A node id has 52 characters, an incarnation has at most 16, and the JSON punctuation takes 4. */
+const MAX_CHARS_PER_SUSPECT = 72;
+/** An upper bound for the JSON text that surrounds the suspects. */
+const MAX_ENVELOPE_CHARS = 32;
+const MAX_VALUE_CHARS = MAX_ENVELOPE_CHARS + MAX_CHARS_PER_SUSPECT * SUSPECTS_MAX;
+const VALUE_PREFIX = '{"version":1,"suspects":';
+
+/** Creates the write entry with which this node publishes its suspicions. */
 export function suspectsEntry(self: NodeId, suspects: Suspects): WriteEntry {
-  return { key: `${partOf(self)}suspects`, value: valueOf(suspects) };
+  return { key: `${partOf(self)}suspects`, value: formatSuspects(suspects) };
 }
 
-/** The member whose `suspects` key this is; null for any other reserved key. */
+/** Returns the watcher that the key of a suspects record belongs to, or null for any other reserved key. */
 export function watcherAt(key: string): NodeId | null {
-  const [, watcher = '', kind, ...more] = key.split('/');
-  return kind === 'suspects' && more.length === 0 && isNodeId(watcher) ? watcher : null;
+  const [, watcher = '', recordType, ...extraSegments] = key.split('/');
+  if (recordType !== 'suspects' || extraSegments.length > 0) return null;
+  return isNodeId(watcher) ? watcher : null;
 }
 
-/** Only the exact spelling counts, because the text comes from another member. Any other value names nobody. */
+/**
+ * Parses the value of a suspects record. The text comes from another member, so it is accepted only if it is exactly
+ * what `formatSuspects` would produce. Any other value yields no suspects.
+ */
 export function suspectsIn(value: string | null): Suspects {
   const suspects = new Map<NodeId, number>();
-  if (value === null || value.length > CHARS_MAX) return suspects;
-  for (const [, id = '', incarnation] of value.slice(START.length).matchAll(/"(\w{1,64})":(\d{1,16})/g))
+  if (value === null || value.length > MAX_VALUE_CHARS) return suspects;
+
+  const suspectsText = value.slice(VALUE_PREFIX.length);
+  for (const match of suspectsText.matchAll(/"(\w{1,64})":(\d{1,16})/g)) {
+    const [, id = '', incarnation] = match;
     if (isNodeId(id)) suspects.set(id, Number(incarnation));
-  return suspects.size <= SUSPECTS_MAX && valueOf(suspects) === value ? suspects : new Map();
+  }
+
+  const isWellFormed = suspects.size <= SUSPECTS_MAX && formatSuspects(suspects) === value;
+  return isWellFormed ? suspects : new Map();
 }
 
-function valueOf(suspects: Suspects): string {
-  return `${START}${JSON.stringify(Object.fromEntries(suspects))}}`;
+function formatSuspects(suspects: Suspects): string {
+  const suspectsJson = JSON.stringify(Object.fromEntries(suspects));
+  return `${VALUE_PREFIX}${suspectsJson}}`;
 }

@@ -1,13 +1,17 @@
 /**
- * Health by rumour: how a node of a large cluster knows which members are down, although it watches only a few of them
- * (ADR 67). This is SWIM's suspicion and refutation. The rumours are signed records (suspects.ts), so both lungs carry
- * them, anti-entropy repairs them, and nobody can forge them. An idle cluster writes none.
+ * Lets a node of a large cluster know which members are down, although it monitors only a few of them, its neighbours
+ * (ADR 67). The roster (roster.ts) drives this module. It uses the suspicion and refutation mechanism of SWIM:
  *
- *   a watcher hears nothing of a member    →  it signs a suspicion that names the member's incarnation
- *   two such suspicions stand for a while  →  everybody considers the member down
- *   the member rewrites its own record  →  it has a new incarnation, and all suspicions of the old one are void
+ * 1. A node that cannot reach a neighbour publishes a suspicion, which names the neighbour's current incarnation (a
+ *    number that only the neighbour can raise).
+ * 2. If two members have suspected the same incarnation for some time, all nodes consider the suspect to be down.
+ * 3. A running member refutes the suspicions by publishing a new incarnation, which invalidates all suspicions of the
+ *    old incarnation.
  *
- * A member that is down still counts for `w=`.
+ * Suspicions and refutations are ordinary signed records (suspects.ts). They therefore travel over both transports, are
+ * repaired when they get lost, and cannot be forged. An idle cluster writes no such records.
+ *
+ * A member that is down still counts towards the size of a write quorum.
  *
  * @see Das, Gupta, Motivala: SWIM, DSN 2002, section 4.2
  */
@@ -20,217 +24,336 @@ import { SUSPECTS_MAX, suspectsEntry, suspectsIn, watcherAt, type Suspects } fro
 
 export interface SuspicionsModules {
   readonly self: NodeId;
+  /** The current step of the protocol core, which provides the time. */
   readonly step: Step;
   readonly replica: Pick<Replica, 'live'>;
+  /** The module that chooses the neighbours. */
   readonly view: {
-    /** null: the cluster is small, and nobody needs rumours */
+    /** The neighbours. Null in a small cluster, where every node monitors all members and needs no suspicions. */
     readonly active: ReadonlySet<NodeId> | null;
     hasAddress(id: NodeId): boolean;
-    /** another member is down now, or up again */
+    /** Makes the view choose its neighbours again, because a member went down or came back up. */
     invalidate(): void;
   };
   readonly members: {
-    /** grows whenever the answers below change */
+    /** A counter that increases whenever the results of the next two methods change. */
     readonly version: number;
+    /** Lists the other members, and whether each still counts towards write quorums. */
     known(): Iterable<{ readonly id: NodeId; readonly counts: boolean }>;
+    /** Returns whether the member has announced its shutdown. */
     hasStopped(id: NodeId): boolean;
-    /** a new record signed by it has arrived */
+    /** Notes that the member is running, because a new record that it signed has arrived. */
     revive(id: NodeId): void;
   };
-  /** it was heard lately, over either lung */
+  /** Returns whether this node has recently received a message from the member, over either transport. */
   readonly isHeard: (id: NodeId) => boolean;
 }
 
-/** This node could not reach a member. Times are ms, monotonic. */
-interface Mark {
+/** The content of one member's suspects record. */
+interface SuspectsRecord {
+  /** The incarnation of the record's author, which is the record's sequence number. */
   readonly incarnation: number;
-  /** the member is not tried again before this time, even if it refutes */
-  readonly until: number;
-  /** this node reached nobody at that time, so the fault may have been its own */
-  readonly wasAlone: boolean;
+  readonly suspects: Suspects;
 }
 
-/** A watcher signs nothing if this many others have. One more than needed, because one of them may withdraw. */
-const SUSPICIONS_ENOUGH = CONFIRMATIONS + 1;
+/** This node's own observation that it could not reach a neighbour. */
+interface LocalSuspicion {
+  readonly incarnation: number;
+  /** A refutation does not end the suspicion before this time on the monotonic clock. */
+  readonly retryAtMs: number;
+  /** Whether this node could reach no neighbour at all, in which case the fault may have been its own. */
+  readonly wasIsolated: boolean;
+}
 
-/** Signs suspicions and refutations, and derives from the members' records who is down. */
+/** Notes that enough members suspect one incarnation of a member. */
+interface ConfirmedSuspicion {
+  readonly incarnation: number;
+  /** When this node first saw enough suspicions, on the monotonic clock. */
+  readonly confirmedAtMs: number;
+}
+
+/**
+ * This node does not publish a suspicion that this many members have already published. The number is one more than is
+ * required, because one of those members may withdraw its suspicion.
+ */
+const SUFFICIENT_SUSPICIONS = CONFIRMATIONS + 1;
+
+/** Decides which suspicions and refutations this node publishes, and which members it considers to be down. */
 export class Suspicions {
-  readonly #modules: SuspicionsModules;
+  readonly #dependencies: SuspicionsModules;
   readonly #options: MembershipOptions;
-  /** each member's record; its sequence is the member's incarnation */
-  readonly #records = new Map<NodeId, { readonly incarnation: number; readonly suspects: Suspects }>();
-  /** the `members.version` from which the next three fields were built; null: a record has changed since */
-  #indexed: number | null = null;
-  #listed: ReadonlySet<NodeId> = new Set();
-  /** members that have been silent for too long to count */
-  #absent: readonly NodeId[] = [];
-  /** by suspect, the members whose suspicion holds */
-  #accusers = new Map<NodeId, NodeId[]>();
-  /** since when enough watchers have agreed on this incarnation */
-  #confirmed = new Map<NodeId, { readonly incarnation: number; readonly since: number }>();
-  readonly #silentSince = new Map<NodeId, number>();
-  readonly #marks = new Map<NodeId, Mark>();
-  /** how often a member was marked since this node heard it */
-  readonly #times = new Map<NodeId, number>();
-  #down: ReadonlySet<NodeId> = new Set();
-  #signedAt = -Infinity;
+  readonly #recordsByAuthor = new Map<NodeId, SuspectsRecord>();
 
-  constructor(modules: SuspicionsModules, options: MembershipOptions) {
-    this.#modules = modules;
+  /** The value of `members.version` when the next three fields were computed. Null if a record has changed since. */
+  #indexedMembersVersion: number | null = null;
+  /** All members, including this node. */
+  #memberIds: ReadonlySet<NodeId> = new Set();
+  /** The members that have been silent for too long to count towards write quorums, without a shutdown notice. */
+  #absentMembers: readonly NodeId[] = [];
+  /** Maps each suspect to the members that have published a valid suspicion against it. */
+  #accusersBySuspect = new Map<NodeId, NodeId[]>();
+
+  #confirmedSuspicions = new Map<NodeId, ConfirmedSuspicion>();
+  /** When each silent neighbour that is not yet suspected was first found silent, on the monotonic clock. */
+  readonly #silentSinceMs = new Map<NodeId, number>();
+  readonly #localSuspicions = new Map<NodeId, LocalSuspicion>();
+  /** How often this node has suspected each member since it last saw the member. */
+  readonly #suspicionCounts = new Map<NodeId, number>();
+  #downMembers: ReadonlySet<NodeId> = new Set();
+  /** When this node last published its suspects record, on the monotonic clock. */
+  #lastPublishedMs = -Infinity;
+
+  constructor(dependencies: SuspicionsModules, options: MembershipOptions) {
+    this.#dependencies = dependencies;
     this.#options = options;
   }
 
-  /** As of the last `look`. */
+  /** Returns whether the last call of `evaluate` found the member to be down. */
   isSuspected(id: NodeId): boolean {
-    return this.#down.has(id);
+    return this.#downMembers.has(id);
   }
 
-  /** The records of this reserved key have changed. @returns whether it is a key with suspects */
+  /**
+   * Reads a suspects record after the records of this reserved key have changed.
+   *
+   * @returns Whether the key belongs to a suspects record. Other keys are ignored.
+   */
   read(key: string): boolean {
-    const { replica, view, members } = this.#modules;
-    const watcher = watcherAt(key);
-    if (watcher === null) return false;
-    const [record] = replica.live(key);
-    const incarnation = record?.dot.sequence ?? 0;
-    // The view is chosen after the store is loaded, so an old record revives nobody.
-    if (view.active !== null && incarnation > this.#incarnationOf(watcher)) members.revive(watcher);
-    this.#records.set(watcher, { incarnation, suspects: suspectsIn(record?.value ?? null) });
-    this.#indexed = null;
+    const { replica, view, members } = this.#dependencies;
+    const author = watcherAt(key);
+    if (author === null) return false;
+
+    const [newestRecord] = replica.live(key);
+    const incarnation = newestRecord?.dot.sequence ?? 0;
+    // A new incarnation shows that the author is running, unless the record was merely loaded from disk. That case is
+    // excluded here, because the neighbours are chosen only after all records have been loaded.
+    if (view.active !== null && incarnation > this.#getIncarnation(author)) members.revive(author);
+
+    const suspects = suspectsIn(newestRecord?.value ?? null);
+    this.#recordsByAuthor.set(author, { incarnation, suspects });
+    this.#indexedMembersVersion = null;
     return true;
   }
 
   /**
-   * With every tick: judges the watched members and the rumours.
+   * Decides which members are down, from the silence of the neighbours and from the other members' suspicions. Must be
+   * called on every tick of the core's periodic timer.
    *
-   * @returns what this node must sign: new suspicions, a withdrawal, or a refutation
+   * @returns This node's suspects record if it must be written to add, withdraw or refute a suspicion. Otherwise the
+   *   list is empty.
    */
   look(): readonly WriteEntry[] {
-    const { self, step, view, isHeard } = this.#modules;
+    const { self, step, view, isHeard } = this.#dependencies;
     if (view.active === null) {
-      this.#marks.clear();
+      this.#localSuspicions.clear();
       return [];
     }
-    const isAlone = ![...view.active].some(isHeard);
-    this.#index();
-    this.#unmark();
-    this.#mark(view.active, isAlone);
-    this.#judge();
-    const quietMs = step.now - this.#signedAt;
-    // A node that reaches nobody accuses nobody.
-    if (isAlone || quietMs < this.#options.rumourEveryMs) return [];
-    const accusers = this.#accusers.get(self)?.length ?? 0;
-    const mustRefute =
-      accusers >= CONFIRMATIONS || (accusers > 0 && quietMs >= this.#options.refuteOneEveryMs);
-    const suspects = this.#suspects();
-    if (!mustRefute && this.#isSigned(suspects)) return [];
-    this.#signedAt = step.now;
+
+    const isIsolated = ![...view.active].some(isHeard);
+    this.#rebuildIndexIfStale();
+    this.#dropOutdatedLocalSuspicions();
+    this.#suspectSilentNeighbours(view.active, isIsolated);
+    this.#updateDownMembers();
+
+    // A node that reaches no neighbour publishes nothing, because the fault may be its own.
+    if (isIsolated) return [];
+    const msSincePublishing = step.now - this.#lastPublishedMs;
+    if (msSincePublishing < this.#options.rumourEveryMs) return [];
+
+    const mustRefute = this.#isRefutationDue(msSincePublishing);
+    const suspects = this.#computeSuspectsToPublish();
+    if (!mustRefute && this.#isPublishedRecordCurrent(suspects)) return [];
+
+    this.#lastPublishedMs = step.now;
     return [suspectsEntry(self, suspects)];
   }
 
-  #incarnationOf(id: NodeId): number {
-    return this.#records.get(id)?.incarnation ?? 0;
+  /** Returns whether this node must publish a new incarnation, because other members suspect it. */
+  #isRefutationDue(msSincePublishing: number): boolean {
+    const accuserCount = this.#countAccusers(this.#dependencies.self);
+    if (accuserCount >= CONFIRMATIONS) return true;
+    return accuserCount > 0 && msSincePublishing >= this.#options.refuteOneEveryMs;
+  }
+
+  #getIncarnation(id: NodeId): number {
+    return this.#recordsByAuthor.get(id)?.incarnation ?? 0;
+  }
+
+  #countAccusers(suspect: NodeId): number {
+    return this.#accusersBySuspect.get(suspect)?.length ?? 0;
+  }
+
+  #rebuildIndexIfStale(): void {
+    const { self, members } = this.#dependencies;
+    if (this.#indexedMembersVersion === members.version) return;
+    this.#indexedMembersVersion = members.version;
+
+    const otherMembers = [...members.known()];
+    const otherIds = otherMembers.map(({ id }) => id);
+    this.#memberIds = new Set([self, ...otherIds]);
+
+    const absentMembers = otherMembers.filter((member) => !member.counts && !members.hasStopped(member.id));
+    const absentIds = absentMembers.map(({ id }) => id).sort();
+    // One record may be too small for all absent members. Each node therefore begins with the ids that follow its own
+    // id, so that different nodes name different members.
+    const idsAfterSelf = absentIds.filter((id) => id > self);
+    const idsBeforeSelf = absentIds.filter((id) => id < self);
+    this.#absentMembers = [...idsAfterSelf, ...idsBeforeSelf];
+
+    this.#accusersBySuspect = this.#groupAccusersBySuspect();
   }
 
   /**
-   * A suspicion holds if watcher and suspect are both members, and it names the suspect's current incarnation. A
-   * suspicion of a future incarnation could not be refuted.
+   * Collects the valid suspicions. A suspicion is valid if its author and its suspect are both members, and it names
+   * exactly the suspect's current incarnation. A suspicion of a future incarnation could not be refuted.
    */
-  #index(): void {
-    const { self, members } = this.#modules;
-    if (this.#indexed === members.version) return;
-    this.#indexed = members.version;
-    const known = [...members.known()];
-    this.#listed = new Set([self, ...known.map(({ id }) => id)]);
-    const absent = known.flatMap(({ id, counts }) => (counts || members.hasStopped(id) ? [] : id)).sort();
-    // Each node starts after its own id, so that together they name more than one record holds.
-    this.#absent = [...absent.filter((id) => id > self), ...absent.filter((id) => id < self)];
-    this.#accusers = new Map();
-    for (const watcher of this.#listed) {
-      for (const [id, incarnation] of this.#records.get(watcher)?.suspects ?? []) {
-        if (!this.#listed.has(id) || incarnation !== this.#incarnationOf(id)) continue;
-        const accusers = this.#accusers.get(id);
-        if (accusers === undefined) this.#accusers.set(id, [watcher]);
-        else accusers.push(watcher);
+  #groupAccusersBySuspect(): Map<NodeId, NodeId[]> {
+    const accusersBySuspect = new Map<NodeId, NodeId[]>();
+    for (const accuser of this.#memberIds) {
+      const suspects = this.#recordsByAuthor.get(accuser)?.suspects ?? [];
+      for (const [suspect, incarnation] of suspects) {
+        const isValid = this.#memberIds.has(suspect) && incarnation === this.#getIncarnation(suspect);
+        if (!isValid) continue;
+
+        const accusers = accusersBySuspect.get(suspect);
+        if (accusers === undefined) accusersBySuspect.set(suspect, [accuser]);
+        else accusers.push(accuser);
       }
     }
+    return accusersBySuspect;
   }
 
-  #unmark(): void {
-    const { step, view, isHeard } = this.#modules;
-    const isBack = [...this.#marks].some(([id, { wasAlone }]) => wasAlone && isHeard(id));
-    for (const [id, { incarnation, until, wasAlone }] of this.#marks) {
-      const hasRefuted = this.#incarnationOf(id) !== incarnation && step.now >= until;
-      const isVoid = (isBack && wasAlone) || (!this.#listed.has(id) && !view.hasAddress(id));
-      if (isHeard(id) || hasRefuted || isVoid) this.#marks.delete(id);
-      if (isVoid) this.#times.delete(id);
+  /** Drops this node's suspicion of each member that was seen again, has refuted it, or was suspected without cause. */
+  #dropOutdatedLocalSuspicions(): void {
+    const { step, view, isHeard } = this.#dependencies;
+    const hasIsolationEnded = [...this.#localSuspicions].some(
+      ([id, suspicion]) => suspicion.wasIsolated && isHeard(id),
+    );
+
+    for (const [id, suspicion] of this.#localSuspicions) {
+      const hasNewIncarnation = this.#getIncarnation(id) !== suspicion.incarnation;
+      const isRefuted = hasNewIncarnation && step.now >= suspicion.retryAtMs;
+      const wasCausedByIsolation = hasIsolationEnded && suspicion.wasIsolated;
+      const isUnknownNode = !this.#memberIds.has(id) && !view.hasAddress(id);
+      const isUnfounded = wasCausedByIsolation || isUnknownNode;
+
+      if (isHeard(id) || isRefuted || isUnfounded) this.#localSuspicions.delete(id);
+      if (isUnfounded) this.#suspicionCounts.delete(id);
     }
   }
 
-  #mark(watched: ReadonlySet<NodeId>, wasAlone: boolean): void {
-    const { step, members, view, isHeard } = this.#modules;
+  /** Measures the silence of each neighbour, and suspects the neighbours whose timeout has passed. */
+  #suspectSilentNeighbours(neighbours: ReadonlySet<NodeId>, isIsolated: boolean): void {
+    const { step, members, view, isHeard } = this.#dependencies;
     const { suspectAfterMs, suspectUnfoundAfterMs } = this.#options;
-    for (const id of this.#silentSince.keys()) if (!watched.has(id)) this.#silentSince.delete(id);
-    for (const id of watched) {
-      if (isHeard(id)) this.#times.delete(id);
-      if (isHeard(id) || members.hasStopped(id) || this.#marks.has(id)) {
-        this.#silentSince.delete(id);
+
+    for (const id of this.#silentSinceMs.keys()) {
+      if (!neighbours.has(id)) this.#silentSinceMs.delete(id);
+    }
+
+    for (const id of neighbours) {
+      if (isHeard(id)) this.#suspicionCounts.delete(id);
+      if (isHeard(id) || members.hasStopped(id) || this.#localSuspicions.has(id)) {
+        this.#silentSinceMs.delete(id);
         continue;
       }
-      const since = this.#silentSince.get(id) ?? step.now;
-      this.#silentSince.set(id, since);
-      const timeoutMs = step.scaledMs(view.hasAddress(id) ? suspectAfterMs : suspectUnfoundAfterMs);
-      if (step.now - since < timeoutMs) continue;
-      const times = this.#times.get(id) ?? 0;
-      this.#times.set(id, Math.min(times + 1, DOUBLINGS_MAX));
-      const until = step.now + suspectAfterMs * 2 ** times;
-      this.#marks.set(id, { incarnation: this.#incarnationOf(id), until, wasAlone });
+
+      const silentSinceMs = this.#silentSinceMs.get(id) ?? step.now;
+      this.#silentSinceMs.set(id, silentSinceMs);
+
+      const baseTimeoutMs = view.hasAddress(id) ? suspectAfterMs : suspectUnfoundAfterMs;
+      const timeoutMs = step.scaledMs(baseTimeoutMs);
+      if (step.now - silentSinceMs < timeoutMs) continue;
+      this.#addLocalSuspicion(id, isIsolated);
     }
   }
 
-  #judge(): void {
-    const { self, step, view, isHeard } = this.#modules;
-    const down = new Set(this.#marks.keys());
-    const before = this.#confirmed;
-    const timeoutMs = step.scaledMs(this.#options.refuteWithinMs);
-    this.#confirmed = new Map();
-    for (const [id, accusers] of this.#accusers) {
-      if (id === self || accusers.length < CONFIRMATIONS) continue;
-      const incarnation = this.#incarnationOf(id);
-      const known = before.get(id);
-      const confirmed = known?.incarnation === incarnation ? known : { incarnation, since: step.now };
-      this.#confirmed.set(id, confirmed);
-      const wasDown = confirmed === known && this.#down.has(id);
-      if ((wasDown || step.now - confirmed.since >= timeoutMs) && !isHeard(id)) down.add(id);
-    }
-    if (down.size !== this.#down.size || [...down].some((id) => !this.#down.has(id))) view.invalidate();
-    this.#down = down;
+  /** Suspects a neighbour. Each repeated suspicion doubles the time for which the neighbour is not tried again. */
+  #addLocalSuspicion(id: NodeId, wasIsolated: boolean): void {
+    const earlierSuspicionCount = this.#suspicionCounts.get(id) ?? 0;
+    this.#suspicionCounts.set(id, Math.min(earlierSuspicionCount + 1, DOUBLINGS_MAX));
+
+    const backoffMs = this.#options.suspectAfterMs * 2 ** earlierSuspicionCount;
+    const retryAtMs = this.#dependencies.step.now + backoffMs;
+    this.#localSuspicions.set(id, { incarnation: this.#getIncarnation(id), retryAtMs, wasIsolated });
   }
 
   /**
-   * The suspicions that this node's record should have: those that it has signed and that still hold, and new ones.
-   * Nobody watches an absent member, so all nodes keep it suspected. Otherwise a newcomer would count it.
+   * Decides which members are down. A member is down if this node suspects it, or if enough members suspect it, it has
+   * not refuted their suspicions in time, and this node has not seen it recently.
    */
-  #suspects(): Suspects {
-    const { self, isHeard } = this.#modules;
-    const isSigned = (id: NodeId): boolean => this.#accusers.get(id)?.includes(self) ?? false;
-    const isNeeded = (id: NodeId): boolean =>
-      this.#listed.has(id) && (this.#accusers.get(id)?.length ?? 0) < SUSPICIONS_ENOUGH;
-    const signed = [...(this.#records.get(self)?.suspects.keys() ?? [])].filter(isSigned);
-    const marked = [...this.#marks].flatMap(([id, mark]) =>
-      mark.incarnation === this.#incarnationOf(id) ? id : [],
-    );
-    const ids = new Set([...signed, ...[...marked, ...this.#absent].filter(isNeeded)]);
-    const kept = [...ids].filter((id) => !isHeard(id)).slice(0, SUSPECTS_MAX);
-    return new Map(kept.map((id) => [id, this.#incarnationOf(id)]));
+  #updateDownMembers(): void {
+    const { self, step, view, isHeard } = this.#dependencies;
+    const downMembers = new Set(this.#localSuspicions.keys());
+    const refutationTimeoutMs = step.scaledMs(this.#options.refuteWithinMs);
+    const previousConfirmations = this.#confirmedSuspicions;
+    this.#confirmedSuspicions = new Map();
+
+    for (const [suspect, accusers] of this.#accusersBySuspect) {
+      if (suspect === self || accusers.length < CONFIRMATIONS) continue;
+
+      const incarnation = this.#getIncarnation(suspect);
+      const previousConfirmation = previousConfirmations.get(suspect);
+      const wasConfirmed = previousConfirmation?.incarnation === incarnation;
+      const confirmation = wasConfirmed ? previousConfirmation : { incarnation, confirmedAtMs: step.now };
+      this.#confirmedSuspicions.set(suspect, confirmation);
+
+      const wasDown = wasConfirmed && this.#downMembers.has(suspect);
+      const hasTimedOut = step.now - confirmation.confirmedAtMs >= refutationTimeoutMs;
+      if ((wasDown || hasTimedOut) && !isHeard(suspect)) downMembers.add(suspect);
+    }
+
+    const hasChanged =
+      downMembers.size !== this.#downMembers.size ||
+      [...downMembers].some((id) => !this.#downMembers.has(id));
+    if (hasChanged) view.invalidate();
+    this.#downMembers = downMembers;
   }
 
-  /** Whether this node's record already says this. Void suspicions in it do no harm, and are no reason to write. */
-  #isSigned(suspects: Suspects): boolean {
-    const { self, isHeard } = this.#modules;
-    const signed: Suspects = this.#records.get(self)?.suspects ?? new Map();
-    const isWrong = [...signed].some(
-      ([id, incarnation]) => this.#incarnationOf(id) === incarnation && isHeard(id),
+  /**
+   * Computes the suspects that this node's record should name: the published suspects whose suspicion is still valid,
+   * followed by new suspects.
+   *
+   * The new suspects include the absent members. No node monitors an absent member, so all nodes keep it suspected.
+   * Otherwise a node that joins the cluster would presume that the member is up, and would count it.
+   */
+  #computeSuspectsToPublish(): Suspects {
+    const { self, isHeard } = this.#dependencies;
+    const isAccusedBySelf = (id: NodeId): boolean => this.#accusersBySuspect.get(id)?.includes(self) ?? false;
+    const needsMoreAccusers = (id: NodeId): boolean =>
+      this.#memberIds.has(id) && this.#countAccusers(id) < SUFFICIENT_SUSPICIONS;
+
+    const publishedIds = [...this.#getPublishedSuspects().keys()];
+    const stillValidIds = publishedIds.filter(isAccusedBySelf);
+
+    const locallySuspectedIds: NodeId[] = [];
+    for (const [id, suspicion] of this.#localSuspicions) {
+      if (suspicion.incarnation === this.#getIncarnation(id)) locallySuspectedIds.push(id);
+    }
+    const newIds = [...locallySuspectedIds, ...this.#absentMembers].filter(needsMoreAccusers);
+
+    const candidateIds = new Set([...stillValidIds, ...newIds]);
+    const silentIds = [...candidateIds].filter((id) => !isHeard(id));
+    const suspectIds = silentIds.slice(0, SUSPECTS_MAX);
+    return new Map(suspectIds.map((id) => [id, this.#getIncarnation(id)]));
+  }
+
+  /**
+   * Returns whether this node's published record already names all of these suspects, and accuses no member that was
+   * seen recently. Suspicions of old incarnations do no harm, so they are no reason to write the record again.
+   */
+  #isPublishedRecordCurrent(suspects: Suspects): boolean {
+    const { isHeard } = this.#dependencies;
+    const publishedSuspects = this.#getPublishedSuspects();
+
+    const accusesRunningMember = [...publishedSuspects].some(
+      ([id, incarnation]) => this.#getIncarnation(id) === incarnation && isHeard(id),
     );
-    return !isWrong && [...suspects].every(([id, incarnation]) => signed.get(id) === incarnation);
+    if (accusesRunningMember) return false;
+    return [...suspects].every(([id, incarnation]) => publishedSuspects.get(id) === incarnation);
+  }
+
+  #getPublishedSuspects(): Suspects {
+    return this.#recordsByAuthor.get(this.#dependencies.self)?.suspects ?? new Map();
   }
 }

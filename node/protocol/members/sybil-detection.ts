@@ -1,64 +1,105 @@
 /**
- * Finds who is responsible for members that this node never heard, which may be invented. Invented members can sign
- * certificates too, so the search follows chains of certificates. It reads each certificate at most four times.
+ * Detects a possible Sybil attack, in which a malicious member admits fake nodes to the cluster. A member from which
+ * this node has never received a message (an unseen member) may be fake. This file finds the members that are
+ * responsible for many unseen members, so that the roster (roster.ts) can name them in a warning.
+ *
+ * Fake members can admit further nodes, so the search follows chains of admissions. It reads each admission at most
+ * four times.
  */
 import type { NodeId } from '../ids.ts';
 
 export interface Admitter {
   readonly id: NodeId;
-  /** unheard members that are on the list only through it */
+  /** The number of unseen members that are on the member list only because of this admitter. */
   readonly members: number;
 }
 
+/** Describes the members, and who has admitted whom. */
 export interface Admitted {
-  /** members that this node has heard, itself included */
+  /** The members from which this node has received a message, and this node itself. */
   readonly heard: ReadonlySet<NodeId>;
   readonly unheard: ReadonlySet<NodeId>;
-  /** whom a member admitted */
   readonly by: (admitter: NodeId) => Iterable<NodeId>;
 }
 
+/** Stands for the source of a member that was reached from more than one source. */
+const SEVERAL_SOURCES = null;
+
+/** The node at which the chains of admissions to a member begin. */
+type Source = NodeId | typeof SEVERAL_SOURCES;
+
 /**
- * Members whose revocation would remove at least `min` unheard ones, highest count first. Such a group may hang on one
- * unheard member. Then that one is named, because the member that admitted it may be honest.
+ * Finds the members whose revocation would remove at least `minUnseenMembers` unseen members, highest count first.
+ *
+ * Such a group may depend on a single gateway, which is an unseen member that a seen member has admitted directly. The
+ * result then names the gateway, because the seen member that admitted the gateway may be honest.
  */
-export function admittersOf(admitted: Admitted, min: number): readonly Admitter[] {
-  const { heard, unheard, by } = admitted;
-  const throughHeard = soleSources(heard, admitted);
-  const entrants = new Set([...heard].flatMap((id) => [...by(id)].filter((member) => unheard.has(member))));
-  const throughEntrant = soleSources(entrants, admitted);
-  const entrantOf = (id: NodeId): NodeId | null => throughEntrant.get(id) ?? null;
-  const entrantsNamed = counted([...unheard].map(entrantOf), min);
-  const named = new Set<NodeId | null>(entrantsNamed.map(({ id }) => id));
-  const others = [...unheard].filter((id) => !named.has(id) && !named.has(entrantOf(id)));
-  const heardNamed = counted(
-    others.map((id) => throughHeard.get(id) ?? null),
-    min,
+export function admittersOf(graph: Admitted, minUnseenMembers: number): readonly Admitter[] {
+  const { heard, unheard } = graph;
+  const seenSourceByMember = traceSources(heard, graph);
+  const gatewayByMember = traceSources(findGateways(graph), graph);
+  const findSoleSeenSource = (id: NodeId): NodeId | null => seenSourceByMember.get(id) ?? null;
+  const findSoleGateway = (id: NodeId): NodeId | null => gatewayByMember.get(id) ?? null;
+
+  const suspiciousGateways = findFrequentSources([...unheard].map(findSoleGateway), minUnseenMembers);
+  const suspiciousGatewayIds = new Set<NodeId | null>(suspiciousGateways.map(({ id }) => id));
+
+  // Only the unseen members that no suspicious gateway accounts for are attributed to seen members.
+  const unexplainedMembers = [...unheard].filter(
+    (id) => !suspiciousGatewayIds.has(id) && !suspiciousGatewayIds.has(findSoleGateway(id)),
   );
-  return [...entrantsNamed, ...heardNamed].sort((a, b) => b.members - a.members);
+  const seenSources = unexplainedMembers.map(findSoleSeenSource);
+  const suspiciousSeenMembers = findFrequentSources(seenSources, minUnseenMembers);
+
+  return [...suspiciousGateways, ...suspiciousSeenMembers].sort((a, b) => b.members - a.members);
 }
 
-/** For each unheard member, the source from which chains of unheard members lead to it; null: there are several. */
-function soleSources(
-  sources: ReadonlySet<NodeId>,
-  { unheard, by }: Admitted,
-): ReadonlyMap<NodeId, NodeId | null> {
-  const sole = new Map<NodeId, NodeId | null>();
-  const due = Array.from(sources, (id): readonly [NodeId, NodeId | null] => [id, id]);
-  for (const [admitter, source] of due) {
+/** Finds the unseen members that a seen member has admitted directly. */
+function findGateways({ heard, unheard, by }: Admitted): ReadonlySet<NodeId> {
+  const gateways = new Set<NodeId>();
+  for (const admitter of heard) {
     for (const member of by(admitter)) {
-      const known = sole.get(member);
-      if (!unheard.has(member) || sources.has(member) || known === null || known === source) continue;
-      const found = known === undefined ? source : null;
-      sole.set(member, found);
-      due.push([member, found]);
+      if (unheard.has(member)) gateways.add(member);
     }
   }
-  return sole;
+  return gateways;
 }
 
-function counted(ids: readonly (NodeId | null)[], min: number): readonly Admitter[] {
-  const counts = new Map<NodeId, number>();
-  for (const id of ids) if (id !== null) counts.set(id, (counts.get(id) ?? 0) + 1);
-  return Array.from(counts, ([id, members]) => ({ id, members })).filter(({ members }) => members >= min);
+/**
+ * Follows the admissions from each of the sources through unseen members, breadth first.
+ *
+ * @returns A map from each unseen member that was reached to the source from which it was reached.
+ */
+function traceSources(sources: ReadonlySet<NodeId>, { unheard, by }: Admitted): ReadonlyMap<NodeId, Source> {
+  const sourceByMember = new Map<NodeId, Source>();
+  const queue = Array.from(sources, (id): { admitter: NodeId; source: Source } => ({
+    admitter: id,
+    source: id,
+  }));
+
+  // The loop also visits the entries that it appends to the queue.
+  for (const { admitter, source } of queue) {
+    for (const member of by(admitter)) {
+      if (!unheard.has(member) || sources.has(member)) continue;
+
+      const previousSource = sourceByMember.get(member);
+      if (previousSource === SEVERAL_SOURCES || previousSource === source) continue;
+
+      const newSource = previousSource === undefined ? source : SEVERAL_SOURCES;
+      sourceByMember.set(member, newSource);
+      queue.push({ admitter: member, source: newSource });
+    }
+  }
+  return sourceByMember;
+}
+
+/** Returns the nodes that occur at least `minCount` times in the list, with their counts. Nulls are ignored. */
+function findFrequentSources(sources: readonly (NodeId | null)[], minCount: number): readonly Admitter[] {
+  const countBySource = new Map<NodeId, number>();
+  for (const source of sources) {
+    if (source !== null) countBySource.set(source, (countBySource.get(source) ?? 0) + 1);
+  }
+
+  const admitters = Array.from(countBySource, ([id, count]) => ({ id, members: count }));
+  return admitters.filter((admitter) => admitter.members >= minCount);
 }

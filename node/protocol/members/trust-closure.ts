@@ -1,31 +1,40 @@
 /**
- * The list of members as one node sees it: itself, whom it admitted, whom those admitted, and so on. Nodes that
- * admitted each other, directly or through others, have the same list if they have the same certificates.
+ * Computes the member list of a cluster in which the members admit each other, for certificate-index.ts. As one node
+ * sees it, the list consists of the node itself, the nodes that it has admitted, the nodes that those have admitted,
+ * and so on. Nodes that have admitted each other, directly or indirectly, compute the same list from the same
+ * certificates (the signed records of admissions).
  *
- * A node that was not admitted can write certificates too, but no chain leads from this node to them.
+ * A node that was never admitted can sign certificates too. They have no effect, because no chain of admissions leads
+ * from this node to their signer.
  */
 import type { NodeId } from '../ids.ts';
 import { LEFT_TIMES } from './options.ts';
 
 /**
- * @param admitted whom each node admitted
- * @param max members on the list. Those with a shorter chain of certificates from this node come first, so a member
- *   that admits too many displaces nobody
- * @param hasLeft whether this member does not count any more. It still links this node to the members that it admitted
+ * Returns the nodes that can be reached from `self` by following admissions, including members that have left.
+ *
+ * @param admissions Maps each node to the nodes that it has admitted.
+ * @param maxMembers The search ends when it has found this many current members. Members with a shorter chain of
+ *   admissions are found first, so a member that admits too many nodes cannot displace them.
+ * @param hasLeft Returns whether a node is no longer a member. Such a node does not count towards `maxMembers`, but
+ *   the search still follows its admissions.
  */
 export function trustClosureOf(
   self: NodeId,
-  admitted: ReadonlyMap<NodeId, ReadonlySet<NodeId>>,
-  max: number,
+  admissions: ReadonlyMap<NodeId, ReadonlySet<NodeId>>,
+  maxMembers: number,
   hasLeft: (id: NodeId) => boolean = () => false,
 ): ReadonlySet<NodeId> {
+  const maxVisitedNodes = LEFT_TIMES * maxMembers;
   const closure = new Set([self]);
-  let there = 1;
-  // A set is walked in the order of insertion, members added meanwhile included: breadth first.
+  let currentMemberCount = 1;
+
+  // Iterating over a set also visits the elements that are added meanwhile, in order, so the search is breadth first.
   for (const admitter of closure) {
-    for (const member of [...(admitted.get(admitter) ?? [])].toSorted()) {
-      if (there >= max || closure.size >= LEFT_TIMES * max) return closure;
-      if (!closure.has(member) && !hasLeft(member)) there += 1;
+    const admittedNodes = [...(admissions.get(admitter) ?? [])];
+    for (const member of admittedNodes.toSorted()) {
+      if (currentMemberCount >= maxMembers || closure.size >= maxVisitedNodes) return closure;
+      if (!closure.has(member) && !hasLeft(member)) currentMemberCount += 1;
       closure.add(member);
     }
   }

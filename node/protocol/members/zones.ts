@@ -1,79 +1,101 @@
 /**
- * Each member's zone: a site, a room, or whatever fails as a whole (ADR 58). A member signs its zone in its own part of
- * the reserved keys, so nobody else can change it.
+ * Tracks the zone of each member. A zone is a site, a room or anything else that may fail as a whole (ADR 58). Nodes
+ * use the zones to choose which members they link with, and to confirm that a write is stored in several zones.
+ *
+ * A member publishes its zone in a signed record under a reserved key, which no other node may write
+ * (state/reserved.ts):
  *
  *     key      \0aethel/<member>/zone
  *     value    {"version":1,"zone":"lisbon-1"}
- *     none     it has no zone
+ *              no value, if the member has no zone
  */
 import { isNodeId, type NodeId } from '../ids.ts';
 import type { SignedRecord } from '../state/record.ts';
 import { partOf } from '../state/reserved.ts';
 import type { WriteEntry } from '../state/write.ts';
 
-/** The rule of Kubernetes for the value of a label, so that `topology.kubernetes.io/zone` always fits. */
+/**
+ * Matches valid zone names. This is the rule of Kubernetes for label values, so every value of the label
+ * `topology.kubernetes.io/zone` is a valid name.
+ */
 export const ZONE_NAME = /^[A-Za-z0-9]([A-Za-z0-9._-]{0,61}[A-Za-z0-9])?$/;
 
 export interface ZonesModules {
   readonly self: NodeId;
   readonly replica: { live(key: string): readonly Pick<SignedRecord, 'value'>[] };
-  /** a member has changed its zone */
+  /** Is called when the published zone of a member has changed. */
   readonly changed: () => void;
 }
 
-/** An index of the zones that members have signed. */
+/** An index of the zones that the members have published. */
 export class Zones {
-  readonly #modules: ZonesModules;
-  readonly #own: string | null;
-  readonly #signed = new Map<NodeId, string>();
+  readonly #dependencies: ZonesModules;
+  readonly #configuredZone: string | null;
+  readonly #publishedZones = new Map<NodeId, string>();
 
-  /** @param own the zone of this node; null: it has none */
-  constructor(modules: ZonesModules, own: string | null) {
-    this.#modules = modules;
-    this.#own = own;
+  /** @param configuredZone The zone from this node's settings, or null if the node has no zone. */
+  constructor(dependencies: ZonesModules, configuredZone: string | null) {
+    this.#dependencies = dependencies;
+    this.#configuredZone = configuredZone;
   }
 
-  /** The records of this reserved key have changed. */
+  /** Updates the index after the records of this reserved key have changed. Ignores keys other than zone keys. */
   read(key: string): void {
-    const [, member = '', kind, ...more] = key.split('/');
-    if (kind !== 'zone' || more.length > 0 || !isNodeId(member)) return;
-    const [newest] = this.#modules.replica.live(key);
-    const zone = zoneIn(newest?.value ?? '');
-    if (zone === (this.#signed.get(member) ?? null)) return;
-    if (zone === null) this.#signed.delete(member);
-    else this.#signed.set(member, zone);
-    this.#modules.changed();
+    const [, member = '', recordType, ...extraSegments] = key.split('/');
+    if (recordType !== 'zone' || extraSegments.length > 0 || !isNodeId(member)) return;
+
+    const [newestRecord] = this.#dependencies.replica.live(key);
+    const zone = parseZoneValue(newestRecord?.value ?? '');
+    if (zone === this.#findPublishedZone(member)) return;
+
+    if (zone === null) this.#publishedZones.delete(member);
+    else this.#publishedZones.set(member, zone);
+    this.#dependencies.changed();
   }
 
-  /** null: it has none, or its zone record has not arrived */
+  /** Returns the member's zone, or null if the member has no zone or its zone record has not arrived yet. */
   of(id: NodeId): string | null {
-    return id === this.#modules.self ? this.#own : (this.#signed.get(id) ?? null);
+    return id === this.#dependencies.self ? this.#configuredZone : this.#findPublishedZone(id);
   }
 
-  /** How many of these members are in each zone. Each is in one zone at most, whatever it signed before. */
+  /** Counts how many of these members are in each zone. Each member counts only in its current zone. */
   tally(members: Iterable<NodeId>): ReadonlyMap<string, number> {
-    const tally = new Map<string, number>();
+    const countByZone = new Map<string, number>();
     for (const id of members) {
       const zone = this.of(id);
-      if (zone !== null) tally.set(zone, (tally.get(zone) ?? 0) + 1);
+      if (zone !== null) countByZone.set(zone, (countByZone.get(zone) ?? 0) + 1);
     }
-    return tally;
+    return countByZone;
   }
 
-  /** What this node must write so that its signed zone matches its settings. */
+  /** The entry that this node must write if its published zone differs from its settings. Otherwise empty. */
   get due(): readonly WriteEntry[] {
-    const { self } = this.#modules;
-    if ((this.#signed.get(self) ?? null) === this.#own) return [];
-    return [{ key: `${partOf(self)}zone`, value: this.#own === null ? null : valueOf(this.#own) }];
+    const { self } = this.#dependencies;
+    if (this.#findPublishedZone(self) === this.#configuredZone) return [];
+
+    const value = this.#configuredZone === null ? null : formatZoneValue(this.#configuredZone);
+    return [{ key: `${partOf(self)}zone`, value }];
+  }
+
+  #findPublishedZone(id: NodeId): string | null {
+    return this.#publishedZones.get(id) ?? null;
   }
 }
 
-function valueOf(zone: string): string {
+function formatZoneValue(zone: string): string {
   return `{"version":1,"zone":"${zone}"}`;
 }
 
-/** Only the exact spelling counts: the text comes from another member, and the name goes into answers and labels. */
-function zoneIn(value: string): string | null {
-  const zone = value.slice('{"version":1,"zone":"'.length, -'"}'.length);
-  return ZONE_NAME.test(zone) && value === valueOf(zone) ? zone : null;
+/**
+ * Returns the zone in the value of a zone record, or null unless the value is exactly what `formatZoneValue` produces
+ * for a valid name. The check is strict because the text comes from another member, and the name ends up in API
+ * responses and metric labels.
+ */
+function parseZoneValue(value: string): string | null {
+  const prefixLength = '{"version":1,"zone":"'.length;
+  const suffixLength = '"}'.length;
+  const zone = value.slice(prefixLength, -suffixLength);
+
+  const isWellFormed = ZONE_NAME.test(zone) && value === formatZoneValue(zone);
+  return isWellFormed ? zone : null;
 }

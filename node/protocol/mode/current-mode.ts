@@ -1,4 +1,8 @@
-/** The current mode, when it began, and the last switch. The table in mode.ts decides; this only remembers. */
+/**
+ * Stores the node's current mode for the protocol core. The mode names the lung (one of the node's two transports, P2P
+ * or HTTP) that carries data now, or is NONE if neither lung reaches a member. The rules for changing the mode are in
+ * mode.ts.
+ */
 import { always, sometimes } from '../assertions.ts';
 import type { ModeReport } from '../read-view.ts';
 import type { Step } from '../step.ts';
@@ -7,15 +11,15 @@ import { INITIAL_MODE, isSteady, nextMode, type ModeEvidence, type ModeState } f
 
 export type ModeSwitch = NonNullable<ModeReport['lastSwitch']>;
 
-/** Holds the mode, and applies `nextMode` after each step. */
+/** Holds the mode, the time at which it began, and the last switch. */
 export class CurrentMode {
   readonly #step: Step;
   readonly #options: ModeOptions;
   #state: ModeState = INITIAL_MODE;
-  /** the evidence of the last decision */
+  /** The evidence on which the last decision was based. */
   #evidence: ModeEvidence = { p2pReached: 0, httpReached: 0 };
-  /** ms since the epoch; null before the start */
-  #since: number | null = null;
+  /** When the current mode began, in ms since the epoch. Null before `start` is called. */
+  #modeStartMs: number | null = null;
   #lastSwitch: ModeSwitch | null = null;
 
   constructor(step: Step, options: ModeOptions) {
@@ -28,24 +32,43 @@ export class CurrentMode {
   }
 
   start(): void {
-    this.#since = this.#step.wallMs;
+    this.#modeStartMs = this.#step.wallMs;
   }
 
-  /** @param mode the only lung that may be used; null: the evidence decides */
+  /**
+   * Restricts the node to one lung, or lifts the restriction.
+   *
+   * @param mode The only lung that may be used, or null to choose the lung automatically.
+   */
   force(mode: 'P2P' | 'HTTP' | null): void {
     // mutation point: force-lung
     this.#state = { ...this.#state, forced: mode };
   }
 
-  /** Called after every step; most steps change no evidence. @returns the switch, if there was one */
+  /**
+   * Decides the mode from the number of members that each lung reaches. The core calls this method after every step.
+   *
+   * @returns The switch to another mode, or null if the mode stays the same.
+   */
   judge(evidence: ModeEvidence): ModeSwitch | null {
+    // Most steps do not change the evidence, and then there is usually nothing to decide.
     const { p2pReached, httpReached } = this.#evidence;
-    const isOld = p2pReached === evidence.p2pReached && httpReached === evidence.httpReached;
-    if (isOld && isSteady(this.#state, this.#evidence)) return null;
+    const isEvidenceUnchanged = p2pReached === evidence.p2pReached && httpReached === evidence.httpReached;
+    if (isEvidenceUnchanged && isSteady(this.#state, this.#evidence)) return null;
+
+    const previousMode = this.#state.mode;
     this.#evidence = evidence;
     const { state, reason } = nextMode(this.#state, evidence, this.#step.now, this.#options);
-    const from = this.#state.mode;
     this.#state = state;
+    this.#assertInvariants(state, evidence);
+    if (reason === null) return null;
+
+    this.#modeStartMs = this.#step.wallMs;
+    this.#lastSwitch = { from: previousMode, to: state.mode, reason, at: this.#modeStartMs };
+    return this.#lastSwitch;
+  }
+
+  #assertInvariants(state: ModeState, evidence: ModeEvidence): void {
     always(
       state.mode !== 'P2P' || evidence.p2pReached > 0,
       'the mode is P2P only while gossip reaches a member',
@@ -63,15 +86,11 @@ export class CurrentMode {
       'the mode is NONE only while no lung reaches a member',
     );
     sometimes(state.flaps > 1, 'P2P flaps');
-    if (reason === null) return null;
-    this.#since = this.#step.wallMs;
-    this.#lastSwitch = { from, to: state.mode, reason, at: this.#since };
-    return this.#lastSwitch;
   }
 
   report(): ModeReport {
     // mutation point: report-mode
     const { mode, forced } = this.#state;
-    return { mode, forced, since: this.#since ?? this.#step.wallMs, lastSwitch: this.#lastSwitch };
+    return { mode, forced, since: this.#modeStartMs ?? this.#step.wallMs, lastSwitch: this.#lastSwitch };
   }
 }

@@ -1,36 +1,45 @@
 /**
- * Decides `sync_mode` by evidence: one transition table with hysteresis.
+ * Decides the node's mode, which the API reports as `sync_mode`. A node has two transports, called lungs: P2P, which
+ * spreads records by gossip, and HTTP. The mode names the lung that carries data now:
  *
- *   gossip reaches a member               → P2P
- *   else an HTTP exchange was fresh       → HTTP
- *   else                                  → NONE
+ * - P2P, if gossip reaches at least one member.
+ * - Otherwise HTTP, if an HTTP exchange with a member has recently succeeded.
+ * - Otherwise NONE.
  *
- * Leaving P2P is immediate. Coming back takes `returnAfterMs` during which gossip reaches somebody without a break, so
- * that a flapping lung does not make the mode flap. That wait doubles each time P2P is lost again soon, as in route
- * flap damping (RFC 2439). From NONE the first evidence counts at once, and so does the first gossip after a start:
- * HTTP usually connects earlier, which says nothing against P2P. If an operator forces a lung that reaches nobody, the
- * mode is NONE.
+ * The mode leaves P2P immediately. It returns from HTTP to P2P (failback) only after gossip has worked without
+ * interruption for `failbackDelayMs`, so that an unstable P2P lung does not make the mode flap. This delay doubles each
+ * time P2P fails again soon, as in route flap damping (RFC 2439).
+ *
+ * There is no delay when the mode is NONE, or when gossip works for the first time after a start. HTTP usually connects
+ * before P2P does, which is no sign that P2P is unstable.
+ *
+ * An operator can force the node to use one lung. If that lung reaches no member, the mode is NONE.
+ *
+ * The functions in this file are pure. current-mode.ts holds the state, and options.ts has the delays.
  */
 import type { SyncMode } from '../events.ts';
 import type { ModeOptions } from './options.ts';
 
+/** The observations from which the mode is decided. */
 export interface ModeEvidence {
-  /** members that gossip reaches now */
+  /** The number of members that gossip reaches now. */
   readonly p2pReached: number;
-  /** members with a fresh HTTP exchange */
+  /** The number of members with which an HTTP exchange has recently succeeded. */
   readonly httpReached: number;
 }
 
+/** The mode, and the history that the next decision needs. Times are on the monotonic clock. */
 export interface ModeState {
   readonly mode: SyncMode;
+  /** The only lung that the operator allows, or null if the lung is chosen automatically. */
   readonly forced: 'P2P' | 'HTTP' | null;
-  /** since when gossip has reached someone without a break, ms; null when it reaches nobody */
+  /** Since when gossip has reached a member without interruption. Null while gossip reaches no member. */
   readonly p2pSince: number | null;
-  /** since when the mode is P2P, ms; null when it is not */
+  /** Since when the mode has been P2P. Null while the mode is not P2P. */
   readonly carriedSince: number | null;
-  /** whether the mode has been P2P since the start */
+  /** Whether the mode has been P2P at any time since the node started. */
   readonly hasCarried: boolean;
-  /** times in a row that P2P was lost before it had worked for `steadyMs` */
+  /** How many times in a row the mode has left P2P after less than `stableAfterMs`. */
   readonly flaps: number;
 }
 
@@ -43,82 +52,105 @@ export const INITIAL_MODE: ModeState = {
   flaps: 0,
 };
 
+/** Limits the exponent of the failback delay. Ten doublings exceed any sensible `maxFailbackDelayMs`. */
+const MAX_DELAY_DOUBLINGS = 10;
+
 export interface ModeStep {
   readonly state: ModeState;
-  /** set when the mode changed */
+  /** Why the mode has changed, or null if it has not changed. */
   readonly reason: string | null;
 }
 
-/** @param now ms, monotonic */
+/**
+ * Computes the next state from the current state and new evidence.
+ *
+ * @param nowMs The time on the monotonic clock.
+ */
 export function nextMode(
   state: ModeState,
   evidence: ModeEvidence,
-  now: number,
+  nowMs: number,
   options: ModeOptions,
 ): ModeStep {
-  const p2pSince = evidence.p2pReached === 0 ? null : (state.p2pSince ?? now);
-  const mode = decide({ ...state, p2pSince }, evidence, now, options);
+  const p2pSince = evidence.p2pReached === 0 ? null : (state.p2pSince ?? nowMs);
+  const mode = decideMode({ ...state, p2pSince }, evidence, nowMs, options);
+
   // mutation point: carried-since
-  const carriedSince = mode === 'P2P' ? (state.carriedSince ?? now) : null;
+  const carriedSince = mode === 'P2P' ? (state.carriedSince ?? nowMs) : null;
   const hasCarried = state.hasCarried || mode === 'P2P';
-  const flaps = flapsAfter(state, mode, now, options);
+  const flaps = computeFlapCount(state, mode, nowMs, options);
+
   return {
     state: { mode, forced: state.forced, p2pSince, carriedSince, hasCarried, flaps },
-    reason: mode === state.mode ? null : reasonFor(mode, state.forced, evidence),
+    reason: mode === state.mode ? null : getSwitchReason(mode, state.forced, evidence),
   };
 }
 
 /**
- * Whether the mode stays as it is if only time passes.
+ * Returns whether the mode stays the same for as long as the evidence does, which means that no failback is pending.
  *
- * @param evidence the evidence that led to this state and still holds
+ * @param evidence The evidence that led to this state.
  */
 export function isSteady({ mode, forced }: ModeState, evidence: ModeEvidence): boolean {
-  return mode === destinationOf(forced, evidence);
+  return mode === getTargetMode(forced, evidence);
 }
 
-/** What the mode becomes if the evidence stays as it is. */
-function destinationOf(forced: ModeState['forced'], { p2pReached, httpReached }: ModeEvidence): SyncMode {
-  switch (forced) {
+/** Returns the mode that the evidence calls for, without regard to the failback delay. */
+function getTargetMode(forcedMode: ModeState['forced'], evidence: ModeEvidence): SyncMode {
+  const isP2pWorking = evidence.p2pReached > 0;
+  const isHttpWorking = evidence.httpReached > 0;
+
+  switch (forcedMode) {
     case 'P2P':
-      return p2pReached > 0 ? 'P2P' : 'NONE';
+      return isP2pWorking ? 'P2P' : 'NONE';
     case 'HTTP':
-      return httpReached > 0 ? 'HTTP' : 'NONE';
+      return isHttpWorking ? 'HTTP' : 'NONE';
     case null:
+      if (isP2pWorking) return 'P2P';
       // mutation point: choose-lung
-      return p2pReached > 0 ? 'P2P' : httpReached > 0 ? 'HTTP' : 'NONE';
+      return isHttpWorking ? 'HTTP' : 'NONE';
   }
 }
 
-function flapsAfter(
-  { mode: from, carriedSince, flaps }: ModeState,
-  to: SyncMode,
-  now: number,
-  { steadyMs }: ModeOptions,
-): number {
-  if (from !== 'P2P' || to === 'P2P') return flaps;
-  return now - (carriedSince ?? now) < steadyMs ? flaps + 1 : 0;
+/** Counts a flap if the mode leaves P2P after a short time, and resets the count if it leaves after a long time. */
+function computeFlapCount(state: ModeState, newMode: SyncMode, nowMs: number, options: ModeOptions): number {
+  const isLeavingP2p = state.mode === 'P2P' && newMode !== 'P2P';
+  if (!isLeavingP2p) return state.flaps;
+
+  const p2pDurationMs = nowMs - (state.carriedSince ?? nowMs);
+  return p2pDurationMs < options.steadyMs ? state.flaps + 1 : 0;
 }
 
-/** Ten doublings exceed any sensible maximum. */
-function returnAfter(flaps: number, { returnAfterMs, returnMaxMs }: ModeOptions): number {
-  return Math.min(returnMaxMs, returnAfterMs * 2 ** Math.min(flaps, 10));
+function computeFailbackDelayMs(flapCount: number, { returnAfterMs, returnMaxMs }: ModeOptions): number {
+  const doublings = Math.min(flapCount, MAX_DELAY_DOUBLINGS);
+  return Math.min(returnMaxMs, returnAfterMs * 2 ** doublings);
 }
 
-function decide(state: ModeState, evidence: ModeEvidence, now: number, options: ModeOptions): SyncMode {
-  const destination = destinationOf(state.forced, evidence);
-  if (!state.hasCarried) return destination;
-  const isReturning =
-    state.forced === null && destination === 'P2P' && state.mode === 'HTTP' && evidence.httpReached > 0;
+/** Returns the target mode, except that the mode stays HTTP until the failback delay has passed. */
+function decideMode(state: ModeState, evidence: ModeEvidence, nowMs: number, options: ModeOptions): SyncMode {
+  const targetMode = getTargetMode(state.forced, evidence);
+  if (!state.hasCarried) return targetMode;
+
+  const isUsingWorkingHttp = state.mode === 'HTTP' && evidence.httpReached > 0;
+  const isFailback = state.forced === null && targetMode === 'P2P' && isUsingWorkingHttp;
+  const p2pUptimeMs = nowMs - (state.p2pSince ?? nowMs);
   // mutation point: wait-before-return
-  if (isReturning && now - (state.p2pSince ?? now) < returnAfter(state.flaps, options)) return 'HTTP';
-  return destination;
+  if (isFailback && p2pUptimeMs < computeFailbackDelayMs(state.flaps, options)) return 'HTTP';
+  return targetMode;
 }
 
-function reasonFor(to: SyncMode, forced: 'P2P' | 'HTTP' | null, evidence: ModeEvidence): string {
-  if (forced !== null)
-    return to === 'NONE' ? `forced_${forced.toLowerCase()}_reaches_nobody` : `forced_${forced.toLowerCase()}`;
-  switch (to) {
+/** Returns the code that explains a switch in events and in the node's status. */
+function getSwitchReason(
+  newMode: SyncMode,
+  forcedMode: 'P2P' | 'HTTP' | null,
+  evidence: ModeEvidence,
+): string {
+  if (forcedMode !== null) {
+    const lung = forcedMode.toLowerCase();
+    return newMode === 'NONE' ? `forced_${lung}_reaches_nobody` : `forced_${lung}`;
+  }
+
+  switch (newMode) {
     case 'P2P':
       return 'p2p_reaches_members';
     case 'HTTP':

@@ -1,18 +1,20 @@
-/** All options of this module: how long gossip must work before the mode returns to P2P. */
+/**
+ * Defines the delays of failback, which is the return from the HTTP transport to the P2P transport after P2P has
+ * recovered. The delays keep an unstable P2P transport from switching the node back and forth. mode.ts applies them.
+ */
 
-/** The hysteresis of failback, which keeps a flapping P2P lung from changing the mode each time. */
 export interface ModeOptions {
   /**
-   * How long gossip must reach somebody before the mode returns to P2P, in ms. Default 300, a bit more than one
-   * heartbeat. A guess.
+   * How long P2P must reach a member without interruption before the node returns to P2P. The default of 300 ms is an
+   * estimate, and is a little longer than the interval between two heartbeats.
    */
   readonly returnAfterMs: number;
   /**
-   * Longest such wait for a flapping lung, in ms. Default 5000: HTTP carries the data meanwhile, so waiting loses
-   * nothing.
+   * The upper limit of the failback delay, which doubles each time P2P fails again soon. The default is 5000 ms.
+   * Waiting loses no data, because HTTP carries the data in the meantime.
    */
   readonly returnMaxMs: number;
-  /** Losing P2P after it has worked for this long does not count as a flap, in ms. Default 5000. */
+  /** If P2P fails after it was in use for this long, the failback delay is reset. The default is 5000 ms. */
   readonly steadyMs: number;
 }
 

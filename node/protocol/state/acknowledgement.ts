@@ -1,39 +1,46 @@
 /**
- * An acknowledgement: a member's signed statement that records are on its disk. `w=` counts nothing else, so nobody can
- * acknowledge in another member's name. The author verifies it, and passes it on if its client asks (ADR 33).
+ * Signs and verifies acknowledgements. An acknowledgement is a member's signed statement that certain records are on
+ * its disk. A write that must reach several members (the `w=` parameter) counts only these signatures, so nobody can
+ * acknowledge in another member's name. The node that wrote the records verifies each acknowledgement, and passes it on
+ * to its client on request (ADR 33).
  *
- *     statement   "aethel/ack/v1\0"
- *                 32  the member that has them
- *                 32  id of each record, in the order in which they were sent
+ * The member signs these bytes:
  *
- * The ids bind it to these records, their author and thereby to the cluster. A repeated acknowledgement says nothing
- * new: it is about the same records.
+ *     the text "aethel/ack/v1\0"
+ *     32 bytes    the public key of the member
+ *     32 bytes    the id of each record, in the order in which the records were sent
+ *
+ * The ids bind the signature to these records, to their author, and so to the cluster. Replaying an acknowledgement is
+ * harmless, because it can only confirm the same records again.
  */
 import { publicKeyOf, type NodeId, type RecordId } from '../ids.ts';
 import { verifySignature } from './signature.ts';
 
-const ACK_DOMAIN = Buffer.from('aethel/ack/v1\0', 'latin1');
-const ID_BYTES = 32;
+/** This prefix ensures that the signature cannot be mistaken for a signature of any other kind of message. */
+const DOMAIN_PREFIX = Buffer.from('aethel/ack/v1\0', 'latin1');
+const RECORD_ID_BYTES = 32;
 
 /**
- * Call it in the step that merges the records: the signature is sent once they are durable.
+ * Signs an acknowledgement for a batch of received records. Call this function in the step that merges the records.
+ * That is safe, because a step's messages are sent only after its records are on disk.
  *
- * @param refused how many of the records were refused
- * @returns 64 bytes; empty if there is nothing to acknowledge
+ * @param refusedCount How many of the records this node refused. A batch with a refused record is not acknowledged.
+ * @returns The signature of 64 bytes, or the empty `NOT_ACKNOWLEDGED`.
  */
-export type Acknowledge = (records: readonly { readonly id: RecordId }[], refused: number) => Uint8Array;
+export type Acknowledge = (records: readonly { readonly id: RecordId }[], refusedCount: number) => Uint8Array;
 
-/** @param sign Ed25519 of `self` */
+/** @param sign Creates an Ed25519 signature with the key of `self`. */
 export function acknowledgerOf(self: NodeId, sign: (bytes: Uint8Array) => Uint8Array): Acknowledge {
-  return (records, refused) => {
-    if (records.length === 0 || refused > 0) return NOT_ACKNOWLEDGED;
+  return (records, refusedCount) => {
+    if (records.length === 0 || refusedCount > 0) return NOT_ACKNOWLEDGED;
     return sign(ackStatement(self, records));
   };
 }
 
+/** Takes the place of the signature when there is nothing to acknowledge. */
 export const NOT_ACKNOWLEDGED = new Uint8Array();
 
-/** Whether this member signed that it has these records. About 60 µs. */
+/** Returns whether the signature is this member's acknowledgement of these records. The check takes about 60 µs. */
 export function isAcknowledgement(
   signature: Uint8Array,
   member: NodeId,
@@ -42,13 +49,15 @@ export function isAcknowledgement(
   return verifySignature(signature, ackStatement(member, records), publicKeyOf(member));
 }
 
-/** What the member signs. */
+/** Returns the bytes that the member signs to acknowledge these records. */
 export function ackStatement(member: NodeId, records: readonly { readonly id: RecordId }[]): Uint8Array {
-  const key = publicKeyOf(member);
-  const statement = Buffer.allocUnsafe(ACK_DOMAIN.length + key.length + ID_BYTES * records.length);
-  ACK_DOMAIN.copy(statement);
-  statement.set(key, ACK_DOMAIN.length);
-  let at = ACK_DOMAIN.length + key.length;
-  for (const { id } of records) at += statement.write(id, at, 'hex');
+  const publicKey = publicKeyOf(member);
+  const headerBytes = DOMAIN_PREFIX.length + publicKey.length;
+  const statement = Buffer.allocUnsafe(headerBytes + RECORD_ID_BYTES * records.length);
+
+  DOMAIN_PREFIX.copy(statement);
+  statement.set(publicKey, DOMAIN_PREFIX.length);
+  let offset = headerBytes;
+  for (const { id } of records) offset += statement.write(id, offset, 'hex');
   return statement;
 }

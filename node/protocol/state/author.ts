@@ -1,4 +1,8 @@
-/** Makes the records that this node writes: dot and context. They are sealed at the end of the step (author-log.ts). */
+/**
+ * Creates the records that this node writes, for the replica (replica.ts). Each record gets a dot (its author and
+ * sequence number) and a context (the dots of the records that it replaces). A new record is a draft, which is signed
+ * only at the end of the protocol core's current step (log/author-log.ts).
+ */
 import type { NodeId } from '../ids.ts';
 import { compact, contextOf, type Replaced } from './context.ts';
 import { OWN_RANGES_MAX } from './options.ts';
@@ -7,40 +11,53 @@ import type { VersionVector } from './version-vector.ts';
 
 export type Fields = Omit<LatticeRecord, 'dot' | 'context'>;
 
-/** Gives this node's writes their dots and contexts. */
 export class Author {
   readonly #self: NodeId;
-  readonly #seen: Pick<VersionVector, 'hasAll'>;
-  readonly #knowsOwnPast: () => boolean;
+  readonly #seenDots: Pick<VersionVector, 'hasAll'>;
+  readonly #hasAllOwnWrites: () => boolean;
 
-  /** @param seen every dot that this node has merged */
-  constructor(self: NodeId, seen: Pick<VersionVector, 'hasAll'>, knowsOwnPast = (): boolean => false) {
+  /**
+   * @param seenDots The dots of all records that this node has ever merged.
+   * @param hasAllOwnWrites Returns true once it is certain that no member holds a write of this node that this node has
+   *   lost, for example by being restored from a backup.
+   */
+  constructor(self: NodeId, seenDots: Pick<VersionVector, 'hasAll'>, hasAllOwnWrites = (): boolean => false) {
     this.#self = self;
-    this.#seen = seen;
-    this.#knowsOwnPast = knowsOwnPast;
+    this.#seenDots = seenDots;
+    this.#hasAllOwnWrites = hasAllOwnWrites;
   }
 
-  /** The context of a write that replaces all that this node knows of its key. @param known with all live ones */
-  contextOf(known: readonly Replaced[]): readonly DotRange[] {
-    const context = contextOf(known, (author, from, to) => this.#seen.hasAll(author, from, to));
-    const { confirmed, unconfirmed } = OWN_RANGES_MAX;
-    if (context.length <= confirmed) return context;
-    return compact(context, this.#self, this.#knowsOwnPast() ? confirmed : unconfirmed);
+  /**
+   * Computes the context of a write that replaces the given records, and limits how many ranges of this node's own
+   * sequence numbers the context contains.
+   *
+   * @param replacedRecords The known records of the key. The list must include all of the key's current records.
+   */
+  contextOf(replacedRecords: readonly Replaced[]): readonly DotRange[] {
+    const context = contextOf(replacedRecords, (author, from, to) => this.#seenDots.hasAll(author, from, to));
+    if (context.length <= OWN_RANGES_MAX.confirmed) return context;
+
+    const maxOwnRanges = this.#hasAllOwnWrites() ? OWN_RANGES_MAX.confirmed : OWN_RANGES_MAX.unconfirmed;
+    return compact(context, this.#self, maxOwnRanges);
   }
 
-  /** @throws CodecError when the fields are no legal record */
-  write(
-    { key, value, expiresAt, stamp }: Fields,
-    claimed: readonly DotRange[],
-    sequence: number,
-  ): DraftRecord {
+  /**
+   * Creates an unsigned record of this node with the given sequence number.
+   *
+   * @throws CodecError if the fields do not form a valid record.
+   */
+  write(content: Fields, proposedContext: readonly DotRange[], sequence: number): DraftRecord {
+    const { key, value, expiresAt, stamp } = content;
     const self = this.#self;
-    // A context that claims more of our own writes than there are is capped.
-    const context = claimed
-      .map((one) =>
-        one.author === self && one.sequence >= sequence ? { ...one, sequence: sequence - 1 } : one,
-      )
-      .filter((one) => one.sequence > (one.after ?? 0));
+
+    // A record can replace only earlier writes of its own author. Ranges that go further are cut short, and are dropped
+    // if nothing remains of them.
+    const cappedRanges = proposedContext.map((range) => {
+      const includesFutureWrites = range.author === self && range.sequence >= sequence;
+      return includesFutureWrites ? { ...range, sequence: sequence - 1 } : range;
+    });
+    const context = cappedRanges.filter((range) => range.sequence > (range.after ?? 0));
+
     return draftRecord({ key, value, expiresAt, stamp, context, dot: { author: self, sequence } });
   }
 }

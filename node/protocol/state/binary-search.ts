@@ -1,12 +1,16 @@
+/** Provides a binary search over a range of indexes, for the sorted lists in this folder. */
+
 /**
- * The first index from `low` to `high - 1` for which `isReached` holds, or `high`.
+ * Returns the first index from `start` to `end - 1` for which the predicate is true, or `end` if there is none.
  *
- * @param isReached false up to some index, and true from there on
+ * @param predicate Must be false up to some index, and true from that index on.
  */
-export function firstIndex(low: number, high: number, isReached: (index: number) => boolean): number {
+export function firstIndex(start: number, end: number, predicate: (index: number) => boolean): number {
+  let low = start;
+  let high = end;
   while (low < high) {
     const middle = (low + high) >>> 1;
-    if (isReached(middle)) high = middle;
+    if (predicate(middle)) high = middle;
     else low = middle + 1;
   }
   return low;

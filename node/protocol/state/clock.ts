@@ -1,64 +1,77 @@
 /**
- * Hybrid logical clock: stamps stay close to wall time, and each is greater than every stamp its author had seen.
+ * Implements the hybrid logical clock from which records get their timestamps. Timestamps stay close to the wall clock,
+ * and each is greater than every timestamp that its author had seen. The state of the clock is just a timestamp, which
+ * the replica (replica.ts) holds.
  *
- * Only writes carry stamps. Hearing a stamp raises the clock but does not count as an event, so a node that learns a
- * hundred thousand records within one millisecond does not move its clock ahead.
+ * Only writes count as events. Receiving a timestamp raises the clock to that timestamp, but does not increment the
+ * counter. A node that receives a hundred thousand records within one millisecond therefore does not push its clock
+ * into the future.
  *
  * @see Kulkarni, Demirbas, Madappa, Avva, Leone: Logical Physical Clocks and Consistent Snapshots in Globally
  *   Distributed Databases, 2014, figure 5
  */
+
 export interface Stamp {
-  /** ms since the epoch, below 2^48 */
+  /** Milliseconds since the epoch. The value is below 2^48. */
   readonly wallMs: number;
-  /** orders stamps of one millisecond, 0 to 65535 */
+  /** Orders the timestamps within one millisecond. The value is from 0 to 65535. */
   readonly counter: number;
 }
 
-/** The greatest counter that a clock gives out. The one above it marks an expiry (expiry.ts). */
+/** The greatest counter that a clock produces. The next value marks the deletion of an expired record (expiry.ts). */
 export const COUNTER_MAX = 0xfffe;
 export const STAMP_ZERO: Stamp = { wallMs: 0, counter: 0 };
 
-/** Orders by wall time, then by counter. Negative if `a` is earlier. */
+/** Compares by wall time, and then by counter. The result is negative if `a` is earlier than `b`. */
 export function compareStamps(a: Stamp, b: Stamp): number {
-  return a.wallMs - b.wallMs || a.counter - b.counter;
+  if (a.wallMs !== b.wallMs) return a.wallMs - b.wallMs;
+  return a.counter - b.counter;
 }
 
-/** The stamp of a local write: greater than `last`, and not below the wall clock. */
-export function tick(last: Stamp, wallMs: number): Stamp {
+/** Returns the timestamp for a local write. It is greater than `clock`, and not earlier than `wallMs`. */
+export function tick(clock: Stamp, wallMs: number): Stamp {
   // mutation point: tick-with-wall-clock
-  if (wallMs > last.wallMs) return { wallMs, counter: 0 };
-  if (last.counter < COUNTER_MAX) return { wallMs: last.wallMs, counter: last.counter + 1 };
-  return { wallMs: last.wallMs + 1, counter: 0 };
+  if (wallMs > clock.wallMs) return { wallMs, counter: 0 };
+  if (clock.counter < COUNTER_MAX) return { wallMs: clock.wallMs, counter: clock.counter + 1 };
+  return { wallMs: clock.wallMs + 1, counter: 0 };
 }
 
-/** The clock after a stamp was heard: the greatest of the own clock, the stamp and the wall clock. */
-export function observe(last: Stamp, remote: Stamp, wallMs: number): Stamp {
-  const greatest = compareStamps(remote, last) > 0 ? remote : last;
+/**
+ * Returns the new state of the clock after a timestamp was seen, which is the greatest of the three arguments.
+ *
+ * @param wallMs The wall clock. Pass 0 to leave the wall clock out of the comparison.
+ */
+export function observe(clock: Stamp, seenTimestamp: Stamp, wallMs: number): Stamp {
+  const greatest = compareStamps(seenTimestamp, clock) > 0 ? seenTimestamp : clock;
   return wallMs > greatest.wallMs ? { wallMs, counter: 0 } : greatest;
 }
 
 /**
- * Whether a stamp is refused: it would win against every later write of its key until the clocks have caught up.
+ * Returns whether a timestamp lies so far in the future that its record must be refused. Such a record would win
+ * against every later write of its key until the clocks had caught up.
  *
- * @param wallMs the receiver's wall clock
+ * @param wallMs The wall clock of the receiving node.
+ * @param maxLeadMs How far a timestamp may be ahead of that clock.
  */
-export function isTooFarAhead(stamp: Stamp, wallMs: number, aheadMaxMs: number): boolean {
+export function isTooFarAhead(timestamp: Stamp, wallMs: number, maxLeadMs: number): boolean {
   // mutation point: is-too-far-ahead
-  return stamp.wallMs > wallMs + aheadMaxMs;
+  return timestamp.wallMs > wallMs + maxLeadMs;
 }
 
 /**
- * The stamp of a local write that replaces these records. After a correction, the clock may be below their stamps, and
- * a write with a lower stamp would lose against them. Stamps that are too far ahead are no longer compared.
+ * Returns the timestamp for a local write that replaces the given records. After the clock has been reset, it may be
+ * behind their timestamps, and a write with a lower timestamp would lose against them. The result is therefore also
+ * greater than their timestamps, except for timestamps that are too far ahead to be trusted.
  */
 export function tickAfter(
-  last: Stamp,
-  replaced: readonly { readonly stamp: Stamp }[],
+  clock: Stamp,
+  replacedRecords: readonly { readonly stamp: Stamp }[],
   wallMs: number,
-  aheadMaxMs: number,
+  maxLeadMs: number,
 ): Stamp {
-  let clock = last;
-  for (const { stamp } of replaced)
-    if (!isTooFarAhead(stamp, wallMs, aheadMaxMs)) clock = observe(clock, stamp, 0);
-  return tick(clock, wallMs);
+  let advancedClock = clock;
+  for (const { stamp: timestamp } of replacedRecords) {
+    if (!isTooFarAhead(timestamp, wallMs, maxLeadMs)) advancedClock = observe(advancedClock, timestamp, 0);
+  }
+  return tick(advancedClock, wallMs);
 }

@@ -1,11 +1,15 @@
 /**
- * Collected tombstones. They are no longer live: no root contains them, and they are not sent. But each is signed proof
- * that certain values were deleted, and a backup or a long-absent member may still have such a value. If a member
- * offers one, the tombstone becomes live again and reaches that member. So no node has to trust another's claim that a
- * value was deleted (ADR 36).
+ * Keeps tombstones (the signed records of deletes) after they have been garbage-collected. live-records.ts owns this
+ * store.
  *
- * The oldest are forgotten when there are too many, in all or of one key. After that, only the version vector shows
- * those deletes.
+ * A collected tombstone is no longer part of the replicated state: the Merkle root does not include it, and it is not
+ * sent to other members. But it still proves that certain values were deleted, and a backup or a long-absent member may
+ * still have such a value. If a member offers one of these values, the tombstone returns to the replicated state, and
+ * so reaches that member. No node therefore has to trust another node's unsigned claim that a value was deleted (ADR
+ * 36).
+ *
+ * If there are too many collected tombstones, in total or for one key, the oldest are forgotten. After that, the only
+ * trace of those deletes is the version vector, which lists the writes that this node has seen.
  */
 import type { RecordId } from '../ids.ts';
 import {
@@ -19,89 +23,104 @@ import { RecordStore } from './memory/record-store.ts';
 import { TombstoneList } from './memory/tombstone-list.ts';
 import type { SignedRecord } from './record.ts';
 
-const NONE: readonly SignedRecord[] = [];
+const NO_TOMBSTONES: readonly SignedRecord[] = [];
 
-/** A bounded store of collected tombstones, by key. */
+/** A bounded store of collected tombstones. Each has a serial number, which is its position in the store on disk. */
 export class CollectedTombstones {
-  readonly #secret: Uint8Array;
-  readonly #max: number;
-  /** null until the first tombstone is added */
+  readonly #hashSecret: Uint8Array;
+  readonly #maxCount: number;
+  /** The store is created when the first tombstone is added. */
   #store: RecordStore | null = null;
-  readonly #bySerial = new TombstoneList();
-  /** the last serial of the share that is being forgotten */
-  #dueSerial = -1;
-  /** Stamp of the newest forgotten tombstone, ms since the epoch; 0: none was. */
+  /** The same tombstones in the order of their serial numbers, which is oldest first. */
+  readonly #list = new TombstoneList();
+  /** The last serial number of the batch of old tombstones that is being forgotten. It is -1 before the first batch. */
+  #batchEndSerial = -1;
+  /** The timestamp of the newest tombstone that was forgotten, in ms since the epoch. It is 0 if none was forgotten. */
   forgottenMs = 0;
 
-  /** @param secret known only to this node; see `Fingerprinter` */
-  constructor(secret: Uint8Array, max: number = COLLECTED_MAX) {
-    this.#secret = secret;
-    this.#max = max;
+  /** @param hashSecret A secret of this node, which keeps others from causing collisions in the store's hash tables. */
+  constructor(hashSecret: Uint8Array, maxCount: number = COLLECTED_MAX) {
+    this.#hashSecret = hashSecret;
+    this.#maxCount = maxCount;
   }
 
   get count(): number {
     return this.#store?.count ?? 0;
   }
 
-  /** The collected tombstones of a key. */
+  /** Returns the collected tombstones of a key in rank order (merge.ts), which generally puts the newest first. */
   of(key: string): readonly SignedRecord[] {
-    return this.#store === null || this.#store.count === 0 ? NONE : this.#store.live(key);
+    if (this.#store === null || this.#store.count === 0) return NO_TOMBSTONES;
+    return this.#store.live(key);
   }
 
-  /** @param serial its number in the store */
   add(serial: number, tombstone: SignedRecord): void {
-    this.#store ??= new RecordStore(this.#secret);
+    this.#store ??= new RecordStore(this.#hashSecret);
     if (this.#store.has(tombstone.id)) return;
+
     this.#store.put(serial, tombstone);
-    this.#bySerial.add(serial, tombstone.stamp.wallMs, tombstone.id);
+    this.#list.add(serial, tombstone.stamp.wallMs, tombstone.id);
   }
 
-  /** @returns its serial, or null when it is not here */
+  /** Removes a tombstone and returns its serial number, or returns null if the tombstone is not in this store. */
   remove(id: RecordId): number | null {
     const serial = this.#store?.remove(id) ?? null;
-    if (serial !== null) this.#bySerial.remove(serial);
+    if (serial !== null) this.#list.remove(serial);
     return serial;
   }
 
-  /** Forgets the least of this key if it has too many. @returns their serials */
+  /** Forgets the oldest tombstones of a key that has too many, and returns their serial numbers. */
   forgetOf(key: string): readonly number[] {
-    const serials: number[] = [];
-    for (const { id, stamp } of this.of(key).slice(KEY_COLLECTED_MAX)) {
-      const serial = this.remove(id);
-      if (serial !== null) serials.push(serial);
-      this.forgottenMs = Math.max(this.forgottenMs, stamp.wallMs);
+    const excessTombstones = this.of(key).slice(KEY_COLLECTED_MAX);
+
+    const forgottenSerials: number[] = [];
+    for (const tombstone of excessTombstones) {
+      const serial = this.remove(tombstone.id);
+      if (serial !== null) forgottenSerials.push(serial);
+      this.forgottenMs = Math.max(this.forgottenMs, tombstone.stamp.wallMs);
     }
-    return serials;
+    return forgottenSerials;
   }
 
-  /** Forgets a share of the oldest if there are too many, spread over the next calls. @returns their serials */
+  /**
+   * Forgets old tombstones, and returns their serial numbers. When the store exceeds its limit, a batch of the oldest
+   * tombstones is chosen. Forgetting the whole batch at once would take too long, so each call forgets only a few of
+   * its tombstones, or as many as it takes to get within the limit.
+   */
   forget(): readonly number[] {
     const store = this.#store;
     if (store === null) return [];
-    const serials: number[] = [];
-    for (const at of this.#bySerial.places()) {
-      const serial = this.#bySerial.serialAt(at);
-      const isDue = serial <= this.#dueSerial && serials.length < FORGOTTEN_PER_ADD;
-      if (!isDue && !this.#isOverfull(store)) break;
-      if (serial > this.#dueSerial) this.#dueSerial = this.#endOfShare(store);
-      serials.push(serial);
-      this.forgottenMs = Math.max(this.forgottenMs, this.#bySerial.wallMsAt(at));
-      this.remove(this.#bySerial.idAt(at));
+
+    const forgottenSerials: number[] = [];
+    for (const index of this.#list.places()) {
+      const serial = this.#list.serialAt(index);
+      const isInBatch = serial <= this.#batchEndSerial;
+      const continuesBatch = isInBatch && forgottenSerials.length < FORGOTTEN_PER_ADD;
+      if (!continuesBatch && !this.#exceedsLimit(store)) break;
+      if (!isInBatch) this.#batchEndSerial = this.#findEndOfNextBatch(store);
+
+      forgottenSerials.push(serial);
+      this.forgottenMs = Math.max(this.forgottenMs, this.#list.wallMsAt(index));
+      this.remove(this.#list.idAt(index));
     }
-    return serials;
+    return forgottenSerials;
   }
 
-  #endOfShare({ count }: RecordStore): number {
-    const staying = Math.floor(Math.min(this.#max, count) * (1 - FORGOTTEN_SHARE));
-    let left = count;
-    for (const at of this.#bySerial.places()) {
-      left -= 1;
-      if (left <= staying) return this.#bySerial.serialAt(at);
+  /** Returns the serial number up to which tombstones must be forgotten to free `FORGET_FRACTION` of the store. */
+  #findEndOfNextBatch({ count }: RecordStore): number {
+    const targetCount = Math.floor(Math.min(this.#maxCount, count) * (1 - FORGOTTEN_SHARE));
+
+    let remainingCount = count;
+    for (const index of this.#list.places()) {
+      remainingCount -= 1;
+      if (remainingCount <= targetCount) return this.#list.serialAt(index);
     }
-    return this.#dueSerial;
+    return this.#batchEndSerial;
   }
 
-  #isOverfull({ count, bytes }: RecordStore): boolean {
-    return count > this.#max || (count > 0 && bytes > this.#max * COLLECTED_BYTES_MEAN_MAX);
+  #exceedsLimit({ count, bytes }: RecordStore): boolean {
+    if (count > this.#maxCount) return true;
+    const maxBytes = this.#maxCount * COLLECTED_BYTES_MEAN_MAX;
+    return count > 0 && bytes > maxBytes;
   }
 }

@@ -1,10 +1,12 @@
 /**
- * A context says which records of its key a record replaces, as ranges of their authors' sequences.
+ * Computes and queries the context of a record. The context states which earlier records of the same key the record
+ * replaces. Records are identified by their dot, which is their author and sequence number, so a context is a sorted
+ * list of ranges of dots. merge.ts uses contexts to decide which records of a key survive.
  *
- * A plain version vector would say "all of this author up to here". That is false for an author that was restored from
- * an old copy: it would replace writes that it has forgotten. Every start leaves a gap in the author's sequences
- * (own-sequence.ts), and forgotten writes lie in such gaps. So a range ends at a gap, and each run of an author counts
- * as an actor of its own (ADR 3).
+ * A plain version vector would state "all writes of this author up to this sequence number". That would be false for an
+ * author that was restored from an old backup, which would claim to replace writes that it has lost. Every start of a
+ * node leaves a gap in its sequence numbers (own-sequence.ts), and lost writes lie in such gaps. A range therefore ends
+ * at a gap, so that each run of a node is treated like a separate author (ADR 3).
  *
  * @see https://github.com/basho/riak_kv/pull/1070 (per-key actor epochs)
  */
@@ -13,78 +15,121 @@ import { firstIndex } from './binary-search.ts';
 import { dotRange, RECORD_LIMITS, type DotRange, type SignedRecord } from './record.ts';
 
 /**
- * Stands for all authors in a context. Its sequence is a time, in ms since the epoch: records of the key with stamps up
- * to it are replaced. No signature of this author exists, because zeros are a key of small order.
+ * A wildcard that stands for all authors in a context. The `sequence` of its range is a time in ms since the epoch, and
+ * the context replaces all records of the key with a timestamp up to that time. No real author can have this id,
+ * because the all-zero Ed25519 key is a point of small order, for which no signature is accepted.
  */
 export const ANYBODY = nodeIdOf(new Uint8Array(PUBLIC_KEY_BYTES));
 
-/** What a context takes from a record. */
+/** The fields of a record that are needed to compute the context of a write that replaces the record. */
 export type Replaced = Pick<SignedRecord, 'context' | 'dot' | 'stamp'>;
 
 /**
- * The context of a write that replaces these records: the union of their contexts and dots. Where that is too long,
- * one entry names everything up to the greatest stamp among them (ADR 3).
+ * Computes the context of a write that replaces these records, which is the union of their contexts and their dots. If
+ * the union has more than `maxRanges` ranges, the result is a single `ALL_AUTHORS` range that extends to the greatest
+ * timestamp among the records (ADR 3).
  *
- * @param hasSeen whether the writer has seen all these sequences; then one range may span them
+ * @param hasSeenAll Returns whether the writer has seen all of an author's sequence numbers from `from` to `to`. If so,
+ *   the ranges on both sides of these numbers are joined.
  */
 export function contextOf(
-  replaced: readonly Replaced[],
-  hasSeen: (author: NodeId, from: number, to: number) => boolean = () => false,
-  rangesMax = RECORD_LIMITS.contextMax,
+  replacedRecords: readonly Replaced[],
+  hasSeenAll: (author: NodeId, from: number, to: number) => boolean = () => false,
+  maxRanges = RECORD_LIMITS.contextMax,
 ): readonly DotRange[] {
+  const sortedRanges = replacedRecords.flatMap(listReplacedRanges).sort(compareByAuthorAndStart);
+
   const union: DotRange[] = [];
-  for (const range of replaced.flatMap(rangesOf).sort(byAuthorAndStart)) {
+  for (const range of sortedRanges) {
     const { author, after = 0 } = range;
-    const last = union.at(-1);
+    const previous = union.at(-1);
+    const hasSameAuthor = previous?.author === author;
     // mutation point: join-ranges
-    const joins =
-      last?.author === author && (after <= last.sequence || hasSeen(author, last.sequence, after));
-    if (joins) union[union.length - 1] = { ...last, sequence: Math.max(last.sequence, range.sequence) };
-    else union.push(range);
+    const canJoin =
+      hasSameAuthor && (after <= previous.sequence || hasSeenAll(author, previous.sequence, after));
+    if (canJoin) {
+      union[union.length - 1] = { ...previous, sequence: Math.max(previous.sequence, range.sequence) };
+    } else {
+      union.push(range);
+    }
   }
+
   // mutation point: shorten-context
-  if (union.length > rangesMax)
-    return [{ author: ANYBODY, sequence: Math.max(1, ...replaced.map(({ stamp }) => stamp.wallMs)) }];
+  if (union.length > maxRanges) return createWildcardContext(replacedRecords);
   return union;
 }
 
-function rangesOf({ context, dot: { author, sequence }, stamp }: Replaced): readonly DotRange[] {
-  // A record cannot replace a newer one, whatever it claims.
-  const capped = context.map((range) =>
-    range.author === ANYBODY
-      ? { author: ANYBODY, sequence: Math.min(range.sequence, Math.max(1, stamp.wallMs)) }
-      : range,
-  );
-  return [...capped, dotRange({ author, sequence }, sequence - 1)];
+/** Creates a context that replaces every record of the key that is not newer than the newest of these records. */
+function createWildcardContext(replacedRecords: readonly Replaced[]): readonly DotRange[] {
+  const timesMs = replacedRecords.map((record) => record.stamp.wallMs);
+  // The range may not be empty, so it ends at 1 or later.
+  return [{ author: ANYBODY, sequence: Math.max(1, ...timesMs) }];
 }
 
-function byAuthorAndStart(a: DotRange, b: DotRange): number {
+/** Lists the ranges that a write takes over from one record that it replaces: the record's context, and its dot. */
+function listReplacedRanges(record: Replaced): readonly DotRange[] {
+  // A record cannot replace a newer record, so a wildcard range is cut off at the record's own time.
+  const maxWildcardMs = Math.max(1, record.stamp.wallMs);
+  const cappedContext = record.context.map((range) => {
+    if (range.author !== ANYBODY) return range;
+    return { author: ANYBODY, sequence: Math.min(range.sequence, maxWildcardMs) };
+  });
+
+  const ownDotRange = dotRange(record.dot, record.dot.sequence - 1);
+  return [...cappedContext, ownDotRange];
+}
+
+function compareByAuthorAndStart(a: DotRange, b: DotRange): number {
   if (a.author === b.author) return (a.after ?? 0) - (b.after ?? 0);
   return a.author < b.author ? -1 : 1;
 }
 
-/** Joins the oldest ranges of this author, with the gaps between them, so that at most `max` ≥ 1 are left. */
-export function compact(context: readonly DotRange[], author: NodeId, max: number): readonly DotRange[] {
-  const first = context.findIndex((range) => range.author === author);
-  const last = context.findLastIndex((range) => range.author === author) + 1 - max;
-  const end = last > first ? context[last] : undefined;
-  if (end === undefined) return context;
-  return context.toSpliced(first, last - first + 1, dotRange(end, context[first]?.after ?? 0));
-}
-
-/** Whether one range of the context holds the author's sequences above `after`, up to `sequence`. */
-export function includes(
+/**
+ * Joins the oldest ranges of one author into a single range, which then includes the gaps between them.
+ *
+ * @param maxRanges The number of ranges that the author may have afterwards. It must be at least 1.
+ */
+export function compact(
   context: readonly DotRange[],
-  { author, sequence }: DotRange,
-  after: number,
-): boolean {
-  const isReached = (range?: DotRange): boolean =>
-    range === undefined || range.author > author || (range.author === author && range.sequence >= sequence);
-  const range = context[firstIndex(0, context.length, (at) => isReached(context[at]))];
-  return range?.author === author && (range.after ?? 0) <= after;
+  author: NodeId,
+  maxRanges: number,
+): readonly DotRange[] {
+  const firstAuthorIndex = context.findIndex((range) => range.author === author);
+  const lastAuthorIndex = context.findLastIndex((range) => range.author === author);
+  const lastJoinedIndex = lastAuthorIndex + 1 - maxRanges;
+  if (lastJoinedIndex <= firstAuthorIndex) return context;
+
+  const lastJoinedRange = context[lastJoinedIndex];
+  if (lastJoinedRange === undefined) return context;
+
+  const joinedRange = dotRange(lastJoinedRange, context[firstAuthorIndex]?.after ?? 0);
+  const joinedCount = lastJoinedIndex - firstAuthorIndex + 1;
+  return context.toSpliced(firstAuthorIndex, joinedCount, joinedRange);
 }
 
-/** Up to when it replaces everything, ms since the epoch; -1: it does not. `ANYBODY` sorts before all authors. */
-export function replacedUntil([first]: readonly DotRange[]): number {
-  return first?.author === ANYBODY ? first.sequence : -1;
+/**
+ * Returns whether a single range of the context contains all sequence numbers of `lastDot.author` that are greater
+ * than `after` and at most `lastDot.sequence`.
+ */
+export function includes(context: readonly DotRange[], lastDot: DotRange, after: number): boolean {
+  const { author, sequence } = lastDot;
+  const endsAtOrAfterLastDot = (index: number): boolean => {
+    const range = context[index];
+    if (range === undefined || range.author > author) return true;
+    return range.author === author && range.sequence >= sequence;
+  };
+
+  const candidateIndex = firstIndex(0, context.length, endsAtOrAfterLastDot);
+  const candidate = context[candidateIndex];
+  return candidate?.author === author && (candidate.after ?? 0) <= after;
+}
+
+/**
+ * Returns the time up to which the context replaces the records of all authors, in ms since the epoch. Returns -1 if
+ * the context has no `ALL_AUTHORS` range.
+ */
+export function replacedUntil(context: readonly DotRange[]): number {
+  // The wildcard sorts before all real authors, so only the first range needs to be checked.
+  const [firstRange] = context;
+  return firstRange?.author === ANYBODY ? firstRange.sequence : -1;
 }

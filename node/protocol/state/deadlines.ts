@@ -1,86 +1,111 @@
 /**
- * The live records that expire, earliest first. A binary heap that knows where each record is, so a record that is
- * replaced leaves it at once: a key that is renewed all the time has one entry.
+ * Orders the records that have an expiry time, so that upkeep/expiries.ts can delete them when they are due. The heap
+ * tracks the position of each record, so a record that is overwritten can be removed at once. A key that is renewed
+ * again and again therefore has only one entry.
  */
 import { always } from '../assertions.ts';
 import type { RecordId } from '../ids.ts';
 
-/** It has no key: that could take 1 KiB, and the quota counts a fixed size (`DEADLINE_BYTES`). */
+/**
+ * The expiry time of one record. The record's key is not included, because a key could take 1 KiB, and the memory quota
+ * charges a fixed size for each deadline (`DEADLINE_BYTES`).
+ */
 export interface Deadline {
   readonly id: RecordId;
-  /** ms since the epoch */
+  /** The expiry time in ms since the epoch. */
   readonly atMs: number;
 }
 
-/** A min-heap of expiry times, with removal by record id. */
+/** A binary min-heap of expiry times that supports removal by record id. */
 export class Deadlines {
   readonly #heap: Deadline[] = [];
-  readonly #places = new Map<RecordId, number>();
+  readonly #indexById = new Map<RecordId, number>();
 
   get count(): number {
     return this.#heap.length;
   }
 
   has(id: RecordId): boolean {
-    return this.#places.has(id);
+    return this.#indexById.has(id);
   }
 
+  /** Adds a deadline, unless the heap already has one for that record. */
   add(deadline: Deadline): void {
-    if (!this.#places.has(deadline.id)) this.#sift(deadline, this.#heap.length);
+    if (!this.#indexById.has(deadline.id)) this.#sift(deadline, this.#heap.length);
   }
 
-  /** Does nothing for a record that is not here. */
+  /** Removes the record's deadline, if the heap has one. */
   remove(id: RecordId): void {
-    const place = this.#places.get(id);
-    if (place === undefined) return;
-    this.#places.delete(id);
-    const last = this.#heap.pop();
-    if (last !== undefined && last.id !== id) this.#sift(last, place);
+    const index = this.#indexById.get(id);
+    if (index === undefined) return;
+    this.#indexById.delete(id);
+
+    // The last entry of the heap fills the gap, unless it is the entry that is being removed.
+    const lastDeadline = this.#heap.pop();
+    if (lastDeadline !== undefined && lastDeadline.id !== id) this.#sift(lastDeadline, index);
   }
 
-  /** Removes and returns the earliest one, if it is not later than `untilMs`. */
+  /** Removes and returns the earliest deadline. Returns null if there is no deadline at or before `untilMs`. */
   popDue(untilMs: number): Deadline | null {
-    return this.#atMs(0) > untilMs ? null : this.#removeAt(0);
+    if (this.#getExpiryMs(0) > untilMs) return null;
+    return this.#removeAt(0);
   }
 
-  /** Like `popDue`, but any of those that are due, in O(log n) draws. @param rng from 0 to below 1 */
-  popAnyDue(untilMs: number, rng: () => number): Deadline | null {
-    if (this.#atMs(0) > untilMs) return null;
-    let place = this.#heap.length;
-    do place = Math.floor(rng() * place);
-    while (this.#atMs(place) > untilMs);
-    return this.#removeAt(place);
+  /**
+   * Removes and returns a random deadline at or before `untilMs`, or returns null if there is none.
+   *
+   * @param random Returns a number that is at least 0 and less than 1. It is called O(log n) times on average.
+   */
+  popAnyDue(untilMs: number, random: () => number): Deadline | null {
+    if (this.#getExpiryMs(0) > untilMs) return null;
+
+    // Each attempt picks an index below the previous one. The loop ends at the latest at index 0, which is due.
+    let index = this.#heap.length;
+    do {
+      index = Math.floor(random() * index);
+    } while (this.#getExpiryMs(index) > untilMs);
+    return this.#removeAt(index);
   }
 
-  #removeAt(place: number): Deadline | null {
-    const deadline = this.#heap[place] ?? null;
+  #removeAt(index: number): Deadline | null {
+    const deadline = this.#heap[index] ?? null;
     if (deadline !== null) this.remove(deadline.id);
-    always(this.#heap.length === this.#places.size, 'the heap of deadlines has each record once');
+    always(this.#heap.length === this.#indexById.size, 'the heap of deadlines has each record once');
     return deadline;
   }
 
-  /** Fills the free place, and moves the deadline up or down to where it belongs. */
-  #sift(deadline: Deadline, free: number): void {
-    let place = free;
+  /** Puts the deadline into the heap. It starts at the free index, and moves up or down until the heap is in order. */
+  #sift(deadline: Deadline, freeIndex: number): void {
+    let index = freeIndex;
     for (;;) {
-      const parent = (place - 1) >> 1;
-      const left = 2 * place + 1;
-      const child = this.#atMs(left + 1) < this.#atMs(left) ? left + 1 : left;
-      const rises = place > 0 && this.#atMs(parent) > deadline.atMs;
-      const next = rises ? parent : child;
-      const other = this.#heap[next];
-      if (other === undefined || (!rises && other.atMs >= deadline.atMs)) return this.#set(place, deadline);
-      this.#set(place, other);
-      place = next;
+      const parentIndex = (index - 1) >> 1;
+      const mustMoveUp = index > 0 && this.#getExpiryMs(parentIndex) > deadline.atMs;
+      const nextIndex = mustMoveUp ? parentIndex : this.#getEarlierChildIndex(index);
+
+      const nextDeadline = this.#heap[nextIndex];
+      if (nextDeadline === undefined) break;
+      if (!mustMoveUp && nextDeadline.atMs >= deadline.atMs) break;
+
+      this.#setAt(index, nextDeadline);
+      index = nextIndex;
     }
+    this.#setAt(index, deadline);
   }
 
-  #atMs(place: number): number {
-    return this.#heap[place]?.atMs ?? Infinity;
+  /** Returns the index of the child that expires first. For a leaf, the index is beyond the end of the heap. */
+  #getEarlierChildIndex(parentIndex: number): number {
+    const leftIndex = 2 * parentIndex + 1;
+    const rightIndex = leftIndex + 1;
+    return this.#getExpiryMs(rightIndex) < this.#getExpiryMs(leftIndex) ? rightIndex : leftIndex;
   }
 
-  #set(place: number, deadline: Deadline): void {
-    this.#heap[place] = deadline;
-    this.#places.set(deadline.id, place);
+  /** Returns Infinity for an index beyond the end of the heap. */
+  #getExpiryMs(index: number): number {
+    return this.#heap[index]?.atMs ?? Infinity;
+  }
+
+  #setAt(index: number, deadline: Deadline): void {
+    this.#heap[index] = deadline;
+    this.#indexById.set(deadline.id, index);
   }
 }

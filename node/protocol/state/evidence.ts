@@ -1,7 +1,14 @@
 /**
- * Decides whether there is proof that a record was replaced. Only a signed record is proof: a live one, or a collected
- * tombstone that is still kept (collected-tombstones.ts). A member's claim is never enough to refuse or drop a value
- * (ADR 36).
+ * Decides, for the replica (replica.ts) and for the synchronisation with other members, whether there is proof that a
+ * record was replaced. A member's unsigned claim is never a reason to refuse or drop a value (ADR 36). Only two kinds
+ * of signed record count as proof:
+ *
+ * - A live record, which is a record that nothing has replaced yet.
+ * - A collected tombstone, which is the record of a delete that was garbage-collected from the replicated state but is
+ *   still kept (collected-tombstones.ts).
+ *
+ * A record is identified by its dot (its author and sequence number), and its context lists the dots that it claims to
+ * replace. A tombstone *hides* a live value if the key would have that value without the tombstone.
  */
 import type { RecordId } from '../ids.ts';
 import { KNOWN_CONTEXT_MAX } from './options.ts';
@@ -10,114 +17,160 @@ import { hidesValue, isCovered, knows } from './merge.ts';
 import type { SignedRecord } from './record.ts';
 import type { VersionVector } from './version-vector.ts';
 
-/** Checks claims that a record was replaced, and revives collected tombstones that a member needs. */
+/** Checks whether records were replaced, and makes collected tombstones live again when a member needs them. */
 export class Evidence {
   readonly #live: LiveRecords;
-  readonly #vector: Pick<VersionVector, 'add' | 'has'>;
-  #revived: SignedRecord[] = [];
+  readonly #seenDots: Pick<VersionVector, 'add' | 'has'>;
+  readonly #revivedTombstones: SignedRecord[] = [];
 
-  /** @param vector every dot ever seen here */
-  constructor(live: LiveRecords, vector: Pick<VersionVector, 'add' | 'has'>) {
+  /** @param seenDots The dots of all records that this node has ever merged. */
+  constructor(live: LiveRecords, seenDots: Pick<VersionVector, 'add' | 'has'>) {
     this.#live = live;
-    this.#vector = vector;
+    this.#seenDots = seenDots;
   }
 
   /**
-   * Whether a record that is not live here was replaced, in the cases that `mergeKey` cannot see. If the proof is a
-   * collected tombstone, that tombstone becomes live again, because the record's sender needs it. So does a collected
-   * tombstone that is offered again and hides a live value: it was collected too early.
+   * Returns whether a received record, which is not live on this node, was replaced. This method handles the cases that
+   * `mergeKey` cannot detect from the key's live records alone.
    *
-   * @param isTwin another record with the same dot is live, so the version vector says nothing about this one
+   * The check can make a collected tombstone live again (see `drainRevived`), in two cases:
+   *
+   * - The tombstone replaces the record, so the record's sender needs the tombstone.
+   * - The record is that very tombstone, and it hides a live value, so it was collected too early.
+   *
+   * @param hasDuplicateDot Whether another live record has the same dot. If so, having seen the dot does not mean that
+   *   this node has seen this record.
    */
-  isReplaced(record: SignedRecord, isTwin: boolean): boolean {
+  isReplaced(record: SignedRecord, hasDuplicateDot: boolean): boolean {
     const { collected, records } = this.#live;
-    const wasHere = !isTwin && this.#vector.has(record.dot);
-    if (!wasHere && collected.count === 0) return false;
-    // Stamps are not compared for a record seen before: it may date from a time when clocks were wrong.
-    if (wasHere && isOutdated(record, records.beforeChange(record.key))) return true;
-    const tombstone = collected
-      .of(record.key)
-      .find((one) => one.id === record.id || isCovered(record, one) || (wasHere && knows(one, record)));
+    const wasSeenBefore = !hasDuplicateDot && this.#seenDots.has(record.dot);
+    if (!wasSeenBefore && collected.count === 0) return false;
+
+    // For a record that was seen before, a claim to replace it suffices even without a greater timestamp, because the
+    // record may date from a time when the clocks were wrong.
+    if (wasSeenBefore && isSuperseded(record, records.beforeChange(record.key))) return true;
+
+    const tombstone = this.#findCollectedProof(record, wasSeenBefore);
     if (tombstone === undefined) {
-      const isForgotten =
-        wasHere && collected.forgottenMs > 0 && record.stamp.wallMs <= collected.forgottenMs;
-      return isForgotten && !this.#hidesValue(record);
+      // The proof may have existed and been forgotten since.
+      return wasSeenBefore && this.#predatesForgottenTombstone(record) && !this.#hidesLiveValue(record);
     }
-    if (tombstone.id === record.id && !this.#hidesValue(record)) return true;
-    this.#restore(tombstone);
-    this.#revived.push(tombstone);
+
+    const isTombstoneItself = tombstone.id === record.id;
+    if (isTombstoneItself && !this.#hidesLiveValue(record)) return true;
+
+    this.#restoreTombstone(tombstone);
+    this.#revivedTombstones.push(tombstone);
     return true;
   }
 
-  /** Makes this record live again if it is a collected tombstone that nothing replaces. @returns whether it did */
+  /** Finds a collected tombstone that replaces the record, or that is the record itself. */
+  #findCollectedProof(record: SignedRecord, wasSeenBefore: boolean): SignedRecord | undefined {
+    return this.#live.collected.of(record.key).find((tombstone) => {
+      if (tombstone.id === record.id || isCovered(record, tombstone)) return true;
+      return wasSeenBefore && knows(tombstone, record);
+    });
+  }
+
+  /** Returns whether this node has forgotten a collected tombstone that is at least as new as the record. */
+  #predatesForgottenTombstone(record: SignedRecord): boolean {
+    const { forgottenMs } = this.#live.collected;
+    return forgottenMs > 0 && record.stamp.wallMs <= forgottenMs;
+  }
+
+  /**
+   * Makes the record live again if it is a collected tombstone that no live record replaces.
+   *
+   * @returns Whether the record was made live.
+   */
   revive({ id, key }: SignedRecord): boolean {
-    const tombstone = this.#live.collected.of(key).find((one) => one.id === id);
-    if (tombstone === undefined || this.#isCovered(tombstone)) return false;
-    this.#restore(tombstone);
+    const tombstone = this.#live.collected.of(key).find((candidate) => candidate.id === id);
+    if (tombstone === undefined || this.#isCoveredByLiveRecord(tombstone)) return false;
+
+    this.#restoreTombstone(tombstone);
     return true;
   }
 
   /**
-   * A tombstone that a live record replaces still deletes what it names. A liar's record may name the tombstone and not
-   * the deleted value, which the members that have collected the tombstone refuse.
+   * Handles a received record that does not become live because it was already replaced ("covered"), and returns that
+   * outcome.
+   *
+   * A tombstone that a live record replaces must still delete the values that it names. A malicious member could sign a
+   * record that names the tombstone but not the deleted value. The value would then stay on this node, although the
+   * members that have collected the tombstone refuse it.
    */
   applyCovered(record: SignedRecord): 'covered' {
-    return record.value === null && this.#isCovered(record) ? this.#live.passOver(record) : 'covered';
+    const isTombstone = record.value === null;
+    if (isTombstone && this.#isCoveredByLiveRecord(record)) return this.#live.passOver(record);
+    return 'covered';
   }
 
-  /** Tombstones that `isReplaced` has revived since the last call. */
+  /** Returns the tombstones that `checkIfReplaced` has made live again since the last call. */
   drainRevived(): readonly SignedRecord[] {
-    return this.#revived.length === 0 ? this.#revived : this.#revived.splice(0);
+    // Returning the empty list itself avoids an allocation in the usual case.
+    if (this.#revivedTombstones.length === 0) return this.#revivedTombstones;
+    return this.#revivedTombstones.splice(0);
   }
 
   /**
-   * Handles a member's claim that it has replaced this live record. A tombstone is collected, which is safe because it
-   * is still kept. A value, or a tombstone that hides one, is dropped only if a live record says that it replaces it.
+   * Handles a member's claim that this live record was replaced.
    *
-   * @returns whether the record is no longer live
+   * A tombstone that hides no value is collected without proof. That is safe, because a collected tombstone is still
+   * kept. Any other record is dropped only if a live record supersedes it.
+   *
+   * @returns Whether the record is no longer live.
    */
   concede(id: RecordId): boolean {
     const { records } = this.#live;
     const record = records.record(id);
     if (record === null) return true;
-    const isCollectable = record.value === null && !this.#hidesValue(record);
-    const isShown = isCollectable || isOutdated(record, records.beforeChange(record.key));
+
+    const isCollectable = record.value === null && !this.#hidesLiveValue(record);
+    const canDrop = isCollectable || isSuperseded(record, records.beforeChange(record.key));
     // mutation point: drop-replaced
-    if (isShown) this.#live.pruneReplaced(record);
-    return isShown;
+    if (canDrop) this.#live.pruneReplaced(record);
+    return canDrop;
   }
 
-  /** What a write replaces: the live records, and the collected tombstones except those with an overlong context. */
-  withKnown(key: string, live: readonly SignedRecord[]): readonly SignedRecord[] {
-    const collected = this.#live.collected.of(key);
-    if (collected.length === 0) return live;
-    return [...live, ...collected.filter(({ context }) => context.length <= KNOWN_CONTEXT_MAX)];
+  /**
+   * Lists the records that a local write of the key replaces. These are the key's live records, and its collected
+   * tombstones except for those whose context is too long to be copied into the new record.
+   */
+  withKnown(key: string, liveRecords: readonly SignedRecord[]): readonly SignedRecord[] {
+    const tombstones = this.#live.collected.of(key);
+    if (tombstones.length === 0) return liveRecords;
+
+    const tombstonesToReplace = tombstones.filter(({ context }) => context.length <= KNOWN_CONTEXT_MAX);
+    return [...liveRecords, ...tombstonesToReplace];
   }
 
-  #isCovered(record: SignedRecord): boolean {
-    return this.#live.records.beforeChange(record.key).some((by) => isCovered(record, by));
+  #isCoveredByLiveRecord(record: SignedRecord): boolean {
+    const liveRecords = this.#live.records.beforeChange(record.key);
+    return liveRecords.some((liveRecord) => isCovered(record, liveRecord));
   }
 
-  #restore(tombstone: SignedRecord): void {
+  #restoreTombstone(tombstone: SignedRecord): void {
     this.#live.restore(tombstone);
-    // The vector may have forgotten its dot meanwhile (holes.ts).
-    this.#vector.add(tombstone.dot);
+    // The tombstone's dot may have been forgotten while the tombstone was not live (dead-ranges.ts).
+    this.#seenDots.add(tombstone.dot);
   }
 
-  #hidesValue(record: SignedRecord): boolean {
+  #hidesLiveValue(record: SignedRecord): boolean {
     return record.value === null && hidesValue(record, this.#live.records.beforeChange(record.key));
   }
 }
 
 /**
- * Whether another live record replaces this one, whatever the stamps. Without a greater stamp, it must also know each
- * live record that this one knows, as a closed context does. Otherwise a liar's records could refuse each other in a
- * circle, and members that hold different ones would never agree.
+ * Returns whether one of the live records replaces this record, even if it lacks a greater timestamp.
+ *
+ * A successor without a greater timestamp must also claim to replace every live record that this record claims to
+ * replace, as an honest author's record always does. Otherwise a malicious member could sign records that exclude each
+ * other in a cycle, and members that hold different ones of these records would never agree.
  */
-function isOutdated(record: SignedRecord, live: readonly SignedRecord[]): boolean {
-  return live.some(
-    (by) =>
-      isCovered(record, by) ||
-      (knows(by, record) && live.every((one) => !knows(record, one) || knows(by, one))),
-  );
+function isSuperseded(record: SignedRecord, liveRecords: readonly SignedRecord[]): boolean {
+  return liveRecords.some((successor) => {
+    if (isCovered(record, successor)) return true;
+    if (!knows(successor, record)) return false;
+    return liveRecords.every((other) => !knows(record, other) || knows(successor, other));
+  });
 }

@@ -1,15 +1,22 @@
-/** The tombstone of an expired record (ADR 59). The counter of its stamp is 65535, which no clock gives out. */
+/**
+ * Defines how the tombstone (the record of a delete) of an expired value differs from the tombstone of a client's
+ * delete (ADR 59). The counter in its timestamp is 65535, a value that the clock never produces (clock.ts).
+ */
 import { COUNTER_MAX, type Stamp } from './clock.ts';
 import type { LatticeRecord } from './record.ts';
 
 const EXPIRY_COUNTER = COUNTER_MAX + 1;
 
-/** The stamp of the tombstone that ends a record with this stamp. It does not depend on who writes it, or when. */
+/**
+ * Returns the timestamp for the tombstone that expires a record with the given timestamp. The result is later than the
+ * given timestamp, and does not depend on which node writes the tombstone, or when.
+ */
 export function expiryStampAfter({ wallMs, counter }: Stamp): Stamp {
-  return { wallMs: counter === EXPIRY_COUNTER ? wallMs + 1 : wallMs, counter: EXPIRY_COUNTER };
+  const hasHighestCounter = counter === EXPIRY_COUNTER;
+  return { wallMs: hasHighestCounter ? wallMs + 1 : wallMs, counter: EXPIRY_COUNTER };
 }
 
-/** Whether this is the tombstone of a record that expired. It loses against all other records of its key. */
-export function isExpiry({ value, stamp }: Pick<LatticeRecord, 'value' | 'stamp'>): boolean {
-  return stamp.counter === EXPIRY_COUNTER && value === null;
+/** Returns whether the record is the tombstone of an expired value. In a conflict, it loses to any other record. */
+export function isExpiry(record: Pick<LatticeRecord, 'value' | 'stamp'>): boolean {
+  return record.stamp.counter === EXPIRY_COUNTER && record.value === null;
 }

@@ -1,35 +1,51 @@
 /**
- * A record as it was before a change, for readers of what is durable. One small request can replace thousands of large
- * values, so a large record is remembered without its body. The store has that body until the change is durable.
+ * Defines stubs, which stand in for large records without holding their body (the encoded fields, including the value)
+ * in memory.
  *
- * Such a record is a stub. Stubs also serve all code that needs no values, because reading a body may take the disk.
+ * Until a change is on disk, readers must still see the records as they were before the change. One small request can
+ * replace thousands of large values, so these former records are remembered as stubs. The store on disk still has their
+ * bodies until the change is durable.
+ *
+ * Code that does not need values also uses stubs of current records, because reading a large body may require disk
+ * access.
  */
 import type { Bodies } from './memory/bodies.ts';
 import { withBody } from './memory/packed-record.ts';
 import { bodyBytesOf, type SignedRecord } from './record.ts';
 
-/** A record that may lack its large body. `body` reads it from the store, and returns null if it is lost. */
+/** A record that may be a stub. */
 export interface FormerRecord extends SignedRecord {
-  /** Present if the body was left out. The record then looks like a lost one, see `isWhole`. */
+  /**
+   * Reads the body from the store, and returns null if the store no longer has it. Only a stub has this function. Until
+   * its body is restored, a stub looks like a record whose bytes were lost (see `isWhole`).
+   */
   readonly body?: () => Uint8Array | null;
-  /** Present in a stub of a live record: its length without the seal. */
+  /** The length of the body in bytes. Only the stub of a current record has this field. */
   readonly bodyBytes?: number;
 }
 
-/** How a large record is returned. Small ones are always whole. */
+/** Selects whether a large record is returned with its body or as a stub. Small records always have their body. */
 export type Form = 'whole' | 'stub';
 
-/** @param serial where the store keeps this live record */
+/** @param serial The number under which the store keeps the record. */
 export function withoutBody(record: SignedRecord, serial: number, bodies: Bodies): FormerRecord {
-  return { ...withBody(record, null), body: bodies.readerOf(serial, record.id) };
+  const recordWithoutBody = withBody(record, null);
+  return { ...recordWithoutBody, body: bodies.readerOf(serial, record.id) };
 }
 
-/** Reads the body if it was left out. The result is not whole if the store has just flushed the change. */
+/**
+ * Returns the complete record, and reads its body from the store if it is a stub. The result still lacks its body if
+ * the store has just flushed the change that removed the record.
+ */
 export function recalled(record: FormerRecord): SignedRecord {
-  return record.body === undefined ? record : withBody(record, record.body());
+  if (record.body === undefined) return record;
+  return withBody(record, record.body());
 }
 
-/** The length of a record without its seal, which is the same for its draft and its stub. */
+/**
+ * Returns the length of a record in bytes without its seal (the signature and proof that follow the body). The result
+ * is the same before the record is signed, after it is signed, and for its stub.
+ */
 export function unsealedBytes({ bytes, bodyBytes }: FormerRecord): number {
   return bodyBytes ?? bodyBytesOf(bytes);
 }

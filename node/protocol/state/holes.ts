@@ -1,32 +1,49 @@
 /**
- * Limits what a version vector remembers of records that were replaced. An author's sequence has holes, because a
- * record is often replaced before others get it. Each range between two holes takes 16 bytes. A member that leaves out
- * every other sequence could make any number of ranges.
+ * Limits the size of the replica's version vector (replica.ts), which stores the sequence numbers that this node has
+ * seen from each author as a list of ranges.
  *
- * A range without live records may be forgotten. The only cost is that a member is told again that its record was
- * replaced. A deleted value could come back only if its tombstone was forgotten too (`Evidence`).
+ * There are gaps between the ranges, because a record is often replaced before other nodes receive it. Each range takes
+ * 16 bytes, and a malicious member that skipped every other sequence number could create any number of ranges.
+ *
+ * A range is *dead* if all of its records have been replaced, and a dead range may be forgotten. The only cost is that
+ * a member may send one of those records again, and must then be notified again that the record was replaced. A deleted
+ * value could come back only if the record of its deletion was forgotten too (replacement-checker.ts).
  */
-import type { NodeId } from '../ids.ts';
 import { DEAD_RANGES_MAX, FORGOTTEN_SHARE } from './options.ts';
 import type { LiveDots } from './memory/live-dots.ts';
 import type { VersionVector } from './version-vector.ts';
 
-/** Removes the oldest ranges without a live record from `vector`, once there are more than `deadMax`. */
+/**
+ * Removes old dead ranges from the vector if it certainly has more than `maxDeadRanges` of them.
+ *
+ * @param liveRecords The records that have not been replaced: their number, and an index of their dots (their authors
+ *   and sequence numbers).
+ */
 export function forgetHoles(
   vector: VersionVector,
-  live: { readonly count: number; readonly dots: Pick<LiveDots, 'countOf' | 'first'> },
-  deadMax: number = DEAD_RANGES_MAX,
+  liveRecords: { readonly count: number; readonly dots: Pick<LiveDots, 'countOf' | 'first'> },
+  maxDeadRanges: number = DEAD_RANGES_MAX,
 ): void {
-  // Each live record accounts for at most one range.
-  if (vector.size - live.count <= deadMax) return;
-  const { dots } = live;
-  let left = vector.size - live.count - Math.floor(deadMax * (1 - FORGOTTEN_SHARE));
-  const surplusOf = (author: NodeId): number => vector.rangesOf(author) - dots.countOf(author);
-  const authors = vector.authors().map((author) => ({ author, surplus: surplusOf(author) }));
-  // Authors with the most dead ranges lose the most.
-  for (const { author, surplus } of authors.toSorted((a, b) => b.surplus - a.surplus)) {
-    if (left <= 0 || surplus <= 0) return;
-    const isDead = (from: number, to: number): boolean => dots.first(author, from, to) < 0;
-    left -= vector.forgetOldest(author, Math.min(left, Math.ceil(surplus / 2)), isDead);
+  // Each live record keeps at most one range alive, so this difference is a lower bound for the number of dead ranges.
+  const deadRangeCount = vector.size - liveRecords.count;
+  if (deadRangeCount <= maxDeadRanges) return;
+
+  const liveDots = liveRecords.dots;
+  const authors = vector.authors().map((author) => ({
+    author,
+    deadCount: vector.rangesOf(author) - liveDots.countOf(author),
+  }));
+  const authorsByMostDead = authors.toSorted((a, b) => b.deadCount - a.deadCount);
+
+  const targetDeadCount = Math.floor(maxDeadRanges * (1 - FORGOTTEN_SHARE));
+  let remainingToForget = deadRangeCount - targetDeadCount;
+  for (const { author, deadCount } of authorsByMostDead) {
+    if (remainingToForget <= 0 || deadCount <= 0) return;
+
+    // The search for the first live sequence number returns a negative number if the range contains none.
+    const isDead = (from: number, to: number): boolean => liveDots.first(author, from, to) < 0;
+    // One call takes at most half of an author's dead ranges.
+    const maxToForget = Math.min(remainingToForget, Math.ceil(deadCount / 2));
+    remainingToForget -= vector.forgetOldest(author, maxToForget, isDead);
   }
 }

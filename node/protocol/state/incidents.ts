@@ -1,6 +1,12 @@
 /**
- * Incidents that an operator should know about: a sequence that was signed twice, and keys with too many siblings.
- * Collected during a step.
+ * Detects two kinds of incident that an operator should know about, while the replica (replica.ts) merges records:
+ *
+ * - An equivocation, in which an author has signed two different records with the same dot (its author and sequence
+ *   number).
+ * - A crowded key, which had so many siblings (concurrent, conflicting records) that some were replaced although the
+ *   writer may never have seen them.
+ *
+ * This file also limits how many records the replica keeps for one dot, and for one of the cluster's reserved keys.
  */
 import { evidenceOf } from './log/contradiction.ts';
 import { ACCUSED_DOTS_MAX, INCIDENTS_MAX } from './options.ts';
@@ -10,84 +16,119 @@ import type { Dot, SignedRecord, VerifiedRecord } from './record.ts';
 import { isReserved } from './reserved.ts';
 
 export type Incident =
-  /** its author signed twice. Both are kept, so that replicas still converge */
+  /** The author has signed two records with one sequence number. Both are kept, so that replicas still converge. */
   | ({ readonly type: 'equivocation'; readonly author: Dot['author'] } & Overlap)
-  /** this many records of the key were replaced by one whose author may not have seen them */
+  /** A record has replaced `siblings` records of the key that its author may not have seen. */
   | { readonly type: 'crowded'; readonly key: string; readonly siblings: number };
 
-/** Finds equivocations among merged records, and holds the incidents until the step ends. */
+/** Collects the incidents of one step of the protocol core. */
 export class Incidents {
-  /** Evaluated in `drain`, because a local record gets its seal only at the end of its step. */
-  readonly #found: (() => Incident)[] = [];
-  readonly #commits = new RecentCommits();
-  /** dots that were reported, oldest first */
-  readonly #accused = new Set<string>();
+  /**
+   * The incidents are created only in `drain`, because their evidence includes signatures, and a local record is signed
+   * only at the end of its step.
+   */
+  readonly #incidentFactories: (() => Incident)[] = [];
+  readonly #recentCommits = new RecentCommits();
+  /** The dots for which an equivocation was already reported, oldest first. */
+  readonly #reportedDots = new Set<string>();
 
   get isEmpty(): boolean {
-    return this.#found.length === 0;
+    return this.#incidentFactories.length === 0;
   }
 
-  /** Notes that a dot has several records, once. @param ofDot live records with this dot */
-  look(record: SignedRecord, ofDot: readonly SignedRecord[]): void {
-    const one = ofDot.find(({ id }) => id !== record.id);
-    if (one === undefined) return;
-    this.#accuse(record.dot, () => [evidenceOf(one), evidenceOf(record)]);
+  /**
+   * Reports an equivocation if a different record has the same dot as this record.
+   *
+   * @param recordsWithSameDot The replica's current records that have this record's dot.
+   */
+  look(record: SignedRecord, recordsWithSameDot: readonly SignedRecord[]): void {
+    const otherRecord = recordsWithSameDot.find(({ id }) => id !== record.id);
+    if (otherRecord === undefined) return;
+    this.#reportEquivocation(record.dot, () => [evidenceOf(otherRecord), evidenceOf(record)]);
   }
 
-  /** Compares the commit of a record that came in a message with the recent ones of its author. */
-  lookAtCommit({ dot: { author }, signed }: VerifiedRecord): void {
-    const overlap = signed === undefined ? null : this.#commits.add(author, signed);
-    if (overlap !== null) this.#accuse({ author, sequence: overlap.sequence }, () => overlap.evidence);
+  /**
+   * Reports an equivocation if the record's commit (the group of records that were signed together) overlaps another
+   * recent commit of its author. Only records that arrived in a message are checked.
+   */
+  lookAtCommit(record: VerifiedRecord): void {
+    if (record.signed === undefined) return;
+
+    const { author } = record.dot;
+    const overlap = this.#recentCommits.add(author, record.signed);
+    if (overlap === null) return;
+    this.#reportEquivocation({ author, sequence: overlap.sequence }, () => overlap.evidence);
   }
 
-  /** @param removed what the record replaces */
-  lookAtRemoved(record: SignedRecord, removed: readonly SignedRecord[]): void {
-    const siblings = removed.filter((one) => isBlind(record, one)).length;
-    if (siblings > 0) this.add({ type: 'crowded', key: record.key, siblings });
+  /** Reports a crowded key if the record replaces records that its author may not have seen. */
+  lookAtRemoved(record: SignedRecord, replacedRecords: readonly SignedRecord[]): void {
+    const unseenCount = replacedRecords.filter((replacedRecord) => isBlind(record, replacedRecord)).length;
+    if (unseenCount > 0) this.add({ type: 'crowded', key: record.key, siblings: unseenCount });
   }
 
+  /** Adds an incident, unless this step has already reached the limit. */
   add(incident: Incident): void {
-    if (this.#found.length < INCIDENTS_MAX) this.#found.push(() => incident);
+    if (this.#incidentFactories.length < INCIDENTS_MAX) this.#incidentFactories.push(() => incident);
   }
 
+  /** Returns the incidents since the last call. */
   drain(): readonly Incident[] {
-    return this.#found.splice(0).map((make) => make());
+    const factories = this.#incidentFactories.splice(0);
+    return factories.map((createIncident) => createIncident());
   }
 
-  #accuse({ author, sequence }: Dot, evidence: () => Overlap['evidence']): void {
-    const dot = `${author} ${sequence}`;
-    if (this.#accused.has(dot) || this.#found.length >= INCIDENTS_MAX) return;
-    const [oldest = ''] = this.#accused;
-    if (this.#accused.size >= ACCUSED_DOTS_MAX) this.#accused.delete(oldest);
-    this.#accused.add(dot);
-    this.#found.push(() => ({ type: 'equivocation', author, sequence, evidence: evidence() }));
+  /** Adds an equivocation, unless one was recently reported for this dot. */
+  #reportEquivocation({ author, sequence }: Dot, createEvidence: () => Overlap['evidence']): void {
+    const dotKey = `${author} ${sequence}`;
+    if (this.#reportedDots.has(dotKey) || this.#incidentFactories.length >= INCIDENTS_MAX) return;
+
+    if (this.#reportedDots.size >= ACCUSED_DOTS_MAX) {
+      const [oldestDotKey = ''] = this.#reportedDots;
+      this.#reportedDots.delete(oldestDotKey);
+    }
+    this.#reportedDots.add(dotKey);
+    this.#incidentFactories.push(() => ({
+      type: 'equivocation',
+      author,
+      sequence,
+      evidence: createEvidence(),
+    }));
   }
 }
-
-/** Live records of one dot: an honest author has one, and one more for each copy of its state directory. */
-const SAME_DOT_MAX = 8;
 
 /**
- * The records that a node drops when this one comes, possibly including it. The choice does not depend on the order of
- * arrival, so all nodes keep the same ones:
+ * The most records that the replica keeps for one dot. An honest author signs one record for each dot, and at most one
+ * more for each copy that was made of its state directory.
+ */
+const MAX_RECORDS_PER_DOT = 8;
+
+const NO_RECORDS: readonly SignedRecord[] = [];
+
+/**
+ * Returns the records that exceed a limit once the new record is added, and that must therefore be dropped. They may
+ * include the new record. The choice does not depend on the order of arrival, so all nodes keep the same records:
  *
- *   - of one dot, those with the least ids;
- *   - of one reserved key, the greatest. Only its owner may write it, so no other node can resolve its conflict.
+ * - Among the records with one dot, those with the smallest ids are kept.
+ * - Among the records of one reserved key, those that rank highest in a conflict are kept. Only the owner of a reserved
+ *   key may write it, so no other node could resolve the conflict with a write.
  *
- * @param ofDot live records with the dot of this record
- * @param ofKey live records with its key
+ * @param recordsWithSameDot The replica's current records that have the new record's dot.
+ * @param recordsWithSameKey The replica's current records that have the new record's key.
  */
 export function surplusOf(
-  record: SignedRecord,
-  ofDot: readonly SignedRecord[],
-  ofKey: readonly SignedRecord[],
+  newRecord: SignedRecord,
+  recordsWithSameDot: readonly SignedRecord[],
+  recordsWithSameKey: readonly SignedRecord[],
 ): readonly SignedRecord[] {
-  const isKeyFull = ofKey.length >= SIBLINGS_MAX && isReserved(record.key);
-  if (ofDot.length < SAME_DOT_MAX && !isKeyFull) return NONE;
-  return [
-    ...[...ofDot, record].sort((a, b) => (a.id < b.id ? -1 : 1)).slice(SAME_DOT_MAX),
-    ...(isKeyFull ? mergeKey(ofKey, record).live.slice(SIBLINGS_MAX) : NONE),
-  ];
-}
+  const isDotFull = recordsWithSameDot.length >= MAX_RECORDS_PER_DOT;
+  const isReservedKeyFull = recordsWithSameKey.length >= SIBLINGS_MAX && isReserved(newRecord.key);
+  if (!isDotFull && !isReservedKeyFull) return NO_RECORDS;
 
-const NONE: readonly SignedRecord[] = [];
+  const recordsSortedById = [...recordsWithSameDot, newRecord].sort((a, b) => (a.id < b.id ? -1 : 1));
+  const surplusForDot = recordsSortedById.slice(MAX_RECORDS_PER_DOT);
+  if (!isReservedKeyFull) return surplusForDot;
+
+  const rankedRecords = mergeKey(recordsWithSameKey, newRecord).live;
+  const surplusForKey = rankedRecords.slice(SIBLINGS_MAX);
+  return [...surplusForDot, ...surplusForKey];
+}

@@ -1,14 +1,17 @@
 /**
- * A record as the store keeps it: with the path of its key and its id in front, so that startup need not rehash a
- * million records.
+ * Defines the stored form of a record, which is how the store keeps the record on disk:
  *
- *     path (32), id (32), canonical bytes
+ *     32 bytes    the path, which is the hash that places the record's key in the Merkle trie (merkle.ts)
+ *     32 bytes    the record's id
+ *     the rest    the record's canonical encoding (record.ts)
  *
- * A collected tombstone (collected-tombstones.ts) has 3 in place of the flags.
+ * The two hashes are stored so that a node does not have to compute them for a million records at startup. A collected
+ * tombstone (a delete that was garbage-collected, see collected-tombstones.ts) has the value 3 in the flags byte of its
+ * encoding.
  *
- * Nothing is checked when it is read: this node verified the record before storing it, and the store's checksum
- * protects the bytes. Startup reads fields in place and creates few objects, because V8 never releases the memory that
- * a million objects once took.
+ * A stored form is not validated when it is read. This node verified the record before storing it, and the store's
+ * checksum protects the bytes. At startup, the fields are read in place and few objects are created, because V8 never
+ * releases the memory that a million objects have once taken.
  */
 import { nodeIdOf, PUBLIC_KEY_BYTES, type NodeId, type RecordId } from '../ids.ts';
 import type { Stamp } from './clock.ts';
@@ -26,85 +29,108 @@ import {
 } from './record.ts';
 import { isReserved } from './reserved.ts';
 
-const BURIED = 3;
-const DOT_AT = 2;
-const DOT_BYTES = PUBLIC_KEY_BYTES + 8;
-const WALL_AT = DOT_AT + DOT_BYTES;
-const KEY_AT = WALL_AT + 6 + 2 + 2;
+/** The value of the flags byte that marks a collected tombstone. It occurs only in the store. */
+const COLLECTED_FLAG = 3;
 
+// These are the sizes and offsets of fields in the canonical encoding. The dot is the author and the sequence number.
+const SEQUENCE_BYTES = 8;
+const WALL_MS_BYTES = 6;
+const COUNTER_BYTES = 2;
+const KEY_LENGTH_BYTES = 2;
+const DOT_OFFSET = 2;
+const TIMESTAMP_OFFSET = DOT_OFFSET + PUBLIC_KEY_BYTES + SEQUENCE_BYTES;
+const KEY_LENGTH_OFFSET = TIMESTAMP_OFFSET + WALL_MS_BYTES + COUNTER_BYTES;
+const KEY_OFFSET = KEY_LENGTH_OFFSET + KEY_LENGTH_BYTES;
+
+/** The length of the path, and of the id. */
 export const DIGEST_BYTES = 32;
 export const PATH_AT = 0;
 export const ID_AT = PATH_AT + DIGEST_BYTES;
-/** Where the canonical bytes begin. */
+/** The offset at which the canonical encoding begins in a stored form. */
 export const RECORD_AT = ID_AT + DIGEST_BYTES;
 
-/** The bytes that the store keeps for a record: path, id, canonical bytes. */
+/** Returns the bytes that the store keeps for a record. A record that arrived in a message already has them. */
 export function keptForm(record: Pick<SignedRecord, 'key' | 'id' | 'bytes' | 'kept'>): Uint8Array {
   if (record.kept !== undefined) return record.kept;
+
   const { key, id, bytes } = record;
-  const kept = Buffer.allocUnsafe(RECORD_AT + bytes.length);
-  writePath(key, kept, PATH_AT);
-  kept.write(id, ID_AT, 'hex');
-  kept.set(bytes, RECORD_AT);
-  return kept;
+  const storedForm = Buffer.allocUnsafe(RECORD_AT + bytes.length);
+  writePath(key, storedForm, PATH_AT);
+  storedForm.write(id, ID_AT, 'hex');
+  storedForm.set(bytes, RECORD_AT);
+  return storedForm;
 }
 
-/** The canonical bytes in a stored form. */
-export function canonicalOf(kept: Uint8Array): Uint8Array {
-  return kept.subarray(RECORD_AT);
+/** Returns the canonical encoding inside a stored form, without copying it. */
+export function canonicalOf(storedForm: Uint8Array): Uint8Array {
+  return storedForm.subarray(RECORD_AT);
 }
 
-/** A collected tombstone as it is stored. */
+/** Returns a copy of the tombstone whose bytes mark it as collected, for writing to the store. */
 export function collectedForm(tombstone: SignedRecord): SignedRecord {
   const bytes = new Uint8Array(tombstone.bytes);
-  bytes[FLAGS_AT] = BURIED;
+  bytes[FLAGS_AT] = COLLECTED_FLAG;
+
   const { key, value, dot, context, stamp, id } = tombstone;
   return { key, value, dot, context, stamp, id, bytes };
 }
 
-/** Whether these canonical bytes are those of a collected tombstone. */
-export function isCollected(canonical: Uint8Array): boolean {
-  return canonical[FLAGS_AT] === BURIED;
+export function isCollected(canonicalBytes: Uint8Array): boolean {
+  return canonicalBytes[FLAGS_AT] === COLLECTED_FLAG;
 }
 
-/** Reads a stored form in place. The bytes may not change meanwhile. */
+/** Reads the fields of a stored form in place. The bytes must not change while the reader is in use. */
 export class KeptRecord {
   readonly bytes: Buffer;
   readonly dot: Dot;
+  /** The record's timestamp. */
   readonly stamp: Stamp;
 
-  constructor(kept: Uint8Array) {
-    const bytes = bufferOf(kept);
+  constructor(storedForm: Uint8Array) {
+    const bytes = bufferOf(storedForm);
     this.bytes = bytes;
-    this.dot = readDot(bytes, RECORD_AT + DOT_AT);
-    const wallAt = RECORD_AT + WALL_AT;
-    this.stamp = { wallMs: bytes.readUIntBE(wallAt, 6), counter: bytes.readUInt16BE(wallAt + 6) };
+    this.dot = readDot(bytes, RECORD_AT + DOT_OFFSET);
+
+    const timestampOffset = RECORD_AT + TIMESTAMP_OFFSET;
+    this.stamp = {
+      wallMs: bytes.readUIntBE(timestampOffset, WALL_MS_BYTES),
+      counter: bytes.readUInt16BE(timestampOffset + WALL_MS_BYTES),
+    };
   }
 
+  /** Whether the record is a tombstone that has not been collected. */
   get isTombstone(): boolean {
-    return this.bytes[RECORD_AT + FLAGS_AT] === TOMBSTONE;
+    return this.#flags === TOMBSTONE;
   }
 
-  /** The tombstone, if it was collected; null for a live record. */
+  /** The decoded record if it is a collected tombstone, and otherwise null. */
   get collectedForm(): SignedRecord | null {
-    if (this.bytes[RECORD_AT + FLAGS_AT] !== BURIED) return null;
-    const bytes = new Uint8Array(this.bytes.subarray(RECORD_AT));
-    bytes[FLAGS_AT] = TOMBSTONE;
-    return decodeRecord(bytes);
+    if (this.#flags !== COLLECTED_FLAG) return null;
+
+    // The original flags are restored in a copy, because the record's id and signature depend on them.
+    const canonicalBytes = new Uint8Array(this.bytes.subarray(RECORD_AT));
+    canonicalBytes[FLAGS_AT] = TOMBSTONE;
+    return decodeRecord(canonicalBytes);
   }
 
+  /** The expiry time in ms since the epoch, or undefined if the record does not expire. */
   get expiresAt(): number | undefined {
-    if (this.bytes[RECORD_AT + FLAGS_AT] !== EXPIRES) return undefined;
-    return this.bytes.readUIntBE(RECORD_AT + bodyBytesOf(this.bytes, RECORD_AT) - EXPIRY_BYTES, EXPIRY_BYTES);
+    if (this.#flags !== EXPIRES) return undefined;
+
+    // The expiry time is the last field of the record's body.
+    const bodyEndOffset = RECORD_AT + bodyBytesOf(this.bytes, RECORD_AT);
+    return this.bytes.readUIntBE(bodyEndOffset - EXPIRY_BYTES, EXPIRY_BYTES);
   }
 
   get key(): string {
-    return keyIn(this.bytes.subarray(RECORD_AT));
+    return readKey(this.bytes.subarray(RECORD_AT));
   }
 
-  /** The key if it is reserved; null for ordinary keys, which startup need not read. */
+  /** The key if it is reserved for the cluster (reserved.ts), and otherwise null. */
   get reservedKey(): string | null {
-    if (this.bytes[RECORD_AT + KEY_AT] !== 0) return null;
+    // Every reserved key begins with a zero byte, so almost no other key has to be decoded at startup.
+    if (this.bytes[RECORD_AT + KEY_OFFSET] !== 0) return null;
+
     const { key } = this;
     return isReserved(key) ? key : null;
   }
@@ -112,25 +138,33 @@ export class KeptRecord {
   get id(): RecordId {
     return this.bytes.toString('hex', ID_AT, RECORD_AT) as RecordId;
   }
-}
 
-/** Most records have the same author as the previous record. */
-let last: { readonly key: Buffer; readonly id: NodeId } | null = null;
-
-function readDot(bytes: Buffer, at: number): Dot {
-  const end = at + PUBLIC_KEY_BYTES;
-  if (last === null || !areEqual(last.key, 0, bytes, at, PUBLIC_KEY_BYTES)) {
-    const key = Buffer.from(bytes.subarray(at, end));
-    last = { key, id: nodeIdOf(key) };
+  get #flags(): number | undefined {
+    return this.bytes[RECORD_AT + FLAGS_AT];
   }
-  return { author: last.id, sequence: bytes.readUInt32BE(end) * 2 ** 32 + bytes.readUInt32BE(end + 4) };
 }
 
-function keyIn(canonical: Buffer): string {
-  return canonical.toString('utf8', KEY_AT, KEY_AT + canonical.readUInt16BE(KEY_AT - 2));
+/** Caches the id of the last author that was read, because most records have the same author as the previous record. */
+let cachedAuthor: { readonly publicKey: Buffer; readonly id: NodeId } | null = null;
+
+function readDot(bytes: Buffer, offset: number): Dot {
+  const sequenceOffset = offset + PUBLIC_KEY_BYTES;
+  if (cachedAuthor === null || !areEqual(cachedAuthor.publicKey, 0, bytes, offset, PUBLIC_KEY_BYTES)) {
+    const publicKey = Buffer.from(bytes.subarray(offset, sequenceOffset));
+    cachedAuthor = { publicKey, id: nodeIdOf(publicKey) };
+  }
+
+  const highWord = bytes.readUInt32BE(sequenceOffset);
+  const lowWord = bytes.readUInt32BE(sequenceOffset + 4);
+  return { author: cachedAuthor.id, sequence: highWord * 2 ** 32 + lowWord };
 }
 
-/** The same memory, with the methods of a Buffer. */
+function readKey(canonicalBytes: Buffer): string {
+  const keyLength = canonicalBytes.readUInt16BE(KEY_LENGTH_OFFSET);
+  return canonicalBytes.toString('utf8', KEY_OFFSET, KEY_OFFSET + keyLength);
+}
+
+/** Returns a Buffer that shares its memory with the given bytes. */
 export function bufferOf(bytes: Uint8Array): Buffer {
   return Buffer.isBuffer(bytes) ? bytes : Buffer.from(bytes.buffer, bytes.byteOffset, bytes.length);
 }

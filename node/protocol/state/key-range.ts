@@ -1,60 +1,61 @@
 /**
- * Ranges of keys, by the order of their UTF-8 bytes. Bounds are bytes, because what follows a key or a prefix need not
- * be valid text.
+ * Defines ranges of keys, which are used to list keys. Keys are ordered by their UTF-8 bytes. The bounds of a range are
+ * bytes and not strings, because the bound that follows a key or a prefix is not always valid text.
  */
+
 export interface KeyRange {
-  /** the first key, whether or not it exists; null: no bound */
+  /** The inclusive lower bound, or null if there is none. */
   readonly from: Uint8Array | null;
-  /** the range ends before this key; null: no bound */
+  /** The exclusive upper bound, or null if there is none. */
   readonly to: Uint8Array | null;
 }
 
-/** How to go through a range. */
+/** Options for iterating over a range of keys. All of them default to false. */
 export interface Walk {
-  /** the last key first; default false */
+  /** Whether to begin with the last key. */
   readonly isReverse?: boolean;
-  /** the keys of the cluster itself instead of those of its clients; default false */
+  /** Whether to list the cluster's own keys (reserved.ts) instead of the clients' keys. */
   readonly areReserved?: boolean;
-  /** leaves out keys that have only tombstones, without unpacking them; default false */
+  /** Whether to skip keys that have only tombstones (records of deletes). Skipping them avoids decoding the records. */
   readonly skipsDeleted?: boolean;
 }
 
 export const ALL_KEYS: KeyRange = { from: null, to: null };
 
-/** Everything after this key. */
+/** Returns the range of all keys that sort after this key. */
 export function keysBehind(key: string): KeyRange {
+  // Appending a zero byte gives the smallest key that is greater.
   return { from: Buffer.from(`${key}\0`), to: null };
 }
 
-/** The range of all keys that begin with this text. */
+/** Returns the range of all keys that begin with the prefix. */
 export function keysWithPrefix(prefix: string): KeyRange {
   if (prefix === '') return ALL_KEYS;
+
   const from = Buffer.from(prefix);
+  // The upper bound is the prefix with its last byte incremented. That cannot overflow, because UTF-8 never uses 0xff.
   const to = Buffer.from(from);
-  // No byte of UTF-8 is 0xff.
   to[to.length - 1] = (to.at(-1) ?? 0) + 1;
   return { from, to };
 }
 
-/** The keys that are in both. */
-export function inBoth(one: KeyRange, other: KeyRange): KeyRange {
-  return { from: greater(one.from, other.from), to: lesser(one.to, other.to) };
+/** Returns the range of the keys that are in both ranges. */
+export function inBoth(a: KeyRange, b: KeyRange): KeyRange {
+  return { from: getTighterLowerBound(a.from, b.from), to: getTighterUpperBound(a.to, b.to) };
 }
 
-/** Whether the key lies in the range, by its UTF-8 bytes. */
 export function isWithin(key: string, { from, to }: KeyRange): boolean {
-  const bytes = Buffer.from(key);
-  return (
-    (from === null || Buffer.compare(bytes, from) >= 0) && (to === null || Buffer.compare(bytes, to) < 0)
-  );
+  const keyBytes = Buffer.from(key);
+  if (from !== null && Buffer.compare(keyBytes, from) < 0) return false;
+  return to === null || Buffer.compare(keyBytes, to) < 0;
 }
 
-function greater(a: Uint8Array | null, b: Uint8Array | null): Uint8Array | null {
+function getTighterLowerBound(a: Uint8Array | null, b: Uint8Array | null): Uint8Array | null {
   if (a === null || b === null) return a ?? b;
   return Buffer.compare(a, b) >= 0 ? a : b;
 }
 
-function lesser(a: Uint8Array | null, b: Uint8Array | null): Uint8Array | null {
+function getTighterUpperBound(a: Uint8Array | null, b: Uint8Array | null): Uint8Array | null {
   if (a === null || b === null) return a ?? b;
   return Buffer.compare(a, b) <= 0 ? a : b;
 }

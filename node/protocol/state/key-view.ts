@@ -1,4 +1,10 @@
-/** What readers and writers see of a key: its winner, the siblings that lost, and a version. */
+/**
+ * Derives what readers and writers see of a key from the key's live records, which are the records that nothing has
+ * replaced. Concurrent writes leave a key with several live records, which is a conflict. One of them is then the
+ * winner, and the others are its siblings. Any of them may be a tombstone, which is the record of a delete.
+ *
+ * All functions in this file expect the live records of one key in their rank order (merge.ts), with the winner first.
+ */
 import { hash } from 'node:crypto';
 import { isExpiry } from './expiry.ts';
 import { recalled } from './former-record.ts';
@@ -6,68 +12,90 @@ import { REPLACED_CHARS_MAX } from './options.ts';
 import type { SignedRecord } from './record.ts';
 import type { RecordSummary } from './write.ts';
 
-/** A key with its live records; the winner may be a tombstone. */
 export interface KeyView {
   readonly key: string;
+  /** The winner may be a tombstone. */
   readonly winner: SignedRecord;
-  /** concurrent records that lost, greatest first */
+  /** The concurrent records that lost to the winner, highest rank first. */
   readonly siblings: readonly SignedRecord[];
 }
 
 const NO_RECORDS: readonly SignedRecord[] = [];
 
-/** Null when nothing is known of the key. @param live of the key, greatest first */
-export function viewOf(key: string, live: readonly SignedRecord[]): KeyView | null {
-  const [winner] = live;
+/** Returns null if the key has no live records. */
+export function viewOf(key: string, liveRecords: readonly SignedRecord[]): KeyView | null {
+  const [winner] = liveRecords;
   if (winner === undefined) return null;
-  return { key, winner, siblings: live.length === 1 ? NO_RECORDS : live.slice(1) };
-}
 
-/** The records that are in conflict. The tombstone of an expiry is not a client's write, so it is left out. */
-export function contenders(live: readonly SignedRecord[]): readonly SignedRecord[] {
-  return live.some(isExpiry) ? live.filter((record) => !isExpiry(record)) : live;
+  const siblings = liveRecords.length === 1 ? NO_RECORDS : liveRecords.slice(1);
+  return { key, winner, siblings };
 }
 
 /**
- * The version of a key: the id of its one live record. In a conflict it is a hash over all of them, so that a reader's
- * version becomes stale when a sibling arrives. Null when the key has no value.
- *
- * @param live of one key, greatest first
+ * Returns the live records that stem from writes. The key is in conflict if there is more than one. The tombstone of an
+ * expired value is left out, because no client wrote it.
  */
-export function versionOf(live: readonly SignedRecord[]): string | null {
-  const [winner] = live;
-  if (winner === undefined || winner.value === null) return null;
-  const all = contenders(live);
-  if (all.length === 1) return winner.id;
-  const ids = all.map((record) => record.id).sort();
-  return hash('sha256', `aethel/version/v1\0${ids.join('')}`, 'hex');
+export function contenders(liveRecords: readonly SignedRecord[]): readonly SignedRecord[] {
+  if (!liveRecords.some(isExpiry)) return liveRecords;
+  return liveRecords.filter((record) => !isExpiry(record));
 }
 
-/** Whether the winner is a value and not a tombstone. */
-export function hasValue([winner]: readonly SignedRecord[]): boolean {
+/**
+ * Returns the version of a key, or null if the key has no value. The version is normally the id of the key's record. In
+ * a conflict, it is a hash of the ids of all conflicting records, so that the version changes when a sibling arrives.
+ */
+export function versionOf(liveRecords: readonly SignedRecord[]): string | null {
+  const [winner] = liveRecords;
+  if (winner === undefined || winner.value === null) return null;
+
+  const competingRecords = contenders(liveRecords);
+  if (competingRecords.length === 1) return winner.id;
+
+  const sortedIds = competingRecords.map((record) => record.id).sort();
+  return hash('sha256', `aethel/version/v1\0${sortedIds.join('')}`, 'hex');
+}
+
+/** Returns whether the key has a winner that is not a tombstone. */
+export function hasValue(liveRecords: readonly SignedRecord[]): boolean {
+  const [winner] = liveRecords;
   return winner !== undefined && winner.value !== null;
 }
 
-/** The summary of a record that a writer gets. */
-export function summaryOf({ id, dot, stamp, value }: SignedRecord): RecordSummary {
-  return { version: id, author: dot.author, timestamp: stamp.wallMs, value };
+/** Summarises a record for the response to a write. */
+export function summaryOf(record: SignedRecord): RecordSummary {
+  return {
+    version: record.id,
+    author: record.dot.author,
+    timestamp: record.stamp.wallMs,
+    value: record.value,
+  };
 }
 
 const NO_SUMMARIES: readonly RecordSummary[] = [];
 
-/** The replaced records that one write reports to its writer. Values beyond `REPLACED_CHARS_MAX` are left out. */
+/**
+ * Summarises the conflicting records that one write replaces, for the response to that write. Once the values of all of
+ * the write's keys together exceed `MAX_REPORTED_VALUE_CHARS`, further values are reported as empty strings.
+ */
 export class ConflictReport {
-  #chars = 0;
+  #totalValueChars = 0;
 
-  /** All siblings if the key was in conflict, otherwise none. */
-  of(live: readonly SignedRecord[]): readonly RecordSummary[] {
-    const all = contenders(live);
-    if (all.length <= 1) return NO_SUMMARIES;
-    return all.map((stub) => {
-      const record = this.#chars > REPLACED_CHARS_MAX ? stub : recalled(stub);
-      this.#chars += record.value?.length ?? 0;
-      const isShown = record.value === null || this.#chars <= REPLACED_CHARS_MAX;
-      return isShown ? summaryOf(record) : { ...summaryOf(record), value: '' };
-    });
+  /** Returns a summary of each conflicting record, or an empty list if the key is not in conflict. */
+  of(liveRecords: readonly SignedRecord[]): readonly RecordSummary[] {
+    const competingRecords = contenders(liveRecords);
+    if (competingRecords.length <= 1) return NO_SUMMARIES;
+    return competingRecords.map((record) => this.#summarizeWithinLimit(record));
+  }
+
+  /** @param recordOrStub A record, or a stub whose large value is still on disk (former-record.ts). */
+  #summarizeWithinLimit(recordOrStub: SignedRecord): RecordSummary {
+    // A value that cannot be reported anyway is not read from disk.
+    const wasLimitExceeded = this.#totalValueChars > REPLACED_CHARS_MAX;
+    const record = wasLimitExceeded ? recordOrStub : recalled(recordOrStub);
+    this.#totalValueChars += record.value?.length ?? 0;
+
+    const summary = summaryOf(record);
+    const canIncludeValue = record.value === null || this.#totalValueChars <= REPLACED_CHARS_MAX;
+    return canIncludeValue ? summary : { ...summary, value: '' };
   }
 }

@@ -1,7 +1,11 @@
 /**
- * The live records of a replica and everything that follows from them: the Merkle trie, the number of keys, the
- * tombstones, the deadlines, and what the store must be told. The replica decides which records are live; this class
- * keeps all indexes consistent.
+ * Holds the live records of the replica, which are the records that nothing has replaced, and keeps all indexes over
+ * them consistent. These are the Merkle trie, the number of keys, the tombstones (records of deletes), the expiry
+ * times, and the changes that are not yet on disk. The replica (replica.ts) decides which records are live.
+ *
+ * Each record has a serial number, under which the store on disk keeps it. A key that was written concurrently has
+ * several live records, which are called siblings. Old tombstones are *collected*: they stop being live, but are kept
+ * as proof of the delete (collected-tombstones.ts).
  */
 import { always, sometimes } from '../assertions.ts';
 import type { CooperativeTask } from '../cooperative-task.ts';
@@ -28,27 +32,29 @@ import { isReserved, ReservedKeys } from './reserved.ts';
 import { Tombstones, type CollectLimits } from './tombstones.ts';
 import type { StoredDraft, StoredRecord } from './write.ts';
 
-/** A record to load, as the store keeps it; the bytes are valid until the next record. */
+/** A record that was read from the store at startup. */
 export interface LoadedRecord {
   readonly serial: number;
-  /** see `keptForm` */
+  /** The record's stored form (stored-form.ts). The bytes are valid only until the next record is read. */
   readonly bytes: Uint8Array;
 }
 
 export interface LiveRecordsModules {
   readonly self: NodeId;
-  /** known only to this node; see `Fingerprinter` */
+  /** A secret of this node, which keeps others from causing collisions in the hash tables of the records. */
   readonly secret: Uint8Array;
+  /** Lets many replicas in one process, as in the simulator, share record objects. Null if nothing is shared. */
   readonly sharedRecords: FindShared | null;
+  /** Gives access to the bodies of large records, which are kept on disk and not in memory. */
   readonly bodies: Bodies;
-  /** Collected tombstones that are kept at most. Default: see `CollectedTombstones`. */
+  /** The maximum number of collected tombstones to keep. The default is `MAX_COLLECTED_TOMBSTONES`. */
   readonly collectedMax?: number;
 }
 
 const NO_RECORDS: readonly SignedRecord[] = [];
 
 /** The read-only part of `RecordStore`. */
-type Records = Pick<
+type RecordStoreView = Pick<
   RecordStore,
   | 'beforeChange'
   | 'bytes'
@@ -73,7 +79,6 @@ type Records = Pick<
   | 'tombstoneBytes'
 >;
 
-/** Adds and removes live records, and updates the trie and all other indexes with them. */
 export class LiveRecords {
   readonly #self: NodeId;
   readonly #bodies: Bodies;
@@ -84,20 +89,21 @@ export class LiveRecords {
   readonly #isLarge = ({ bytes }: SignedRecord): boolean => this.#bodies.belongsOnDisk(bytes, 0);
   readonly collected: CollectedTombstones;
   readonly reserved = new ReservedKeys();
-  /** of the records that this node wrote, and of all others */
+  /** The expiry times of the records that this node wrote, and of the records that other nodes wrote. */
   readonly deadlines = { own: new Deadlines(), others: new Deadlines() } as const;
-  #keyCount = 0;
+  /** The number of keys that have a value, including the cluster's reserved keys. */
+  #keysWithValueCount = 0;
   #lastSerial = 0;
 
-  constructor(modules: LiveRecordsModules) {
-    const { secret, sharedRecords, bodies, collectedMax } = modules;
-    this.#self = modules.self;
+  constructor(dependencies: LiveRecordsModules) {
+    const { self, secret, sharedRecords, bodies, collectedMax } = dependencies;
+    this.#self = self;
     this.#bodies = bodies;
     this.#store = new RecordStore(secret, sharedRecords, bodies);
     this.collected = new CollectedTombstones(secret, collectedMax);
   }
 
-  get records(): Records {
+  get records(): RecordStoreView {
     return this.#store;
   }
 
@@ -105,295 +111,410 @@ export class LiveRecords {
     return this.#trie;
   }
 
+  /** Computes the Merkle root that the state would have without these records. */
   rootWithout(records: readonly SignedRecord[]): Digest {
-    const rootWith = (isKept: (id: RecordId) => boolean): Digest => {
-      for (const { key } of records) {
-        const ids = this.#store.beforeChange(key).map(({ id }) => id);
-        this.#trie.set(this.#store.path(key), ids.filter(isKept));
-      }
-      return this.#trie.root();
-    };
-    const omitted = new Set(records.map(({ id }) => id));
-    const root = rootWith((id) => !omitted.has(id));
-    rootWith(() => true);
+    // The records are taken out of the trie temporarily, and are put back after the root has been read.
+    const omittedIds = new Set(records.map(({ id }) => id));
+    const root = this.#rewriteTrieEntries(records, (id) => !omittedIds.has(id));
+    this.#rewriteTrieEntries(records, () => true);
     return root;
+  }
+
+  /** Sets the trie entries for the keys of these records to the live ids that pass the filter. Returns the new root. */
+  #rewriteTrieEntries(records: readonly SignedRecord[], shouldInclude: (id: RecordId) => boolean): Digest {
+    for (const { key } of records) {
+      const liveIds = this.#store.beforeChange(key).map(({ id }) => id);
+      this.#trie.set(this.#store.path(key), liveIds.filter(shouldInclude));
+    }
+    return this.#trie.root();
   }
 
   get tombstoneCount(): number {
     return this.#tombstones.count;
   }
 
-  /** Keys that have a value and belong to clients. */
+  /** The number of keys that have a value, not including the cluster's reserved keys. */
   get keyCount(): number {
-    return this.#keyCount - this.reserved.size;
+    return this.#keysWithValueCount - this.reserved.size;
   }
 
-  /** Number under which the newest record is stored. */
+  /** The serial number of the newest record. */
   get lastSerial(): number {
     return this.#lastSerial;
   }
 
+  /** Whether `drainChanges` would return a record to write or to remove. */
   get hasChanged(): boolean {
     return !this.#changes.isEmpty;
   }
 
+  /** Returns the changes since the last call, which the caller must write to disk. */
   drainChanges(): RecordChanges {
-    const { count, keyCount } = this.#store;
-    always(this.#trie.size === keyCount, 'the Merkle trie has one entry for each key with live records');
-    always(keyCount <= count, 'every indexed key has a live record');
-    always(
-      this.keyCount >= 0 && this.#keyCount <= keyCount,
-      'only keys with live records count as having a value',
-    );
-    const values = count - this.#tombstones.count;
-    always(this.#keyCount <= values, 'the index of tombstones has only live tombstones');
-    always(
-      this.deadlines.own.count + this.deadlines.others.count <= values,
-      'only live values have a deadline',
-    );
+    this.#assertIndexesAgree();
     return this.#changes.drain();
   }
 
-  /** Adds a record that the store does not have yet. @param removed what it replaces */
-  add(record: SignedRecord, removed: readonly SignedRecord[]): void {
-    this.#add({ serial: this.#lastSerial + 1, record }, removed, null);
+  #assertIndexesAgree(): void {
+    const recordCount = this.#store.count;
+    const storedKeyCount = this.#store.keyCount;
+    always(
+      this.#trie.size === storedKeyCount,
+      'the Merkle trie has one entry for each key with live records',
+    );
+    always(storedKeyCount <= recordCount, 'every indexed key has a live record');
+    always(
+      this.keyCount >= 0 && this.#keysWithValueCount <= storedKeyCount,
+      'only keys with live records count as having a value',
+    );
+
+    const valueCount = recordCount - this.#tombstones.count;
+    const deadlineCount = this.deadlines.own.count + this.deadlines.others.count;
+    always(this.#keysWithValueCount <= valueCount, 'the index of tombstones has only live tombstones');
+    always(deadlineCount <= valueCount, 'only live values have a deadline');
   }
 
-  /** Whether this record is certainly the first of its key here. Always false unless it came in a message. */
+  /** Adds a record that is not yet live, and removes the records that it replaces. */
+  add(record: SignedRecord, replacedRecords: readonly SignedRecord[]): void {
+    this.#insertAndPersist({ serial: this.#lastSerial + 1, record }, replacedRecords, null);
+  }
+
+  /**
+   * Returns whether the record's key certainly has no live record yet. The check needs the hash of the key, which only
+   * records that arrived in a message carry. For other records the result is always false.
+   */
   isFirst(record: SignedRecord): record is ReceivedRecord {
     return record.kept !== undefined && this.#store.lacks(record.kept, PATH_AT);
   }
 
-  /** Like `add`, for a record that passed `isFirst`: nothing is looked up, nothing is hashed. */
+  /** Adds a record for which `isFirstOfKey` returned true. Unlike `add`, this needs no lookups and no hashing. */
   addFirst(record: ReceivedRecord): void {
     const { kept, key, value } = record;
     this.#lastSerial += 1;
     const serial = this.#lastSerial;
+
     this.#changes.recordBefore(key, NO_RECORDS);
-    this.#dropCollectedOf(record);
+    this.#dropCollectedTombstonesReplacedBy(record);
     this.#store.putFirst(serial, record);
+
     this.#trie.setIn(kept, PATH_AT);
     if (value === null) this.#tombstones.add(serial, record);
     else this.#trackDeadline(record);
-    this.#count(isReserved(key) ? key : null, false, value !== null);
+    const reservedKey = isReserved(key) ? key : null;
+    this.#updateKeyCounts(reservedKey, false, value !== null);
+
     this.#changes.put({ serial, record });
   }
 
-  /** Like `add`, for a local record whose seal comes at the end of the step. */
-  addDraft(record: DraftRecord, removed: readonly SignedRecord[]): void {
+  /** Works like `add` for a draft, which is a local record that is signed only at the end of the current step. */
+  addDraft(record: DraftRecord, replacedRecords: readonly SignedRecord[]): void {
     const draft: StoredDraft = { serial: this.#lastSerial + 1, record };
-    this.#add(draft, removed, draft);
+    this.#insertAndPersist(draft, replacedRecords, draft);
   }
 
-  /** Stores the bytes of a live record again if they were lost. */
+  /** Writes a live record to disk again if its body was lost there. The given record supplies the intact bytes. */
   heal(record: SignedRecord): void {
-    // Every known record that a member sends comes here, so the usual case must not cost a lookup.
-    const serial = this.#bodies.lostCount === 0 ? null : this.#store.serialOf(record.id);
-    if (serial !== null && this.#bodies.heal(serial, record))
-      this.#changes.put({ serial, record, isRepair: true });
+    // This method runs for every known record that a member sends, so the usual case must not cost a lookup.
+    if (this.#bodies.lostCount === 0) return;
+
+    const serial = this.#store.serialOf(record.id);
+    if (serial === null) return;
+
+    const wasRepaired = this.#bodies.heal(serial, record);
+    if (wasRepaired) this.#changes.put({ serial, record, isRepair: true });
   }
 
   remove(record: SignedRecord): void {
-    const before = this.#store.beforeChange(record.key);
-    this.#recordBefore(record.key, before);
-    this.#forget(record.id);
-    this.#reindex(record.key, before);
+    const previousRecords = this.#store.beforeChange(record.key);
+    this.#savePreviousRecords(record.key, previousRecords);
+    this.#removeById(record.id);
+    this.#reindexKey(record.key, previousRecords);
   }
 
-  /** Removes what a record replaces without adding it, so that this node agrees with those that took it earlier. */
+  /**
+   * Removes the live records that this record replaces, without adding the record itself. This node then agrees with
+   * the nodes on which the record was live for a while.
+   *
+   * @returns The outcome of merging a record that does not become live, for the caller to pass on.
+   */
   passOver(record: SignedRecord): 'covered' {
-    for (const one of this.#store.beforeChange(record.key)) if (isCovered(one, record)) this.remove(one);
+    for (const liveRecord of this.#store.beforeChange(record.key)) {
+      if (isCovered(liveRecord, record)) this.remove(liveRecord);
+    }
     return 'covered';
   }
 
-  /** Collects a tombstone: it is no longer live, but still kept; see `CollectedTombstones`. */
+  /** Moves a live tombstone to the collected tombstones, which may then have to forget older tombstones. */
   markCollected(tombstone: SignedRecord): void {
     always(tombstone.value === null, 'only tombstones are collected');
     this.remove(tombstone);
+
     this.#lastSerial += 1;
     this.collected.add(this.#lastSerial, tombstone);
     this.#changes.put({ serial: this.#lastSerial, record: collectedForm(tombstone) });
+
     for (const serial of this.collected.forgetOf(tombstone.key)) this.#changes.remove(serial);
     for (const serial of this.collected.forget()) this.#changes.remove(serial);
   }
 
-  /** Drops a record that was replaced on another node. */
+  /** Drops a record that was replaced on another node. A tombstone is collected instead of being discarded. */
   pruneReplaced(record: SignedRecord): void {
     if (record.value === null) this.markCollected(record);
     else this.remove(record);
   }
 
-  /** Makes a collected tombstone live again, because a member still has the value that it replaced. */
+  /** Makes a collected tombstone live again, because a member still has the value that the tombstone deleted. */
   restore(tombstone: SignedRecord): void {
     sometimes(true, 'a collected tombstone is revived');
-    this.#dropCollected(tombstone);
-    const surplus = surplusOf(tombstone, this.#store.ofDot(tombstone.dot), NO_RECORDS);
+    this.#dropCollectedTombstone(tombstone);
+
+    const surplusRecords = surplusOf(tombstone, this.#store.ofDot(tombstone.dot), NO_RECORDS);
     this.add(tombstone, []);
-    for (const record of surplus) if (record !== tombstone) this.remove(record);
-    this.#trim(tombstone.key);
+    for (const record of surplusRecords) {
+      if (record !== tombstone) this.remove(record);
+    }
+    this.#limitSiblingsOfReservedKey(tombstone.key);
   }
 
-  /** Applies the limit of `surplusOf` to a reserved key whose record came without a merge. */
-  #trim(key: string): void {
-    if (isReserved(key))
-      for (const surplus of this.#store.live(key).slice(SIBLINGS_MAX)) this.remove(surplus);
+  /**
+   * Removes the lowest-ranking records of a reserved key that has too many. A merge applies this limit through
+   * `findSurplusRecords`, so this method is needed only after a record was added without a merge.
+   */
+  #limitSiblingsOfReservedKey(key: string): void {
+    if (!isReserved(key)) return;
+
+    const surplusRecords = this.#store.live(key).slice(SIBLINGS_MAX);
+    for (const record of surplusRecords) this.remove(record);
   }
 
-  /** Drops the key's collected tombstones that this record covers, together with all they replaced. */
-  #dropCollectedOf(record: SignedRecord): void {
-    for (const tombstone of this.collected.of(record.key))
-      if (covers(record, tombstone)) this.#dropCollected(tombstone);
+  /**
+   * Drops each collected tombstone that is no longer needed as proof, because the record replaces both the tombstone
+   * and everything that the tombstone replaced.
+   */
+  #dropCollectedTombstonesReplacedBy(record: SignedRecord): void {
+    for (const tombstone of this.collected.of(record.key)) {
+      if (covers(record, tombstone)) this.#dropCollectedTombstone(tombstone);
+    }
   }
 
-  #dropCollected({ id }: SignedRecord): void {
+  #dropCollectedTombstone({ id }: SignedRecord): void {
     const serial = this.collected.remove(id);
     if (serial !== null) this.#changes.remove(serial);
   }
 
-  /** See `Tombstones`. */
+  /** Collects the tombstones that the limits allow, and returns how many were collected. */
   collect(limits: CollectLimits): number {
-    return this.#tombstones.collect(limits, this.#lastSerial, (id) => {
-      const record = this.#store.record(id);
-      const live = record === null ? [] : this.#store.beforeChange(record.key);
-      const isStable = ({ id: other }: SignedRecord): boolean =>
-        (this.#store.serialOf(other) ?? Infinity) <= limits.stableSerial;
-      const isOver = live.every((one) => one.value === null && isStable(one));
-      // The tombstone of an expiry need not stay beside siblings. But if it names one, `Evidence` would revive it.
-      const mayGoAlone = (one: SignedRecord): boolean => isExpiry(one) && !hidesValue(one, live);
-      const gone = isOver ? live : live.filter((one) => mayGoAlone(one) && isStable(one));
-      always(!gone.some((one) => hidesValue(one, live)), 'a tombstone that hides a value is not collected');
-      sometimes(gone.length > 0, 'a tombstone is collected');
-      sometimes(
-        live.some(({ value }) => value !== null),
-        'a tombstone that is due conflicts with a value',
-      );
-      for (const one of gone) this.markCollected(one);
-      if (record !== null && !mayGoAlone(record) && live.some(({ value }) => value !== null))
-        this.#tombstones.hold(this.#store.serialOf(id) ?? 0);
-      return gone.length;
-    });
+    const collectKey = (id: RecordId): number => this.#collectTombstonesOfKey(id, limits.stableSerial);
+    return this.#tombstones.collect(limits, this.#lastSerial, collectKey);
   }
 
-  /** All drafts have their seals now. */
+  /**
+   * Collects what can be collected from the key of the given tombstone, and returns the number of tombstones collected.
+   *
+   * @param stableSerial Every member has the records up to this serial number, which are called stable.
+   */
+  #collectTombstonesOfKey(tombstoneId: RecordId, stableSerial: number): number {
+    const tombstone = this.#store.record(tombstoneId);
+    const liveRecords = tombstone === null ? [] : this.#store.beforeChange(tombstone.key);
+    const isStable = ({ id }: SignedRecord): boolean =>
+      (this.#store.serialOf(id) ?? Infinity) <= stableSerial;
+    // The tombstone of an expired value may be collected while its siblings stay, unless it hides a sibling's value. In
+    // that case `ReplacementChecker` would only make the tombstone live again.
+    const canCollectAlone = (record: SignedRecord): boolean =>
+      isExpiry(record) && !hidesValue(record, liveRecords);
+
+    const hasOnlyStableTombstones = liveRecords.every((record) => record.value === null && isStable(record));
+    const tombstonesToCollect = hasOnlyStableTombstones
+      ? liveRecords
+      : liveRecords.filter((record) => canCollectAlone(record) && isStable(record));
+
+    const hasLiveValue = liveRecords.some(({ value }) => value !== null);
+    const wouldUncoverValue = tombstonesToCollect.some((record) => hidesValue(record, liveRecords));
+    always(!wouldUncoverValue, 'a tombstone that hides a value is not collected');
+    sometimes(tombstonesToCollect.length > 0, 'a tombstone is collected');
+    sometimes(hasLiveValue, 'a tombstone that is due conflicts with a value');
+
+    for (const record of tombstonesToCollect) this.markCollected(record);
+
+    // A tombstone that conflicts with a value is not examined again until its key changes.
+    const isBlockedByValue = tombstone !== null && !canCollectAlone(tombstone) && hasLiveValue;
+    if (isBlockedByValue) this.#tombstones.hold(this.#store.serialOf(tombstoneId) ?? 0);
+    return tombstonesToCollect.length;
+  }
+
+  /** Must be called after all records that were added with `addDraft` have been signed. */
   sealed(): void {
     this.#store.sealed();
   }
 
   /**
-   * Loads what the store kept, in pieces, before anything else.
+   * Loads the records from the store. This must be the first operation. The task yields after each batch of records, so
+   * that other work can run.
    *
-   * @param loaded called for each record, whose bytes are valid until the next one
-   * @param accept decides on a record beyond the first of its key. It returns what that replaces; null: it is not live
+   * For speed, the first pass loads every record as if it were the only record of its key. The second pass then merges
+   * the records that turn out to share a key with another record.
+   *
+   * @param onRecordLoaded Is called for each record. The reader is valid only during the call.
+   * @param mergeSibling Is called for each record after the first of its key. It returns the live records that this
+   *   record replaces, or null if the record is itself replaced.
    */
   *loading(
     records: Iterable<LoadedRecord>,
-    loaded: (record: KeptRecord) => void,
-    accept: (record: SignedRecord) => readonly SignedRecord[] | null,
+    onRecordLoaded: (reader: KeptRecord) => void,
+    mergeSibling: (record: SignedRecord) => readonly SignedRecord[] | null,
   ): CooperativeTask<void> {
-    const trie = new TrieLoad(this.#trie);
-    let count = 0;
+    const trieLoader = new TrieLoad(this.#trie);
+    let processedCount = 0;
+
     for (const { serial, bytes } of records) {
-      const kept = new KeptRecord(bytes);
-      const tombstone = kept.collectedForm;
-      if (tombstone === null) this.#load(serial, kept, trie);
-      else this.#loadCollected(serial, tombstone);
-      loaded(kept);
-      count += 1;
-      if (count % LOADED_PIECE_RECORDS === 0) yield;
+      const reader = new KeptRecord(bytes);
+      const collectedTombstone = reader.collectedForm;
+      if (collectedTombstone === null) this.#loadLiveRecord(serial, reader, trieLoader);
+      else this.#loadCollectedTombstone(serial, collectedTombstone);
+      onRecordLoaded(reader);
+
+      processedCount += 1;
+      if (processedCount % LOADED_PIECE_RECORDS === 0) yield;
     }
-    const left = yield* this.#store.loaded();
-    yield* trie.finishing();
-    for (const stored of left) {
-      this.#reload(stored, accept(stored.record));
-      // All that was loaded is durable: no reader needs to know the earlier records.
+
+    const siblings = yield* this.#store.loaded();
+    yield* trieLoader.finishing();
+
+    for (const sibling of siblings) {
+      const replacedRecords = mergeSibling(sibling.record);
+      this.#reloadAsSibling(sibling, replacedRecords);
+      // Everything that was loaded is already on disk, so no reader needs the key's previous records.
       this.#changes.forgetBefore();
-      count += 1;
-      if (count % LOADED_PIECE_RECORDS === 0) yield;
+
+      processedCount += 1;
+      if (processedCount % LOADED_PIECE_RECORDS === 0) yield;
     }
   }
 
-  /** Adds a record as a sibling, after `#load` took it for its key's only one. @param removed see `loading` */
-  #reload(stored: StoredRecord, removed: readonly SignedRecord[] | null): void {
-    const { serial, record } = stored;
+  /**
+   * Undoes the indexing of a record that was loaded as the only record of its key, and adds the record properly.
+   *
+   * @param replacedRecords The live records that this record replaces, or null if the record is itself replaced.
+   */
+  #reloadAsSibling(storedRecord: StoredRecord, replacedRecords: readonly SignedRecord[] | null): void {
+    const { serial, record } = storedRecord;
     this.#tombstones.removed(serial);
     this.#dropDeadline(record.id);
-    this.#keyCount -= Number(record.value !== null);
-    if (removed === null) return this.#changes.remove(serial);
-    this.#put(stored, removed, null);
-    this.#trim(record.key);
+    if (record.value !== null) this.#keysWithValueCount -= 1;
+
+    if (replacedRecords === null) {
+      this.#changes.remove(serial);
+      return;
+    }
+    this.#insert(storedRecord, replacedRecords, null);
+    this.#limitSiblingsOfReservedKey(record.key);
   }
 
-  #loadCollected(serial: number, tombstone: SignedRecord): void {
+  #loadCollectedTombstone(serial: number, tombstone: SignedRecord): void {
     this.#lastSerial = Math.max(this.#lastSerial, serial);
     this.collected.add(serial, tombstone);
   }
 
-  #load(serial: number, kept: KeptRecord, trie: TrieLoad): void {
+  #loadLiveRecord(serial: number, reader: KeptRecord, trieLoader: TrieLoad): void {
     this.#lastSerial = Math.max(this.#lastSerial, serial);
-    if (kept.isTombstone) this.#tombstones.add(serial, kept);
-    else this.#trackDeadline(kept);
-    this.#count(kept.reservedKey, false, !kept.isTombstone);
-    trie.add(kept.bytes, PATH_AT);
-    this.#store.load(serial, kept);
+    if (reader.isTombstone) this.#tombstones.add(serial, reader);
+    else this.#trackDeadline(reader);
+
+    this.#updateKeyCounts(reader.reservedKey, false, !reader.isTombstone);
+    trieLoader.add(reader.bytes, PATH_AT);
+    this.#store.load(serial, reader);
   }
 
-  #add(stored: StoredRecord, removed: readonly SignedRecord[], draft: StoredDraft | null): void {
-    const { serial, record } = stored;
-    this.#put(stored, removed, draft);
+  /** Works like `#insert`, and also queues the record to be written to disk. */
+  #insertAndPersist(
+    storedRecord: StoredRecord,
+    replacedRecords: readonly SignedRecord[],
+    draft: StoredDraft | null,
+  ): void {
+    const { serial, record } = storedRecord;
+    this.#insert(storedRecord, replacedRecords, draft);
     // mutation point: write-record
     this.#changes.put({ serial, record });
   }
 
-  #put(stored: StoredRecord, removed: readonly SignedRecord[], draft: StoredDraft | null): void {
-    const { serial, record } = stored;
-    const before = this.#store.beforeChange(record.key);
-    this.#recordBefore(record.key, before);
+  /**
+   * Makes a record live, removes the records that it replaces, and updates all indexes.
+   *
+   * @param draft The same object as `storedRecord` if the record is not signed yet, and otherwise null.
+   */
+  #insert(
+    storedRecord: StoredRecord,
+    replacedRecords: readonly SignedRecord[],
+    draft: StoredDraft | null,
+  ): void {
+    const { serial, record } = storedRecord;
+    const previousRecords = this.#store.beforeChange(record.key);
+    this.#savePreviousRecords(record.key, previousRecords);
     this.#lastSerial = Math.max(this.#lastSerial, serial);
-    const only = before.length === 1 ? removed[0] : undefined;
-    if (only === undefined) this.#store.put(serial, record);
-    else this.#forgetSerial(only.id, this.#store.replace(only, stored));
+
+    // Overwriting the only record of a key is the usual case, so the store can do that in one faster operation.
+    const overwrittenRecord = previousRecords.length === 1 ? replacedRecords[0] : undefined;
+    const isSimpleOverwrite = overwrittenRecord !== undefined;
+    if (isSimpleOverwrite) {
+      const overwrittenSerial = this.#store.replace(overwrittenRecord, storedRecord);
+      this.#onRecordRemoved(overwrittenRecord.id, overwrittenSerial);
+    } else {
+      this.#store.put(serial, record);
+    }
+
     if (draft !== null) this.#store.markDraft(draft);
     if (record.value === null) this.#tombstones.add(serial, record);
     else this.#trackDeadline(record);
+
+    const recordsToRemove = isSimpleOverwrite ? NO_RECORDS : replacedRecords;
     // mutation point: remove-replaced
-    if (only === undefined) for (const gone of removed) this.#forget(gone.id);
-    this.#dropCollectedOf(record);
-    this.#reindex(record.key, before);
+    for (const { id } of recordsToRemove) this.#removeById(id);
+    this.#dropCollectedTombstonesReplacedBy(record);
+    this.#reindexKey(record.key, previousRecords);
   }
 
-  /** Call it before the key changes. Large records are noted without their bodies. */
-  #recordBefore(key: string, live: readonly SignedRecord[]): void {
-    if (!live.some(this.#isLarge)) return this.#changes.recordBefore(key, live);
-    const former = live.map((record) => {
+  /**
+   * Saves the live records of a key that is about to change, because readers must see them until the change is on disk.
+   * Large records are saved as stubs without their bodies (former-record.ts).
+   */
+  #savePreviousRecords(key: string, liveRecords: readonly SignedRecord[]): void {
+    if (!liveRecords.some(this.#isLarge)) {
+      this.#changes.recordBefore(key, liveRecords);
+      return;
+    }
+
+    const recordsOrStubs = liveRecords.map((record) => {
       const serial = this.#isLarge(record) ? this.#store.serialOf(record.id) : null;
       return serial === null ? record : withoutBody(record, serial, this.#bodies);
     });
-    this.#changes.recordBefore(key, former);
+    this.#changes.recordBefore(key, recordsOrStubs);
   }
 
-  #forget(id: RecordId): void {
+  /** Removes a record. The caller must call `#reindexKey` afterwards. */
+  #removeById(id: RecordId): void {
     const serial = this.#store.remove(id);
-    if (serial !== null) this.#forgetSerial(id, serial);
+    if (serial !== null) this.#onRecordRemoved(id, serial);
   }
 
-  /** A record has left the `RecordStore`. */
-  #forgetSerial(id: RecordId, serial: number): void {
+  /** Updates the indexes and the pending changes after a record has left the `RecordStore`. */
+  #onRecordRemoved(id: RecordId, serial: number): void {
     this.#tombstones.removed(serial);
     this.#dropDeadline(id);
     this.#changes.remove(serial);
   }
 
-  /**
-   * Reserved keys never expire: only their owner may write the tombstone. No record expires before its stamp, so the
-   * stamp of the tombstone is never ahead.
-   */
+  /** Schedules the record's expiry, if the record has an expiry time. */
   #trackDeadline(record: Pick<SignedRecord, 'id' | 'key' | 'dot' | 'stamp' | 'expiresAt'>): void {
     const { expiresAt } = record;
     if (expiresAt === undefined) return;
-    const { id, key, dot, stamp } = record;
+
+    const { id, key, dot } = record;
+    // A reserved key never expires, because only its owner could write the tombstone.
     if (isReserved(key)) return;
+
+    // A record expires only after its own timestamp, so that the timestamp of its tombstone is never in the future.
+    const dueAtMs = Math.max(expiresAt, record.stamp.wallMs + 1);
     const deadlines = dot.author === this.#self ? this.deadlines.own : this.deadlines.others;
-    deadlines.add({ id, atMs: Math.max(expiresAt, stamp.wallMs + 1) });
+    deadlines.add({ id, atMs: dueAtMs });
   }
 
   #dropDeadline(id: RecordId): void {
@@ -401,23 +522,30 @@ export class LiveRecords {
     this.deadlines.others.remove(id);
   }
 
-  /** Updates the trie and the number of keys. @param before the key's previous live records */
-  #reindex(key: string, before: readonly SignedRecord[]): void {
-    const live = this.#store.beforeChange(key);
-    sometimes(live.length > 2, 'three writes to one key conflict');
-    if (before.length > 1)
-      for (const { id, value } of live)
+  /** Updates the trie and the numbers of keys after the live records of a key have changed. */
+  #reindexKey(key: string, previousRecords: readonly SignedRecord[]): void {
+    const liveRecords = this.#store.beforeChange(key);
+    sometimes(liveRecords.length > 2, 'three writes to one key conflict');
+
+    // Tombstones that were held back because of a conflict may have become collectable.
+    const wasInConflict = previousRecords.length > 1;
+    if (wasInConflict) {
+      for (const { id, value } of liveRecords) {
         if (value === null) this.#tombstones.release(this.#store.serialOf(id) ?? 0);
-    this.#trie.set(
-      this.#store.path(key),
-      live.map(({ id }) => id),
-    );
-    this.#count(isReserved(key) ? key : null, hasValue(before), hasValue(live));
+      }
+    }
+
+    const liveIds = liveRecords.map(({ id }) => id);
+    this.#trie.set(this.#store.path(key), liveIds);
+
+    const reservedKey = isReserved(key) ? key : null;
+    this.#updateKeyCounts(reservedKey, hasValue(previousRecords), hasValue(liveRecords));
   }
 
-  /** A key got a value, lost it, or neither. @param reserved the key, if it belongs to the cluster */
-  #count(reserved: string | null, had: boolean, has: boolean): void {
-    this.#keyCount += Number(has) - Number(had);
-    if (reserved !== null) this.reserved.set(reserved, has);
+  /** @param reservedKey The key that has changed if it is a reserved key, and otherwise null. */
+  #updateKeyCounts(reservedKey: string | null, hadValue: boolean, hasValueNow: boolean): void {
+    if (hadValue) this.#keysWithValueCount -= 1;
+    if (hasValueNow) this.#keysWithValueCount += 1;
+    if (reservedKey !== null) this.reserved.set(reservedKey, hasValueNow);
   }
 }

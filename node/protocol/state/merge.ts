@@ -1,10 +1,12 @@
 /**
- * Decides which records of a key are live: those that no other one replaces. Several live records are a conflict, and
- * all replicas show the same winner.
+ * Defines the rules by which the replica (replica.ts) merges the records of one key. A record is *live* until another
+ * record replaces (*covers*) it. Concurrent writes leave a key with several live records, called siblings. All replicas
+ * rank siblings in the same order, and show the highest-ranking record as the winner.
  *
- * A record's context names what it replaces (context.ts). Contexts are transitively closed: whatever replaces a record
- * also replaces everything that the record had replaced. So the live set does not depend on the order in which records
- * arrive, nor on how often.
+ * Each record has a dot (its author and sequence number) and a context, which lists the dots of the records that it
+ * replaces (context.ts). Contexts are transitively closed: a record that replaces another record also replaces
+ * everything that the other record replaced. The set of live records therefore does not depend on the order in which
+ * records arrive, or on how often they arrive.
  *
  * @see Preguiça, Baquero, Almeida, Fonte, Gonçalves: Dotted Version Vectors, 2010, arXiv:1011.5808
  */
@@ -14,107 +16,152 @@ import { isExpiry } from './expiry.ts';
 import type { SignedRecord } from './record.ts';
 
 /**
- * Live records of one key beyond which a node resolves the conflict (`upkeep/sibling-limiter.ts`): each merge compares
- * a record with all live records of its key. Honest nodes create one per side of a partition.
+ * If a key has more live records than this, a node resolves the conflict by itself (`upkeep/sibling-limiter.ts`). The
+ * number is limited because each merge compares the new record with all live records of its key. Honest nodes create
+ * only one sibling for each side of a network partition.
  */
 export const SIBLINGS_MAX = 16;
-/** From this number on, further siblings are refused until the conflict is resolved. */
+/** Once a key has this many live records, further siblings are refused until the conflict is resolved. */
 export const SIBLINGS_FULL = 20;
 
 export interface Merged {
-  /** `known`: it lives here already; `covered`: something here replaces it */
+  /**
+   * What happened to the incoming record.
+   *
+   * - `fresh`: The record has become live.
+   * - `known`: The record was already live.
+   * - `covered`: A live record replaces the record.
+   */
   readonly outcome: 'fresh' | 'known' | 'covered';
-  /** greatest first, so the winner is the first */
+  /** The live records after the merge. If the outcome is `fresh`, they are in rank order, with the winner first. */
   readonly live: readonly SignedRecord[];
+  /** The formerly live records that the incoming record replaces. */
   readonly removed: readonly SignedRecord[];
 }
 
-/** @param live the live records of the incoming record's key, in any order */
-export function mergeKey(live: readonly SignedRecord[], incoming: SignedRecord): Merged {
-  if (live.length === 0) return { outcome: 'fresh', live: [incoming], removed: live };
-  if (live.some((record) => record.id === incoming.id)) return { outcome: 'known', live, removed: [] };
+/**
+ * Computes the result of merging a record into its key, without changing the arguments.
+ *
+ * @param liveRecords The live records of the incoming record's key, in any order.
+ */
+export function mergeKey(liveRecords: readonly SignedRecord[], incoming: SignedRecord): Merged {
+  // In this case the empty argument doubles as the list of removed records, which saves an allocation.
+  if (liveRecords.length === 0) return { outcome: 'fresh', live: [incoming], removed: liveRecords };
+
+  const isAlreadyLive = liveRecords.some((record) => record.id === incoming.id);
+  if (isAlreadyLive) return { outcome: 'known', live: liveRecords, removed: [] };
+
+  const isIncomingCovered = liveRecords.some((record) => isCovered(incoming, record));
   // mutation point: is-incoming-covered
-  if (live.some((record) => isCovered(incoming, record))) return { outcome: 'covered', live, removed: [] };
+  if (isIncomingCovered) return { outcome: 'covered', live: liveRecords, removed: [] };
+
   // mutation point: find-replaced
-  const removed = live.filter((record) => isCovered(record, incoming));
-  if (removed.length === live.length) return { outcome: 'fresh', live: [incoming], removed };
-  const kept = live.filter((record) => !removed.includes(record));
-  return { outcome: 'fresh', live: [...kept, incoming].sort(greatestFirst), removed };
+  const removed = liveRecords.filter((record) => isCovered(record, incoming));
+  if (removed.length === liveRecords.length) return { outcome: 'fresh', live: [incoming], removed };
+
+  const siblings = liveRecords.filter((record) => !removed.includes(record));
+  const rankedRecords = [...siblings, incoming].sort(greatestFirst);
+  return { outcome: 'fresh', live: rankedRecords, removed };
 }
 
-/** Whether the record would be a sibling beyond `SIBLINGS_FULL`. */
-export function isOneTooMany(live: readonly SignedRecord[], incoming: SignedRecord): boolean {
-  return live.length >= SIBLINGS_FULL && mergeKey(live, incoming).live.length > live.length;
+/** Returns whether the key has reached `SIBLING_REFUSAL_THRESHOLD`, and the incoming record would add a sibling. */
+export function isOneTooMany(liveRecords: readonly SignedRecord[], incoming: SignedRecord): boolean {
+  if (liveRecords.length < SIBLINGS_FULL) return false;
+  return mergeKey(liveRecords, incoming).live.length > liveRecords.length;
 }
 
 /**
- * Whether `by` replaces `record`. An honest author's stamp is greater than all it had seen, so the comparison of stamps
- * changes nothing among honest nodes. It stops a forged context from replacing writes that its author could not know,
- * and two records from replacing each other.
+ * Returns whether `record` is replaced by `successor`, which must claim to replace it and have a greater timestamp.
+ *
+ * An honest author's timestamp is greater than every timestamp that the author had seen, so the second condition
+ * changes nothing among honest nodes. It keeps a forged context from replacing writes that its author could not have
+ * seen, and keeps two records from replacing each other.
  */
-export function isCovered(record: SignedRecord, by: SignedRecord): boolean {
-  return knows(by, record) && compareStamps(by.stamp, record.stamp) > 0;
+export function isCovered(record: SignedRecord, successor: SignedRecord): boolean {
+  return knows(successor, record) && compareStamps(successor.stamp, record.stamp) > 0;
 }
 
-/** Whether the first record claims to replace the second one. */
-export function knows(by: SignedRecord, record: SignedRecord): boolean {
-  // The time in a context may be that of its own record.
-  if (replacedUntil(by.context) >= record.stamp.wallMs) return by.id !== record.id;
+/** Returns whether the context of `successor` includes `record`, either by its dot or by a wildcard. */
+export function knows(successor: SignedRecord, record: SignedRecord): boolean {
+  // A wildcard can extend to the successor's own timestamp, but a record never replaces itself.
+  if (isCoveredByWildcard(record, successor)) return successor.id !== record.id;
   // mutation point: context-covers
-  return !isBlind(by, record);
+  return isDotInContext(record, successor);
 }
 
-/** Whether `by` replaces a record, and also claims to replace everything that the record had replaced. */
-export function covers(by: SignedRecord, record: SignedRecord): boolean {
-  if (!isCovered(record, by)) return false;
-  if (replacedUntil(by.context) >= record.stamp.wallMs) return true;
-  return record.context.every((range) => includes(by.context, range, range.after ?? 0));
+/** Returns whether `successor` replaces `record`, and also claims to replace everything that `record` replaced. */
+export function covers(successor: SignedRecord, record: SignedRecord): boolean {
+  if (!isCovered(record, successor)) return false;
+  if (isCoveredByWildcard(record, successor)) return true;
+  return record.context.every((range) => includes(successor.context, range, range.after ?? 0));
 }
 
 /**
- * Whether this is a tombstone that wins a conflict with a live value, or that replaces one despite a lower stamp.
- * Without it, the value would stay.
+ * Returns whether the record is a tombstone (the record of a delete) that hides a live value without replacing it. That
+ * is the case if the tombstone outranks the value in a conflict, or if it claims to replace the value but lacks a
+ * greater timestamp. Without the tombstone, the value would remain.
  */
-export function hidesValue(record: SignedRecord, live: readonly SignedRecord[]): boolean {
+export function hidesValue(record: SignedRecord, liveRecords: readonly SignedRecord[]): boolean {
   if (record.value !== null) return false;
-  return live.some(
-    (one) =>
-      one.value !== null &&
-      (compareRecords(record, one) > 0 || knows(record, one)) &&
-      !isCovered(one, record),
-  );
+
+  return liveRecords.some((liveRecord) => {
+    if (liveRecord.value === null) return false;
+    const takesPrecedence = compareRecords(record, liveRecord) > 0 || knows(record, liveRecord);
+    return takesPrecedence && !isCovered(liveRecord, record);
+  });
 }
 
-/** Whether `by`, which replaces `record`, may not have seen it: it replaces all that is older. */
-export function isBlind({ context }: SignedRecord, { dot }: SignedRecord): boolean {
-  return !includes(context, dot, dot.sequence - 1);
+/**
+ * Given that `successor` replaces `record`, returns whether it does so only by a wildcard. In that case the successor's
+ * author may never have seen the record.
+ */
+export function isBlind(successor: SignedRecord, record: SignedRecord): boolean {
+  return !isDotInContext(record, successor);
 }
 
-/** The record that every replica shows: the greatest by stamp, then author, then id. Null when there is none. */
-export function winnerOf(live: readonly SignedRecord[]): SignedRecord | null {
+function isDotInContext({ dot }: SignedRecord, successor: SignedRecord): boolean {
+  return includes(successor.context, dot, dot.sequence - 1);
+}
+
+/** A wildcard in a context claims to replace the records of all authors up to a certain time. */
+function isCoveredByWildcard(record: SignedRecord, successor: SignedRecord): boolean {
+  return replacedUntil(successor.context) >= record.stamp.wallMs;
+}
+
+/** Returns the highest-ranking record, which every replica shows for the key. Returns null if the list is empty. */
+export function winnerOf(liveRecords: readonly SignedRecord[]): SignedRecord | null {
   let winner: SignedRecord | null = null;
-  for (const record of live) if (winner === null || compareRecords(record, winner) > 0) winner = record;
+  for (const record of liveRecords) {
+    if (winner === null || compareRecords(record, winner) > 0) winner = record;
+  }
   return winner;
 }
 
-/** The tombstone of an expiry is less than every other record, so it hides no write that it does not replace. */
+/**
+ * Compares the rank of two conflicting records by timestamp, then by author, and then by id. The result is positive if
+ * `a` wins. The tombstone of an expired value ranks below all other records, so that it never hides a concurrent write.
+ */
 export function compareRecords(a: Ranked, b: Ranked): number {
-  return (
-    Number(isExpiry(b)) - Number(isExpiry(a)) ||
-    compareStamps(a.stamp, b.stamp) ||
-    compareTexts(a.dot.author, b.dot.author) ||
-    compareTexts(a.id, b.id)
-  );
+  if (isExpiry(a) !== isExpiry(b)) return isExpiry(a) ? -1 : 1;
+
+  const timestampOrder = compareStamps(a.stamp, b.stamp);
+  if (timestampOrder !== 0) return timestampOrder;
+
+  const authorOrder = compareStrings(a.dot.author, b.dot.author);
+  if (authorOrder !== 0) return authorOrder;
+
+  return compareStrings(a.id, b.id);
 }
 
-/** What decides a conflict. Of the value, it only matters whether it is null. */
+/** The fields that determine a record's rank. The value matters only in whether it is null. */
 export type Ranked = Pick<SignedRecord, 'value' | 'dot' | 'stamp' | 'id'>;
 
-/** The order of a key's live records. */
+/** Sorts the live records of a key into their usual order, in which the winner comes first. */
 export function greatestFirst(a: SignedRecord, b: SignedRecord): number {
   return compareRecords(b, a);
 }
 
-function compareTexts(a: string, b: string): number {
-  return a < b ? -1 : a > b ? 1 : 0;
+function compareStrings(a: string, b: string): number {
+  if (a === b) return 0;
+  return a < b ? -1 : 1;
 }

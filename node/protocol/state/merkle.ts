@@ -1,78 +1,97 @@
 /**
- * Specifies the Merkle root of the live records. `memory/merkle-trie.ts` computes it, `proof.ts` proves against it.
+ * Specifies the Merkle root of a node's records. Two nodes compare their roots to find out whether their states differ.
+ * `memory/merkle-trie.ts` computes the root efficiently, and `proof/proof.ts` proves that a key is part of it.
  *
- * It is the digest of a 16-ary trie over the hashes of the keys. The shape of the trie depends on its entries alone, so
- * any order of arrival gives the same root.
+ * The root is the digest of a trie over the hashes of the keys, in which each inner node has 16 children. The shape of
+ * the trie depends only on its entries, so the root does not depend on the order in which the records arrived.
  *
- * A key's path is the SHA-256 of the key in hex. A key's entry is the sorted ids of its live records. For a prefix of a
- * path, let S be the entries below it:
+ * The *path* of a key is a SHA-256 hash of the key, in hex. The *entry* of a key is the sorted list of the ids of its
+ * live records, which are the records that nothing has replaced. Let S be the set of entries whose paths begin with a
+ * given prefix. The digest of that prefix is defined as follows, where ‖ is concatenation and lengths are in bytes:
  *
  *     |S| ≤ 16:  digest = SHA-256(0x00 ‖ for each entry in path order: path (32) ‖ u16 count ‖ ids (32 each))
- *     |S| > 16:  digest = SHA-256(0x01 ‖ digests of the 16 longer prefixes (32 each))
+ *     |S| > 16:  digest = SHA-256(0x01 ‖ digests of the 16 prefixes that are one digit longer (32 each))
  *
- * The digest of a prefix depends on S only, not on the tree above it, so replicas of different sizes can compare any
- * prefix. Buckets and inner nodes hash in separate domains, as in RFC 6962 section 2.1.
+ * A prefix of the first kind is a leaf, also called a bucket. The first byte keeps the hash of a leaf from being
+ * mistaken for the hash of an inner node, as in RFC 6962 section 2.1. The digest of a prefix depends only on S and not
+ * on the rest of the trie, so replicas of different sizes can compare any prefix.
  */
 import { hash } from 'node:crypto';
 import type { Digest, RecordId } from '../ids.ts';
 
-/** A prefix with more entries is an inner node. */
+/** The most entries in a leaf. A prefix with more entries is an inner node. */
 export const BUCKET_MAX = 16;
-/** children of an inner node, one per hex digit */
+/** The number of children of an inner node, which is one for each hex digit. */
 export const WIDTH = 16;
 
+/** This text is hashed before each key, so that a path cannot be mistaken for any other kind of hash. */
 const PATH_DOMAIN = 'aethel/path/v1\0';
 const HASH_BYTES = 32;
+const LEAF_TAG = 0x00;
+const LEAF_TAG_BYTES = 1;
+const ID_COUNT_BYTES = 2;
 
-/** A key's place in the trie, with the records that live there. */
 export interface TrieEntry {
-  /** 64 hex digits */
+  /** The key's path, as 64 hex digits. */
   readonly path: string;
-  /** sorted, at least one */
+  /** The sorted ids of the key's live records. There is at least one. */
   readonly ids: readonly RecordId[];
 }
 
-/** A read-only trie. Prefixes are hex digits; '' is the whole trie. */
+/** A read-only trie. A prefix is a string of hex digits, and the empty prefix stands for the whole trie. */
 export interface TrieView {
-  /** number of keys */
+  /** The number of keys. */
   readonly size: number;
   root(): Digest;
   digest(prefix: string): Digest;
-  /** The digests of the sixteen prefixes that are one digit longer; null when at most 16 keys are below. */
+  /** Returns the digests of the 16 prefixes that are one digit longer, or null if the prefix has at most 16 keys. */
   children(prefix: string): readonly Digest[] | null;
-  /** The entries below the prefix in path order; null when more than 16 keys are below. */
+  /** Returns the entries under the prefix in path order, or null if the prefix has more than 16 keys. */
   entries(prefix: string): readonly TrieEntry[] | null;
-  /** The first `limit` ids below the prefix, by path, then id. */
+  /** Returns the first `limit` record ids under the prefix, ordered by path and then by id. */
   ids(prefix: string, limit: number): readonly RecordId[];
-  /** Number of keys below the prefix. */
+  /** Returns the number of keys under the prefix. */
   count(prefix: string): number;
 }
 
-/** Where a key lives in the trie: 64 hex digits. */
+/** Returns the path of a key as 64 hex digits. */
 export function pathOf(key: string): string {
   return hash('sha256', `${PATH_DOMAIN}${key}`, 'hex');
 }
 
-/** As `pathOf`, in 32 bytes. */
-export function writePath(key: string, target: Buffer, at: number): void {
-  target.write(hash('sha256', `${PATH_DOMAIN}${key}`, 'binary'), at, HASH_BYTES, 'latin1');
+/** Writes the path of a key into the target as 32 bytes. */
+export function writePath(key: string, target: Buffer, offset: number): void {
+  // The digest is requested as a string with one character for each byte, which avoids allocating a buffer.
+  const digest = hash('sha256', `${PATH_DOMAIN}${key}`, 'binary');
+  target.write(digest, offset, HASH_BYTES, 'latin1');
 }
 
-/** The digest of a prefix with at most sixteen entries. @param entries in path order, their ids sorted */
+/**
+ * Computes the digest of a prefix with at most 16 entries.
+ *
+ * @param entries The entries in path order.
+ */
 export function hashLeaf(entries: readonly TrieEntry[]): Digest {
-  let length = 1;
-  for (const entry of entries) length += HASH_BYTES + 2 + HASH_BYTES * entry.ids.length;
-  const leaf = Buffer.allocUnsafe(length);
-  let at = leaf.writeUInt8(0, 0);
+  let leafBytes = LEAF_TAG_BYTES;
+  for (const { ids } of entries) leafBytes += HASH_BYTES + ID_COUNT_BYTES + HASH_BYTES * ids.length;
+  const leaf = Buffer.allocUnsafe(leafBytes);
+
+  // Buffer's methods for integers return the next offset, whereas `write` returns the number of bytes written.
+  let offset = leaf.writeUInt8(LEAF_TAG, 0);
   for (const { path, ids } of entries) {
-    at += leaf.write(path, at, 'hex');
-    at = leaf.writeUInt16BE(ids.length, at);
-    for (const id of ids) at += leaf.write(id, at, 'hex');
+    offset += leaf.write(path, offset, 'hex');
+    offset = leaf.writeUInt16BE(ids.length, offset);
+    for (const id of ids) offset += leaf.write(id, offset, 'hex');
   }
   return hash('sha256', leaf, 'hex') as Digest;
 }
 
-/** The digest of a prefix with more entries. @param children of the sixteen longer prefixes */
-export function hashInner(children: readonly Digest[]): Digest {
-  return hash('sha256', Buffer.from(`01${children.join('')}`, 'hex'), 'hex') as Digest;
+/**
+ * Computes the digest of a prefix with more than 16 entries.
+ *
+ * @param childDigests The digests of the 16 prefixes that are one digit longer.
+ */
+export function hashInner(childDigests: readonly Digest[]): Digest {
+  const innerNode = Buffer.from(`01${childDigests.join('')}`, 'hex');
+  return hash('sha256', innerNode, 'hex') as Digest;
 }

@@ -1,64 +1,78 @@
 /**
- * Decides what a flush stores of the replica metadata. The full metadata takes 86 bytes per member, and about three per
- * hole in the version vector. When it is large, most flushes only append an addendum: this node's log head, and the new
- * dots. The full metadata is rewritten once the addenda have grown to its size. So a flush stores twice its addendum
- * on average, whatever the number of members and holes.
+ * Decides how much of the replica's metadata (metadata.ts) each flush to disk must write.
  *
- * An addendum says nothing about members. Their silence is stored once a minute, as on an idle node (members.ts).
+ * The full metadata takes 86 bytes for each member, and about 3 bytes for each gap in the version vector, which is the
+ * set of all writes that this node has seen. When the metadata is large, most flushes only append an addendum. An
+ * addendum contains the hash of this node's last commit, and the newly seen writes. The full metadata is written again
+ * once the addenda have grown to its size. On average, a flush therefore writes twice the size of its addendum,
+ * regardless of the number of members and gaps.
+ *
+ * An addendum contains nothing about the members. The time for which each member has been silent is stored only once a
+ * minute, as it is on an idle node (contact/members.ts).
  */
 import { WHOLE_BYTES_MAX, WHOLE_MEMBERS_MAX } from './options.ts';
 import { encodeAddendum, encodeMetadata, type CurrentMetadata } from './metadata.ts';
 import { VersionVector } from './version-vector.ts';
 
-/** The bytes that one flush stores: the full metadata, or an addendum if `follows` is set. */
+/** The metadata that one flush writes. */
 export interface MetadataUpdate {
+  /** The encoded full metadata, or an encoded addendum. */
   readonly metadata: Uint8Array;
-  /** see `BatchMeta` */
+  /** For an addendum, the length in bytes of the stored metadata to append it to. Undefined for the full metadata. */
   readonly follows?: number;
 }
 
-/** Turns the replica metadata of each flush into a full copy or an addendum. */
 export class MetadataLog {
-  /** null: the next piece is the full metadata */
-  #last: CurrentMetadata | null = null;
-  #wholeBytes = 0;
-  /** size of the full metadata and its addenda */
+  /** The metadata of the previous flush. If it is null, the next flush writes the full metadata. */
+  #previousMetadata: CurrentMetadata | null = null;
+  /** The length of the full metadata that is in the store. */
+  #fullMetadataBytes = 0;
+  /** The length of that full metadata together with its addenda. */
   #storedBytes = 0;
-  #number = 0;
-  readonly #wholeBytesMax: number;
+  /** The number of updates so far. Each addendum contains the number of its update. */
+  #updateCount = 0;
+  readonly #maxSmallMetadataBytes: number;
 
-  constructor(wholeBytesMax = WHOLE_BYTES_MAX) {
-    this.#wholeBytesMax = wholeBytesMax;
+  /** @param maxSmallMetadataBytes The length up to which the metadata of a small cluster is always written in full. */
+  constructor(maxSmallMetadataBytes = WHOLE_BYTES_MAX) {
+    this.#maxSmallMetadataBytes = maxSmallMetadataBytes;
   }
 
-  /** The store must get every piece, in this order. */
+  /** Encodes the metadata for the next flush. The store must receive every update, in the order of the calls. */
   next(current: CurrentMetadata): MetadataUpdate {
-    const last = this.#last;
-    this.#last = current;
-    this.#number += 1;
-    const addendum = last && this.#addendumOf(current, last);
-    const follows = this.#storedBytes;
-    if (addendum !== null && follows + addendum.length <= 2 * this.#wholeBytes) {
+    const previous = this.#previousMetadata;
+    this.#previousMetadata = current;
+    this.#updateCount += 1;
+
+    const addendum = previous === null ? null : this.#tryEncodeAddendum(current, previous);
+    const maxStoredBytes = 2 * this.#fullMetadataBytes;
+    if (addendum !== null && this.#storedBytes + addendum.length <= maxStoredBytes) {
+      const appendOffset = this.#storedBytes;
       this.#storedBytes += addendum.length;
-      return { metadata: addendum, follows };
+      return { metadata: addendum, follows: appendOffset };
     }
-    const whole = encodeMetadata(current);
-    if (current.members.length <= WHOLE_MEMBERS_MAX && whole.length <= this.#wholeBytesMax) {
-      this.#last = null;
-      return { metadata: whole };
+
+    const fullMetadata = encodeMetadata(current);
+    const isSmallCluster = current.members.length <= WHOLE_MEMBERS_MAX;
+    if (isSmallCluster && fullMetadata.length <= this.#maxSmallMetadataBytes) {
+      this.#previousMetadata = null;
+      return { metadata: fullMetadata };
     }
-    // An empty addendum numbers the full metadata, as the format of 1.0 requires.
-    const numbered = encodeAddendum(this.#number, current.head, new VersionVector());
-    const metadata = Buffer.concat([whole, numbered]);
-    this.#wholeBytes = metadata.length;
+
+    // The format of version 1.0 requires a number before further addenda, so an empty addendum supplies that number.
+    const emptyAddendum = encodeAddendum(this.#updateCount, current.head, new VersionVector());
+    const metadata = Buffer.concat([fullMetadata, emptyAddendum]);
+    this.#fullMetadataBytes = metadata.length;
     this.#storedBytes = metadata.length;
     return { metadata };
   }
 
-  /** @returns null if an addendum cannot express the change */
-  #addendumOf(current: CurrentMetadata, last: CurrentMetadata): Uint8Array | null {
-    const { head, needed, membersEdition, forgottenMs } = current;
-    if (membersEdition !== last.membersEdition || forgottenMs !== last.forgottenMs) return null;
-    return encodeAddendum(this.#number, head, needed.without(last.needed));
+  /** Encodes the change since the previous flush. Returns null if a field has changed that addenda do not contain. */
+  #tryEncodeAddendum(current: CurrentMetadata, previous: CurrentMetadata): Uint8Array | null {
+    if (current.membersEdition !== previous.membersEdition) return null;
+    if (current.forgottenMs !== previous.forgottenMs) return null;
+
+    const newDots = current.needed.without(previous.needed);
+    return encodeAddendum(this.#updateCount, current.head, newDots);
   }
 }

@@ -1,13 +1,24 @@
 /**
- * What a node knows besides its live records, as the store keeps it:
+ * Encodes and decodes the replica's metadata, which is what a node must remember across a restart besides its records.
+ * The stored format is:
  *
- *     u8 version = 5, 32 hash of the own last commit, u48 stamp of the newest collected tombstone that is not kept
- *     the version vector, see `VersionVector.write`
- *     u16 members × (32 public key, u48 ms of silence, u48 when heard last, ms since the epoch)
- *     addenda × (u48 number, 32 hash of the own last commit, a version vector of further dots); see metadata-log.ts
+ *     u8          the format version, 5
+ *     32 bytes    the hash of this node's last commit (a group of records that were signed together)
+ *     u48         the timestamp of the newest forgotten tombstone (collected-tombstones.ts)
+ *     variable    the version vector, which is the set of all writes that this node has seen (version-vector.ts)
+ *     u16         the number of members, and then for each member:
+ *                   32 bytes    its public key
+ *                   u48         how long it has been silent, in ms
+ *                   u48         when it was last seen, in ms since the epoch
  *
- * Known members count for `w=` and delay the collection of tombstones, because an absent one may still have the old
- * value.
+ * Any number of addenda may follow, each of which updates the metadata (metadata-log.ts):
+ *
+ *     u48         the number of the addendum
+ *     32 bytes    the hash of this node's last commit
+ *     variable    a version vector of further writes
+ *
+ * The members are stored because they count towards write quorums. They also delay the garbage collection of deletes,
+ * because an absent member may still have the deleted value.
  */
 import { ByteReader, ByteWriter, CodecError } from '../codec.ts';
 import { nodeIdOf, PUBLIC_KEY_BYTES, publicKeyOf, type NodeId } from '../ids.ts';
@@ -15,54 +26,67 @@ import { HASH_BYTES } from './log/commit-tree.ts';
 import { VersionVector } from './version-vector.ts';
 import { AUTHORS_MIN } from './options.ts';
 
-const VERSION = 5;
-const BYTES_MAX = 1_048_576;
-const MEMBERS_MAX = 4_096;
-/** of a u48 */
-const MS_MAX = 2 ** 48 - 1;
+const FORMAT_VERSION = 5;
+const MAX_METADATA_BYTES = 1_048_576;
+const MAX_STORED_MEMBERS = 4_096;
+const MAX_U48 = 2 ** 48 - 1;
 
-/** The same fields as `KnownMember` in contact/, which state/ may not import. */
-interface Member {
+/** This type has the same fields as `KnownMember` in contact/members.ts, which this folder is not allowed to import. */
+interface StoredMember {
   readonly id: NodeId;
   readonly silentMs: number;
   readonly heardAtMs: number;
 }
 
-/** What a node must remember across a restart besides its records. `encodeMetadata` gives its stored form. */
 export interface ReplicaMetadata {
-  /** hash of this node's last commit */
+  /** The hash of this node's last commit. */
   readonly head: Uint8Array;
-  /** stamp of the newest collected tombstone that was forgotten, ms since the epoch; 0: none was */
+  /** The timestamp of the newest forgotten tombstone, in ms since the epoch. It is 0 if none was forgotten. */
   readonly forgottenMs: number;
   readonly vector: Pick<VersionVector, 'write'>;
-  readonly members: readonly Member[];
+  /** The members in the order in which this node first met them. */
+  readonly members: readonly StoredMember[];
 }
 
-/** The metadata of a running node, plus the fields needed to detect changes. */
+/** The metadata of a running node, with the fields that are needed to detect changes. */
 export interface CurrentMetadata extends ReplicaMetadata {
-  /** the dots of `vector` that startup might not recover from the records */
+  /**
+   * The dots (pairs of author and sequence number) in `vector` that must be stored, because they might not be recovered
+   * from the records at startup.
+   */
   readonly needed: VersionVector;
-  /** grows whenever `members` must be stored again */
+  /** A counter that increases whenever `members` must be stored again. */
   readonly membersEdition: number;
 }
 
-/** Bytes to append to the stored metadata: a new log head, and further dots. */
-export function encodeAddendum(number: number, head: Uint8Array, dots: VersionVector): Uint8Array {
-  return dots.write(new ByteWriter(BYTES_MAX).u48(number).bytes(head)).finish();
+/** Encodes an addendum, which can be appended to the stored metadata. */
+export function encodeAddendum(
+  addendumNumber: number,
+  lastCommitHash: Uint8Array,
+  newDots: VersionVector,
+): Uint8Array {
+  const writer = new ByteWriter(MAX_METADATA_BYTES);
+  writer.u48(addendumNumber).bytes(lastCommitHash);
+  newDots.write(writer);
+  return writer.finish();
 }
 
-/** The full stored form, as described at the top of this file. */
+/** Encodes the full metadata, in the format that is described at the top of this file. */
 export function encodeMetadata({ head, forgottenMs, vector, members }: ReplicaMetadata): Uint8Array {
-  const writer = new ByteWriter(BYTES_MAX).u8(VERSION).bytes(head).u48(forgottenMs);
-  vector.write(
-    writer,
-    members.map(({ id }) => id),
-  );
-  // In the order in which they were first met.
-  const told = members.slice(0, MEMBERS_MAX);
-  writer.u16(told.length);
-  for (const { id, silentMs, heardAtMs } of told)
-    writer.bytes(publicKeyOf(id)).u48(Math.min(silentMs, MS_MAX)).u48(Math.min(heardAtMs, MS_MAX));
+  const writer = new ByteWriter(MAX_METADATA_BYTES);
+  writer.u8(FORMAT_VERSION).bytes(head).u48(forgottenMs);
+
+  // If the vector has too many authors to store, the members take priority.
+  const memberIds = members.map(({ id }) => id);
+  vector.write(writer, memberIds);
+
+  const storedMembers = members.slice(0, MAX_STORED_MEMBERS);
+  writer.u16(storedMembers.length);
+  for (const { id, silentMs, heardAtMs } of storedMembers) {
+    writer.bytes(publicKeyOf(id));
+    writer.u48(Math.min(silentMs, MAX_U48));
+    writer.u48(Math.min(heardAtMs, MAX_U48));
+  }
   return writer.finish();
 }
 
@@ -70,21 +94,23 @@ export interface StoredMetadata extends ReplicaMetadata {
   readonly vector: VersionVector;
 }
 
-/** @throws CodecError */
+/**
+ * Decodes the full metadata, and applies the addenda that follow it.
+ *
+ * @throws CodecError if the bytes are malformed or have another format version.
+ */
 export function decodeMetadata(bytes: Uint8Array): StoredMetadata {
   const reader = new ByteReader(bytes);
   const version = reader.u8();
-  if (version !== VERSION) throw new CodecError(`metadata version ${version}`);
+  if (version !== FORMAT_VERSION) throw new CodecError(`metadata version ${version}`);
+
   let head = Uint8Array.from(reader.bytes(HASH_BYTES));
   const forgottenMs = reader.u48();
   const vector = VersionVector.read(reader);
-  const members: Member[] = [];
-  for (let count = reader.u16(); count > 0; count -= 1) {
-    const id = nodeIdOf(reader.bytes(PUBLIC_KEY_BYTES));
-    members.push({ id, silentMs: reader.u48(), heardAtMs: reader.u48() });
-  }
+  const members = readMembers(reader);
+
   while (reader.remaining > 0) {
-    // the addendum's number
+    // The number of the addendum is not needed, so it is skipped.
     reader.u48();
     head = Uint8Array.from(reader.bytes(HASH_BYTES));
     vector.join(VersionVector.read(reader));
@@ -93,27 +119,45 @@ export function decodeMetadata(bytes: Uint8Array): StoredMetadata {
   return { head, forgottenMs, vector, members };
 }
 
+function readMembers(reader: ByteReader): readonly StoredMember[] {
+  const memberCount = reader.u16();
+  const members: StoredMember[] = [];
+  while (members.length < memberCount) {
+    const id = nodeIdOf(reader.bytes(PUBLIC_KEY_BYTES));
+    members.push({ id, silentMs: reader.u48(), heardAtMs: reader.u48() });
+  }
+  return members;
+}
+
 /**
- * The same with an empty version vector, for a store that lost records: it still knows its members, but may not claim
- * to lack nothing.
+ * Returns a copy of the encoded metadata with an empty version vector, for a store that has lost records. The node then
+ * still knows its members, but no longer claims to have the lost records.
  */
 export function membersOnly(bytes: Uint8Array): Uint8Array {
   return encodeMetadata({ ...decodeMetadata(bytes), vector: new VersionVector() });
 }
 
 /**
- * Which authors a store has to remember besides the records. For most authors that a liar invents, all records are
- * live, so startup recovers their dots from the records. Including them would make the version vector 150 KB, and the
- * store rewrites it often.
+ * Selects the part of the version vector that must be stored. If there are very many authors, an author is left out if
+ * all of its records are still in the store, because its dots are then recovered from the records at startup.
  *
- * @param livingOf dots of this author with a live record
+ * That applies to most of the authors that a malicious member can invent. Including them would make the version vector
+ * 150 KB large, and the store rewrites the vector often.
+ *
+ * @param countLiveDots Returns how many of the author's dots belong to a record that has not been replaced.
  */
 export function rememberedOf(
   vector: VersionVector,
-  livingOf: (author: NodeId) => number,
+  countLiveDots: (author: NodeId) => number,
 ): Pick<CurrentMetadata, 'vector' | 'needed'> {
   if (vector.authorCount < AUTHORS_MIN) return { vector, needed: vector };
-  const needed = vector.ofAuthors((author) => vector.countOf(author) > livingOf(author));
-  const isNeeded = (author: NodeId): boolean => needed.last(author) > 0;
-  return { vector: { write: (writer, members) => vector.write(writer, members, isNeeded) }, needed };
+
+  const hasReplacedRecords = (author: NodeId): boolean => vector.countOf(author) > countLiveDots(author);
+  const needed = vector.ofAuthors(hasReplacedRecords);
+  const isAuthorRequired = (author: NodeId): boolean => needed.last(author) > 0;
+
+  const prunedVector: ReplicaMetadata['vector'] = {
+    write: (writer, memberIds) => vector.write(writer, memberIds, isAuthorRequired),
+  };
+  return { vector: prunedVector, needed };
 }

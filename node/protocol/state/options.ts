@@ -1,123 +1,167 @@
 /**
- * All options of the state module. Numbers that all nodes must agree on belong to a format, and stand beside it
- * (docs/reference/protocol.md). So do the sizes of the data structures in memory/.
+ * Defines the tunable limits of the replicated state, grouped by the files that use them. A value that is described as
+ * an estimate was not derived from a measurement.
+ *
+ * Numbers on which all nodes must agree belong to a data format, and are defined together with that format
+ * (docs/reference/protocol.md). The sizes of the data structures in memory/ are likewise defined with those structures.
+ *
+ * The comments use these terms. A *tombstone* is the record of a delete. A *collected* tombstone has been
+ * garbage-collected from the replicated state, but is still kept as proof of the delete. The *version vector* lists the
+ * sequence numbers of all writes that a node has seen, as ranges. The *context* of a record lists the writes that the
+ * record replaces, also as ranges.
  */
 
 // ── replica.ts ───────────────────────────────────────────────────────────────────────────────────────────────────────
 
 /**
- * Stamps further ahead of our clock are refused, ms. A guess that no clock with NTP reaches (DESIGN section 3). Raising
- * it lets a bad clock own a key for longer.
+ * A record is refused if its timestamp is further ahead of this node's clock than this. The value is an estimate of an
+ * error that no clock with NTP reaches (DESIGN section 3). A higher value lets a node with a wrong clock win all
+ * conflicts on a key for longer.
  */
 export const AHEAD_MAX_MS = 60_000;
 
-// ── collected-tombstones.ts, holes.ts ────────────────────────────────────────────────────────────────────────────────
+// ── collected-tombstones.ts, dead-ranges.ts ──────────────────────────────────────────────────────────────────────────
 
 /**
- * Collected tombstones that a node keeps. A guess at what is deleted between two backups. They take about 19 MB of
- * memory and 20 MB of disk.
+ * The most collected tombstones that a node keeps. The value is an estimate of the number of deletes between two
+ * backups. That many tombstones take about 19 MB of memory and 20 MB of disk.
  */
 export const COLLECTED_MAX = 65_536;
 /**
- * Fewer are kept if they take more memory than this on average, because no quota counts them: 48 MiB in all. One with
- * the longest key takes 750 bytes, but a liar's may take 11,000.
+ * Fewer collected tombstones are kept if their average size in memory exceeds this, because no quota covers them. This
+ * limits them to 48 MiB in total. An honest tombstone with the longest possible key takes 750 bytes, but a malicious
+ * member's tombstone may take 11,000.
  */
 export const COLLECTED_BYTES_MEAN_MAX = 768;
 /**
- * Collected tombstones of one key. A write replaces them, so honest members leave about one each. A guess. The time of
- * that write grows with the square of this number: 4,000 took 2.4 s.
+ * The most collected tombstones that are kept for one key. The value is an estimate. A write replaces the key's
+ * collected tombstones, so each honest member leaves about one. The duration of that write grows with the square of
+ * this number, and was 2.4 seconds for 4,000 tombstones.
  */
 export const KEY_COLLECTED_MAX = 256;
-/** Ranges of the version vector without a live record. They take 128 KiB of memory, and 24 KB in the store. */
+/**
+ * The most ranges in the version vector whose records have all been replaced. That many ranges take 128 KiB of memory
+ * and 24 KB in the store.
+ */
 export const DEAD_RANGES_MAX = 8_192;
 /**
- * At either limit, this share is forgotten, because a flush that forgets anything stores the full metadata.
- * Raising it makes such flushes rarer, and forgets entries earlier.
+ * When `MAX_COLLECTED_TOMBSTONES` or `MAX_DEAD_RANGES` is exceeded, this fraction of the limit is forgotten in one
+ * batch. Batches are cheaper, because every flush to disk that forgets anything must write the full metadata. A higher
+ * value makes such flushes rarer, but forgets entries earlier.
  */
 export const FORGOTTEN_SHARE = 1 / 8;
 /**
- * Tombstones of that share that are forgotten for each newly collected one. The whole share at once took 160 ms.
- * Lowering it makes more flushes store the full metadata (metadata-log.ts).
+ * How many tombstones of such a batch are forgotten each time a tombstone is collected. Forgetting a whole batch at
+ * once took 160 ms. A lower value makes more flushes write the full metadata (metadata-log.ts).
  */
 export const FORGOTTEN_PER_ADD = 4;
 
 // ── author.ts ────────────────────────────────────────────────────────────────────────────────────────────────────────
 
 /**
- * Ranges of its own sequences that a write names: one for each run in which the node wrote the key. Beyond that, the
- * oldest are joined, and a write that the node has forgotten between those runs is replaced unseen. `confirmed` applies
- * once the node has had all records of every member, so only a backup can still hold such a write. Both are guesses.
- * Each range takes 48 bytes in every later record of the key.
+ * The most ranges of this node's own sequence numbers in the context of a write. There is one range for each run of the
+ * node in which it wrote the key, and each range takes 48 bytes in every later record of the key.
+ *
+ * Beyond the limit, the oldest ranges are joined. If this node made a write between those runs and has since lost it,
+ * that write is then replaced although the node does not know it.
+ *
+ * The lower limit, `confirmed`, applies once the node has received all records of every member, so that only a backup
+ * could still hold such a write. Both values are estimates.
  */
 export const OWN_RANGES_MAX = { confirmed: 3, unconfirmed: 32 } as const;
 
-// ── evidence.ts ──────────────────────────────────────────────────────────────────────────────────────────────────────
+// ── replacement-checker.ts ───────────────────────────────────────────────────────────────────────────────────────────
 
 /**
- * A write also replaces the collected tombstones of its key, unless their context has more ranges than this. A guess:
- * 16 members that write one key, four ranges each. Raising it lets a liar make our records larger, by 48 bytes a range.
+ * A write also replaces each collected tombstone of its key, unless the tombstone's context has more ranges than this.
+ * The value is an estimate, based on 16 members that write one key and have four ranges each. A higher value lets a
+ * malicious member enlarge this node's records, by 48 bytes for each range.
  */
 export const KNOWN_CONTEXT_MAX = 64;
 
 // ── quota.ts ─────────────────────────────────────────────────────────────────────────────────────────────────────────
 
 /**
- * Records that replace others may exceed a quota by this share, so that a full node accepts new values of known keys a
- * little longer. A guess. Raising it takes from the memory that is left for everything else.
+ * A record that replaces another record may exceed a quota by this fraction, so that a full node accepts new values for
+ * existing keys a little longer. The value is an estimate. A higher value leaves less memory for everything else.
  */
 export const REPLACING_SHARE = 1 / 32;
-/** The same for the cluster's own keys, so that a full cluster can still admit members. A guess. */
+/**
+ * The records of the cluster's own reserved keys may exceed a quota by this fraction, so that a full cluster can still
+ * admit members. The value is an estimate.
+ */
 export const RESERVED_SHARE = 1 / 8;
 /**
- * The same for members' tombstones. One may take twice the memory of the record that it deletes, and none is collected
- * before every member has it. So a node that refused them would stay full. A liar can use up this share, too.
+ * Tombstones from other members may exceed a quota by this fraction. A tombstone can take twice the memory of the
+ * record that it deletes, and it is not collected until every member has it. A node that refused tombstones would
+ * therefore stay full. A malicious member can also use up this allowance.
  */
 export const DELETING_SHARE = 1;
 /**
- * Refused records are requested again once this share of the quota is free. Without it, each removed record would
- * bring all of them again. A guess. Raising it leaves a node behind for longer.
+ * Records that were refused for lack of space are requested again once this fraction of the quota is free. Without this
+ * margin, every removal of a record would cause all refused records to be sent again. The value is an estimate. A
+ * higher value keeps a node out of date for longer.
  */
 export const HEADROOM_SHARE = 1 / 16;
 
 // ── quotas.ts ────────────────────────────────────────────────────────────────────────────────────────────────────────
 
-/** Memory that the deadline of an expiring value takes beside its record, in bytes. Measured in a container. */
+/** The memory that the expiry time of a value takes in addition to its record. It was measured in a container. */
 export const DEADLINE_BYTES = 240;
 
 // ── incidents.ts ─────────────────────────────────────────────────────────────────────────────────────────────────────
 
-/** Incidents reported in one step. One message may bring thousands, and each becomes an event. */
+/** The most incidents that one step of the core reports. One message may cause thousands, and each becomes an event. */
 export const INCIDENTS_MAX = 100;
-/** Equivocations remembered, so that each is reported once. A guess; they take about 100 KB. */
+/**
+ * The number of equivocations (sequence numbers that an author has signed twice) that are remembered, so that each is
+ * reported only once. The value is an estimate. That many take about 100 KB.
+ */
 export const ACCUSED_DOTS_MAX = 1_024;
-/** Commits of one author that each new one is compared with. A guess; each takes about 300 bytes. */
+/**
+ * The number of an author's recent commits (groups of records that were signed together) with which each new commit is
+ * compared, to detect equivocations. The value is an estimate. Each remembered commit takes about 300 bytes.
+ */
 export const RECENT_COMMITS_MAX = 128;
-/** Authors whose commits are remembered, about 2.5 MB in all. A guess: more than write at a time. */
+/**
+ * The number of authors whose recent commits are remembered, which takes about 2.5 MB in total. The value is an
+ * estimate that should exceed the number of nodes that write at the same time.
+ */
 export const RECENT_AUTHORS_MAX = 64;
 
 // ── metadata-log.ts, metadata.ts ─────────────────────────────────────────────────────────────────────────────────────
 
 /**
- * Up to this many members, every flush writes the whole metadata, because it shares one disk page with a small
- * batch. Raising it makes the flushes of larger clusters larger.
+ * Up to this number of members, every flush writes the full metadata, because it fits on one disk page together with a
+ * small batch of records. A higher value makes the flushes of larger clusters larger.
  */
 export const WHOLE_MEMBERS_MAX = 16;
-/** The same limit in bytes, for a version vector with many holes. Without holes, 16 members take about 1,400. */
+/**
+ * Metadata above this size is not written in full by every flush, even in a small cluster. That happens if the version
+ * vector has many gaps. Without gaps, the metadata of 16 members takes about 1,400 bytes.
+ */
 export const WHOLE_BYTES_MAX = 2_048;
-/** With fewer authors than this, the version vector is stored without pruning. Honest clusters have fewer. */
+/** With fewer authors than this, the whole version vector is stored. Clusters of honest nodes have fewer authors. */
 export const AUTHORS_MIN = 256;
 
 // ── live-records.ts ──────────────────────────────────────────────────────────────────────────────────────────────────
 
-/** Records loaded in one piece, which takes half a millisecond. runtime/restore.ts says what a longer piece costs. */
+/**
+ * The number of records that are loaded at startup before other work may run. Loading them takes half a millisecond.
+ * runtime/restore.ts explains what a larger batch costs.
+ */
 export const LOADED_PIECE_RECORDS = 128;
 
 // ── key-view.ts, restamp.ts ──────────────────────────────────────────────────────────────────────────────────────────
 
 /**
- * Characters of replaced values that one write reports for all its keys. A guess: as much as a request may bring. They
- * stay in memory until the writer has its answer.
+ * The most characters of replaced values that the response to one write reports, for all of its keys together. The
+ * value is an estimate, and equals the size of the largest request. The values stay in memory until the response is
+ * sent.
  */
 export const REPLACED_CHARS_MAX = 1_048_576;
-/** Bytes of own records that get new stamps in one tick. A guess. They stay in memory until they are durable. */
+/**
+ * The most bytes of this node's records that are rewritten with corrected timestamps in one tick of the core's timer.
+ * The value is an estimate. The new records stay in memory until they are on disk.
+ */
 export const RESTAMP_BYTES_MAX = 2_097_152;

@@ -1,86 +1,110 @@
 /**
- * The sequence of this node's last write. No sequence is ever used twice, not even after the store was restored from a
- * backup and has forgotten sequences that peers have seen.
+ * Tracks the sequence number of this node's last write, for the replica (replica.ts). A sequence number must never be
+ * used twice, not even after the node was restored from a backup and has forgotten writes that its peers have seen.
  *
- * Each start continues from the wall clock in µs, which skips the forgotten sequences: a node would have to write a
- * million records a second to outrun its clock. If the clock is behind the store, the start jumps by an amount that
- * depends on the clock, so that two starts from one copy differ.
+ * After each start, the sequence therefore continues from the wall clock in microseconds. That skips all forgotten
+ * sequence numbers, because a node would have to write a million records a second to get ahead of its clock. If the
+ * clock is behind the stored sequence number, the sequence instead jumps ahead by an amount that depends on the clock,
+ * so that two starts from the same backup use different numbers.
  */
 import { sometimes } from '../assertions.ts';
 import type { NodeId } from '../ids.ts';
 import type { Dot, SignedRecord } from './record.ts';
 
-/** A start whose clock is behind its store skips this many sequences, and up to as many again. A guess. */
-const SKIPPED_MIN = 2 ** 27;
+const MICROSECONDS_PER_MS = 1_000;
 
-/** The sequence after which a run begins. @param wallMs ms since the epoch; 0 continues from `last` */
-export function firstSequence(last: number, wallMs: number): number {
-  const micros = wallMs * 1_000;
-  if (micros === 0) return last;
-  sometimes(micros < last, 'a node starts with a clock that is behind its store');
+/**
+ * If the clock is behind the stored sequence number, a start skips between once and twice this many numbers. The value
+ * is an estimate.
+ */
+const MIN_SKIPPED_SEQUENCES = 2 ** 27;
+
+/**
+ * Returns the sequence number after which the writes of a newly started node continue.
+ *
+ * @param wallMs The wall clock in ms since the epoch. With 0, the writes continue directly after `lastSequence`.
+ */
+export function firstSequence(lastSequence: number, wallMs: number): number {
+  const clockSequence = wallMs * MICROSECONDS_PER_MS;
+  if (clockSequence === 0) return lastSequence;
+
+  const isClockBehind = clockSequence < lastSequence;
+  sometimes(isClockBehind, 'a node starts with a clock that is behind its store');
+  const skippedSequences = MIN_SKIPPED_SEQUENCES + (clockSequence % MIN_SKIPPED_SEQUENCES);
   // mutation point: first-sequence
-  return micros >= last ? micros : last + SKIPPED_MIN + (micros % SKIPPED_MIN);
+  return isClockBehind ? lastSequence + skippedSequences : clockSequence;
 }
 
-/** Hands out this node's sequence numbers. */
 export class OwnSequence {
   readonly #self: NodeId;
-  readonly #aheadMaxMs: number;
-  #last = 0;
+  readonly #maxClaimLeadMs: number;
+  #lastSequence = 0;
   /**
-   * The sequence at the start, or a greater one that a peer has shown under our signature. Writes of this
-   * run do not raise it: otherwise a liar could push the sequence further ahead of the clock after each of them.
+   * The sequence number at the start, or a greater number from a received record that this node has signed. This node's
+   * new writes do not raise it. Otherwise a malicious member could use false claims to push the sequence further ahead
+   * of the clock after each write.
    */
-  #proven = 0;
+  #provenSequence = 0;
 
-  /** @param aheadMaxMs how far a claim may exceed a proven sequence */
-  constructor(self: NodeId, aheadMaxMs: number) {
+  /** @param maxClaimLeadMs How far a peer's claim may be ahead of a proven sequence number, expressed as clock time. */
+  constructor(self: NodeId, maxClaimLeadMs: number) {
     this.#self = self;
-    this.#aheadMaxMs = aheadMaxMs;
+    this.#maxClaimLeadMs = maxClaimLeadMs;
   }
 
   get last(): number {
-    return this.#last;
+    return this.#lastSequence;
   }
 
-  /** Sets the sequence of our newest write, after a write or from the store. */
+  /** Sets the sequence number of this node's newest write, after a write or when loading from the store. */
   set(sequence: number): void {
-    this.#last = sequence;
+    this.#lastSequence = sequence;
   }
 
+  /** Makes the jump that is described at the top of this file. Call this once, after the store has been loaded. */
   start(wallMs: number): void {
-    this.#last = firstSequence(this.#last, wallMs);
-    this.#proven = this.#last;
+    this.#lastSequence = firstSequence(this.#lastSequence, wallMs);
+    this.#provenSequence = this.#lastSequence;
   }
 
   /**
-   * Learns from a record: from its dot when it is ours, and from our own entry in its context.
+   * Raises the sequence number if the record reveals a later write of this node. The record may itself be that write,
+   * or its context (the list of writes that it replaces) may claim that the write exists.
    *
-   * @param wallMs this node's clock
+   * @param wallMs This node's wall clock.
    */
   learnFrom({ dot, context }: SignedRecord, wallMs: number): void {
     this.learnDot(dot);
-    for (const { author, sequence } of context) if (author === this.#self) this.observe(sequence, wallMs);
+    for (const { author, sequence } of context) {
+      if (author === this.#self) this.observe(sequence, wallMs);
+    }
   }
 
+  /** Raises the sequence number if a verified record's dot (author and sequence) is a later write of this node. */
   learnDot({ author, sequence }: Dot): void {
-    if (author !== this.#self || sequence <= this.#last) return;
-    this.#last = sequence;
-    this.#proven = sequence;
+    if (author !== this.#self || sequence <= this.#lastSequence) return;
+    this.#lastSequence = sequence;
+    this.#provenSequence = sequence;
   }
 
   /**
-   * A peer says that it has seen our writes up to this one. If that is beyond our last one, our store is a restored
-   * backup. The claim is unsigned, so it cannot move the sequence beyond our clock: the next start relies on that. But
-   * our clock may have been ahead before, so claims shortly beyond a proven sequence count too.
+   * Handles a peer's claim that it has seen this node's writes up to the given sequence number. A number beyond this
+   * node's last write means that this node was restored from a backup.
    *
-   * @returns whether our sequence was raised
+   * The claim is not proved by a signature of this node. It may therefore not move the sequence ahead of the clock,
+   * which the next start relies on. However, the clock may have been ahead in the past, so a claim that is only
+   * slightly beyond a proven sequence number is accepted too.
+   *
+   * @returns Whether the sequence number was raised.
    */
-  observe(sequence: number, wallMs: number): boolean {
-    const credible = Math.max(firstSequence(0, wallMs), this.#proven + firstSequence(0, this.#aheadMaxMs));
-    if (sequence <= this.#last || sequence > credible) return false;
+  observe(claimedSequence: number, wallMs: number): boolean {
+    const clockLimit = firstSequence(0, wallMs);
+    const proofLimit = this.#provenSequence + firstSequence(0, this.#maxClaimLeadMs);
+    const maxCredibleSequence = Math.max(clockLimit, proofLimit);
+    if (claimedSequence <= this.#lastSequence || claimedSequence > maxCredibleSequence) return false;
+
     sometimes(true, 'a member knows of writes that their author has forgotten');
-    this.#last = sequence;
+    this.#lastSequence = claimedSequence;
     return true;
   }
 }

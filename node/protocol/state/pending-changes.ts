@@ -1,60 +1,73 @@
-/** What the store does not know yet. It is gathered until the end of a step and becomes durable together. */
+/**
+ * Gathers the changes to the records during one step of the protocol core, so that they can be written to disk together
+ * when the step ends. live-records.ts reports the changes. Records are identified by their serial number, under which
+ * the store on disk keeps them.
+ */
 import type { FormerRecord } from './former-record.ts';
 import type { StoredRecord } from './write.ts';
 
-/** A key that changes, and its live records until then, greatest first. */
+/** A key that has changed, and its records before the change, with the winning record first. */
 export type Before = readonly [key: string, live: readonly FormerRecord[]];
 
 export interface RecordChanges {
+  /** The records to write to the store. */
   readonly put: readonly StoredRecord[];
+  /** The serial numbers of the records to remove from the store. */
   readonly remove: readonly number[];
-  /** one entry for each change of a key, oldest first. Not a map, because few batches are ever asked for a key */
+  /**
+   * The previous records of the changed keys, which readers must see until the changes are on disk. There is one entry
+   * for each change, oldest first. A map would not pay off, because most batches of changes are never searched.
+   */
   readonly before: readonly Before[];
 }
 
-/** The puts and removals of the current step. */
 export class PendingChanges {
-  #put = new Map<number, StoredRecord>();
-  #removed = new Set<number>();
-  #before: Before[] = [];
+  #putsBySerial = new Map<number, StoredRecord>();
+  #removedSerials = new Set<number>();
+  #previousStates: Before[] = [];
 
   get isEmpty(): boolean {
-    return this.#put.size === 0 && this.#removed.size === 0;
+    return this.#putsBySerial.size === 0 && this.#removedSerials.size === 0;
   }
 
-  put(stored: StoredRecord): void {
-    this.#put.set(stored.serial, stored);
+  put(storedRecord: StoredRecord): void {
+    this.#putsBySerial.set(storedRecord.serial, storedRecord);
   }
 
-  /** A record that comes and goes between two calls of `drain` is in neither list, unless it was a repair. */
+  /** Queues the removal of a record. A record that has not reached the disk yet is simply not written. */
   remove(serial: number): void {
-    const pending = this.#put.get(serial);
-    this.#put.delete(serial);
+    const pendingPut = this.#putsBySerial.get(serial);
+    this.#putsBySerial.delete(serial);
+
+    // A repair overwrites a damaged copy, so in that case the disk has the record although a put is pending.
+    const isOnDisk = pendingPut === undefined || pendingPut.isRepair === true;
     // mutation point: remove-from-disk
-    if (pending === undefined || pending.isRepair) this.#removed.add(serial);
+    if (isOnDisk) this.#removedSerials.add(serial);
   }
 
-  /** Notes a key's live records before a change. */
-  recordBefore(key: string, live: readonly FormerRecord[]): void {
-    this.#before.push([key, live]);
+  /** Saves the records of a key that is about to change. */
+  recordBefore(key: string, records: readonly FormerRecord[]): void {
+    this.#previousStates.push([key, records]);
   }
 
+  /** Returns the changes since the last call. */
   drain(): RecordChanges {
     const changes: RecordChanges = {
-      put: [...this.#put.values()],
-      remove: [...this.#removed],
-      before: this.#before,
+      put: [...this.#putsBySerial.values()],
+      remove: [...this.#removedSerials],
+      before: this.#previousStates,
     };
-    // New maps: V8 links the outgrown tables of a map that is filled and emptied for ever, and a table in the old
-    // generation keeps all later ones alive.
-    this.#put = new Map();
-    if (this.#removed.size > 0) this.#removed = new Set();
-    this.#before = [];
+
+    // The collections are replaced instead of being cleared, to save memory. V8 links each outgrown hash table of a map
+    // to its successor, so one table in the old generation of the heap would keep all later tables alive.
+    this.#putsBySerial = new Map();
+    if (this.#removedSerials.size > 0) this.#removedSerials = new Set();
+    this.#previousStates = [];
     return changes;
   }
 
-  /** All that was noted is durable already. */
+  /** Discards the saved previous records. Call this if the changes that they precede are already on disk. */
   forgetBefore(): void {
-    this.#before = [];
+    this.#previousStates = [];
   }
 }

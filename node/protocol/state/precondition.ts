@@ -1,7 +1,8 @@
 /**
- * Whether a write may happen: HTTP's conditional requests, and deletes of keys that have no value.
+ * Checks whether the current state of the keys allows a write, for the replica (replica.ts). A write is rejected if it
+ * deletes a key that has no value, or if its HTTP condition (If-Match or If-None-Match) is not met.
  *
- * @see RFC 9110 sections 13.1.1, 13.1.2 and 13.2.2: If-Match first, then If-None-Match; `*` matches any version
+ * @see RFC 9110 sections 13.1.1, 13.1.2 and 13.2.2. If-Match is evaluated first, and `*` matches any version.
  */
 import { recalled } from './former-record.ts';
 import { hasValue, summaryOf, versionOf } from './key-view.ts';
@@ -15,42 +16,51 @@ import {
 } from './write.ts';
 
 /**
- * Why the write must be rejected as a whole; null: it may proceed.
+ * Returns the reason why the whole write must be rejected, or null if the write may proceed.
  *
- * @param precondition applies to the only entry
- * @param liveOf the live records of a key, greatest first
+ * @param precondition The HTTP condition, or null if there is none. A write with a condition has only one entry.
+ * @param getLiveRecords Returns the current records of a key, with the winning record first.
  */
 export function mismatchOf(
   entries: readonly WriteEntry[],
   precondition: Precondition | null,
-  liveOf: (key: string) => readonly SignedRecord[],
+  getLiveRecords: (key: string) => readonly SignedRecord[],
 ): Mismatch | null {
   for (const entry of lastOfEach(entries)) {
-    const { key, value } = entry;
-    if (value !== null) continue;
-    const live = liveOf(key);
-    if (!hasValue(live))
-      return { ok: false, reason: 'not-found', key, index: entries.indexOf(entry), winner: winnerOf(live) };
+    const isDelete = entry.value === null;
+    if (!isDelete) continue;
+
+    const liveRecords = getLiveRecords(entry.key);
+    if (hasValue(liveRecords)) continue;
+
+    const index = entries.indexOf(entry);
+    return { ok: false, reason: 'not-found', key: entry.key, index, winner: summarizeWinner(liveRecords) };
   }
-  const [first] = entries;
-  if (precondition === null || first === undefined) return null;
-  const live = liveOf(first.key);
-  const version = versionOf(live);
+
+  const [conditionalEntry] = entries;
+  if (precondition === null || conditionalEntry === undefined) return null;
+
+  const liveRecords = getLiveRecords(conditionalEntry.key);
+  const version = versionOf(liveRecords);
   // mutation point: check-condition
-  if (isFulfilled(precondition, version)) return null;
-  return { ok: false, reason: 'precondition', version, winner: winnerOf(live) };
+  if (isPreconditionMet(precondition, version)) return null;
+  return { ok: false, reason: 'precondition', version, winner: summarizeWinner(liveRecords) };
 }
 
-/** @param version the current one, null when there is none */
-function isFulfilled({ ifMatch, ifNoneMatch }: Precondition, version: string | null): boolean {
-  if (ifMatch !== undefined && !isAmong(version, ifMatch)) return false;
-  return ifNoneMatch === undefined || !isAmong(version, ifNoneMatch);
+/** @param version The key's current version, or null if the key has no value. */
+function isPreconditionMet({ ifMatch, ifNoneMatch }: Precondition, version: string | null): boolean {
+  if (ifMatch !== undefined && !matchesVersion(version, ifMatch)) return false;
+  if (ifNoneMatch !== undefined && matchesVersion(version, ifNoneMatch)) return false;
+  return true;
 }
 
-function isAmong(version: string | null, versions: readonly string[] | '*'): boolean {
-  return version !== null && (versions === '*' || versions.includes(version));
+function matchesVersion(version: string | null, listedVersions: readonly string[] | '*'): boolean {
+  if (version === null) return false;
+  return listedVersions === '*' || listedVersions.includes(version);
 }
 
-function winnerOf([winner]: readonly SignedRecord[]): RecordSummary | null {
+/** Summarises the winning record, whose value may have to be read from disk. Returns null if there is no record. */
+function summarizeWinner(liveRecords: readonly SignedRecord[]): RecordSummary | null {
+  const [winner] = liveRecords;
   return winner === undefined ? null : summaryOf(recalled(winner));
 }

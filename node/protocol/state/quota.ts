@@ -1,97 +1,125 @@
 /**
- * How many bytes the records may take, in memory or in the store, so that nobody who writes or sends records can
- * exhaust the node. One bound over all records, whoever their authors are. What the store kept is loaded whatever the
- * bound.
+ * Limits how many bytes the records may take, so that neither a client nor a member can exhaust a node's space.
+ * quotas.ts applies one such quota to the memory, and another to the store on disk. A quota covers all records,
+ * regardless of their authors. It does not apply to the records that are loaded from the store at startup.
+ *
+ * Some kinds of record may exceed the limit by an *allowance*, which is a fraction of the limit (options.ts). These are
+ * tombstones (the records of deletes), overwrites of existing keys, and the records of the cluster's own reserved keys.
  */
 import { DELETING_SHARE, REPLACING_SHARE, RESERVED_SHARE, HEADROOM_SHARE } from './options.ts';
 import { mergeKey } from './merge.ts';
 import type { SignedRecord } from './record.ts';
 import { isReserved } from './reserved.ts';
 
-/** The live records of a key. */
+/** Returns the current records of a key. */
 export type LiveOf = (key: string) => readonly SignedRecord[];
 
-/** One limit in bytes. Deletes, overwrites and reserved keys may exceed it by their shares (options.ts). */
+const NO_ALLOWANCE = 0;
+
 export class Quota {
-  /** Infinity: no bound */
+  /** The limit, which is Infinity if there is none. */
   readonly bytesMax: number;
-  readonly #recordCost: (record: SignedRecord) => number;
-  readonly #reservedBytes: () => number;
+  readonly #estimateRecordBytes: (record: SignedRecord) => number;
+  readonly #getReservedBytes: () => number;
 
   /**
-   * @param recordCost about what a record takes, in bytes
-   * @param reservedBytes what the cluster's own keys take now
+   * @param estimateRecordBytes Returns approximately how much space a record takes.
+   * @param getReservedBytes Returns how much space the cluster's reserved keys take now.
    */
-  constructor(bytesMax: number, recordCost: (record: SignedRecord) => number, reservedBytes: () => number) {
-    this.bytesMax = bytesMax;
-    this.#recordCost = recordCost;
-    this.#reservedBytes = reservedBytes;
+  constructor(
+    maxBytes: number,
+    estimateRecordBytes: (record: SignedRecord) => number,
+    getReservedBytes: () => number,
+  ) {
+    this.bytesMax = maxBytes;
+    this.#estimateRecordBytes = estimateRecordBytes;
+    this.#getReservedBytes = getReservedBytes;
   }
 
-  /** Deletes may always be written, since they make room. @param bytes taken now */
-  mayWrite(bytes: number, records: readonly SignedRecord[], liveOf: LiveOf): boolean {
-    if (this.bytesMax === Infinity || records.every(({ value }) => value === null)) return true;
-    if (this.mayGrow(bytes, this.#costOf(records), 0) || this.#fitReserve(records)) return true;
-    let growth = 0;
-    let extraShare = Infinity;
+  /** Returns whether the records of a local write fit. A write that only deletes always fits, because it makes room. */
+  mayWrite(usedBytes: number, records: readonly SignedRecord[], getLiveRecords: LiveOf): boolean {
+    if (this.bytesMax === Infinity) return true;
+    if (records.every(({ value }) => value === null)) return true;
+    if (this.mayGrow(usedBytes, this.#estimateTotalBytes(records), NO_ALLOWANCE)) return true;
+    if (this.#fitsInReservedSpace(records)) return true;
+
+    // The write may still fit if the records that it replaces are deducted. Its smallest allowance applies.
+    let growthBytes = 0;
+    let allowance = Infinity;
     for (const record of records) {
-      const live = liveOf(record.key);
-      growth += this.#recordCost(record) - this.#costOf(live);
-      extraShare = Math.min(extraShare, extraShareOf(record, live));
+      const replacedRecords = getLiveRecords(record.key);
+      growthBytes += this.#estimateRecordBytes(record) - this.#estimateTotalBytes(replacedRecords);
+      allowance = Math.min(allowance, getAllowance(record, replacedRecords));
     }
-    return this.mayGrow(bytes, growth, extraShare);
+    return this.mayGrow(usedBytes, growthBytes, allowance);
   }
 
   /**
-   * Tombstones do not keep a member's record out, up to `DELETING_SHARE`. A node collects none while it refuses
-   * records, so it would stay full for ever.
+   * Returns whether a record from another member fits.
    *
-   * @param bytes taken now
-   * @param tombstoneBytes the part of that which tombstones take
+   * The space that tombstones take is added to the allowance, up to `TOMBSTONE_ALLOWANCE`. A node does not
+   * garbage-collect tombstones while it refuses records, so tombstones could otherwise keep it full forever.
+   *
+   * @param tombstoneBytes The part of `usedBytes` that tombstones take.
    */
-  mayMerge(bytes: number, record: SignedRecord, liveOf: LiveOf, tombstoneBytes = 0): boolean {
-    const cost = this.#recordCost(record);
-    if (this.mayGrow(bytes, cost, 0) || this.#fitReserve([record])) return true;
-    const { removed } = mergeKey(liveOf(record.key), record);
-    const extraShare = Math.min(
-      DELETING_SHARE,
-      extraShareOf(record, removed) + this.#shareOf(tombstoneBytes),
-    );
-    return this.mayGrow(bytes, cost - this.#costOf(removed), extraShare);
-  }
+  mayMerge(usedBytes: number, record: SignedRecord, getLiveRecords: LiveOf, tombstoneBytes = 0): boolean {
+    const recordBytes = this.#estimateRecordBytes(record);
+    if (this.mayGrow(usedBytes, recordBytes, NO_ALLOWANCE)) return true;
+    if (this.#fitsInReservedSpace([record])) return true;
 
-  /** Whether refused records may be requested again. The parameters are those of `mayMerge`. */
-  hasHeadroom(bytes: number, tombstoneBytes = 0): boolean {
-    return bytes <= this.bytesMax * (1 + this.#shareOf(tombstoneBytes) - HEADROOM_SHARE);
+    const replacedRecords = mergeKey(getLiveRecords(record.key), record).removed;
+    const combinedAllowance =
+      getAllowance(record, replacedRecords) + this.#getTombstoneFraction(tombstoneBytes);
+    const allowance = Math.min(DELETING_SHARE, combinedAllowance);
+    const growthBytes = recordBytes - this.#estimateTotalBytes(replacedRecords);
+    return this.mayGrow(usedBytes, growthBytes, allowance);
   }
 
   /**
-   * @param growth in bytes, net of the replaced records
-   * @param extraShare by this share the bound may be exceeded
+   * Returns whether enough space is free to request the refused records again.
+   *
+   * @param tombstoneBytes The part of `usedBytes` that tombstones take.
    */
-  mayGrow(bytes: number, growth: number, extraShare: number): boolean {
-    if (growth <= 0) return true;
-    return bytes + growth <= this.bytesMax * (1 + extraShare);
+  hasHeadroom(usedBytes: number, tombstoneBytes = 0): boolean {
+    const usableFraction = 1 + this.#getTombstoneFraction(tombstoneBytes) - HEADROOM_SHARE;
+    return usedBytes <= this.bytesMax * usableFraction;
   }
 
-  /** The cluster's own keys keep their share however far the others exceed the bound, which may have been lowered. */
-  #fitReserve(records: readonly SignedRecord[]): boolean {
+  /**
+   * Returns whether the used space may grow by the given amount. Shrinking is always allowed.
+   *
+   * @param growthBytes The size of the new records minus the size of the records that they replace.
+   * @param allowance The fraction by which the limit may be exceeded.
+   */
+  mayGrow(usedBytes: number, growthBytes: number, allowance: number): boolean {
+    if (growthBytes <= 0) return true;
+    return usedBytes + growthBytes <= this.bytesMax * (1 + allowance);
+  }
+
+  /**
+   * Returns whether all of the records have reserved keys, and fit in the allowance for those keys. This space is
+   * available even if the other records far exceed the limit, which can happen after the limit was lowered.
+   */
+  #fitsInReservedSpace(records: readonly SignedRecord[]): boolean {
     if (!records.every(({ key }) => isReserved(key))) return false;
-    return this.#reservedBytes() + this.#costOf(records) <= this.bytesMax * RESERVED_SHARE;
+
+    const reservedBytesAfterWrite = this.#getReservedBytes() + this.#estimateTotalBytes(records);
+    return reservedBytesAfterWrite <= this.bytesMax * RESERVED_SHARE;
   }
 
-  #shareOf(tombstoneBytes: number): number {
+  /** Returns the fraction of the limit that tombstones take, but at most their allowance. */
+  #getTombstoneFraction(tombstoneBytes: number): number {
     return Math.min(DELETING_SHARE, tombstoneBytes / this.bytesMax);
   }
 
-  #costOf(records: readonly SignedRecord[]): number {
-    return records.reduce((sum, record) => sum + this.#recordCost(record), 0);
+  #estimateTotalBytes(records: readonly SignedRecord[]): number {
+    return records.reduce((totalBytes, record) => totalBytes + this.#estimateRecordBytes(record), 0);
   }
 }
 
-/** By which share of the bound this record may exceed it. */
-function extraShareOf({ key, value }: SignedRecord, replaced: readonly SignedRecord[]): number {
+/** Returns the fraction by which this record may exceed the limit. */
+function getAllowance({ key, value }: SignedRecord, replacedRecords: readonly SignedRecord[]): number {
   if (value === null) return DELETING_SHARE;
   if (isReserved(key)) return RESERVED_SHARE;
-  return replaced.length > 0 ? REPLACING_SHARE : 0;
+  return replacedRecords.length > 0 ? REPLACING_SHARE : NO_ALLOWANCE;
 }

@@ -1,4 +1,7 @@
-/** Checks whether records fit in memory and in the store. Each has a limit of its own (`quota.ts`). */
+/**
+ * Checks for the replica (replica.ts) whether new records fit. There are three limits: a quota for the memory, a quota
+ * for the size of the store (quota.ts implements both), and the free space on the store's disk.
+ */
 import { unsealedBytes } from './former-record.ts';
 import { DEADLINE_BYTES } from './options.ts';
 import type { LiveRecords } from './live-records.ts';
@@ -6,81 +9,95 @@ import { Quota, type LiveOf } from './quota.ts';
 import type { SignedRecord } from './record.ts';
 import type { Usage } from './write.ts';
 
-/** The free space of the store's disk. The caller checks clients' writes against it, and the core members' records. */
+/**
+ * Guards the free space on the store's disk. The protocol core uses it only for records from other members. The runtime
+ * checks the writes of clients before they reach the core.
+ */
 export interface DiskQuota {
-  /** Sets space aside for a member's record that is no delete. @returns false: it does not fit */
+  /** Sets space aside for a member's record that is not a delete. Returns false if the record does not fit. */
   tryReserve(record: SignedRecord): boolean;
-  /** Whether refused records may be requested again. After `true`, they are. */
+  /** Returns whether refused records may be requested again. If it returns true, the core does request them. */
   hasHeadroom(): boolean;
 }
 
 export interface QuotaOptions {
-  /** Default none: the disk has room for everything. */
+  /** With null, the default, the disk is assumed to have room for everything. */
   readonly disk?: DiskQuota | null;
-  /** Bytes that the records may take in memory. Default no limit. */
+  /** The most memory that the records may take. By default there is no limit. */
   readonly bytesMax?: number;
-  /** Bytes that they may take in the store. Default no limit. */
+  /** The most space that the records may take in the store. By default there is no limit. */
   readonly storeBytesMax?: number;
 }
 
-/** `of`: which of the two has no room */
+/** Describes a quota that has no room for a write. */
 export interface Full extends Usage {
   readonly of: 'memory' | 'store';
 }
 
-/** The limits of memory, store and disk, applied to writes and merges. */
 export class Quotas {
-  readonly #memory: Quota;
-  readonly #store: Quota;
-  readonly #disk: DiskQuota | null;
+  readonly #memoryQuota: Quota;
+  readonly #storeQuota: Quota;
+  readonly #diskQuota: DiskQuota | null;
   readonly #records: LiveRecords['records'];
   readonly #deadlines: LiveRecords['deadlines'];
 
-  constructor(
-    { records, deadlines }: LiveRecords,
-    { bytesMax = Infinity, storeBytesMax = Infinity, disk = null }: QuotaOptions,
-  ) {
-    this.#disk = disk;
+  constructor(liveRecords: LiveRecords, options: QuotaOptions) {
+    const { records, deadlines } = liveRecords;
+    const { bytesMax = Infinity, storeBytesMax = Infinity, disk = null } = options;
+    this.#diskQuota = disk;
     this.#records = records;
     this.#deadlines = deadlines;
-    const memoryCost = (record: SignedRecord): number =>
-      records.costOf(record) + (record.expiresAt === undefined ? 0 : DEADLINE_BYTES);
-    this.#memory = new Quota(bytesMax, memoryCost, () => records.reservedBytes);
-    this.#store = new Quota(storeBytesMax, unsealedBytes, () => records.reservedBytes);
+
+    const estimateMemoryBytes = (record: SignedRecord): number => {
+      const deadlineBytes = record.expiresAt === undefined ? 0 : DEADLINE_BYTES;
+      return records.costOf(record) + deadlineBytes;
+    };
+    const getReservedBytes = (): number => records.reservedBytes;
+    this.#memoryQuota = new Quota(bytesMax, estimateMemoryBytes, getReservedBytes);
+    this.#storeQuota = new Quota(storeBytesMax, unsealedBytes, getReservedBytes);
   }
 
+  /** The memory that the records and their expiry times take, and its limit. */
   get memory(): Usage {
-    const { own, others } = this.#deadlines;
-    const bytes = this.#records.bytes + DEADLINE_BYTES * (own.count + others.count);
-    return { bytes, bytesMax: this.#memory.bytesMax };
+    const deadlineCount = this.#deadlines.own.count + this.#deadlines.others.count;
+    const bytes = this.#records.bytes + DEADLINE_BYTES * deadlineCount;
+    return { bytes, bytesMax: this.#memoryQuota.bytesMax };
   }
 
+  /** The space that the records take in the store, and its limit. */
   get store(): Usage {
-    return { bytes: this.#records.storeBytes, bytesMax: this.#store.bytesMax };
+    return { bytes: this.#records.storeBytes, bytesMax: this.#storeQuota.bytesMax };
   }
 
-  /** @returns why these records may not be written; null: they may */
-  refusal(records: readonly SignedRecord[], liveOf: LiveOf): Full | null {
-    if (!this.#memory.mayWrite(this.memory.bytes, records, liveOf)) return { of: 'memory', ...this.memory };
-    return this.#store.mayWrite(this.store.bytes, records, liveOf) ? null : { of: 'store', ...this.store };
+  /** Returns the quota that the records of a local write would exceed, or null if the records fit. */
+  refusal(records: readonly SignedRecord[], getLiveRecords: LiveOf): Full | null {
+    if (!this.#memoryQuota.mayWrite(this.memory.bytes, records, getLiveRecords)) {
+      return { of: 'memory', ...this.memory };
+    }
+    if (!this.#storeQuota.mayWrite(this.store.bytes, records, getLiveRecords)) {
+      return { of: 'store', ...this.store };
+    }
+    return null;
   }
 
-  mayMerge(record: SignedRecord, liveOf: LiveOf): boolean {
-    const { memory, store } = this.#records.tombstoneBytes;
-    return (
-      this.#memory.mayMerge(this.memory.bytes, record, liveOf, memory) &&
-      this.#store.mayMerge(this.store.bytes, record, liveOf, store) &&
-      (record.value === null || (this.#disk?.tryReserve(record) ?? true))
-    );
+  /** Returns whether a record from another member fits. If so, and it is not a delete, reserves disk space. */
+  mayMerge(record: SignedRecord, getLiveRecords: LiveOf): boolean {
+    const { tombstoneBytes } = this.#records;
+    if (!this.#memoryQuota.mayMerge(this.memory.bytes, record, getLiveRecords, tombstoneBytes.memory))
+      return false;
+    if (!this.#storeQuota.mayMerge(this.store.bytes, record, getLiveRecords, tombstoneBytes.store))
+      return false;
+
+    const isDelete = record.value === null;
+    if (isDelete || this.#diskQuota === null) return true;
+    return this.#diskQuota.tryReserve(record);
   }
 
-  /** Whether records that were refused may be requested again. */
+  /** Returns whether enough space is free to request the records again that were refused for lack of space. */
   hasHeadroom(): boolean {
-    const { memory, store } = this.#records.tombstoneBytes;
-    return (
-      this.#memory.hasHeadroom(this.memory.bytes, memory) &&
-      this.#store.hasHeadroom(this.store.bytes, store) &&
-      (this.#disk?.hasHeadroom() ?? true)
-    );
+    const { tombstoneBytes } = this.#records;
+    if (!this.#memoryQuota.hasHeadroom(this.memory.bytes, tombstoneBytes.memory)) return false;
+    if (!this.#storeQuota.hasHeadroom(this.store.bytes, tombstoneBytes.store)) return false;
+    return this.#diskQuota?.hasHeadroom() ?? true;
   }
 }

@@ -1,88 +1,134 @@
-/** Sets of whole numbers, stored as ranges. */
+/**
+ * Represents a set of integers as a list of ranges, and implements the operations on such sets that the version vector
+ * needs for sequence numbers (version-vector.ts, sequences.ts).
+ */
 import { always, sometimes } from '../assertions.ts';
 
-/** Sorted, disjoint, not adjacent: from, to, from, to, …, both inclusive. */
+/**
+ * A flat list of inclusive bounds: `[from, to, from, to, …]`. Each range therefore begins at an even index. The ranges
+ * are sorted, and there is a gap between any two of them. For example, `[1, 3, 7, 7]` is the set {1, 2, 3, 7}.
+ *
+ * Expressions such as `ranges[index] ?? 0` in this folder mostly just satisfy the type checker, which assumes that any
+ * index may be out of bounds.
+ */
 export type Ranges = number[];
 
-/** Must stay empty. */
+/** The shared empty list. It must never be modified. */
 export const NONE: Ranges = [];
 
-/** @param ranges not empty @returns by how many the ranges have grown; negative if holes were closed */
+/**
+ * Adds the numbers from `from` to `to` to the list, in place.
+ *
+ * @param ranges A list that is not empty.
+ * @returns The change in the number of ranges, which is negative if gaps were closed.
+ */
 export function insert(ranges: Ranges, from: number, to: number): number {
   always(from <= to && ranges.length > 0, 'no range and no list of ranges is empty');
-  const last = ranges.length - 1;
-  // The usual case: the author's next sequence.
-  if (from === (ranges[last] ?? 0) + 1) {
-    ranges[last] = to;
+
+  // In the usual case, the new numbers directly follow the last range.
+  const lastIndex = ranges.length - 1;
+  if (from === (ranges[lastIndex] ?? 0) + 1) {
+    ranges[lastIndex] = to;
     return 0;
   }
-  // The ranges that touch [from, to], adjacent ones included, become one with it.
-  const first = firstTouching(ranges, from);
-  let end = first;
-  let low = from;
-  let high = to;
-  while (end < ranges.length && (ranges[end] ?? 0) <= to + 1) {
-    low = Math.min(low, ranges[end] ?? low);
-    high = Math.max(high, ranges[end + 1] ?? high);
-    end += 2;
+
+  // All ranges that overlap or adjoin the new range are merged with it.
+  const startIndex = firstTouching(ranges, from);
+  let endIndex = startIndex;
+  let mergedFrom = from;
+  let mergedTo = to;
+  while (endIndex < ranges.length && (ranges[endIndex] ?? 0) <= to + 1) {
+    mergedFrom = Math.min(mergedFrom, ranges[endIndex] ?? mergedFrom);
+    mergedTo = Math.max(mergedTo, ranges[endIndex + 1] ?? mergedTo);
+    endIndex += 2;
   }
-  ranges.splice(first, end - first, low, high);
-  always(
-    (ranges[first - 1] ?? -Infinity) < low - 1 && high + 1 < (ranges[first + 2] ?? Infinity),
-    'ranges are sorted, with a hole between any two',
-  );
-  sometimes(end - first > 2, 'a hole in a version vector closes');
-  return 1 - (end - first) / 2;
+  ranges.splice(startIndex, endIndex - startIndex, mergedFrom, mergedTo);
+
+  const hasGapBefore = (ranges[startIndex - 1] ?? -Infinity) < mergedFrom - 1;
+  const hasGapAfter = mergedTo + 1 < (ranges[startIndex + 2] ?? Infinity);
+  always(hasGapBefore && hasGapAfter, 'ranges are sorted, with a hole between any two');
+
+  const replacedRangeCount = (endIndex - startIndex) / 2;
+  sometimes(replacedRangeCount > 1, 'a hole in a version vector closes');
+  return 1 - replacedRangeCount;
 }
 
-/** The `max` longest ranges, in their order. Among equally long ones, the earliest are kept. */
-export function longestOf(ranges: Ranges, max: number): Ranges {
-  if (ranges.length <= 2 * max) return ranges;
-  const spanAt = (i: number): number => (ranges[i + 1] ?? 0) - (ranges[i] ?? 0);
-  const spans = new Float64Array(ranges.length / 2).map((_, n) => spanAt(2 * n));
-  const longest = spans.sort().subarray(spans.length - max);
-  const least = longest[0] ?? Infinity;
-  let ties = longest.lastIndexOf(least) + 1;
-  const kept: Ranges = [];
-  for (let i = 0; i < ranges.length; i += 2) {
-    const isTie = ties > 0 && spanAt(i) === least;
-    if (isTie) ties -= 1;
-    if (isTie || spanAt(i) > least) kept.push(ranges[i] ?? 0, ranges[i + 1] ?? 0);
+/** Returns the `maxCount` longest ranges in their original order. Among equally long ranges, the earliest are kept. */
+export function longestOf(ranges: Ranges, maxCount: number): Ranges {
+  const rangeCount = ranges.length / 2;
+  if (rangeCount <= maxCount) return ranges;
+
+  const getSpan = (index: number): number => (ranges[index + 1] ?? 0) - (ranges[index] ?? 0);
+  const spans = new Float64Array(rangeCount).map((_, rangeNumber) => getSpan(2 * rangeNumber));
+  // A typed array sorts numerically, so the longest spans end up at the end.
+  const longestSpans = spans.sort().subarray(rangeCount - maxCount);
+
+  // Every range that is longer than the cutoff is selected, but only some of the ranges that are exactly as long.
+  const cutoffSpan = longestSpans[0] ?? Infinity;
+  let remainingTies = longestSpans.lastIndexOf(cutoffSpan) + 1;
+
+  const selectedRanges: Ranges = [];
+  for (let index = 0; index < ranges.length; index += 2) {
+    const span = getSpan(index);
+    const isSelectedTie = remainingTies > 0 && span === cutoffSpan;
+    if (isSelectedTie) remainingTies -= 1;
+    if (isSelectedTie || span > cutoffSpan) selectedRanges.push(ranges[index] ?? 0, ranges[index + 1] ?? 0);
   }
-  return kept;
+  return selectedRanges;
 }
 
-/** Whether one range covers all of `from` to `to`. */
+/** Returns whether the set contains all numbers from `from` to `to`. */
 export function holds(ranges: Ranges, from: number, to: number): boolean {
-  const at = firstTouching(ranges, to + 1);
-  return at < ranges.length && (ranges[at] ?? 0) <= from;
+  // Only the first range that ends at `to` or later can contain all of the numbers.
+  const index = firstTouching(ranges, to + 1);
+  return index < ranges.length && (ranges[index] ?? 0) <= from;
 }
 
-/** @returns the even index of the first range that ends at `from - 1` or later */
-export function firstTouching(ranges: Ranges, from: number): number {
+/**
+ * Finds the first range that ends at `value - 1` or later, which is the first range that could contain or adjoin the
+ * value. Returns the index of that range's lower bound, or the length of the list if there is no such range.
+ */
+export function firstTouching(ranges: Ranges, value: number): number {
+  // This is a binary search over the numbers of the ranges, not over the indexes of their bounds.
   let low = 0;
   let high = ranges.length / 2;
   while (low < high) {
     const middle = (low + high) >>> 1;
-    if ((ranges[2 * middle + 1] ?? 0) < from - 1) low = middle + 1;
+    const middleTo = ranges[2 * middle + 1] ?? 0;
+    if (middleTo < value - 1) low = middle + 1;
     else high = middle;
   }
   return 2 * low;
 }
 
-/** @returns the parts of the ranges that the others do not cover */
-export function cutOut(ranges: Ranges, others: Ranges): Ranges {
-  const left: Ranges = [];
-  let at = 0;
-  for (let i = 0; i < ranges.length; i += 2) {
-    let from = ranges[i] ?? 0;
-    const to = ranges[i + 1] ?? 0;
-    while (at < others.length && (others[at + 1] ?? 0) < from) at += 2;
-    for (let j = at; from <= to && j < others.length && (others[j] ?? 0) <= to; j += 2) {
-      if ((others[j] ?? 0) > from) left.push(from, (others[j] ?? 0) - 1);
-      from = (others[j + 1] ?? 0) + 1;
+/** Returns a new list with the numbers that are in `ranges` but not in `excludedRanges`. */
+export function cutOut(ranges: Ranges, excludedRanges: Ranges): Ranges {
+  const difference: Ranges = [];
+  let firstExcludedIndex = 0;
+
+  for (let index = 0; index < ranges.length; index += 2) {
+    let from = ranges[index] ?? 0;
+    const to = ranges[index + 1] ?? 0;
+
+    // An excluded range that ends before this range cannot affect this range or any later range.
+    while (
+      firstExcludedIndex < excludedRanges.length &&
+      (excludedRanges[firstExcludedIndex + 1] ?? 0) < from
+    ) {
+      firstExcludedIndex += 2;
     }
-    if (from <= to) left.push(from, to);
+
+    // The part before each overlapping excluded range is kept, and `from` moves past that excluded range.
+    for (let excludedIndex = firstExcludedIndex; excludedIndex < excludedRanges.length; excludedIndex += 2) {
+      const excludedFrom = excludedRanges[excludedIndex] ?? 0;
+      const excludedTo = excludedRanges[excludedIndex + 1] ?? 0;
+      if (from > to || excludedFrom > to) break;
+
+      if (excludedFrom > from) difference.push(from, excludedFrom - 1);
+      from = excludedTo + 1;
+    }
+
+    if (from <= to) difference.push(from, to);
   }
-  return left;
+  return difference;
 }

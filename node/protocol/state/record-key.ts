@@ -1,16 +1,20 @@
-/** Reads the key of a damaged record, for messages to humans only. */
+/**
+ * Extracts the key from the bytes of a damaged record, so that an error message can name the key. The result may be
+ * wrong, and must not be used for anything else.
+ */
 import { ByteReader, CodecError } from '../codec.ts';
 import { PUBLIC_KEY_BYTES } from '../ids.ts';
 import { RECORD_LIMITS } from './record.ts';
 
-/** version, flags, dot, stamp: see record.ts */
-const BEFORE_KEY_BYTES = 1 + 1 + PUBLIC_KEY_BYTES + 8 + 6 + 2;
+/** The total size of the fields before the key (record.ts): version, flags, author, sequence, wall time and counter. */
+const BYTES_BEFORE_KEY = 1 + 1 + PUBLIC_KEY_BYTES + 8 + 6 + 2;
 
-/** @returns null when no key can be read */
+/** Returns the key in a record's canonical encoding, or null if no key can be read. */
 export function keyHint(bytes: Uint8Array): string | null {
   try {
     const reader = new ByteReader(bytes);
-    reader.bytes(BEFORE_KEY_BYTES);
+    // The fields before the key are skipped.
+    reader.bytes(BYTES_BEFORE_KEY);
     const key = reader.text16(RECORD_LIMITS.keyBytesMax);
     return key === '' ? null : key;
   } catch (error) {

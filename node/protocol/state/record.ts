@@ -1,19 +1,25 @@
 /**
- * A record: an immutable, signed fact about a key, and its one canonical encoding.
+ * Defines the record, which is an immutable, signed statement about one key, and the unit that nodes store and
+ * replicate. This file encodes, decodes, signs and verifies records.
  *
- *     u8  version = 2
- *     u8  flags            0 = value, 1 = tombstone, 2 = value that expires
- *     32  author           Ed25519 public key
- *     u64 sequence         the author's own counter, 1 to 2^53-1
- *     u48 wallMs, u16 counter
- *     u16 length, key      UTF-8, not empty
- *     u16 count, count × (32 author, u64 sequence, u64 after)    the context
- *     u32 length, value    JSON text; empty for a tombstone
- *     u48 expiresAt        ms since the epoch; only with flags 2
- *     seal                 shows that the author signed what is before it: see commit.ts
+ * A record has exactly one canonical encoding, and the decoder refuses all others:
  *
- * Every field has one encoding and the decoder refuses all others. The id does not cover the seal: a second valid one
- * for the same fact is the same fact.
+ *     u8          version      always 2
+ *     u8          flags        0 for a value, 1 for a tombstone (a delete), 2 for a value that expires
+ *     32 bytes    author       an Ed25519 public key
+ *     u64         sequence     the author's own counter of writes, from 1 to 2^53-1
+ *     u48, u16    timestamp    the wall time in ms, and a counter (clock.ts)
+ *     u16, text   key          the length, and then UTF-8 text that is not empty
+ *     u16, list   context      the number of ranges, and then for each: 32 bytes author, u64 sequence, u64 after
+ *     u32, text   value        the length, and then JSON text, which is empty for a tombstone
+ *     u48         expiresAt    ms since the epoch, present only if the flags are 2
+ *     variable    seal         the proof that the author signed the record
+ *
+ * Everything before the seal is the record's *body*. An author signs a group of records at once, which is called a
+ * commit. The *seal* holds the commit's signature, and the hashes that show that the record is part of the commit
+ * (log/commit.ts).
+ *
+ * A record's id is a hash of its body only, so the same body with another valid seal is the same record.
  */
 import { hash } from 'node:crypto';
 import { ByteReader, ByteWriter, CodecError } from '../codec.ts';
@@ -32,103 +38,126 @@ import {
 import { sha256, writeDigest } from './memory/hash-words.ts';
 import { verifySignature } from './signature.ts';
 
-/** Names one write: the `sequence`-th of its author. */
+/** Identifies one write by its author and the author's sequence number. */
 export interface Dot {
   readonly author: NodeId;
-  /** 1 to 2^53-1 */
+  /** A number from 1 to 2^53-1. */
   readonly sequence: number;
 }
 
-/** The writes of an author with sequences above `after`, up to and including `sequence`. */
+/** The writes of one author whose sequence numbers are greater than `after` and at most `sequence`. */
 export interface DotRange extends Dot {
-  /** absent: 0 */
+  /** The default is 0. */
   readonly after?: number;
 }
 
-/** The range that ends with this dot. */
+/** Creates the range that begins just above `after`, and ends with the given dot. */
 export function dotRange({ author, sequence }: Dot, after: number): DotRange {
   return after === 0 ? { author, sequence } : { author, sequence, after };
 }
 
+/** The fields of a record's body. "Lattice" is the project's name for a cluster. */
 export interface LatticeRecord {
   readonly key: string;
-  /** JSON text; null is a tombstone */
+  /** The value as JSON text, or null for a tombstone. */
   readonly value: string | null;
-  /** when the value expires, ms since the epoch (ADR 59); undefined: never */
+  /** When the value expires, in ms since the epoch (ADR 59). Undefined if the value never expires. */
   readonly expiresAt?: number | undefined;
   readonly dot: Dot;
   /**
-   * What this record replaces: see context.ts. Sorted by author and sequence, with a gap between any two ranges.
-   * The author's own ranges are below the dot's sequence.
+   * The writes that this record replaces (context.ts). The ranges are sorted by author and sequence number, and there
+   * is a gap between any two of them. The ranges of the record's own author end below the record's sequence number.
    */
   readonly context: readonly DotRange[];
+  /** The record's timestamp. */
   readonly stamp: Stamp;
 }
 
-/** A record with its seal, which may be unverified. */
+/** A record with its seal, which may not have been verified yet. */
 export interface SignedRecord extends LatticeRecord {
   readonly id: RecordId;
-  /** canonical body, then the seal */
+  /** The canonical encoding, which is the body followed by the seal. */
   readonly bytes: Uint8Array;
-  /** The cached result of `signedOf`: for records that came together, whose tree was computed once. */
+  /**
+   * The cached result of `getSignedStatement`. Records that arrived together in a message have it, so that the
+   * statement of their commit is computed only once.
+   */
   readonly signed?: Signed;
-  /** The cached result of `keptForm`: for records that came in a message. Ends with `bytes`. */
+  /**
+   * The cached result of `toStoredForm` (stored-form.ts). Records that arrived in a message have it. `bytes` is then a
+   * view of the end of this buffer.
+   */
   readonly kept?: Buffer;
 }
 
-/** What an author signed: the statement of a commit, which names the author. */
+/** The statement that an author signed for a commit, with the signature. */
 export interface Signed {
+  /** The encoded statement, which includes the author's public key. */
   readonly message: Uint8Array;
   readonly signature: Uint8Array;
 }
 
-declare const verified: unique symbol;
-/** A record whose signature is its author's. */
-export type VerifiedRecord = SignedRecord & { readonly [verified]: true };
+declare const verifiedBrand: unique symbol;
+/** A record whose signature is known to be its author's. */
+export type VerifiedRecord = SignedRecord & { readonly [verifiedBrand]: true };
 
-declare const draft: unique symbol;
+declare const draftBrand: unique symbol;
 /**
- * A local record without a seal. It is sealed before its step ends, together with all other records written in that
- * step (author-log.ts). The id is final.
+ * A record that this node has just written, and that has no seal yet. Its id is already final. All drafts from one step
+ * of the protocol core are sealed together before that step ends (log/author-log.ts).
  */
 export interface DraftRecord extends SignedRecord {
-  /** canonical body, followed by the seal once there is one */
+  /** The encoded body. Sealing replaces it with the body followed by the seal. */
   bytes: Uint8Array;
-  readonly [draft]: true;
+  readonly [draftBrand]: true;
 }
 
 export interface RecordLimits {
   readonly keyBytesMax: number;
   readonly valueBytesMax: number;
-  /** entries of a context, 48 bytes each; `contextOf` says what happens beyond */
+  /** The most ranges in a context, each of which takes 48 bytes. `computeContext` shortens a longer context. */
   readonly contextMax: number;
 }
 
 export const RECORD_LIMITS: RecordLimits = { keyBytesMax: 512, valueBytesMax: 65_536, contextMax: 256 };
 
 export const RECORD_VERSION = 2;
-export const FLAGS_AT = 1;
+
+// These are the values of the flags byte.
+const PLAIN_VALUE_FLAG = 0;
 export const TOMBSTONE = 1;
 export const EXPIRES = 2;
+
+// These are the sizes of the fields in the canonical encoding.
+const SEQUENCE_BYTES = 8;
+const DOT_BYTES = PUBLIC_KEY_BYTES + SEQUENCE_BYTES;
+const TIMESTAMP_BYTES = 8;
+const KEY_LENGTH_BYTES = 2;
+const RANGE_COUNT_BYTES = 2;
+/** The size of one range of a context. */
+export const RANGE_BYTES = DOT_BYTES + SEQUENCE_BYTES;
+const VALUE_LENGTH_BYTES = 4;
 export const EXPIRY_BYTES = 6;
-const ID_DOMAIN = Buffer.from('aethel/id/v1\0', 'latin1');
-const DOT_BYTES = PUBLIC_KEY_BYTES + 8;
-/** of one entry of a context */
-export const RANGE_BYTES = DOT_BYTES + 8;
-/** Where the author is, after version and flags. */
-export const AUTHOR_AT = 1 + 1;
-/** Where the stamp is, after author and sequence. */
+
+// These are the offsets of the fields that have a fixed position.
+export const FLAGS_AT = 1;
+export const AUTHOR_AT = FLAGS_AT + 1;
 export const STAMP_AT = AUTHOR_AT + DOT_BYTES;
-/** where the length of the key is */
-const KEY_LENGTH_AT = STAMP_AT + 6 + 2;
-/** the most bytes beside key, context, value and seal */
-const FIXED_BYTES = KEY_LENGTH_AT + 2 + 2 + 4 + EXPIRY_BYTES;
+const KEY_LENGTH_OFFSET = STAMP_AT + TIMESTAMP_BYTES;
+
+/** The most bytes that a body takes apart from its key, its context and its value. */
+const MAX_OVERHEAD_BYTES =
+  KEY_LENGTH_OFFSET + KEY_LENGTH_BYTES + RANGE_COUNT_BYTES + VALUE_LENGTH_BYTES + EXPIRY_BYTES;
+
+/** This text is hashed before each body, so that a record id cannot be mistaken for any other kind of hash. */
+const ID_DOMAIN = Buffer.from('aethel/id/v1\0', 'latin1');
 
 /**
- * Seals a record as a commit of its own that names no previous one. For authors without a log, such as an operator.
+ * Creates a record and signs it as a commit of its own, which refers to no previous commit. This is for authors that
+ * keep no log of their commits, such as the operator who admits members.
  *
- * @param sign Ed25519 of the dot's author
- * @throws CodecError when the fields are no legal record
+ * @param sign Creates an Ed25519 signature with the key of the record's author.
+ * @throws CodecError if the fields do not form a valid record.
  */
 export function signRecord(
   fields: LatticeRecord,
@@ -137,76 +166,98 @@ export function signRecord(
 ): VerifiedRecord {
   const record = draftRecord(fields, limits);
   const { id, dot, bytes: body } = record;
-  const previous = new Uint8Array(HASH_BYTES);
-  const root = rootFrom(id, 1, 0, new Uint8Array(0));
-  const signature = sign(statementOf(publicKeyOf(dot.author), dot.sequence, 1, previous, root));
+
+  // The commit's Merkle tree has this record as its only leaf, and a hash of zeros means "no previous commit".
+  const leafCount = 1;
+  const leafIndex = 0;
+  const emptyPath = new Uint8Array(0);
+  const previousCommitHash = new Uint8Array(HASH_BYTES);
+  const root = rootFrom(id, leafCount, leafIndex, emptyPath);
+  const statement = statementOf(publicKeyOf(dot.author), dot.sequence, leafCount, previousCommitHash, root);
+  const signature = sign(statement);
+
   record.bytes = new Uint8Array(body.length + SEAL_HEAD_BYTES);
   record.bytes.set(body);
-  writeSealHead({ leaves: 1, previous, signature }, 0, record.bytes, body.length);
+  const commitHead = { leaves: leafCount, previous: previousCommitHash, signature };
+  writeSealHead(commitHead, leafIndex, record.bytes, body.length);
   return record as SignedRecord as VerifiedRecord;
 }
 
-/** @throws CodecError when the fields are no legal record */
+/**
+ * Validates and encodes the fields, and returns a record that has no seal yet.
+ *
+ * @throws CodecError if the fields do not form a valid record.
+ */
 export function draftRecord(fields: LatticeRecord, limits: RecordLimits = RECORD_LIMITS): DraftRecord {
   const { key, value, expiresAt, dot, context, stamp } = fields;
-  checkDots(dot, context);
-  if (value !== null) checkJson(value);
+  validateDotAndContext(dot, context);
+  if (value !== null) validateJson(value);
   else if (expiresAt !== undefined) throw new CodecError('tombstone with an expiry time');
-  const writer = new ByteWriter(bodyBytesMax(limits))
-    .u8(RECORD_VERSION)
-    .u8(flagsOf(fields))
-    .bytes(publicKeyOf(dot.author))
-    .u64(dot.sequence)
-    .u48(stamp.wallMs)
-    .u16(stamp.counter)
-    .text16(key)
-    .u16(context.length);
-  for (const entry of context)
-    writer
-      .bytes(publicKeyOf(entry.author))
-      .u64(entry.sequence)
-      .u64(entry.after ?? 0);
+
+  const writer = new ByteWriter(computeMaxBodyBytes(limits));
+  writeBody(writer, fields);
+  validateSizes(fields, limits);
+
+  const bytes = writer.finish();
+  const id = idOf(bytes, bytes.length);
+  return { key, value, expiresAt, dot, context, stamp, id, bytes } as DraftRecord;
+}
+
+function writeBody(writer: ByteWriter, fields: LatticeRecord): void {
+  const { key, value, expiresAt, dot, context, stamp: timestamp } = fields;
+  writer.u8(RECORD_VERSION).u8(flagsOf(fields));
+  writer.bytes(publicKeyOf(dot.author)).u64(dot.sequence);
+  writer.u48(timestamp.wallMs).u16(timestamp.counter);
+  writer.text16(key);
+
+  writer.u16(context.length);
+  for (const range of context) {
+    writer.bytes(publicKeyOf(range.author));
+    writer.u64(range.sequence).u64(range.after ?? 0);
+  }
+
   writer.text32(value ?? '');
   if (expiresAt !== undefined) writer.u48(expiresAt);
-  checkLimits(fields, limits);
-  const bytes = writer.finish();
-  return { key, value, expiresAt, dot, context, stamp, id: idOf(bytes, bytes.length), bytes } as DraftRecord;
 }
 
-/** The flags in a record’s encoding: `TOMBSTONE` (1), `EXPIRES` (2) or 0. A tombstone never has `EXPIRES`. */
+/** Returns the flags byte of the record's encoding. A tombstone never expires, so the flags are never combined. */
 export function flagsOf({ value, expiresAt }: LatticeRecord): number {
   if (value === null) return TOMBSTONE;
-  return expiresAt === undefined ? 0 : EXPIRES;
+  return expiresAt === undefined ? PLAIN_VALUE_FLAG : EXPIRES;
 }
 
 /**
- * Reads a record without checking that its author signed it. Copies: the result keeps no hold on `bytes`.
+ * Decodes a record without verifying its signature. The result has its own copy of the bytes.
  *
- * @throws CodecError on anything but the canonical encoding of a legal record within the limits
+ * @throws CodecError unless the bytes are the canonical encoding of a valid record within the limits.
  */
 export function decodeRecord(bytes: Uint8Array, limits: RecordLimits = RECORD_LIMITS): SignedRecord {
-  const bytesMax = bodyBytesMax(limits) + SEAL_BYTES_MAX;
-  if (bytes.length > bytesMax) throw new CodecError(`record of ${bytes.length} bytes, at most ${bytesMax}`);
-  const own = new Uint8Array(bytes);
-  const reader = new ByteReader(own);
-  const fields = readFields(reader, limits);
-  const bodyBytes = own.length - reader.remaining;
-  // Reading the seal checks its form.
-  sealOf({ bytes: own, dot: fields.dot });
-  return { ...fields, id: idOf(own, bodyBytes), bytes: own };
+  const maxBytes = computeMaxBodyBytes(limits) + SEAL_BYTES_MAX;
+  if (bytes.length > maxBytes) throw new CodecError(`record of ${bytes.length} bytes, at most ${maxBytes}`);
+
+  const copiedBytes = new Uint8Array(bytes);
+  const reader = new ByteReader(copiedBytes);
+  const fields = readBody(reader, limits);
+  const bodyBytes = copiedBytes.length - reader.remaining;
+
+  // The seal is read only because reading throws if the seal is malformed.
+  sealOf({ bytes: copiedBytes, dot: fields.dot });
+  return { ...fields, id: idOf(copiedBytes, bodyBytes), bytes: copiedBytes };
 }
 
-function readFields(reader: ByteReader, limits: RecordLimits): LatticeRecord {
+function readBody(reader: ByteReader, limits: RecordLimits): LatticeRecord {
   const version = reader.u8();
   if (version !== RECORD_VERSION) throw new CodecError(`record version ${version}`);
+
   const flags = reader.u8();
-  return readFrom(reader, readDot(reader), flags, limits);
+  const dot = readDot(reader);
+  return readFrom(reader, dot, flags, limits);
 }
 
 /**
- * Reads the fields after the dot.
+ * Reads the rest of a body, beginning with the timestamp. The caller has already read the dot and the flags.
  *
- * @throws CodecError as `decodeRecord`
+ * @throws CodecError unless the bytes are the canonical encoding of valid fields within the limits.
  */
 export function readFrom(
   reader: ByteReader,
@@ -215,80 +266,108 @@ export function readFrom(
   limits: RecordLimits = RECORD_LIMITS,
 ): LatticeRecord {
   if (flags > EXPIRES) throw new CodecError(`record flags ${flags}`);
-  const stamp: Stamp = { wallMs: reader.u48(), counter: reader.u16() };
+  const timestamp: Stamp = { wallMs: reader.u48(), counter: reader.u16() };
+
   const key = reader.text16(limits.keyBytesMax);
   if (key === '') throw new CodecError('empty key');
-  const count = reader.u16();
-  if (count > limits.contextMax)
-    throw new CodecError(`context of ${count} ranges, at most ${limits.contextMax}`);
-  const context = count === 0 ? NO_DOTS : readRanges(reader, count);
-  checkDots(dot, context);
-  const text = reader.text32(limits.valueBytesMax);
-  if (flags === TOMBSTONE && text !== '') throw new CodecError('tombstone with a value');
-  if (flags !== TOMBSTONE) checkJson(text);
+
+  const rangeCount = reader.u16();
+  if (rangeCount > limits.contextMax) {
+    throw new CodecError(`context of ${rangeCount} ranges, at most ${limits.contextMax}`);
+  }
+  const context = rangeCount === 0 ? EMPTY_CONTEXT : readContext(reader, rangeCount);
+  validateDotAndContext(dot, context);
+
+  const isTombstone = flags === TOMBSTONE;
+  const valueText = reader.text32(limits.valueBytesMax);
+  if (isTombstone && valueText !== '') throw new CodecError('tombstone with a value');
+  if (!isTombstone) validateJson(valueText);
+  const value = isTombstone ? null : valueText;
+
   const expiresAt = flags === EXPIRES ? reader.u48() : undefined;
-  return { key, value: flags === TOMBSTONE ? null : text, expiresAt, dot, context, stamp };
+  return { key, value, expiresAt, dot, context, stamp: timestamp };
 }
 
 /**
- * The length of the body, which the seal follows.
+ * Computes the length of a record's body from its length fields, without decoding the record.
  *
- * @param bytes of a legal record, which begins at `from`
+ * @param bytes Must contain a valid record that begins at `recordOffset`.
  */
-export function bodyBytesOf(bytes: Uint8Array, from = 0): number {
-  const keyAt = from + KEY_LENGTH_AT;
-  const contextAt = keyAt + 2 + u16(bytes, keyAt);
-  const valueAt = contextAt + 2 + u16(bytes, contextAt) * RANGE_BYTES;
-  const expiryBytes = bytes[from + FLAGS_AT] === EXPIRES ? EXPIRY_BYTES : 0;
-  return valueAt + 4 + u16(bytes, valueAt) * 65_536 + u16(bytes, valueAt + 2) + expiryBytes - from;
+export function bodyBytesOf(bytes: Uint8Array, recordOffset = 0): number {
+  const keyOffset = recordOffset + KEY_LENGTH_OFFSET;
+  const contextOffset = keyOffset + KEY_LENGTH_BYTES + readUint16(bytes, keyOffset);
+  const valueOffset = contextOffset + RANGE_COUNT_BYTES + readUint16(bytes, contextOffset) * RANGE_BYTES;
+  const valueEndOffset = valueOffset + VALUE_LENGTH_BYTES + readUint32(bytes, valueOffset);
+
+  const expiryBytes = bytes[recordOffset + FLAGS_AT] === EXPIRES ? EXPIRY_BYTES : 0;
+  return valueEndOffset + expiryBytes - recordOffset;
 }
 
-function u16(bytes: Uint8Array, at: number): number {
-  return (bytes[at] ?? 0) * 256 + (bytes[at + 1] ?? 0);
+/** Reads a big-endian integer of two bytes. */
+function readUint16(bytes: Uint8Array, offset: number): number {
+  return (bytes[offset] ?? 0) * 256 + (bytes[offset + 1] ?? 0);
 }
 
-/** The part of a record that proves its place in a signed commit. */
+/** Reads a big-endian integer of four bytes. */
+function readUint32(bytes: Uint8Array, offset: number): number {
+  return readUint16(bytes, offset) * 65_536 + readUint16(bytes, offset + 2);
+}
+
+/**
+ * Reads the seal that follows the record's body.
+ *
+ * @throws CodecError if the seal is malformed.
+ */
 export function sealOf({ bytes, dot }: Pick<SignedRecord, 'bytes' | 'dot'>): Seal {
   return new Seal(bytes, bodyBytesOf(bytes), dot.sequence);
 }
 
-/** What its author must have signed for this record to be genuine. Two records of one commit have equal ones. */
+/**
+ * Returns the statement that the author must have signed if the record is genuine, with the signature from the seal.
+ * All records of one commit have the same statement.
+ */
 export function signedOf(record: SignedRecord): Signed {
   if (record.signed !== undefined) return record.signed;
+
   const { dot, id } = record;
   const seal = sealOf(record);
   return { message: statementFrom(dot.author, dot.sequence, id, seal), signature: seal.signature };
 }
 
-/** The same record when its author signed it; null when not. About 70 µs. */
+/** Returns the same record if its author has signed it, and otherwise null. The check takes about 70 µs. */
 export function verifyRecord(record: SignedRecord): VerifiedRecord | null {
   return verifySigned(signedOf(record)) ? (record as VerifiedRecord) : null;
 }
 
-/** Whether the author in the message signed it. */
+/** Returns whether the signature was made by the author that the statement names. */
 export function verifySigned({ message, signature }: Signed): boolean {
-  const authorAt = COMMIT_DOMAIN.length;
+  const authorOffset = COMMIT_DOMAIN.length;
+  const authorPublicKey = message.subarray(authorOffset, authorOffset + PUBLIC_KEY_BYTES);
   // mutation point: check-signature
-  return verifySignature(signature, message, message.subarray(authorAt, authorAt + PUBLIC_KEY_BYTES));
+  return verifySignature(signature, message, authorPublicKey);
 }
 
 /**
- * A record from the local store: this node verified it before storing it, and the store's checksum vouches for its
- * bytes.
+ * Marks a record from the local store as verified, without checking it. This node verified the record before storing
+ * it, and the store's checksum protects its bytes.
  */
 export function trustStored(record: SignedRecord): VerifiedRecord {
   return record as VerifiedRecord;
 }
 
-function bodyBytesMax(limits: RecordLimits): number {
-  return FIXED_BYTES + limits.keyBytesMax + limits.contextMax * RANGE_BYTES + limits.valueBytesMax;
+function computeMaxBodyBytes(limits: RecordLimits): number {
+  return MAX_OVERHEAD_BYTES + limits.keyBytesMax + limits.contextMax * RANGE_BYTES + limits.valueBytesMax;
 }
 
-const NO_DOTS: readonly Dot[] = [];
+const EMPTY_CONTEXT: readonly Dot[] = [];
 
-function readRanges(reader: ByteReader, count: number): readonly DotRange[] {
+function readContext(reader: ByteReader, rangeCount: number): readonly DotRange[] {
   const ranges: DotRange[] = [];
-  while (ranges.length < count) ranges.push(dotRange(readDot(reader), reader.u64()));
+  while (ranges.length < rangeCount) {
+    const lastDot = readDot(reader);
+    const after = reader.u64();
+    ranges.push(dotRange(lastDot, after));
+  }
   return ranges;
 }
 
@@ -296,38 +375,47 @@ function readDot(reader: ByteReader): Dot {
   return { author: nodeIdOf(reader.bytes(PUBLIC_KEY_BYTES)), sequence: reader.u64() };
 }
 
-/**
- * Ids of equal length in base58 sort as the bytes of the keys do, so the order of the texts is the order on the wire.
- */
-function checkDots(dot: Dot, context: readonly DotRange[]): void {
+/** Throws a CodecError unless the dot and the context follow the rules that `Dot` and `LatticeRecord` describe. */
+function validateDotAndContext(dot: Dot, context: readonly DotRange[]): void {
   if (dot.sequence < 1) throw new CodecError('sequence below 1');
-  let previous = { author: '', sequence: 0 };
+
+  let previousRange = { author: '', sequence: 0 };
   for (const range of context) {
     const { author, sequence, after = 0 } = range;
-    if (author < previous.author || (author === previous.author && after <= previous.sequence))
+
+    // Node ids are base58 strings of equal length, so they sort in the same order as the encoded public keys.
+    const isAuthorOutOfOrder = author < previousRange.author;
+    const lacksGap = author === previousRange.author && after <= previousRange.sequence;
+    if (isAuthorOutOfOrder || lacksGap)
       throw new CodecError('context not sorted, or two of its ranges touch');
+
     if (sequence <= after) throw new CodecError('empty range in a context');
-    if (author === dot.author && sequence >= dot.sequence)
+    if (author === dot.author && sequence >= dot.sequence) {
       throw new CodecError('context covers its own record');
-    previous = range;
+    }
+    previousRange = range;
   }
 }
 
-function checkLimits({ key, value, context }: LatticeRecord, limits: RecordLimits): void {
+function validateSizes({ key, value, context }: LatticeRecord, limits: RecordLimits): void {
   if (key === '') throw new CodecError('empty key');
+
   const keyBytes = Buffer.byteLength(key);
-  if (keyBytes > limits.keyBytesMax)
+  if (keyBytes > limits.keyBytesMax) {
     throw new CodecError(`key of ${keyBytes} bytes, at most ${limits.keyBytesMax}`);
+  }
+
   const valueBytes = value === null ? 0 : Buffer.byteLength(value);
   if (valueBytes > limits.valueBytesMax) {
     throw new CodecError(`value of ${valueBytes} bytes, at most ${limits.valueBytesMax}`);
   }
+
   if (context.length > limits.contextMax) {
     throw new CodecError(`context of ${context.length} ranges, at most ${limits.contextMax}`);
   }
 }
 
-function checkJson(text: string): void {
+function validateJson(text: string): void {
   try {
     JSON.parse(text);
   } catch {
@@ -336,34 +424,50 @@ function checkJson(text: string): void {
 }
 
 /**
- * The id of a fact. It does not cover the seal, of which there may be several.
+ * Computes a record's id from its body.
  *
- * @param bytes whose first `bodyBytes` are the body
+ * @param bytes Must begin with the body, which is `bodyBytes` long. Any further bytes are ignored.
  */
 export function idOf(bytes: Uint8Array, bodyBytes: number): RecordId {
-  const length = ID_DOMAIN.length + bodyBytes;
-  const input = idInputOf(length);
-  if (Buffer.isBuffer(bytes)) bytes.copy(input, ID_DOMAIN.length, 0, bodyBytes);
-  else input.set(bytes.length === bodyBytes ? bytes : bytes.subarray(0, bodyBytes), ID_DOMAIN.length);
-  return hash('sha256', input, 'hex') as RecordId;
+  const hashInput = getHashInputBuffer(ID_DOMAIN.length + bodyBytes);
+
+  // Both branches copy the body, and avoid creating a temporary view where they can.
+  if (Buffer.isBuffer(bytes)) {
+    bytes.copy(hashInput, ID_DOMAIN.length, 0, bodyBytes);
+  } else {
+    const body = bytes.length === bodyBytes ? bytes : bytes.subarray(0, bodyBytes);
+    hashInput.set(body, ID_DOMAIN.length);
+  }
+  return hash('sha256', hashInput, 'hex') as RecordId;
 }
 
-/** Like `idOf`, for the body at `from`; writes the id as 32 bytes. */
-export function writeId(bytes: Buffer, from: number, bodyBytes: number, target: Buffer, at: number): void {
-  const input = idInputOf(ID_DOMAIN.length + bodyBytes);
-  bytes.copy(input, ID_DOMAIN.length, from, from + bodyBytes);
-  writeDigest(sha256(input), target, at);
+/** Computes the id of the record whose body begins at `bodyOffset`, and writes the id into the target as 32 bytes. */
+export function writeId(
+  source: Buffer,
+  bodyOffset: number,
+  bodyBytes: number,
+  target: Buffer,
+  targetOffset: number,
+): void {
+  const hashInput = getHashInputBuffer(ID_DOMAIN.length + bodyBytes);
+  source.copy(hashInput, ID_DOMAIN.length, bodyOffset, bodyOffset + bodyBytes);
+  writeDigest(sha256(hashInput), target, targetOffset);
 }
+
+const REUSED_BUFFER_BYTES = 2_048;
+const reusedBuffer = Buffer.concat([ID_DOMAIN], REUSED_BUFFER_BYTES);
+/** The views of the beginning of `reusedBuffer` that have been needed so far, indexed by their length. */
+const reusedViewsByLength: Buffer[] = [];
 
 /**
- * A buffer for the domain prefix and a body. Every record passes here and most have one of a few lengths, so memory and
- * views are reused: making them takes as long as the hash.
+ * Returns a buffer of the given length that begins with `ID_DOMAIN`. It is valid until the next call.
+ *
+ * Creating a buffer or a view takes as long as computing the hash. Every record is hashed, and most records have one of
+ * a few lengths, so both the memory and the views are reused.
  */
-function idInputOf(length: number): Buffer {
-  if (length > ID_INPUT_KEPT) return Buffer.concat([ID_DOMAIN], length);
-  return (idInputs[length] ??= idInput.subarray(0, length));
-}
+function getHashInputBuffer(length: number): Buffer {
+  if (length > REUSED_BUFFER_BYTES) return Buffer.concat([ID_DOMAIN], length);
 
-const ID_INPUT_KEPT = 2_048;
-const idInput = Buffer.concat([ID_DOMAIN], ID_INPUT_KEPT);
-const idInputs: Buffer[] = [];
+  reusedViewsByLength[length] ??= reusedBuffer.subarray(0, length);
+  return reusedViewsByLength[length];
+}

@@ -1,14 +1,29 @@
 /**
- * The state of one node: its live records, its clock and its sequence.
+ * The replica holds one node's copy of the replicated key-value state. It applies local writes, merges the records that
+ * other members send, and responds to reads. This is the main file of the folder, which implements that state.
  *
- * Everything happens in memory and at once. `drainChanges` returns what must become durable; the caller flushes that
- * before it tells anybody (DESIGN P1).
+ * Every write creates an immutable, signed *record*. A record has a *dot* (its author and sequence number), a
+ * timestamp, and a *context* that lists the dots that it replaces. A record is *live* until another record replaces it.
+ * Concurrent writes leave a key with several live records: one is the *winner*, and the others are its *siblings*. A
+ * delete creates a record without a value, called a *tombstone*. Old tombstones are *collected*, which means that they
+ * stop being live but are kept as proof of the delete.
  *
- * A record counts as replaced only if a signed record proves it: a live one, or a collected tombstone that is kept
- * (collected-tombstones.ts). So a deleted value does not come back, and no member's claim can keep a value out.
+ * All operations happen synchronously in memory. `drainChanges` returns what must be written to disk, and the caller
+ * flushes that before it notifies any client or member (promise P1 in docs/DESIGN.md).
  *
- * A key whose winner is a tombstone has no value: no listing shows it, it has no version, and the next write creates it
- * anew. `get` still shows it with the siblings that lost to the tombstone, so that no conflict is swallowed.
+ * A record counts as replaced only if a live record or a collected tombstone proves it. A deleted value therefore does
+ * not come back, and no member can keep a value out by merely claiming that the value was replaced.
+ *
+ * A key whose winner is a tombstone has no value. It appears in no listing and has no version, and the next write
+ * creates it anew. `get` still returns the key with the siblings that lost to the tombstone, so that no conflict is
+ * hidden.
+ *
+ * Read these files next:
+ *
+ * - record.ts defines the record and its encoding.
+ * - merge.ts and context.ts decide which records of a key are live.
+ * - live-records.ts holds the live records and their indexes.
+ * - version-vector.ts and merkle.ts summarise the state, so that two nodes can compare their states.
  */
 import { always, sometimes } from '../assertions.ts';
 import type { Digest, NodeId, RecordId } from '../ids.ts';
@@ -44,175 +59,220 @@ import type { FindShared } from './memory/packed-records.ts';
 import type { LogEntry } from './log/log-page.ts';
 import type { RecordChanges } from './pending-changes.ts';
 
+/** A successful write returns its new records, and in `written` the result of each entry, for the client. */
 export type WriteResult =
   | { readonly ok: true; readonly records: readonly SignedRecord[]; readonly written: readonly Written[] }
   | Mismatch
   | ({ readonly ok: false; readonly reason: 'full' } & Full);
 
 /**
- * `fresh`: it is live now; `known`: it was live already; `covered`: it was replaced long ago, or by a live record;
- * `ahead`: refused, its stamp is too far in the future; `full`: refused, there is no room for it; `crowded`: refused,
- * because its key has too many siblings now
+ * What happened to a record that another member sent.
+ *
+ * - `fresh`: The record has become live.
+ * - `known`: The record was already live.
+ * - `covered`: The record was replaced, either long ago or by a record that is live now.
+ * - `ahead`: The record was refused, because its timestamp is too far in the future.
+ * - `full`: The record was refused, because there is no room for it.
+ * - `crowded`: The record was refused, because its key has too many siblings now.
  */
 export type MergeOutcome = 'fresh' | 'known' | 'covered' | 'ahead' | 'full' | 'crowded';
 
-/** What must become durable together. */
+/** Everything that must be written to disk in one transaction. */
 export interface Changes extends RecordChanges {
-  /** what this node signed */
+  /** The commits (groups of records that are signed together) that this node has signed. */
   readonly commits: readonly LogEntry[];
-  /** last sequence used by this node */
+  /** The last sequence number that this node has used. */
   readonly sequence: number;
-  /** the clock: greatest stamp seen */
+  /** `wallMs` and `counter` are the state of the clock, which is the greatest timestamp that this node has seen. */
   readonly wallMs: number;
   readonly counter: number;
 }
 
 export interface ReplicaModules {
   readonly self: NodeId;
-  /** Whether no member has a write of ours that we have forgotten. Default: unknown, so false. */
+  /**
+   * Returns true once it is certain that no member holds a write of this node that this node has lost. The default
+   * always returns false.
+   */
   readonly knowsOwnPast?: () => boolean;
-  /** Ed25519 of `self` */
+  /** Creates an Ed25519 signature with the key of `self`. */
   readonly sign: (bytes: Uint8Array) => Uint8Array;
-  /** Records that already exist as objects, where many replicas share a process. Default none. */
+  /** Lets many replicas in one process, as in the simulator, share record objects. By default nothing is shared. */
   readonly sharedRecords?: FindShared;
-  /** The bodies of large records. By default all records are held in memory. */
+  /** Keeps the bodies of large records on disk. By default all records are held in memory. */
   readonly bodies?: Bodies;
-  /** See `CollectedTombstones`. */
+  /** The maximum number of collected tombstones to keep. The default is `MAX_COLLECTED_TOMBSTONES`. */
   readonly collectedMax?: number;
 }
 
 export interface ReplicaOptions extends QuotaOptions {
-  /** See `AHEAD_MAX_MS`. */
+  /** A record is refused if its timestamp is further ahead of this node's clock than this. */
   readonly aheadMaxMs: number;
 }
 
 export const REPLICA_DEFAULTS: ReplicaOptions = { aheadMaxMs: AHEAD_MAX_MS };
 
-/** What a store kept beside the records. */
-interface LoadedClock {
+/** The sequence number and the clock that were last stored from `Changes`. */
+interface SavedCounters {
   readonly sequence: number;
   readonly wallMs: number;
   readonly counter: number;
 }
 
-const FINGERPRINT_DOMAIN = Buffer.from('aethel/fingerprints/v1\0', 'latin1');
+/** The part of the stored metadata (metadata.ts) that the replica needs. */
+interface SavedMetadata extends Pick<ReplicaMetadata, 'head' | 'forgottenMs'> {
+  readonly vector: VersionVector;
+}
 
-/** One node's records. `write` and `merge` change them; `drainChanges` returns what to persist. */
+/** States whether a record becomes live (see `MergeOutcome`), and which live records it replaces. */
+interface MergeDecision {
+  readonly outcome: 'fresh' | 'known' | 'covered';
+  readonly removed: readonly SignedRecord[];
+}
+
+/** The text that this node signs to derive the secret for its hash tables. */
+const HASH_SECRET_INPUT = Buffer.from('aethel/fingerprints/v1\0', 'latin1');
+
 export class Replica {
   readonly #self: NodeId;
   readonly #options: ReplicaOptions;
   readonly #author: Author;
   readonly #log: AuthorLog;
+  /** The records that this node has written but not yet signed. */
   #drafts: DraftRecord[] = [];
-  /** Stored records are loaded even if they exceed the quotas. */
+  /** The limits on space. They apply to writes and merges, but not to loading from the store. */
   readonly quotas: Quotas;
   readonly #sequence: OwnSequence;
   readonly #live: LiveRecords;
-  readonly #liveOf = (key: string): readonly SignedRecord[] => this.#live.records.beforeChange(key);
+  /** Returns the live records of a key without reading from disk, so large records may be stubs without a value. */
+  readonly #getLiveStubs = (key: string): readonly SignedRecord[] => this.#live.records.beforeChange(key);
   readonly #vector = new VersionVector();
   readonly evidence: Evidence;
+  /** The state of the hybrid logical clock (clock.ts). */
   #clock: Stamp = STAMP_ZERO;
   readonly #incidents = new Incidents();
-  /** the last sequence that `drainChanges` returned */
-  #sequenceTaken = 0;
+  /** The last sequence number that `drainChanges` has returned. */
+  #lastDrainedSequence = 0;
 
-  constructor(modules: ReplicaModules, options: ReplicaOptions) {
-    const { self, sharedRecords = null, bodies = new Bodies(null), collectedMax } = modules;
+  constructor(dependencies: ReplicaModules, options: ReplicaOptions) {
+    const { self, sharedRecords = null, bodies = new Bodies(null), collectedMax } = dependencies;
     this.#self = self;
     this.#options = options;
-    this.#author = new Author(self, this.#vector, modules.knowsOwnPast);
-    this.#log = new AuthorLog(self, modules.sign);
+    this.#author = new Author(self, this.#vector, dependencies.knowsOwnPast);
+    this.#log = new AuthorLog(self, dependencies.sign);
     this.#sequence = new OwnSequence(self, options.aheadMaxMs);
-    // A signature that never leaves the process is a secret.
-    const secret = modules.sign(FINGERPRINT_DOMAIN);
-    const kept = collectedMax === undefined ? {} : { collectedMax };
-    this.#live = new LiveRecords({ self, secret, sharedRecords, bodies, ...kept });
+
+    // Only this node can compute this signature, and it never leaves the process, so it can serve as a secret.
+    const secret = dependencies.sign(HASH_SECRET_INPUT);
+    const tombstoneLimit = collectedMax === undefined ? {} : { collectedMax };
+    this.#live = new LiveRecords({ self, secret, sharedRecords, bodies, ...tombstoneLimit });
     this.evidence = new Evidence(this.#live, this.#vector);
     this.quotas = new Quotas(this.#live, options);
   }
 
   /**
-   * Restores what the store kept: once, before anything else, in pieces. Records that are no longer live are queued for
-   * removal.
+   * Restores the state from the store. Call this once, before any other method. The task yields regularly, so that
+   * other work can run. Stored records that turn out to be replaced are queued for removal from the store.
    *
-   * @param seen what was seen beside the live records, and the head of the own log; null when that is not known or
-   *   cannot be trusted
-   * @param wallMs ms since the epoch, from which the sequence continues; 0 continues from the last one used
+   * @param counters The stored sequence number and clock, or null if the store has none.
+   * @param metadata The stored metadata, or null if it is missing or cannot be trusted.
+   * @param wallMs The time in ms since the epoch, from which the sequence numbers continue (own-sequence.ts). With 0,
+   *   they continue from the last number that was used.
    */
   *loading(
-    meta: LoadedClock | null,
+    counters: SavedCounters | null,
     records: Iterable<LoadedRecord>,
-    seen: (Pick<ReplicaMetadata, 'head' | 'forgottenMs'> & { readonly vector: VersionVector }) | null,
+    metadata: SavedMetadata | null,
     wallMs: number,
   ): CooperativeTask<void> {
     always(
       this.#live.lastSerial === 0 && this.#sequence.last === 0,
       'a replica loads once, before anything else',
     );
-    if (meta !== null) {
-      this.#sequence.set(meta.sequence);
-      this.#clock = { wallMs: meta.wallMs, counter: meta.counter };
+
+    if (counters !== null) {
+      this.#sequence.set(counters.sequence);
+      this.#clock = { wallMs: counters.wallMs, counter: counters.counter };
     }
-    // First, so that authors keep their order: see `VersionVector.write`.
-    if (seen !== null) this.#vector.join(seen.vector);
-    const loaded = ({ dot, stamp }: Pick<SignedRecord, 'dot' | 'stamp'>): void => {
-      this.#clock = observe(this.#clock, stamp, 0);
-      this.#sequence.learnDot(dot);
-      this.#vector.add(dot);
+    // The stored vector is added before the records' dots, because the authors that were added first have priority when
+    // the vector is too large to encode (see `VersionVector.write`).
+    if (metadata !== null) this.#vector.join(metadata.vector);
+
+    const onRecordLoaded = (record: Pick<SignedRecord, 'dot' | 'stamp'>): void => {
+      this.#clock = observe(this.#clock, record.stamp, 0);
+      this.#sequence.learnDot(record.dot);
+      this.#vector.add(record.dot);
     };
-    yield* this.#live.loading(records, loaded, (record) => {
-      const { outcome, removed } = this.#accept(record, null);
+    const mergeSibling = (record: SignedRecord): readonly SignedRecord[] | null => {
+      const { outcome, removed } = this.#prepareMerge(record, null);
       return outcome === 'fresh' ? removed : null;
-    });
-    if (seen !== null) this.#log.load(seen.head);
-    this.#live.collected.forgottenMs = seen?.forgottenMs ?? 0;
+    };
+    yield* this.#live.loading(records, onRecordLoaded, mergeSibling);
+
+    if (metadata !== null) this.#log.load(metadata.head);
+    this.#live.collected.forgottenMs = metadata?.forgottenMs ?? 0;
     this.#sequence.start(wallMs);
-    this.#sequenceTaken = this.#sequence.last;
+    this.#lastDrainedSequence = this.#sequence.last;
   }
 
-  /** See `OwnSequence.hear`. */
+  /**
+   * Handles a peer's claim that it has seen this node's writes up to the given sequence number (see
+   * `OwnSequence.observeClaim`).
+   *
+   * @returns Whether this node's sequence number was raised.
+   */
   observeOwnSequence(sequence: number, wallMs: number): boolean {
     return this.#sequence.observe(sequence, wallMs);
   }
 
   /**
-   * Writes all entries or none. Of two entries for one key the later counts. Deleting a key without a value is
-   * `not-found`, alone and in a batch.
+   * Writes all of the entries, or none of them. If two entries have the same key, the later entry wins. If any entry
+   * deletes a key that has no value, the whole write fails as `not-found`.
    *
-   * @param precondition applies to the only entry
-   * @throws CodecError when a key or value exceeds the limits; nothing is changed
+   * @param precondition The HTTP condition, or null if there is none. A write with a condition may have only one entry.
+   * @throws CodecError if a key or a value exceeds the limits. Nothing is changed in that case.
    */
-  write(given: readonly WriteEntry[], precondition: Precondition | null, wallMs: number): WriteResult {
-    const entries = given.filter(({ key, skipsAbsent }) => skipsAbsent !== true || this.hasValue(key));
+  write(
+    requestedEntries: readonly WriteEntry[],
+    precondition: Precondition | null,
+    wallMs: number,
+  ): WriteResult {
+    const entries = requestedEntries.filter(
+      (entry) => entry.skipsAbsent !== true || this.hasValue(entry.key),
+    );
     if (entries.length === 0) return { ok: true, records: [], written: [] };
     if (precondition !== null && entries.length > 1) throw new RangeError('a precondition is on one entry');
-    const mismatch = mismatchOf(entries, precondition, this.#liveOf);
+
+    const mismatch = mismatchOf(entries, precondition, this.#getLiveStubs);
     if (mismatch !== null) return mismatch;
 
+    // The records are created with copies of the sequence number and the clock, because the write may still fail.
     let sequence = this.#sequence.last;
     let clock = this.#clock;
     const records: DraftRecord[] = [];
-    const written: Written[] = [];
-    const conflicts = new ConflictReport();
+    const entryResults: Written[] = [];
+    const conflictSummarizer = new ConflictReport();
     for (const { key, value, expiresAt } of lastOfEach(entries)) {
-      const live = this.#liveOf(key);
-      const replaced = this.evidence.withKnown(key, live);
-      clock = tickAfter(clock, replaced, wallMs, this.#options.aheadMaxMs);
+      const liveRecords = this.#getLiveStubs(key);
+      const replacedRecords = this.evidence.withKnown(key, liveRecords);
+      clock = tickAfter(clock, replacedRecords, wallMs, this.#options.aheadMaxMs);
       sequence += 1;
-      const context = this.#author.contextOf(replaced);
+
+      const context = this.#author.contextOf(replacedRecords);
       const record = this.#author.write({ key, value, expiresAt, stamp: clock }, context, sequence);
       records.push(record);
-      written.push({
+      entryResults.push({
         key,
         version: record.id,
         dot: record.dot,
-        created: !hasValue(live),
-        replaced: conflicts.of(live),
+        created: !hasValue(liveRecords),
+        replaced: conflictSummarizer.of(liveRecords),
       });
     }
-    const full = this.quotas.refusal(records, this.#liveOf);
-    sometimes(full !== null, 'a write exceeds a quota');
-    if (full !== null) return { ok: false, reason: 'full', ...full };
+
+    const exceededQuota = this.quotas.refusal(records, this.#getLiveStubs);
+    sometimes(exceededQuota !== null, 'a write exceeds a quota');
+    if (exceededQuota !== null) return { ok: false, reason: 'full', ...exceededQuota };
 
     always(
       compareStamps(clock, this.#clock) > 0,
@@ -220,158 +280,203 @@ export class Replica {
     );
     this.#sequence.set(sequence);
     this.#clock = clock;
-    for (const record of records) this.#addOwn(record, wallMs);
-    return { ok: true, records, written };
+    for (const record of records) this.#addLocalRecord(record, wallMs);
+    return { ok: true, records, written: entryResults };
   }
 
+  /** Merges a record that another member has sent. */
   merge(record: VerifiedRecord, wallMs: number): MergeOutcome {
     this.#incidents.lookAtCommit(record);
-    const isSeen = this.#vector.has(record.dot);
-    const isFirst = !isSeen && this.#live.isFirst(record);
-    if (isSeen && this.#live.records.holds(record)) {
+
+    const isDotKnown = this.#vector.has(record.dot);
+    const isFirstOfKey = !isDotKnown && this.#live.isFirst(record);
+    if (isDotKnown && this.#live.records.holds(record)) {
       this.#live.heal(record);
       return 'known';
     }
-    const ofDot = isSeen ? this.recordsOf(record.dot) : [];
+
+    // Other live records have this dot only if its author has signed the same sequence number more than once.
+    const recordsWithSameDot = isDotKnown ? this.recordsOf(record.dot) : [];
+    const hasDuplicateDot = recordsWithSameDot.length > 0;
     // mutation point: covered-stays-covered
-    if (this.evidence.isReplaced(record, ofDot.length > 0)) return this.evidence.applyCovered(record);
-    if (this.#isAhead(record.stamp, wallMs)) return 'ahead';
-    if (!this.quotas.mayMerge(record, this.#liveOf)) return 'full';
-    if (isFirst) return this.#addFirst(record, wallMs);
-    const live = this.#live.records.beforeChange(record.key, record.kept);
+    if (this.evidence.isReplaced(record, hasDuplicateDot)) return this.evidence.applyCovered(record);
+    if (this.#isTooFarAhead(record.stamp, wallMs)) return 'ahead';
+    if (!this.quotas.mayMerge(record, this.#getLiveStubs)) return 'full';
+
+    if (isFirstOfKey) return this.#addFirstOfKey(record, wallMs);
+    return this.#mergeWithLiveRecords(record, recordsWithSameDot, wallMs);
+  }
+
+  /** Finishes the merge of a received record whose key may already have live records. */
+  #mergeWithLiveRecords(
+    record: VerifiedRecord,
+    recordsWithSameDot: readonly SignedRecord[],
+    wallMs: number,
+  ): MergeOutcome {
+    // Passing the record's stored form saves hashing the key again.
+    const liveRecords = this.#live.records.beforeChange(record.key, record.kept);
     // mutation point: refuse-siblings
-    if (isOneTooMany(live, record)) return 'crowded';
+    if (isOneTooMany(liveRecords, record)) return 'crowded';
+
     // mutation point: surplus-of-dot
-    const surplus = surplusOf(record, ofDot, live);
-    sometimes(ofDot.length > 0, 'two records have the same dot');
+    const surplus = surplusOf(record, recordsWithSameDot, liveRecords);
+    sometimes(recordsWithSameDot.length > 0, 'two records have the same dot');
     if (surplus.includes(record)) return this.#live.passOver(record);
-    const { outcome, removed } = this.#accept(record, wallMs);
+
+    const { outcome, removed } = this.#prepareMerge(record, wallMs);
     if (outcome === 'known') return outcome;
     sometimes(outcome === 'covered', 'a record arrives after its successor');
     if (outcome === 'covered') {
-      // Its successor has overtaken it. A hole in the vector would stay for good, and look like lost gossip.
+      // The record that replaces this record arrived first. The dot is still added, because a gap in the vector would
+      // otherwise remain forever, and would look like a lost message.
       this.#vector.add(record.dot);
       return this.evidence.applyCovered(record);
     }
+
     this.#live.add(record, removed);
     always(this.#vector.has(record.dot), 'the version vector has the dot of every live record');
-    for (const one of surplus) this.#live.remove(one);
+    for (const surplusRecord of surplus) this.#live.remove(surplusRecord);
     this.#clock = observe(this.#clock, record.stamp, wallMs);
     return 'fresh';
   }
 
   /**
-   * Collects tombstones that every member has: those of expiries, and those of keys under which nothing else lives.
+   * Collects tombstones that every member has received. A tombstone is collected if its key has no live value, or if it
+   * is the tombstone of an expired value.
    *
-   * @param stableSerial every member has what was stored at or before it
-   * @param beforeMs younger tombstones stay, so that members collect at about the same time
-   * @param max the approximate limit per call
-   * @returns how many were collected
+   * @param stableSerial Every member has the records up to this serial number (a position in this node's store).
+   * @param beforeMs Only tombstones with an earlier timestamp are collected, so that all members collect a tombstone at
+   *   about the same time.
+   * @param maxCount The call stops once it has collected at least this many tombstones.
+   * @returns The number of tombstones that were collected.
    */
-  collect(stableSerial: number, beforeMs: number, max: number): number {
-    return this.#live.collect({ stableSerial, beforeMs, max });
+  collect(stableSerial: number, beforeMs: number, maxCount: number): number {
+    return this.#live.collect({ stableSerial, beforeMs, max: maxCount });
   }
 
   /**
-   * Ends a conflict of too many siblings: writes the winner once more, in place of all of them.
+   * Ends a conflict that has too many siblings, by writing the winner again as a record that replaces all of them.
    *
-   * @returns null when there are not that many, or the winner's bytes are lost
+   * @returns The new record, or null if the key does not have too many siblings or the winner's bytes were lost.
    */
   resolveConflict(key: string, wallMs: number): SignedRecord | null {
-    const live = this.live(key);
-    const [winner] = live;
+    const liveRecords = this.live(key);
+    const [winner] = liveRecords;
     // mutation point: settle-crowd
-    if (winner === undefined || live.length <= SIBLINGS_MAX || !isWhole(winner)) return null;
-    const next = tickAfter(this.#clock, live, wallMs, this.#options.aheadMaxMs);
-    const stamp = isExpiry(winner) ? expiryStampAfter(winner.stamp) : next;
-    this.#incidents.add({ type: 'crowded', key, siblings: live.length - 1 });
-    return this.#replace(
-      this.#author.contextOf(live),
-      { key, value: winner.value, expiresAt: winner.expiresAt, stamp },
-      wallMs,
-    );
+    if (winner === undefined || liveRecords.length <= SIBLINGS_MAX || !isWhole(winner)) return null;
+
+    // The tombstone of an expired value is recognised by its timestamp, so its copy needs the same special form.
+    const timestamp = isExpiry(winner)
+      ? expiryStampAfter(winner.stamp)
+      : tickAfter(this.#clock, liveRecords, wallMs, this.#options.aheadMaxMs);
+    this.#incidents.add({ type: 'crowded', key, siblings: liveRecords.length - 1 });
+
+    const context = this.#author.contextOf(liveRecords);
+    const content = { key, value: winner.value, expiresAt: winner.expiresAt, stamp: timestamp };
+    return this.#writeMaintenanceRecord(context, content, wallMs);
   }
 
-  /** Writes the tombstone that replaces this record and no other one of its key. @returns null when it is gone */
+  /**
+   * Writes the tombstone for an expired record. The tombstone does not replace the record's siblings.
+   *
+   * @returns The tombstone, or null if the record is no longer live.
+   */
   expire({ id }: Deadline, wallMs: number): SignedRecord | null {
     const record = this.#live.records.recordOrStub(id, 'stub');
     if (record === null) return null;
-    const { key, stamp } = record;
-    return this.#replace(contextOf([record]), { key, value: null, stamp: expiryStampAfter(stamp) }, wallMs);
+
+    const context = contextOf([record]);
+    const content = { key: record.key, value: null, stamp: expiryStampAfter(record.stamp) };
+    return this.#writeMaintenanceRecord(context, content, wallMs);
   }
 
+  /** Gives access to the large records, whose bodies are on disk, so that they can be checked for damage. */
   get large(): Pick<LiveRecords['records'], 'hasLarge' | 'largeFrom'> {
     return this.#live.records;
   }
 
+  /** The expiry times of the live records. */
   get deadlines(): LiveRecords['deadlines'] {
     return this.#live.deadlines;
   }
 
   /**
-   * Resets the hybrid clock when stamps are too far ahead: clocks were wrong and are right again, or ours is behind.
-   * New stamps continue from the greatest one that is not too far ahead. Stamps that are ahead stay: a write that knows
-   * their records replaces them all the same, because contexts decide that.
+   * Resets the hybrid logical clock when it is too far ahead of the wall clock. That happens if the clocks were wrong
+   * and have been corrected, or if this node's wall clock is behind. New timestamps then continue from the greatest
+   * timestamp of a live record that is not too far ahead.
    *
-   * @returns how many own live records have stamps that no peer accepts now
+   * Records that are too far ahead stay live. A later write still replaces them despite its lower timestamp, because
+   * its context includes them.
+   *
+   * @returns The number of this node's own live records whose timestamps the other members now refuse.
    */
   resetClock(wallMs: number): number {
-    let own = 0;
+    let ownFutureRecordCount = 0;
     let clock = STAMP_ZERO;
-    for (const { dot, stamp } of this.#live.records.heads()) {
-      if (!this.#isAhead(stamp, wallMs)) clock = observe(clock, stamp, 0);
-      else if (dot.author === this.#self) own += 1;
+    for (const { dot, stamp: timestamp } of this.#live.records.heads()) {
+      if (!this.#isTooFarAhead(timestamp, wallMs)) clock = observe(clock, timestamp, 0);
+      else if (dot.author === this.#self) ownFutureRecordCount += 1;
     }
-    always(!this.#isAhead(clock, wallMs), 'a clock that was reset gives stamps that peers accept');
+
+    always(!this.#isTooFarAhead(clock, wallMs), 'a clock that was reset gives stamps that peers accept');
     this.#clock = clock;
-    return own;
+    return ownFutureRecordCount;
   }
 
   /**
-   * Rewrites our own records whose stamps no peer accepts now, oldest first. See restamp.ts.
+   * Rewrites this node's records whose timestamps are so far ahead that the other members refuse them, oldest first
+   * (timestamp-correction.ts).
    *
-   * @returns the new records, at most `max`; more may be left unless there are none
+   * @returns Up to `maxRecords` new records. Call the method again until the result is empty.
    */
-  restamp(wallMs: number, max: number): readonly SignedRecord[] {
-    const isAhead = (stamp: Stamp): boolean => this.#isAhead(stamp, wallMs);
-    const written: SignedRecord[] = [];
-    for (const { record, stamp } of toRestamp(this.#live.records, this.#self, isAhead, { wallMs, max })) {
-      const { key, value, expiresAt } = record;
-      // What the record replaced stays replaced, also for a peer that never accepted it. Its siblings must stay,
-      // because no client has decided the conflict.
-      const context = isExpiry(record) ? record.context : contextOf([record]);
-      const again = this.#author.write({ key, value, expiresAt, stamp }, context, this.#sequence.last + 1);
+  restamp(wallMs: number, maxRecords: number): readonly SignedRecord[] {
+    const isAhead = (timestamp: Stamp): boolean => this.#isTooFarAhead(timestamp, wallMs);
+    const corrections = toRestamp(this.#live.records, this.#self, isAhead, { wallMs, maxRecords });
+
+    const newRecords: SignedRecord[] = [];
+    for (const { record: oldRecord, timestamp } of corrections) {
+      // The new record replaces whatever the old record replaced, because a peer may never have accepted the old
+      // record. It does not replace the old record's siblings, because no client has resolved that conflict.
+      const context = isExpiry(oldRecord) ? oldRecord.context : contextOf([oldRecord]);
+      const { key, value, expiresAt } = oldRecord;
+      const content = { key, value, expiresAt, stamp: timestamp };
+      const newRecord = this.#author.write(content, context, this.#sequence.last + 1);
       sometimes(true, 'a record with a stamp from the future is rewritten');
-      this.#sequence.set(again.dot.sequence);
-      this.#live.remove(record);
-      this.#addOwn(again, wallMs);
-      written.push(again);
+
+      this.#sequence.set(newRecord.dot.sequence);
+      this.#live.remove(oldRecord);
+      this.#addLocalRecord(newRecord, wallMs);
+      newRecords.push(newRecord);
     }
-    return written;
+    return newRecords;
   }
 
-  /** The wall part of the hybrid clock, ms since the epoch. */
+  /** The wall time of the hybrid logical clock, in ms since the epoch. */
   get clockMs(): number {
     return this.#clock.wallMs;
   }
 
-  /** Every dot ever seen here. To be read and sent, not to be changed. */
+  /** The dots of all records that this node has merged or written. Callers must not modify the vector. */
   get vector(): VersionVector {
     return this.#vector;
   }
 
-  /** The metadata to store besides the records. */
-  remembered(seen: VersionVector): Omit<CurrentMetadata, 'members' | 'membersEdition'> {
-    const dots = rememberedOf(seen, (author) => this.#live.records.dots.countOf(author));
-    return { head: this.#log.head, forgottenMs: this.#live.collected.forgottenMs, ...dots };
+  /**
+   * Returns the replica's part of the metadata that is stored alongside the records (metadata.ts).
+   *
+   * @param vector A snapshot of this replica's version vector.
+   */
+  remembered(vector: VersionVector): Omit<CurrentMetadata, 'members' | 'membersEdition'> {
+    const dotsToStore = rememberedOf(vector, (author) => this.#live.records.dots.countOf(author));
+    return { head: this.#log.head, forgottenMs: this.#live.collected.forgottenMs, ...dotsToStore };
   }
 
-  /** The log of the commits before this step. */
+  /** The log of this node's commits. It does not include the records that are not yet signed. */
   get log(): Pick<AuthorLog, 'head' | 'end'> {
     return this.#log;
   }
 
-  /** The serial of the newest record: every live record was stored at or before it. */
+  /** The serial number under which the store keeps the newest record. No live record has a higher number. */
   get lastSerial(): number {
     return this.#live.lastSerial;
   }
@@ -384,75 +489,85 @@ export class Replica {
     return this.#live.trie;
   }
 
+  /** Returns the Merkle root of all live records. */
   root(): Digest {
     return this.#live.trie.root();
   }
 
-  /** The root that the state would have without these live records. */
+  /** Computes the Merkle root that the state would have without these live records. */
   rootWithout(records: readonly SignedRecord[]): Digest {
     return this.#live.rootWithout(records);
   }
 
-  /** Keys that belong to the cluster: clients do not see them, and `size` does not count them. */
+  /** The keys that belong to the cluster itself, and that clients do not normally see (reserved.ts). */
   get reserved(): ReservedKeys {
     return this.#live.reserved;
   }
 
-  /** Keys that have a value. */
+  /** Counts the keys that have a value, not including the reserved keys. */
   size(): number {
     return this.#live.keyCount;
   }
 
-  /** Live records, tombstones and siblings included. */
+  /** Counts the live records, including tombstones and siblings. */
   recordCount(): number {
     return this.#live.records.count;
   }
 
-  /** Live records that lost to another one of their key: conflicts that no write has ended yet. */
+  /** Counts the live records that have lost to another record of their key, in conflicts that no write has ended. */
   siblingCount(): number {
     return this.#live.records.count - this.#live.records.keyCount;
   }
 
-  /** Null when nothing is known of the key. The winner may be a tombstone. */
+  /** Returns the key's winner, which may be a tombstone, and its siblings. Returns null if the key has no records. */
   get(key: string): KeyView | null {
     return viewOf(key, this.live(key));
   }
 
   /**
-   * The live records of a key, greatest first. The list never changes, so it can be shown later with `viewOf` and
-   * `versionOf`.
+   * Returns the live records of a key, winner first. The returned list never changes, so it can serve as a snapshot.
+   *
+   * @param form With `stub`, a large record may lack its value, which saves reading the value from disk.
    */
   live(key: string, form: Form = 'whole'): readonly SignedRecord[] {
-    return form === 'stub' ? this.#liveOf(key) : this.#live.records.live(key);
+    return form === 'stub' ? this.#getLiveStubs(key) : this.#live.records.live(key);
   }
 
-  /** The version of a key, as clients get it in the ETag; null: the key has no value. */
+  /** Returns the version of a key, which clients receive as the ETag. Returns null if the key has no value. */
   versionOf(key: string): string | null {
     return versionOf(this.live(key));
   }
 
+  /** Returns the live record with this id, or null if there is none. Without `stub`, a lost body also gives null. */
   record(id: RecordId, form: Form = 'whole'): SignedRecord | null {
     return form === 'stub' ? this.#live.records.recordOrStub(id, 'stub') : this.#live.records.record(id);
   }
 
-  /** Those of the vector's dots that have a live record, in its order. @param after continue after this dot */
-  liveDots(among: VersionVector, after: Dot | null): Iterable<Dot> {
-    return this.#live.records.dots.among(among, after);
+  /**
+   * Yields those dots of the vector that have a live record, in the vector's order.
+   *
+   * @param cursor The dot after which to begin, or null to begin with the first dot.
+   */
+  liveDots(vector: VersionVector, cursor: Dot | null): Iterable<Dot> {
+    return this.#live.records.dots.among(vector, cursor);
   }
 
-  /** Live records that were signed under this dot: one, none, or several of an equivocating author. */
+  /** Returns the live records with this dot. There are several only if the author has signed the dot more than once. */
   recordsOf(dot: Dot, form?: Form): readonly SignedRecord[] {
     return this.#live.records.ofDot(dot, form);
   }
 
   /**
-   * Keys that have a value, in the order of their UTF-8 bytes.
+   * Lists up to `limit` keys that have a value, with their records, in the order of the keys' UTF-8 bytes.
    *
-   * @param cursor the key to continue after, whether or not it exists; null from the start
+   * @param cursor The key after which to begin, which need not exist, or null to begin with the first key.
+   * @param areReserved Whether to list the reserved keys instead of the clients' keys.
    */
   entriesAfter(cursor: string | null, limit: number, areReserved = false): readonly KeyView[] {
+    const range = cursor === null ? ALL_KEYS : keysBehind(cursor);
+
     const views: KeyView[] = [];
-    for (const key of this.keysIn(cursor === null ? ALL_KEYS : keysBehind(cursor), { areReserved })) {
+    for (const key of this.keysIn(range, { areReserved })) {
       if (views.length >= limit) break;
       const view = this.get(key);
       if (view !== null && view.winner.value !== null) views.push(view);
@@ -460,53 +575,60 @@ export class Replica {
     return views;
   }
 
-  /** Keys with live records, tombstones included. A change ends a walk under way. */
-  *keysIn(
-    range: KeyRange = ALL_KEYS,
-    { isReverse = false, areReserved = false, skipsDeleted = false }: Walk = {},
-  ): Iterable<string> {
-    const asked = areReserved ? inBoth(range, RESERVED) : range;
-    for (const key of this.#live.records.keysIn(asked, isReverse, skipsDeleted))
+  /**
+   * Yields the keys in the range that have live records, by default including the keys that have only tombstones. The
+   * iteration must not be continued after the replica has changed.
+   */
+  *keysIn(range: KeyRange = ALL_KEYS, options: Walk = {}): Iterable<string> {
+    const { isReverse = false, areReserved = false, skipsDeleted = false } = options;
+    const scannedRange = areReserved ? inBoth(range, RESERVED) : range;
+    for (const key of this.#live.records.keysIn(scannedRange, isReverse, skipsDeleted)) {
       if (isReserved(key) === areReserved) yield key;
+    }
   }
 
-  /** Whether the key has a value; reads none. */
+  /** Returns whether the key has a value, without reading that value. */
   hasValue(key: string): boolean {
     return this.#live.records.hasValue(key);
   }
 
   /**
-   * What changed since the last call; null when nothing did.
+   * Signs the new local records, and returns the changes since the last call. Returns null if nothing has changed.
    *
-   * @param isDue something besides the records changed, so the clock and the sequence are returned in any case
+   * @param isFlushRequired Pass true if something outside the replica must be stored. The result is then never null.
    */
-  drainChanges(isDue = false): Changes | null {
+  drainChanges(isFlushRequired = false): Changes | null {
     this.seal();
     forgetHoles(this.#vector, this.#live.records);
+
     const sequence = this.#sequence.last;
-    always(sequence >= this.#sequenceTaken, 'the stored sequence never goes back');
-    if (!this.#live.hasChanged && sequence === this.#sequenceTaken && !isDue) return null;
-    this.#sequenceTaken = sequence;
+    always(sequence >= this.#lastDrainedSequence, 'the stored sequence never goes back');
+    const hasChanged = this.#live.hasChanged || sequence !== this.#lastDrainedSequence;
+    if (!hasChanged && !isFlushRequired) return null;
+
+    this.#lastDrainedSequence = sequence;
     const { wallMs, counter } = this.#clock;
     return { ...this.#live.drainChanges(), commits: this.#log.drain(), sequence, wallMs, counter };
   }
 
-  /** The incidents found since the last call. */
+  /** Returns the incidents (incidents.ts) that were found since the last call. */
   drainIncidents(): readonly Incident[] {
-    // The evidence of an equivocation needs the seals of both records.
+    // The proof that an author has signed a dot twice needs the signatures of both records, and one may be a draft.
     if (!this.#incidents.isEmpty) this.seal();
     return this.#incidents.drain();
   }
 
-  /** Makes a commit of all that was written since the last one. No other node may see a record before that. */
+  /** Signs all records that were written since the last call as one commit. No other node may see them before that. */
   seal(): void {
     if (this.#drafts.length === 0) return;
+
     this.#log.seal(this.#drafts);
     this.#drafts = [];
     this.#live.sealed();
   }
 
-  #addFirst(record: ReceivedRecord, wallMs: number): 'fresh' {
+  /** Takes the fast path for a received record whose key has no live record yet. */
+  #addFirstOfKey(record: ReceivedRecord, wallMs: number): 'fresh' {
     this.#sequence.learnFrom(record, wallMs);
     this.#vector.add(record.dot);
     this.#live.addFirst(record);
@@ -514,46 +636,54 @@ export class Replica {
     return 'fresh';
   }
 
-  /** Decides whether a record lives. @returns also what it replaces */
-  #accept(
-    record: SignedRecord,
-    wallMs: number | null,
-    isOwn = false,
-  ): { readonly outcome: 'fresh' | 'known' | 'covered'; readonly removed: readonly SignedRecord[] } {
+  /**
+   * Decides whether a record becomes live, and which records it replaces. This method updates the sequence number, the
+   * version vector and the incidents, but leaves it to the caller to change the live records.
+   *
+   * @param wallMs The wall clock, or null while the store is being loaded.
+   * @param isLocalWrite Whether this node has just written the record.
+   */
+  #prepareMerge(record: SignedRecord, wallMs: number | null, isLocalWrite = false): MergeDecision {
     this.#sequence.learnFrom(record, wallMs ?? 0);
-    const live = this.#liveOf(record.key);
-    const merged = mergeKey(live, record);
-    if (merged.outcome !== 'fresh') return merged;
+    const liveRecords = this.#getLiveStubs(record.key);
+    const mergeResult = mergeKey(liveRecords, record);
+    if (mergeResult.outcome !== 'fresh') return mergeResult;
+
     if (this.#vector.has(record.dot)) this.#incidents.look(record, this.recordsOf(record.dot));
     this.#vector.add(record.dot);
-    // Records that came while clocks were ahead have greater stamps than any current write. That is no reason to keep
-    // them beside a write that replaces them.
-    let removed = merged.removed;
-    for (const one of live)
-      if (wallMs !== null && this.#isAhead(one.stamp, wallMs) && knows(record, one))
-        removed = [...removed, one];
-    if (!isOwn) this.#incidents.lookAtRemoved(record, removed);
-    return removed === merged.removed ? merged : { ...merged, removed };
+
+    // A record that arrived while the clocks were ahead has a greater timestamp than any current write, so `mergeKey`
+    // keeps it. It is still removed if the new record claims to replace it.
+    let removed = mergeResult.removed;
+    for (const liveRecord of liveRecords) {
+      const isFromFuture = wallMs !== null && this.#isTooFarAhead(liveRecord.stamp, wallMs);
+      if (isFromFuture && knows(record, liveRecord)) removed = [...removed, liveRecord];
+    }
+
+    if (!isLocalWrite) this.#incidents.lookAtRemoved(record, removed);
+    return removed === mergeResult.removed ? mergeResult : { ...mergeResult, removed };
   }
 
-  /** A local write that no client asked for. */
-  #replace(context: readonly DotRange[], fields: Fields, wallMs: number): SignedRecord {
-    const record = this.#author.write(fields, context, this.#sequence.last + 1);
+  /** Writes a record that no client has requested, such as the tombstone of an expired value. */
+  #writeMaintenanceRecord(context: readonly DotRange[], content: Fields, wallMs: number): SignedRecord {
+    const record = this.#author.write(content, context, this.#sequence.last + 1);
     this.#sequence.set(record.dot.sequence);
     this.#clock = observe(this.#clock, record.stamp, 0);
-    this.#addOwn(record, wallMs);
+    this.#addLocalRecord(record, wallMs);
     return record;
   }
 
-  #addOwn(record: DraftRecord, wallMs: number): void {
+  #addLocalRecord(record: DraftRecord, wallMs: number): void {
     always(record.dot.author === this.#self, 'a node signs only in its own name');
     always(!this.#vector.has(record.dot), 'an author never uses a sequence twice');
-    const { outcome, removed } = this.#accept(record, wallMs, true);
+
+    const isLocalWrite = true;
+    const { outcome, removed } = this.#prepareMerge(record, wallMs, isLocalWrite);
     this.#drafts.push(record);
     if (outcome === 'fresh') this.#live.addDraft(record, removed);
   }
 
-  #isAhead(stamp: Stamp, wallMs: number): boolean {
-    return isTooFarAhead(stamp, wallMs, this.#options.aheadMaxMs);
+  #isTooFarAhead(timestamp: Stamp, wallMs: number): boolean {
+    return isTooFarAhead(timestamp, wallMs, this.#options.aheadMaxMs);
   }
 }

@@ -1,58 +1,66 @@
 /**
- * Keys that belong to the cluster itself, such as the certificates of its members (ADR 35). They are replicated, stored
- * and proved like all others, but clients cannot write them, and listings show them only when asked.
+ * Defines the reserved keys, which hold the cluster's own data, such as the certificates that admit its members (ADR
+ * 35). They are replicated, stored and proved like all other keys. But clients cannot write them, and listings include
+ * them only on request.
  *
- *     \0aethel/<node id>/…      only this node writes here; anybody else's record is refused
+ * Each node owns the reserved keys that begin with the following prefix. A record from any other author is refused.
+ *
+ *     \0aethel/<node id>/
  */
 import { CodecError } from '../codec.ts';
 import type { NodeId } from '../ids.ts';
 import { keysWithPrefix } from './key-range.ts';
 import type { SignedRecord } from './record.ts';
 
-const PREFIX = '\0aethel/';
-export const RESERVED = keysWithPrefix(PREFIX);
+const RESERVED_PREFIX = '\0aethel/';
+export const RESERVED = keysWithPrefix(RESERVED_PREFIX);
 
-/** Whether the key belongs to the cluster and not to clients. */
 export function isReserved(key: string): boolean {
-  // Called for every key that changes: the first character rules out most of them.
-  return key.charCodeAt(0) === 0 && key.startsWith(PREFIX);
+  // This runs for every key that changes. Testing the first character is a fast way to rule out most keys.
+  return key.charCodeAt(0) === 0 && key.startsWith(RESERVED_PREFIX);
 }
 
-/** Where this node, and nobody else, may write. */
+/** Returns the prefix of the reserved keys that only this node may write. */
 export function partOf(owner: NodeId): string {
-  return `${PREFIX}${owner}/`;
+  return `${RESERVED_PREFIX}${owner}/`;
 }
 
-/** Whether the author of a record may write its key. */
-export function isInPlace({ key, dot }: Pick<SignedRecord, 'key' | 'dot'>): boolean {
-  return !isReserved(key) || key.startsWith(partOf(dot.author));
+/** Returns whether the record's author may write the record's key. */
+export function isInPlace(record: Pick<SignedRecord, 'key' | 'dot'>): boolean {
+  return !isReserved(record.key) || record.key.startsWith(partOf(record.dot.author));
 }
 
-/** Returns the entries unchanged. @throws CodecError if a key is reserved */
+/**
+ * Checks the entries of a client's write, and returns them unchanged.
+ *
+ * @throws CodecError if one of the keys is reserved.
+ */
 export function fromClient<T extends { readonly key: string }>(entries: readonly T[]): readonly T[] {
   if (entries.some(({ key }) => isReserved(key))) throw new CodecError('the key is reserved for the cluster');
   return entries;
 }
 
-/** The reserved keys of a replica that have a value. */
+/** Tracks which of a replica's reserved keys have a value, and which have changed. */
 export class ReservedKeys {
-  readonly #keys = new Set<string>();
-  #changed = new Set<string>();
+  readonly #keysWithValue = new Set<string>();
+  #changedKeys = new Set<string>();
 
+  /** The number of reserved keys that have a value. */
   get size(): number {
-    return this.#keys.size;
+    return this.#keysWithValue.size;
   }
 
+  /** Notes that the records of a reserved key have changed, or were loaded from the store. */
   set(key: string, hasValue: boolean): void {
-    if (hasValue) this.#keys.add(key);
-    else this.#keys.delete(key);
-    this.#changed.add(key);
+    if (hasValue) this.#keysWithValue.add(key);
+    else this.#keysWithValue.delete(key);
+    this.#changedKeys.add(key);
   }
 
-  /** Keys whose records changed since the last call, the loaded ones included. */
+  /** Returns the keys whose records have changed or were loaded since the last call. */
   drainChanged(): ReadonlySet<string> {
-    const changed = this.#changed;
-    if (changed.size > 0) this.#changed = new Set();
-    return changed;
+    const changedKeys = this.#changedKeys;
+    if (changedKeys.size > 0) this.#changedKeys = new Set();
+    return changedKeys;
   }
 }

@@ -1,7 +1,10 @@
 /**
- * New stamps for own records that were written while the clock was far ahead. Their real write time is unknown, but it
- * is not before that of the records stored earlier. Each gets the lowest stamp consistent with that, so that a current,
- * concurrent write wins.
+ * Chooses new timestamps for the records that this node wrote while its clock was far ahead. Other members refuse such
+ * records, so the replica (replica.ts) writes them again once the clock is correct.
+ *
+ * The true time of such a write is unknown, but it cannot be earlier than the records that were stored before it. A
+ * record's serial number gives this order. Each record gets the lowest timestamp that is consistent with the order, so
+ * that a recent concurrent write wins against it.
  */
 import type { NodeId } from '../ids.ts';
 import { firstIndex } from './binary-search.ts';
@@ -13,77 +16,114 @@ import type { RecordStore } from './memory/record-store.ts';
 import type { SignedRecord } from './record.ts';
 import type { StoredRecord } from './write.ts';
 
-interface Unread {
+/** A stored record that is read only when it is needed, because its value may be on disk. */
+interface LazyRecord {
   readonly serial: number;
   readonly read: () => SignedRecord;
 }
 
+/** A record that must be written again, with its new timestamp. */
+interface TimestampCorrection {
+  readonly record: SignedRecord;
+  readonly timestamp: Stamp;
+}
+
+/** A node's sequence numbers begin at its start time in microseconds (own-sequence.ts). */
+const SEQUENCES_PER_MS = 1_000;
+
 /**
- * The oldest own records whose stamps are ahead, each with its new stamp: at most `max`, and about `RESTAMP_BYTES_MAX`.
- * A record whose bytes are lost cannot be written again, so it is left out.
+ * Selects the oldest of this node's records whose timestamps are too far ahead, and computes their new timestamps. The
+ * selection ends at `maxRecords` records, or at about `MAX_RESTAMP_BYTES`. A record whose bytes were lost cannot be
+ * written again, so it is left out.
+ *
+ * @param wallMs The correct current time, in ms since the epoch.
  */
 export function toRestamp(
-  records: Pick<RecordStore, 'heads'>,
+  store: Pick<RecordStore, 'heads'>,
   self: NodeId,
-  isAhead: (stamp: Stamp) => boolean,
-  { wallMs, max }: { readonly wallMs: number; readonly max: number },
-): readonly { readonly record: SignedRecord; readonly stamp: Stamp }[] {
-  const ahead: Unread[] = [];
-  for (const { serial, dot, stamp, read } of records.heads())
-    if (dot.author === self && isAhead(stamp)) ahead.push({ serial, read });
-  const first = readOldest(ahead, max);
-  if (first.length === 0) return [];
-  const stamps = leastStamps(first, greatestBefore(first, records.heads(), isAhead), wallMs);
-  return first.map(({ record }, i) => {
-    const stamp = stamps[i] ?? STAMP_ZERO;
-    return { record, stamp: isExpiry(record) ? expiryStampAfter(stamp) : stamp };
+  isTooFarAhead: (timestamp: Stamp) => boolean,
+  { wallMs, maxRecords }: { readonly wallMs: number; readonly maxRecords: number },
+): readonly TimestampCorrection[] {
+  const candidates: LazyRecord[] = [];
+  for (const { serial, dot, stamp: timestamp, read } of store.heads()) {
+    if (dot.author === self && isTooFarAhead(timestamp)) candidates.push({ serial, read });
+  }
+
+  const selectedRecords = readOldestRecords(candidates, maxRecords);
+  if (selectedRecords.length === 0) return [];
+
+  const precedingTimestamps = findPrecedingTimestamps(selectedRecords, store.heads(), isTooFarAhead);
+  const earliestTimestamps = computeEarliestTimestamps(selectedRecords, precedingTimestamps, wallMs);
+  return selectedRecords.map(({ record }, index) => {
+    const earliestTimestamp = earliestTimestamps[index] ?? STAMP_ZERO;
+    // The record that deletes an expired value is recognised by its timestamp, so it must keep that special form.
+    const timestamp = isExpiry(record) ? expiryStampAfter(earliestTimestamp) : earliestTimestamp;
+    return { record, timestamp };
   });
 }
 
-function readOldest(unread: readonly Unread[], max: number): readonly StoredRecord[] {
-  const oldest: StoredRecord[] = [];
-  let bytes = 0;
-  for (const { serial, read } of unread.toSorted((a, b) => a.serial - b.serial)) {
-    if (oldest.length >= max || bytes >= RESTAMP_BYTES_MAX) break;
-    const record = read();
-    if (isWhole(record)) oldest.push({ serial, record });
-    bytes += record.bytes.length;
-  }
-  return oldest;
-}
+/** Reads the candidates in the order of their serial numbers, until one of the limits is reached. */
+function readOldestRecords(candidates: readonly LazyRecord[], maxRecords: number): readonly StoredRecord[] {
+  const records: StoredRecord[] = [];
+  let totalBytes = 0;
+  for (const { serial, read } of candidates.toSorted((a, b) => a.serial - b.serial)) {
+    if (records.length >= maxRecords || totalBytes >= RESTAMP_BYTES_MAX) break;
 
-/** For each record, the greatest credible stamp since the record before it. @param written sorted by serial */
-function greatestBefore(
-  written: readonly StoredRecord[],
-  heads: Iterable<{ readonly serial: number; readonly stamp: Stamp }>,
-  isAhead: (stamp: Stamp) => boolean,
-): readonly Stamp[] {
-  const serials = written.map(({ serial }) => serial);
-  const greatest = written.map(() => STAMP_ZERO);
-  for (const { serial, stamp } of heads) {
-    const at = firstIndex(0, serials.length, (i) => (serials[i] ?? 0) > serial);
-    if (at < serials.length && !isAhead(stamp)) greatest[at] = observe(greatest[at] ?? STAMP_ZERO, stamp, 0);
+    const record = read();
+    if (isWhole(record)) records.push({ serial, record });
+    totalBytes += record.bytes.length;
   }
-  return greatest;
+  return records;
 }
 
 /**
- * For each record the least stamp that it can have had: above the stamps that were stored before it, and above the
- * start of the process that wrote it, which follows from its sequence.
+ * For each selected record, finds the greatest credible timestamp among the records that were stored between the
+ * previous selected record and this one.
  *
- * @param written in the order of their serials
- * @param earlier see `greatestBefore`
- * @param wallMs ms since the epoch
+ * @param selectedRecords Must be sorted by serial number.
  */
-function leastStamps(
-  written: readonly StoredRecord[],
-  earlier: readonly Stamp[],
+function findPrecedingTimestamps(
+  selectedRecords: readonly StoredRecord[],
+  allRecords: Iterable<{ readonly serial: number; readonly stamp: Stamp }>,
+  isTooFarAhead: (timestamp: Stamp) => boolean,
+): readonly Stamp[] {
+  const selectedSerials = selectedRecords.map(({ serial }) => serial);
+  const greatestTimestamps = selectedRecords.map(() => STAMP_ZERO);
+
+  for (const { serial, stamp: timestamp } of allRecords) {
+    const isStoredLater = (index: number): boolean => (selectedSerials[index] ?? 0) > serial;
+    const nextIndex = firstIndex(0, selectedSerials.length, isStoredLater);
+    if (nextIndex >= selectedSerials.length || isTooFarAhead(timestamp)) continue;
+
+    greatestTimestamps[nextIndex] = observe(greatestTimestamps[nextIndex] ?? STAMP_ZERO, timestamp, 0);
+  }
+  return greatestTimestamps;
+}
+
+/**
+ * Computes the earliest timestamp that each selected record can truly have had. It is after the timestamps of all
+ * records that were stored earlier, and after the start of the process that wrote the record.
+ *
+ * @param selectedRecords Must be sorted by serial number.
+ * @param precedingTimestamps The result of `findPrecedingTimestamps`.
+ */
+function computeEarliestTimestamps(
+  selectedRecords: readonly StoredRecord[],
+  precedingTimestamps: readonly Stamp[],
   wallMs: number,
 ): readonly Stamp[] {
-  let greatest = STAMP_ZERO;
-  return written.map(({ record }, at) => {
-    greatest = observe(greatest, earlier[at] ?? STAMP_ZERO, 0);
-    const startedMs = Math.floor(record.dot.sequence / 1_000);
-    return tick(observe(greatest, STAMP_ZERO, startedMs <= wallMs ? startedMs : 0), 0);
-  });
+  const earliestTimestamps: Stamp[] = [];
+  let greatestSoFar = STAMP_ZERO;
+
+  for (const [index, { record }] of selectedRecords.entries()) {
+    greatestSoFar = observe(greatestSoFar, precedingTimestamps[index] ?? STAMP_ZERO, 0);
+
+    // A start time in the future means that the clock was already wrong at the start, so that time is ignored.
+    const processStartMs = Math.floor(record.dot.sequence / SEQUENCES_PER_MS);
+    const credibleStartMs = processStartMs <= wallMs ? processStartMs : 0;
+
+    const lowerBound = observe(greatestSoFar, STAMP_ZERO, credibleStartMs);
+    earliestTimestamps.push(tick(lowerBound, 0));
+  }
+  return earliestTimestamps;
 }

@@ -1,93 +1,132 @@
 /**
- * One author's part of a version vector. A node that joins an overwritten store keeps up to one range for each record.
- * Every flush clones the vector, and compares it with the clone before. So a long list is split: its copies share the
- * old ranges, and only the recent ones are copied and compared.
+ * Stores the set of sequence numbers that a node has seen from one author. A version vector (version-vector.ts) has one
+ * such set for each author.
+ *
+ * The set is a list of ranges (ranges.ts), which can be long. A node that joins a cluster in which many records were
+ * overwritten can have up to one range for each record. Every flush to disk clones the version vector, and compares the
+ * clone with the previous clone. To make that cheap, a long list is split in two: all copies share the old ranges, and
+ * only the recent ranges are copied and compared.
  */
 import { cutOut, firstTouching, holds, NONE, type Ranges } from './ranges.ts';
 
-export type Sequences = Ranges | Split;
+export type Sequences = Ranges | SplitRanges;
 
-/** Neither part is empty, and there is a hole between them. */
-interface Split {
-  /** never changes */
+/** Neither part is empty, and there is a gap between the last old range and the first recent range. */
+interface SplitRanges {
+  /** This list is shared between copies, so it must never be modified. */
   readonly old: Ranges;
   readonly recent: Ranges;
 }
 
-/** With more recent ranges than this, a copy keeps half as many, and the rest become old. A guess. */
-const RECENT_MAX = 64;
+/**
+ * If a set has more recent ranges than this, its copy keeps only half this many as recent ranges, and the rest become
+ * old ranges. The value is an estimate.
+ */
+const MAX_RECENT_RANGES = 64;
 
-/** A copy whose recent ranges may be changed. */
+/** Returns a copy whose recent ranges may be modified without affecting the original. */
 export function copyOf(sequences: Sequences): Sequences {
-  const old = oldOf(sequences);
-  const recent = recentOf(sequences);
-  if (recent.length > 2 * RECENT_MAX)
-    return { old: old.concat(recent.slice(0, -RECENT_MAX)), recent: recent.slice(-RECENT_MAX) };
-  return old === NONE ? [...recent] : { old, recent: [...recent] };
+  const oldRanges = getOldRanges(sequences);
+  const recentRanges = recentOf(sequences);
+
+  // Each range takes two elements of its list.
+  const recentRangeCount = recentRanges.length / 2;
+  if (recentRangeCount > MAX_RECENT_RANGES) {
+    const remainingRangeCount = MAX_RECENT_RANGES / 2;
+    const splitIndex = recentRanges.length - 2 * remainingRangeCount;
+    return {
+      old: oldRanges.concat(recentRanges.slice(0, splitIndex)),
+      recent: recentRanges.slice(splitIndex),
+    };
+  }
+  return oldRanges === NONE ? [...recentRanges] : { old: oldRanges, recent: [...recentRanges] };
 }
 
+/** Returns the recent ranges without copying them. In a set that is not split, all ranges are recent. */
 export function recentOf(sequences: Sequences): Ranges {
   return Array.isArray(sequences) ? sequences : sequences.recent;
 }
 
-/** Copies the ranges if they are split. */
+/** Returns all ranges in one list, which is a new list only if the set is split. */
 export function allOf(sequences: Sequences): Ranges {
   return Array.isArray(sequences) ? sequences : sequences.old.concat(sequences.recent);
 }
 
-/** Whether adding a range that begins here would change the old ranges. */
-export function touchesOld(sequences: Sequences, from: number): boolean {
-  return !Array.isArray(sequences) && from <= (sequences.old.at(-1) ?? 0) + 1;
+/** Returns whether the sequence number lies before the end of the old ranges, or directly after it. */
+export function touchesOld(sequences: Sequences, sequence: number): boolean {
+  if (Array.isArray(sequences)) return false;
+
+  const lastOldSequence = sequences.old.at(-1) ?? 0;
+  return sequence <= lastOldSequence + 1;
 }
 
-/** Whether it has all of `from` to `to`. */
+/** Returns whether the set contains all sequence numbers from `from` to `to`. */
 export function covers(sequences: Sequences, from: number, to: number): boolean {
   if (Array.isArray(sequences)) return holds(sequences, from, to);
-  return holds(touchesOld(sequences, from) ? sequences.old : sequences.recent, from, to);
+
+  const ranges = touchesOld(sequences, from) ? sequences.old : sequences.recent;
+  return holds(ranges, from, to);
 }
 
-/** Where the range with this sequence begins; the sequence itself if there is none. */
+/** Returns the start of the range that contains the sequence number, or the number itself if no range contains it. */
 export function startOf(sequences: Sequences, sequence: number): number {
-  const ranges = touchesOld(sequences, sequence) ? oldOf(sequences) : recentOf(sequences);
-  return Math.min(ranges[firstTouching(ranges, sequence + 1)] ?? sequence, sequence);
+  const ranges = touchesOld(sequences, sequence) ? getOldRanges(sequences) : recentOf(sequences);
+
+  // This finds the first range that ends at the number or later. If the number is in a gap, that range starts later.
+  const index = firstTouching(ranges, sequence + 1);
+  return Math.min(ranges[index] ?? sequence, sequence);
 }
 
-/** Number of ranges. */
 export function sizeOf(sequences: Sequences): number {
-  return (oldOf(sequences).length + recentOf(sequences).length) / 2;
+  const boundCount = getOldRanges(sequences).length + recentOf(sequences).length;
+  return boundCount / 2;
 }
 
-/** Number of sequences from `least` on. */
-export function countFrom(sequences: Sequences, least: number): number {
-  if (!Array.isArray(sequences)) return countFrom(sequences.old, least) + countFrom(sequences.recent, least);
+/** Counts the sequence numbers in the set that are at least `minSequence`. */
+export function countFrom(sequences: Sequences, minSequence: number): number {
+  if (!Array.isArray(sequences)) {
+    return countFrom(sequences.old, minSequence) + countFrom(sequences.recent, minSequence);
+  }
+
   let count = 0;
-  for (let i = 0; i < sequences.length; i += 2)
-    count += Math.max(0, (sequences[i + 1] ?? 0) - Math.max(least, sequences[i] ?? 0) + 1);
+  for (let index = 0; index < sequences.length; index += 2) {
+    const from = Math.max(minSequence, sequences[index] ?? 0);
+    const to = sequences[index + 1] ?? 0;
+    if (from <= to) count += to - from + 1;
+  }
   return count;
 }
 
-/** The sequences that the others lack. The result is a new list unless it is empty. */
-export function differenceOf(sequences: Sequences, others: Sequences): Ranges {
-  if (sequences === others) return NONE;
-  const recent = recentOf(sequences);
-  const old = oldOf(sequences);
-  const isOldShared = old === oldOf(others) || areInOneRange(old, others);
-  if (isOldShared && areInOneRange(recent, others)) return NONE;
-  const ranges = isOldShared ? recent : allOf(sequences);
-  return cutOut(ranges, touchesOld(others, ranges[0] ?? 0) ? allOf(others) : recentOf(others));
+/** Returns the numbers that are in `sequences` but not in `excluded`. The result is a new list unless it is empty. */
+export function differenceOf(sequences: Sequences, excluded: Sequences): Ranges {
+  if (sequences === excluded) return NONE;
+
+  // The old ranges are examined one by one only if a quick check cannot show that all of them are excluded.
+  const oldRanges = getOldRanges(sequences);
+  const recentRanges = recentOf(sequences);
+  const areOldRangesExcluded = oldRanges === getOldRanges(excluded) || isSpanContained(oldRanges, excluded);
+  if (areOldRangesExcluded && isSpanContained(recentRanges, excluded)) return NONE;
+
+  const ranges = areOldRangesExcluded ? recentRanges : allOf(sequences);
+  const firstSequence = ranges[0] ?? 0;
+  const excludedRanges = touchesOld(excluded, firstSequence) ? allOf(excluded) : recentOf(excluded);
+  return cutOut(ranges, excludedRanges);
 }
 
 export function areEqual(a: Sequences, b: Sequences): boolean {
   if (sizeOf(a) !== sizeOf(b)) return false;
-  const partOf = oldOf(a) === oldOf(b) ? recentOf : allOf;
-  const others = partOf(b);
-  return partOf(a).every((bound, i) => others[i] === bound);
+
+  const areOldRangesShared = getOldRanges(a) === getOldRanges(b);
+  const boundsOfA = areOldRangesShared ? recentOf(a) : allOf(a);
+  const boundsOfB = areOldRangesShared ? recentOf(b) : allOf(b);
+  return boundsOfA.every((bound, index) => bound === boundsOfB[index]);
 }
 
-function areInOneRange(ranges: Ranges, others: Sequences): boolean {
-  return ranges.length === 0 || covers(others, ranges[0] ?? 0, ranges.at(-1) ?? 0);
+/** Returns whether the set contains all of the ranges, and also the gaps between them. */
+function isSpanContained(ranges: Ranges, sequences: Sequences): boolean {
+  return ranges.length === 0 || covers(sequences, ranges[0] ?? 0, ranges.at(-1) ?? 0);
 }
 
-function oldOf(sequences: Sequences): Ranges {
+function getOldRanges(sequences: Sequences): Ranges {
   return Array.isArray(sequences) ? NONE : sequences.old;
 }

@@ -1,6 +1,7 @@
 /**
- * Ed25519 by libsodium, for signing and verifying everywhere. OpenSSL accepts signatures of small-order keys that
- * libsodium refuses; with two libraries, replicas would disagree about records and diverge.
+ * Creates and verifies Ed25519 signatures with libsodium. All code must use these functions and not Node's own, because
+ * OpenSSL accepts signatures of certain weak keys (points of small order) that libsodium refuses. If nodes used both
+ * libraries, they would disagree about which records are valid, and their states would diverge.
  */
 import sodium from 'sodium-native';
 import { nodeIdOf, PUBLIC_KEY_BYTES, type NodeId } from '../ids.ts';
@@ -9,26 +10,32 @@ export const SEED_BYTES = 32;
 export const SIGNATURE_BYTES = 64;
 const SECRET_KEY_BYTES = 64;
 
-/** A node that can sign. Whoever holds the seed is the node. */
+/** A node's id and keys. Anybody who holds the seed can act as that node. */
 export interface SigningIdentity {
   readonly id: NodeId;
-  /** 32 bytes */
+  /** The public key, as 32 bytes. */
   readonly publicKey: Uint8Array;
-  /** 32 bytes; never logged */
+  /** The private key, as 32 bytes. It must never be logged. */
   readonly seed: Uint8Array;
-  /** 64 bytes over the given bytes; the same bytes give the same signature */
+  /** Returns a signature of 64 bytes. The same input always gives the same signature. */
   sign(bytes: Uint8Array): Uint8Array;
 }
 
-/** What is needed to sign in a node's name. */
+/** The part of an identity that is needed to sign in a node's name. */
 export type Signer = Pick<SigningIdentity, 'id' | 'sign'>;
 
-/** @param seed 32 random bytes, the private key of RFC 8032 */
+/**
+ * Derives a node's key pair and id from its private key.
+ *
+ * @param seed The private key of RFC 8032, which is 32 random bytes.
+ */
 export function identityFromSeed(seed: Uint8Array): SigningIdentity {
   if (seed.length !== SEED_BYTES) throw new RangeError(`seed of ${seed.length} bytes`);
+
   const publicKey = new Uint8Array(PUBLIC_KEY_BYTES);
   const secretKey = new Uint8Array(SECRET_KEY_BYTES);
   sodium.crypto_sign_seed_keypair(publicKey, secretKey, seed);
+
   return {
     id: nodeIdOf(publicKey),
     publicKey,
@@ -41,7 +48,11 @@ export function identityFromSeed(seed: Uint8Array): SigningIdentity {
   };
 }
 
-/** @param publicKey 32 bytes, see `publicKeyOf` */
+/**
+ * Returns whether the signature of the bytes is valid. A signature or key of the wrong length gives false.
+ *
+ * @param publicKey The signer's key as 32 bytes, which `toPublicKey` extracts from a node id.
+ */
 export function verifySignature(signature: Uint8Array, bytes: Uint8Array, publicKey: Uint8Array): boolean {
   if (signature.length !== SIGNATURE_BYTES || publicKey.length !== PUBLIC_KEY_BYTES) return false;
   return sodium.crypto_sign_verify_detached(signature, bytes, publicKey);

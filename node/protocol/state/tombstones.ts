@@ -1,82 +1,102 @@
-/** The live tombstones, oldest first, and the search for those that may be collected. */
+/**
+ * Indexes the replica's tombstones (the records of deletes), and searches for those that may be garbage-collected.
+ * live-records.ts maintains the index and does the collecting. Tombstones are identified by their serial number, which
+ * is their position in the store, so the index lists them oldest first.
+ */
 import type { RecordId } from '../ids.ts';
 import { TombstoneList } from './memory/tombstone-list.ts';
 import type { SignedRecord } from './record.ts';
 
-/** Which tombstones may go. */
+/** Restricts which tombstones one call may collect. */
 export interface CollectLimits {
-  /** every member has what was stored at or before this serial */
+  /** Every member has received the records up to this serial number. Only those may be collected. */
   readonly stableSerial: number;
-  /** Younger ones stay, so that members collect at about the same time: ms since the epoch. */
+  /**
+   * Only tombstones with an earlier timestamp may be collected, so that all members collect a tombstone at about the
+   * same time. The value is in ms since the epoch.
+   */
   readonly beforeMs: number;
-  /** The approximate limit per call. */
+  /** The search stops once it has collected at least this many tombstones. */
   readonly max: number;
 }
 
-/** An index of the live tombstones. */
+/** Describes a search that collected nothing. */
+interface EmptySearch {
+  readonly lastSerial: number;
+  readonly stableSerial: number;
+  /** The earliest timestamp among the tombstones that were skipped as too recent, or Infinity if there were none. */
+  readonly earliestSkippedMs: number;
+}
+
 export class Tombstones {
   readonly #list = new TombstoneList();
-  /** serials of those that conflict with a value. Looking at thousands of them in every tick would stall the node */
-  readonly #held = new Set<number>();
   /**
-   * A search that found nothing: it need not be repeated until a record is added or removed, or `beforeMs` passes
-   * `untilMs`.
+   * The serial numbers of the tombstones that cannot be collected because they conflict with a value. The search skips
+   * them, because examining thousands of them each time would stall the node.
    */
-  #fruitless: {
-    readonly lastSerial: number;
-    readonly stableSerial: number;
-    readonly untilMs: number;
-  } | null = null;
+  readonly #heldSerials = new Set<number>();
+  /** The last search if it collected nothing, and no record has been removed since. Otherwise null. */
+  #lastEmptySearch: EmptySearch | null = null;
 
   get count(): number {
     return this.#list.count;
   }
 
-  add(serial: number, { id, stamp }: Pick<SignedRecord, 'id' | 'stamp'>): void {
-    this.#list.add(serial, stamp.wallMs, id);
+  add(serial: number, tombstone: Pick<SignedRecord, 'id' | 'stamp'>): void {
+    this.#list.add(serial, tombstone.stamp.wallMs, tombstone.id);
   }
 
-  /** A record is gone, whether or not it was a tombstone: its sibling tombstones may be collectable now. */
+  /** Must be called for every removed record. Even the removal of a value can make a tombstone collectable. */
   removed(serial: number): void {
-    this.#fruitless = null;
+    this.#lastEmptySearch = null;
     this.#list.remove(serial);
-    this.#held.delete(serial);
+    this.#heldSerials.delete(serial);
   }
 
-  /** `collect` skips this tombstone until `release`. */
+  /** Makes `collect` skip this tombstone until `release` is called for it. */
   hold(serial: number): void {
-    this.#held.add(serial);
+    this.#heldSerials.add(serial);
   }
 
   release(serial: number): void {
-    this.#held.delete(serial);
+    this.#heldSerials.delete(serial);
   }
 
   /**
-   * @param lastSerial of the newest record
-   * @param collect removes a tombstone's key if nothing else lives there; returns the number of tombstones removed
-   * @returns how many were collected
+   * Offers each tombstone within the limits to `tryCollect`, oldest first.
+   *
+   * @param lastSerial The serial number of the newest record, which shows whether records have been added.
+   * @param tryCollect Collects the tombstones of the given tombstone's key if possible, and returns their number.
+   * @returns The total number of tombstones that were collected.
    */
-  collect(
-    { stableSerial, beforeMs, max }: CollectLimits,
-    lastSerial: number,
-    collect: (id: RecordId) => number,
-  ): number {
-    const last = this.#fruitless;
-    if (last?.lastSerial === lastSerial && last.stableSerial === stableSerial && beforeMs <= last.untilMs)
-      return 0;
-    let collected = 0;
-    let untilMs = Infinity;
-    for (const at of this.#list.places()) {
-      const serial = this.#list.serialAt(at);
-      if (serial > stableSerial || collected >= max) break;
-      if (this.#held.has(serial)) continue;
-      const wallMs = this.#list.wallMsAt(at);
-      if (wallMs >= beforeMs) untilMs = Math.min(untilMs, wallMs);
-      else collected += collect(this.#list.idAt(at));
+  collect(limits: CollectLimits, lastSerial: number, tryCollect: (id: RecordId) => number): number {
+    if (this.#wouldRepeatEmptySearch(limits, lastSerial)) return 0;
+
+    const { stableSerial, beforeMs, max } = limits;
+    let collectedCount = 0;
+    let earliestSkippedMs = Infinity;
+    for (const index of this.#list.places()) {
+      const serial = this.#list.serialAt(index);
+      if (serial > stableSerial || collectedCount >= max) break;
+      if (this.#heldSerials.has(serial)) continue;
+
+      const timestampMs = this.#list.wallMsAt(index);
+      if (timestampMs >= beforeMs) earliestSkippedMs = Math.min(earliestSkippedMs, timestampMs);
+      else collectedCount += tryCollect(this.#list.idAt(index));
     }
+
     this.#list.trim();
-    this.#fruitless = collected > 0 ? null : { lastSerial, stableSerial, untilMs };
-    return collected;
+    this.#lastEmptySearch = collectedCount > 0 ? null : { lastSerial, stableSerial, earliestSkippedMs };
+    return collectedCount;
+  }
+
+  /** Returns whether the last search collected nothing, and nothing has changed that could give another result. */
+  #wouldRepeatEmptySearch(limits: CollectLimits, lastSerial: number): boolean {
+    const lastSearch = this.#lastEmptySearch;
+    if (lastSearch === null) return false;
+
+    const hasSameRecords =
+      lastSearch.lastSerial === lastSerial && lastSearch.stableSerial === limits.stableSerial;
+    return hasSameRecords && limits.beforeMs <= lastSearch.earliestSkippedMs;
   }
 }

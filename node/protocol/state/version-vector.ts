@@ -1,12 +1,17 @@
 /**
- * Which dots a node has seen: per author a set of sequences, stored as ranges. An author leaves holes when it restarts,
- * or when a record is replaced before it is sent.
+ * Implements the version vector, which is the set of writes that a node has seen. A write is identified by its dot,
+ * which is its author and the author's sequence number. Nodes exchange their vectors to find out which records the
+ * other node lacks.
  *
- * A dot enters the vector when its record, with the author's signature, is merged here, even if its successor came
- * first. Members' claims alone add nothing, because a lie could keep records out. So a dot in the vector without a live
- * record was replaced, and its record never comes back.
+ * For each author, the vector stores the sequence numbers as ranges. There are gaps between the ranges, because an
+ * author skips numbers when it restarts, and because a record may be replaced before it is sent.
  *
- * @see Preguiça et al. 2010, dotted version vectors; Bieniusa et al. 2012, optimized conflict-free replicated set
+ * A dot enters a node's vector only when the node merges the signed record, even if a newer record has already replaced
+ * it. A member's claim alone adds nothing, because a false claim could keep records out. If a dot is in the vector but
+ * its record is no longer present, the record was therefore replaced, and it never comes back.
+ *
+ * @see Preguiça et al. 2010, dotted version vectors
+ * @see Bieniusa et al. 2012, optimized conflict-free replicated set
  */
 import { always } from '../assertions.ts';
 import { ByteReader, CodecError, type ByteWriter } from '../codec.ts';
@@ -27,260 +32,318 @@ import {
   type Sequences,
 } from './sequences.ts';
 
-const VECTOR_LIMITS = { authorsMax: 4_096, rangesMax: 24_576 } as const;
+/** The limits of an encoded vector. A vector in memory may be larger. */
+const MAX_ENCODED_AUTHORS = 4_096;
+const MAX_ENCODED_RANGES = 24_576;
 
-const EMPTY: ReadonlyMap<NodeId, Sequences> = new Map();
+const EMPTY_MAP: ReadonlyMap<NodeId, Sequences> = new Map();
+
+/** The dots of one author with the sequence numbers from `from` to `to`, inclusive. */
+interface AuthorRange {
+  readonly author: NodeId;
+  readonly from: number;
+  readonly to: number;
+}
 
 /**
- * A clone shares its memory with the original until one of the two changes: vectors are cloned for every message and
- * rarely changed.
+ * A set of dots. Dots are ordered by author, and then by sequence number.
+ *
+ * Vectors are cloned for every message, and the clones rarely change. Cloning is therefore copy-on-write.
+ * The first change after cloning copies the map of authors, and the first change to an author copies its ranges.
+ *
+ * A list of ranges is a flat array of the form `[from, to, from, to, …]` (ranges.ts).
  */
 export class VersionVector {
-  #ranges: ReadonlyMap<NodeId, Sequences> = EMPTY;
-  /** the same map while no other vector shares it; null when it is shared and must not change */
-  #changing: Map<NodeId, Sequences> | null = null;
-  /** authors whose ranges no other vector shares; null: all of them */
-  #own: Set<NodeId> | null = null;
-  /** ranges of all authors */
-  #size = 0;
-  /** null: not counted yet */
-  #count: number | null = null;
-  /** keys of `#ranges`, sorted; null: not sorted yet */
-  #authors: readonly NodeId[] | null = null;
+  #sequencesByAuthor: ReadonlyMap<NodeId, Sequences> = EMPTY_MAP;
+  /** The same map as `#sequencesByAuthor` if it may be modified. Null while another vector may share that map. */
+  #writableMap: Map<NodeId, Sequences> | null = null;
+  /**
+   * The authors whose ranges no other vector shares, or null if that is true of all authors. This field is valid only
+   * while there is a writable map.
+   */
+  #unsharedAuthors: Set<NodeId> | null = null;
+  #rangeCount = 0;
+  /** Null until the dots have been counted, and again after each change. */
+  #cachedDotCount: number | null = null;
+  /** Null until the authors have been sorted, and again after an author is added. */
+  #cachedSortedAuthors: readonly NodeId[] | null = null;
 
   has({ author, sequence }: Dot): boolean {
     return this.hasAll(author, sequence, sequence);
   }
 
-  /** Whether it has every sequence from `from` to `to`, both included. */
+  /** Returns whether the vector contains all of the author's sequence numbers from `from` to `to`, inclusive. */
   hasAll(author: NodeId, from: number, to: number): boolean {
-    const ranges = this.#ranges.get(author);
-    return ranges !== undefined && covers(ranges, from, to);
+    const sequences = this.#sequencesByAuthor.get(author);
+    return sequences !== undefined && covers(sequences, from, to);
   }
 
   add({ author, sequence }: Dot): void {
-    this.#include(author, sequence, sequence);
+    this.#addRange(author, sequence, sequence);
   }
 
+  /** Creates a vector with the author's sequence numbers from `from` to `to`. It is empty if `from` exceeds `to`. */
   static ofRange(author: NodeId, from: number, to: number): VersionVector {
     const vector = new VersionVector();
-    if (from <= to) vector.#include(author, from, to);
+    if (from <= to) vector.#addRange(author, from, to);
     return vector;
   }
 
-  /** The first sequence after the last hole before this dot. */
+  /** Returns the first sequence number of the range that contains the dot, or the dot's own number if no range does. */
   startOfRange({ author, sequence }: Dot): number {
-    return startOf(this.#of(author), sequence);
+    return startOf(this.#getSequences(author), sequence);
   }
 
-  /** Adds all dots of the other vector. */
+  /** Adds all dots of the other vector to this vector. */
   join(other: VersionVector): void {
-    if (other.#ranges === this.#ranges) return;
-    for (const [author, sequences] of other.#ranges) {
+    if (other.#sequencesByAuthor === this.#sequencesByAuthor) return;
+
+    for (const [author, sequences] of other.#sequencesByAuthor) {
       const ranges = allOf(sequences);
-      for (let i = 0; i < ranges.length; i += 2) this.#include(author, ranges[i] ?? 0, ranges[i + 1] ?? 0);
+      for (let index = 0; index < ranges.length; index += 2) {
+        this.#addRange(author, ranges[index] ?? 0, ranges[index + 1] ?? 0);
+      }
     }
   }
 
-  /** Greatest sequence seen of this author; 0 when none. */
+  /** Returns the author's greatest sequence number, or 0 if the vector has no dot of that author. */
   last(author: NodeId): number {
-    return recentOf(this.#of(author)).at(-1) ?? 0;
+    return recentOf(this.#getSequences(author)).at(-1) ?? 0;
   }
 
-  /** Sorted by name. */
+  /** Returns the authors, sorted by id. */
   authors(): readonly NodeId[] {
-    return (this.#authors ??= [...this.#ranges.keys()].toSorted());
+    this.#cachedSortedAuthors ??= [...this.#sequencesByAuthor.keys()].toSorted();
+    return this.#cachedSortedAuthors;
   }
 
   get authorCount(): number {
-    return this.#ranges.size;
+    return this.#sequencesByAuthor.size;
   }
 
-  /** Number of ranges of all authors; each takes 16 bytes in a message. */
+  /** The number of ranges of all authors together. Each range takes up to 16 bytes in a message. */
   get size(): number {
-    return this.#size;
+    return this.#rangeCount;
   }
 
   rangesOf(author: NodeId): number {
-    return sizeOf(this.#of(author));
+    return sizeOf(this.#getSequences(author));
   }
 
-  /** Number of this author's dots. */
   countOf(author: NodeId): number {
-    return countFrom(this.#of(author), 1);
+    return countFrom(this.#getSequences(author), 1);
   }
 
-  /** Number of dots. */
   get count(): number {
-    return (this.#count ??= this.countAfter(null));
+    this.#cachedDotCount ??= this.countAfter(null);
+    return this.#cachedDotCount;
   }
 
-  /** Number of dots after this one, in the order of `dots`; null counts all. */
-  countAfter(after: Dot | null): number {
-    let count = 0;
-    for (const [author, ranges] of this.#ranges) {
-      if (after !== null && author < after.author) continue;
-      const least = after?.author === author ? after.sequence + 1 : 1;
-      count += countFrom(ranges, least);
+  /** Counts the dots that follow the cursor, or all dots if the cursor is null. */
+  countAfter(cursor: Dot | null): number {
+    let dotCount = 0;
+    for (const [author, sequences] of this.#sequencesByAuthor) {
+      if (cursor !== null && author < cursor.author) continue;
+      const minSequence = cursor?.author === author ? cursor.sequence + 1 : 1;
+      dotCount += countFrom(sequences, minSequence);
     }
-    return count;
+    return dotCount;
   }
 
   /**
-   * Forgets an author's oldest ranges, but never the last one.
+   * Removes up to `maxRanges` of an author's ranges, oldest first. The author's last range is never removed.
    *
-   * @param max the most ranges to forget
-   * @param mayGo whether a range may be forgotten
-   * @returns how many were forgotten
+   * @param canForget Returns whether a range may be removed.
+   * @returns The number of ranges that were removed.
    */
-  forgetOldest(author: NodeId, max: number, mayGo: (from: number, to: number) => boolean): number {
-    const ranges = allOf(this.#of(author));
-    const left: Ranges = [];
-    let forgotten = 0;
-    for (let i = 0; i < ranges.length; i += 2) {
-      const [from = 0, to = 0] = [ranges[i], ranges[i + 1]];
-      if (forgotten < max && i + 2 < ranges.length && mayGo(from, to)) forgotten += 1;
-      else left.push(from, to);
+  forgetOldest(author: NodeId, maxRanges: number, canForget: (from: number, to: number) => boolean): number {
+    const ranges = allOf(this.#getSequences(author));
+    const remainingRanges: Ranges = [];
+    let forgottenCount = 0;
+
+    for (let index = 0; index < ranges.length; index += 2) {
+      const from = ranges[index] ?? 0;
+      const to = ranges[index + 1] ?? 0;
+      const isLastRange = index + 2 >= ranges.length;
+      if (forgottenCount < maxRanges && !isLastRange && canForget(from, to)) forgottenCount += 1;
+      else remainingRanges.push(from, to);
     }
-    if (forgotten === 0) return 0;
-    always(left.at(-1) === ranges.at(-1), "a version vector never forgets an author's last sequence");
-    this.#part().set(author, left);
-    this.#own?.add(author);
-    this.#size -= forgotten;
-    this.#count = null;
-    return forgotten;
+    if (forgottenCount === 0) return 0;
+
+    always(
+      remainingRanges.at(-1) === ranges.at(-1),
+      "a version vector never forgets an author's last sequence",
+    );
+    this.#ensureWritableMap().set(author, remainingRanges);
+    this.#unsharedAuthors?.add(author);
+    this.#rangeCount -= forgottenCount;
+    this.#cachedDotCount = null;
+    return forgottenCount;
   }
 
-  /** The dots that the other vector lacks. */
+  /** Returns a new vector with the dots that this vector has and the other vector lacks. */
   without(other: VersionVector): VersionVector {
-    if (other.#ranges.size === 0) return this.clone();
-    const rest = new VersionVector();
-    if (other.#ranges === this.#ranges) return rest;
-    for (const [author, ranges] of this.#ranges) {
-      const left = differenceOf(ranges, other.#of(author));
-      if (left.length > 0) rest.#put(author, left);
+    if (other.#sequencesByAuthor.size === 0) return this.clone();
+
+    const difference = new VersionVector();
+    if (other.#sequencesByAuthor === this.#sequencesByAuthor) return difference;
+
+    for (const [author, sequences] of this.#sequencesByAuthor) {
+      const remainingRanges = differenceOf(sequences, other.#getSequences(author));
+      if (remainingRanges.length > 0) difference.#addAuthor(author, remainingRanges);
     }
-    return rest;
+    return difference;
   }
 
-  /** The dots that both vectors have. */
+  /** Returns a new vector with the dots that both vectors have. */
   intersection(other: VersionVector): VersionVector {
-    return this.without(this.without(other));
+    const dotsOnlyInThis = this.without(other);
+    return this.without(dotsOnlyInThis);
   }
 
-  /** The first `count` ranges, in the order of `ranges`. */
-  firstRanges(count: number): VersionVector {
-    const first = new VersionVector();
+  /** Returns a new vector with the first `maxRanges` ranges of this vector. */
+  firstRanges(maxRanges: number): VersionVector {
+    const result = new VersionVector();
     for (const { author, from, to } of this.ranges(null)) {
-      if (first.size >= count) break;
-      first.#include(author, from, to);
+      if (result.size >= maxRanges) break;
+      result.#addRange(author, from, to);
     }
-    return first;
+    return result;
   }
 
-  /** The dots of some authors. */
-  ofAuthors(isWanted: (author: NodeId) => boolean): VersionVector {
-    const some = new VersionVector();
-    for (const [author, ranges] of this.#ranges) if (isWanted(author)) some.#put(author, copyOf(ranges));
-    return some;
+  /** Returns a new vector with the dots of the authors that pass the filter. */
+  ofAuthors(shouldInclude: (author: NodeId) => boolean): VersionVector {
+    const result = new VersionVector();
+    for (const [author, sequences] of this.#sequencesByAuthor) {
+      if (shouldInclude(author)) result.#addAuthor(author, copyOf(sequences));
+    }
+    return result;
   }
 
-  /** Whether the other vector has all dots of this one. */
+  /** Returns whether the other vector has all dots of this vector. */
   isWithin(other: VersionVector): boolean {
-    if (other.#ranges === this.#ranges) return true;
-    for (const [author, ranges] of this.#ranges)
-      if (differenceOf(ranges, other.#of(author)).length > 0) return false;
+    if (other.#sequencesByAuthor === this.#sequencesByAuthor) return true;
+
+    for (const [author, sequences] of this.#sequencesByAuthor) {
+      const missingRanges = differenceOf(sequences, other.#getSequences(author));
+      if (missingRanges.length > 0) return false;
+    }
     return true;
   }
 
-  /** All dots by author, then sequence. @param after continue after this dot, whether or not the vector has it */
-  *dots(after: Dot | null): Generator<Dot, void, undefined> {
-    for (const { author, from, to } of this.ranges(after))
+  /**
+   * Yields the dots in order.
+   *
+   * @param cursor The dot after which to begin, or null to begin with the first dot. The vector need not contain it.
+   */
+  *dots(cursor: Dot | null): Generator<Dot, void, undefined> {
+    for (const { author, from, to } of this.ranges(cursor)) {
       for (let sequence = from; sequence <= to; sequence += 1) yield { author, sequence };
+    }
   }
 
-  /** Like `dots`, but yields consecutive dots as one range. Both ends are included. */
-  *ranges(
-    after: Dot | null,
-  ): Generator<{ readonly author: NodeId; readonly from: number; readonly to: number }, void, undefined> {
+  /** Works like `iterateDots`, but yields consecutive dots as one range. */
+  *ranges(cursor: Dot | null): Generator<AuthorRange, void, undefined> {
     for (const author of this.authors()) {
-      if (after !== null && author < after.author) continue;
-      const least = after?.author === author ? after.sequence + 1 : 1;
-      const ranges = allOf(this.#of(author));
-      for (
-        let i = after?.author === author ? firstTouching(ranges, least + 1) : 0;
-        i < ranges.length;
-        i += 2
-      ) {
-        const from = Math.max(least, ranges[i] ?? 0);
-        const to = ranges[i + 1] ?? 0;
+      if (cursor !== null && author < cursor.author) continue;
+
+      const ranges = allOf(this.#getSequences(author));
+      const isCursorAuthor = cursor?.author === author;
+      const minSequence = isCursorAuthor ? cursor.sequence + 1 : 1;
+      // The ranges that end before `minSequence` are skipped.
+      const startIndex = isCursorAuthor ? firstTouching(ranges, minSequence + 1) : 0;
+
+      for (let index = startIndex; index < ranges.length; index += 2) {
+        const from = Math.max(minSequence, ranges[index] ?? 0);
+        const to = ranges[index + 1] ?? 0;
         if (from <= to) yield { author, from, to };
       }
     }
   }
 
-  /** The dot before this one, in the order of `dots`; null when there is none. */
+  /** Returns the vector's last dot that precedes the given dot, or null if there is none. */
   before({ author, sequence }: Dot): Dot | null {
-    const ranges = allOf(this.#of(author));
-    const at = firstTouching(ranges, sequence);
-    if ((ranges[at] ?? Infinity) < sequence)
-      return { author, sequence: Math.min(ranges[at + 1] ?? 0, sequence - 1) };
-    const end = ranges[at - 1];
-    if (end !== undefined) return { author, sequence: end };
-    const previous = this.authors().findLast((other) => other < author);
-    return previous === undefined ? null : { author: previous, sequence: this.last(previous) };
+    const ranges = allOf(this.#getSequences(author));
+    const index = firstTouching(ranges, sequence);
+
+    // The preceding dot is in the range that was found, if that range begins before the given dot.
+    const rangeFrom = ranges[index] ?? Infinity;
+    const rangeTo = ranges[index + 1] ?? 0;
+    if (rangeFrom < sequence) return { author, sequence: Math.min(rangeTo, sequence - 1) };
+
+    // Otherwise it is the end of the author's previous range, or else the last dot of the previous author.
+    const previousRangeTo = ranges[index - 1];
+    if (previousRangeTo !== undefined) return { author, sequence: previousRangeTo };
+
+    const previousAuthor = this.authors().findLast((otherAuthor) => otherAuthor < author);
+    if (previousAuthor === undefined) return null;
+    return { author: previousAuthor, sequence: this.last(previousAuthor) };
   }
 
   equals(other: VersionVector): boolean {
-    if (this.#ranges.size !== other.#ranges.size) return false;
-    for (const [author, ranges] of this.#ranges) if (!areEqual(ranges, other.#of(author))) return false;
+    if (this.#sequencesByAuthor.size !== other.#sequencesByAuthor.size) return false;
+
+    for (const [author, sequences] of this.#sequencesByAuthor) {
+      if (!areEqual(sequences, other.#getSequences(author))) return false;
+    }
     return true;
   }
 
   clone(): VersionVector {
     const copy = new VersionVector();
-    copy.#ranges = this.#ranges;
-    copy.#authors = this.#authors;
-    copy.#count = this.#count;
-    copy.#size = this.#size;
-    this.#changing = null;
+    copy.#sequencesByAuthor = this.#sequencesByAuthor;
+    copy.#cachedSortedAuthors = this.#cachedSortedAuthors;
+    copy.#cachedDotCount = this.#cachedDotCount;
+    copy.#rangeCount = this.#rangeCount;
+
+    // The map is shared from now on, so this vector must also copy it before the next change.
+    this.#writableMap = null;
     return copy;
   }
 
   /**
-   * varint authors × (32 key, varint ranges × (varint distance from the end of the range before, varint length - 1)),
-   * sorted by author. About 45 bytes for an author without holes, and some three for each further range.
+   * Encodes the vector, which takes about 45 bytes for an author with one range, and about 3 for each further range:
    *
-   * What exceeds the limits is left out: a vector may claim less than the truth, never more. If there are too many
-   * authors, the preferred ones are kept, then the earliest. So authors that an attacker invents displace nobody. If
-   * there are too many ranges, each author's longest are kept, so that the fewest dots are left out.
+   *     varint      the number of authors, and then for each author, sorted by id:
+   *       32 bytes    the author's public key
+   *       varint      the number of ranges, and then for each range:
+   *         varint      its first number minus the last number of the previous range (or minus 0)
+   *         varint      its last number minus its first number
    *
-   * @param isNeeded whether to write an author who is not preferred; default: everybody
+   * Whatever exceeds the limits of the encoding is left out. That is safe, because a vector may claim fewer dots than
+   * the node has seen, but never more.
+   *
+   * - If there are too many authors, the preferred authors are kept, followed by those that were added first. Authors
+   *   that an attacker invents therefore displace no existing author.
+   * - If there are too many ranges, each author's longest ranges are kept, so that the fewest dots are left out.
+   *
+   * @param isAuthorRequired Returns whether to write an author that is not preferred. With null, all are written.
+   * @returns The given writer.
    */
   write(
     writer: ByteWriter,
-    preferred: Iterable<NodeId> = [],
-    isNeeded: ((author: NodeId) => boolean) | null = null,
+    preferredAuthors: Iterable<NodeId> = [],
+    isAuthorRequired: ((author: NodeId) => boolean) | null = null,
   ): ByteWriter {
-    const authors = this.#firstAuthors(preferred, isNeeded);
-    const sizes = authors.map((author) => this.rangesOf(author));
-    const most = fairShare(sizes, VECTOR_LIMITS.rangesMax);
+    const authors = this.#selectAuthorsToWrite(preferredAuthors, isAuthorRequired);
+    const rangeCounts = authors.map((author) => this.rangesOf(author));
+    const maxRangesPerAuthor = computeFairShare(rangeCounts, MAX_ENCODED_RANGES);
+
     writer.varint(authors.length);
     for (const author of authors) {
-      const ranges = longestOf(allOf(this.#of(author)), most);
+      const allRanges = allOf(this.#getSequences(author));
+      const ranges = longestOf(allRanges, maxRangesPerAuthor);
       writer.bytes(publicKeyOf(author)).varint(ranges.length / 2);
-      let end = 0;
-      for (let i = 0; i < ranges.length; i += 2) {
-        const from = ranges[i] ?? 0;
-        writer.varint(from - end);
-        end = ranges[i + 1] ?? 0;
-        writer.varint(end - from);
-      }
+      writeRanges(writer, ranges);
     }
     return writer;
   }
 
-  /** As `read`, for bytes that hold nothing else. @throws CodecError */
+  /**
+   * Decodes bytes that contain exactly one vector.
+   *
+   * @throws CodecError if the vector is malformed, or is followed by further bytes.
+   */
   static decode(bytes: Uint8Array): VersionVector {
     const reader = new ByteReader(bytes);
     const vector = VersionVector.read(reader);
@@ -288,106 +351,155 @@ export class VersionVector {
     return vector;
   }
 
-  #firstAuthors(
-    preferred: Iterable<NodeId>,
-    isNeeded: ((author: NodeId) => boolean) | null,
+  #selectAuthorsToWrite(
+    preferredAuthors: Iterable<NodeId>,
+    isAuthorRequired: ((author: NodeId) => boolean) | null,
   ): readonly NodeId[] {
-    const { authorsMax } = VECTOR_LIMITS;
-    if (this.#ranges.size <= authorsMax && isNeeded === null) return this.authors();
-    const first = new Set<NodeId>();
-    for (const id of preferred) if (this.#ranges.has(id)) first.add(id);
-    for (const id of this.#ranges.keys()) if (isNeeded === null || isNeeded(id)) first.add(id);
-    return [...first].slice(0, authorsMax).toSorted();
+    if (this.#sequencesByAuthor.size <= MAX_ENCODED_AUTHORS && isAuthorRequired === null)
+      return this.authors();
+
+    const authorsByPriority = new Set<NodeId>();
+    for (const author of preferredAuthors) {
+      if (this.#sequencesByAuthor.has(author)) authorsByPriority.add(author);
+    }
+    for (const author of this.#sequencesByAuthor.keys()) {
+      if (isAuthorRequired === null || isAuthorRequired(author)) authorsByPriority.add(author);
+    }
+    return [...authorsByPriority].slice(0, MAX_ENCODED_AUTHORS).toSorted();
   }
 
-  /** @throws CodecError on anything but one whole vector in its one encoding */
+  /**
+   * Reads a vector in the format of `write`.
+   *
+   * @throws CodecError unless the reader is at a complete vector in its canonical encoding.
+   */
   static read(reader: ByteReader): VersionVector {
+    const authorCount = reader.varint();
+    if (authorCount > MAX_ENCODED_AUTHORS) throw new CodecError(`vector of ${authorCount} authors`);
+
     const vector = new VersionVector();
-    const authors = reader.varint();
-    if (authors > VECTOR_LIMITS.authorsMax) throw new CodecError(`vector of ${authors} authors`);
-    let room: number = VECTOR_LIMITS.rangesMax;
-    let previous = '';
-    for (let n = 0; n < authors; n += 1) {
+    let totalRangeCount = 0;
+    let previousAuthor = '';
+    for (let authorIndex = 0; authorIndex < authorCount; authorIndex += 1) {
       const author = nodeIdOf(reader.bytes(PUBLIC_KEY_BYTES));
-      if (author <= previous) throw new CodecError('vector not sorted by author, or an author twice');
-      previous = author;
-      const told = reader.varint();
-      if (told === 0) throw new CodecError('vector with an author without ranges');
-      room -= told;
-      if (room < 0) throw new CodecError(`vector of more than ${VECTOR_LIMITS.rangesMax} ranges`);
-      const ranges: Ranges = [];
-      // A range begins at least two above the previous one's end; otherwise they would be one range.
-      let least = 1;
-      for (let i = 0; i < told; i += 1) {
-        const from = (ranges.at(-1) ?? 0) + reader.varint();
-        const to = from + reader.varint();
-        if (from < least || !Number.isSafeInteger(to))
-          throw new CodecError('vector with ranges out of order');
-        ranges.push(from, to);
-        least = to + 2;
+      if (author <= previousAuthor) throw new CodecError('vector not sorted by author, or an author twice');
+      previousAuthor = author;
+
+      const rangeCount = reader.varint();
+      if (rangeCount === 0) throw new CodecError('vector with an author without ranges');
+      totalRangeCount += rangeCount;
+      if (totalRangeCount > MAX_ENCODED_RANGES) {
+        throw new CodecError(`vector of more than ${MAX_ENCODED_RANGES} ranges`);
       }
-      vector.#put(author, ranges);
+
+      vector.#addAuthor(author, readRanges(reader, rangeCount));
     }
     return vector;
   }
 
-  #include(author: NodeId, from: number, to: number): void {
-    const known = this.#ranges.get(author);
-    if (known !== undefined && covers(known, from, to)) return;
-    const all = this.#part();
-    this.#count = null;
-    if (known === undefined) {
-      this.#put(author, [from, to]);
-      this.#own?.add(author);
-      this.#authors = null;
+  #addRange(author: NodeId, from: number, to: number): void {
+    const existingSequences = this.#sequencesByAuthor.get(author);
+    if (existingSequences !== undefined && covers(existingSequences, from, to)) return;
+
+    const writableMap = this.#ensureWritableMap();
+    this.#cachedDotCount = null;
+
+    if (existingSequences === undefined) {
+      this.#addAuthor(author, [from, to]);
+      this.#unsharedAuthors?.add(author);
+      this.#cachedSortedAuthors = null;
       return;
     }
-    const own = this.#ownRanges(all, author, known);
-    if (touchesOld(own, from)) {
-      const ranges = allOf(own);
-      all.set(author, ranges);
-      this.#size += insert(ranges, from, to);
-    } else this.#size += insert(recentOf(own), from, to);
-    always(this.#size >= all.size, 'each author of a version vector has a range');
+
+    const sequences = this.#ensureWritableSequences(writableMap, author, existingSequences);
+    if (touchesOld(sequences, from)) {
+      // An author's old ranges are always shared (sequences.ts), so changing them requires a new list of all ranges.
+      const ranges = allOf(sequences);
+      writableMap.set(author, ranges);
+      this.#rangeCount += insert(ranges, from, to);
+    } else {
+      this.#rangeCount += insert(recentOf(sequences), from, to);
+    }
+    always(this.#rangeCount >= writableMap.size, 'each author of a version vector has a range');
   }
 
-  #of(author: NodeId): Sequences {
-    return this.#ranges.get(author) ?? NONE;
+  #getSequences(author: NodeId): Sequences {
+    return this.#sequencesByAuthor.get(author) ?? NONE;
   }
 
-  /** Adds an author. */
-  #put(author: NodeId, ranges: Sequences): void {
-    always(!this.#ranges.has(author), 'a version vector has each author once');
-    this.#part().set(author, ranges);
-    this.#size += sizeOf(ranges);
+  #addAuthor(author: NodeId, sequences: Sequences): void {
+    always(!this.#sequencesByAuthor.has(author), 'a version vector has each author once');
+    this.#ensureWritableMap().set(author, sequences);
+    this.#rangeCount += sizeOf(sequences);
   }
 
-  /** Copies a shared map before this vector changes. @returns its own map */
-  #part(): Map<NodeId, Sequences> {
-    if (this.#changing !== null) return this.#changing;
-    this.#own = this.#ranges.size === 0 ? null : new Set();
-    this.#changing = new Map(this.#ranges);
-    this.#ranges = this.#changing;
-    return this.#changing;
+  /** Returns this vector's map for modification, and copies the map first if another vector may share it. */
+  #ensureWritableMap(): Map<NodeId, Sequences> {
+    if (this.#writableMap !== null) return this.#writableMap;
+
+    // The copy still shares the ranges of all existing authors. An empty map has no ranges to share.
+    this.#unsharedAuthors = this.#sequencesByAuthor.size === 0 ? null : new Set();
+    this.#writableMap = new Map(this.#sequencesByAuthor);
+    this.#sequencesByAuthor = this.#writableMap;
+    return this.#writableMap;
   }
 
-  #ownRanges(all: Map<NodeId, Sequences>, author: NodeId, known: Sequences): Sequences {
-    if (this.#own === null || this.#own.has(author)) return known;
-    const ranges = copyOf(known);
-    all.set(author, ranges);
-    this.#own.add(author);
-    return ranges;
+  /** Returns an author's sequences for modification, and copies them first if another vector may share them. */
+  #ensureWritableSequences(
+    writableMap: Map<NodeId, Sequences>,
+    author: NodeId,
+    sequences: Sequences,
+  ): Sequences {
+    if (this.#unsharedAuthors === null || this.#unsharedAuthors.has(author)) return sequences;
+
+    const copy = copyOf(sequences);
+    writableMap.set(author, copy);
+    this.#unsharedAuthors.add(author);
+    return copy;
   }
 }
 
-/** The greatest limit on each size with which all of them together are at most `total`. */
-function fairShare(sizes: readonly number[], total: number): number {
-  let left = total;
-  let others = sizes.length;
-  for (const size of sizes.toSorted((a, b) => a - b)) {
-    if (size * others > left) return Math.floor(left / others);
-    left -= size;
-    others -= 1;
+function writeRanges(writer: ByteWriter, ranges: Ranges): void {
+  let previousTo = 0;
+  for (let index = 0; index < ranges.length; index += 2) {
+    const from = ranges[index] ?? 0;
+    const to = ranges[index + 1] ?? 0;
+    writer.varint(from - previousTo);
+    writer.varint(to - from);
+    previousTo = to;
   }
-  return total;
+}
+
+function readRanges(reader: ByteReader, rangeCount: number): Ranges {
+  const ranges: Ranges = [];
+  let minFrom = 1;
+  for (let rangeIndex = 0; rangeIndex < rangeCount; rangeIndex += 1) {
+    const previousTo = ranges.at(-1) ?? 0;
+    const from = previousTo + reader.varint();
+    const to = from + reader.varint();
+    if (from < minFrom || !Number.isSafeInteger(to)) throw new CodecError('vector with ranges out of order');
+
+    ranges.push(from, to);
+    // The next range must leave a gap of at least one number. Otherwise the two would be encoded as one range.
+    minFrom = to + 2;
+  }
+  return ranges;
+}
+
+/**
+ * Divides a capacity fairly. Returns the highest cap such that the demands, each limited to that cap, add up to at most
+ * the capacity. If all demands fit, the result is the capacity itself.
+ */
+function computeFairShare(demands: readonly number[], capacity: number): number {
+  let remainingCapacity = capacity;
+  let remainingDemandCount = demands.length;
+  for (const demand of demands.toSorted((a, b) => a - b)) {
+    // If this demand exceeds an equal share of what remains, then so do all the larger demands.
+    const exceedsEqualShare = demand * remainingDemandCount > remainingCapacity;
+    if (exceedsEqualShare) return Math.floor(remainingCapacity / remainingDemandCount);
+
+    remainingCapacity -= demand;
+    remainingDemandCount -= 1;
+  }
+  return capacity;
 }

@@ -1,5 +1,6 @@
 /**
- * The types of a write: its entries, its result, and its stored records. The inputs and effects use them too.
+ * Defines the types that describe a write: its entries, its conditions, its results, and the records that it leaves in
+ * the store. The replica (replica.ts) and the inputs and effects of the protocol core use them.
  */
 import type { NodeId } from '../ids.ts';
 import type { Dot, DraftRecord, SignedRecord } from './record.ts';
@@ -7,85 +8,93 @@ import type { Dot, DraftRecord, SignedRecord } from './record.ts';
 /** One put or delete of a write. The entries of one write are applied together or not at all. */
 export interface WriteEntry {
   readonly key: string;
-  /** JSON text; null deletes */
+  /** The new value as JSON text, or null to delete the key. */
   readonly value: string | null;
-  /** as in a record */
+  /** When the value expires, in ms since the epoch. Undefined if the value never expires. */
   readonly expiresAt?: number | undefined;
-  /** the core turns this into `expiresAt`, see `Expiries.dated` */
+  /** The value's time to live. The core converts it to `expiresAt` before the write (upkeep/expiries.ts). */
   readonly ttlMs?: number;
-  /** the entry is left out if the key has no value */
+  /** If this is set, the entry is left out of the write when its key has no value. */
   readonly skipsAbsent?: true;
 }
 
-/** HTTP's conditional requests (RFC 9110 section 13) on one key: `*` or a list of versions. */
+/** The conditions of an HTTP request (RFC 9110 section 13) on one key. Each is a list of versions, or `*` for any. */
 export interface Precondition {
   readonly ifMatch?: readonly string[] | '*';
   readonly ifNoneMatch?: readonly string[] | '*';
 }
 
-/** What a writer learns about a live or just replaced record: enough to recognise its own write. */
+/** Describes a current or just replaced record in enough detail for a client to recognise its own write. */
 export interface RecordSummary {
-  /** its id, which is the key's version when no sibling lives */
+  /** The record's id. It is also the key's version, unless the key has conflicting records. */
   readonly version: string;
   readonly author: NodeId;
-  /** ms since the epoch, from its stamp */
+  /** The time of the write, in ms since the epoch. */
   readonly timestamp: number;
-  /** JSON text; null: a tombstone; '': lost or left out */
+  /** The value as JSON text. It is null for a delete, and an empty string if the value was lost or left out. */
   readonly value: string | null;
 }
 
-/** What the writer is told about one entry that became a record. */
+/** The result of one entry of a successful write. */
 export interface Written {
   readonly key: string;
-  /** id of the new record, tombstones included */
+  /** The id of the new record. A delete also creates a record. */
   readonly version: string;
+  /** The author and sequence number of the new record. */
   readonly dot: Dot;
-  /** the key had no value before */
+  /** Whether the key had no value before the write. */
   readonly created: boolean;
-  /** if the key was in conflict: its previous live records, greatest first; else empty */
+  /** The conflicting records that the write has replaced, winner first. Empty if the key had no conflict. */
   readonly replaced: readonly RecordSummary[];
 }
 
 /**
- * Nothing was written because of a key's current state. `winner`: the greatest of its records, maybe a tombstone; null:
- * nothing is known of it
+ * Reports that nothing was written because of the current state of a key. In both variants, `winner` describes the
+ * key's winning record, which may be a delete. It is null if the key has no records.
  */
 export type Mismatch =
   | {
       readonly ok: false;
+      /** The write's `Precondition` is not met. */
       readonly reason: 'precondition';
+      /** The key's current version, or null if the key has no value. */
       readonly version: string | null;
       readonly winner: RecordSummary | null;
     }
-  /** `index`: the entry that would delete a key without a value */
   | {
       readonly ok: false;
+      /** An entry would delete a key that has no value. */
       readonly reason: 'not-found';
       readonly key: string;
+      /** The position of that entry in the write. */
       readonly index: number;
       readonly winner: RecordSummary | null;
     };
 
-/** A record with the local number under which the store keeps it. */
 export interface StoredRecord {
+  /** The number under which this node's store keeps the record. */
   readonly serial: number;
   readonly record: SignedRecord;
-  /** the store has this serial already, with damaged bytes */
+  /** This is set if the store already has the record under this serial number, but with damaged bytes. */
   readonly isRepair?: true;
 }
 
-/** An own record that still has to be sealed; see `DraftRecord`. */
+/** A record that this node has just written, and that has not been signed yet. */
 export interface StoredDraft extends StoredRecord {
   readonly record: DraftRecord;
 }
 
-/** The bytes that the records use, and their limit; Infinity: no limit. */
+/** The space that the records take in memory or in the store. */
 export interface Usage {
   readonly bytes: number;
+  /** The limit, which is Infinity if there is none. */
   readonly bytesMax: number;
 }
 
-/** Keeps the last entry for each key, at the position of the key's first entry. */
+/** Keeps only the last entry for each key, and puts it at the position of the key's first entry. */
 export function lastOfEach(entries: readonly WriteEntry[]): Iterable<WriteEntry> {
-  return entries.length === 1 ? entries : new Map(entries.map((entry) => [entry.key, entry])).values();
+  if (entries.length === 1) return entries;
+
+  const entriesByKey = new Map(entries.map((entry) => [entry.key, entry]));
+  return entriesByKey.values();
 }

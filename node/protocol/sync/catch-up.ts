@@ -1,34 +1,46 @@
 /**
- * Tells whether a member that lacks many of our records is getting them from somebody else. Then we need not push them.
+ * Detects whether a peer that lacks many of this node's records is receiving them from another node. While it is, the
+ * reconciler does not send those records to the peer.
  *
- * Only the records that it lacked at the beginning count, because gossip may bring it newer ones. This is only for
- * members that can ask: they notice a slow donor themselves (donor-selector.ts).
+ * Only the records that the peer lacked at the start count, because gossip may deliver newer records even though the
+ * backlog does not shrink. The monitor is used only for peers that can send requests, because such peers replace a slow
+ * source themselves (see donor-selector.ts).
  */
 import type { VersionVector } from '../state/version-vector.ts';
 import type { Exchanged } from './delta.ts';
 import { CATCH_UP } from './options.ts';
 
-/** Watches whether a member's backlog of our records shrinks. */
+/** Monitors whether one peer's backlog shrinks fast enough. */
 export class CatchUp {
-  #lacked: VersionVector;
-  readonly #recordsPerLook: number;
-  /** pages arrive in bursts, so a large one counts for several looks */
-  #looksLeft = 0;
+  #backlog: VersionVector;
+  /** How many records the peer must receive to pass one check. */
+  readonly #recordsPerCheck: number;
+  /**
+   * How many further checks the progress so far is enough for. Records arrive in bursts, so one large burst may count
+   * for several checks.
+   */
+  #creditedChecks = 0;
 
-  /** @param lacked what we have and the member lacks */
-  constructor(lacked: VersionVector) {
+  /** @param backlog The writes that this node has and the peer lacks. */
+  constructor(backlog: VersionVector) {
     const { share, recordsMin, recordsMax } = CATCH_UP;
-    this.#lacked = lacked;
-    this.#recordsPerLook = Math.max(recordsMin, Math.min(recordsMax, share * lacked.count));
+    this.#backlog = backlog;
+    this.#recordsPerCheck = Math.max(recordsMin, Math.min(recordsMax, share * backlog.count));
   }
 
-  /** Whether enough has arrived lately. After `true`, the caller waits for `yieldFetchMs`. */
-  hasAdvanced(exchanged: Exchanged): boolean {
-    const before = this.#lacked.count;
-    this.#lacked = exchanged.lackingThere(this.#lacked);
-    const earned = (before - this.#lacked.count) / this.#recordsPerLook;
-    const looks = Math.min(CATCH_UP.looksMax, this.#looksLeft + earned);
-    this.#looksLeft = Math.max(0, looks - 1);
-    return looks >= 1;
+  /**
+   * Performs one check. If the check passes, the caller waits for `peerFetchWaitMs` before it checks again.
+   *
+   * @returns Whether the peer has recently received enough records.
+   */
+  hasAdvanced(exchangedDots: Exchanged): boolean {
+    const previousBacklogCount = this.#backlog.count;
+    this.#backlog = exchangedDots.lackingThere(this.#backlog);
+    const receivedCount = previousBacklogCount - this.#backlog.count;
+
+    const earnedChecks = receivedCount / this.#recordsPerCheck;
+    const availableChecks = Math.min(CATCH_UP.looksMax, this.#creditedChecks + earnedChecks);
+    this.#creditedChecks = Math.max(0, availableChecks - 1);
+    return availableChecks >= 1;
   }
 }

@@ -1,12 +1,15 @@
 /**
- * Fetches the certificates that decide the member list, from peers that this node does not trust yet (recovery.ts).
+ * Fetches the certificates that determine the member list, from peers that this node does not trust yet. recovery.ts
+ * uses the fetcher when the node has lost its member list, or is new.
  *
- * One author signs those certificates: the operator or, without an operator, this node. A `delta` request returns
- * records in the order of their authors, so a request that starts at that author fetches its records first. Nodes of
- * all versions respond to it. Records of other authors are discarded.
+ * A certificate is a record that admits or revokes a member. One author, called the authority here, signs all of these
+ * certificates. The authority is the operator or, in a cluster without an operator, this node. A `delta` request
+ * returns records sorted by dot (a record's author and sequence number), so a request that starts at the authority
+ * fetches the certificates first. Nodes of all versions respond to such a request. The fetcher discards the records of
+ * other authors.
  *
- * A peer that can only dial out takes no requests. Such a peer pushes its certificates, and the version vector in its
- * own requests shows when none is missing.
+ * A peer that can only make outgoing connections cannot receive requests. Such a peer pushes its certificates instead.
+ * The version vector (the set of dots that the peer has seen) in its requests shows when all of them have arrived.
  */
 import type { LungName } from '../events.ts';
 import type { Digest, NodeId, RecordId } from '../ids.ts';
@@ -22,95 +25,113 @@ export interface CertificateFetcherModules {
   readonly self: NodeId;
   /** The author whose certificates decide the member list. */
   readonly authority: NodeId;
-  /** Returns the key of the authority's certificates about this node. */
+  /** Returns the key under which the authority stores its certificates about the given node. */
   readonly getCertificateKey: (id: NodeId) => string;
   readonly replica: Replica;
   readonly exchanges: Pick<Exchanges, 'ask' | 'limitsFor'>;
+  /** Returns the lung (transport) over which the peer can be reached, or null if it cannot be reached. */
   readonly lungFor: (id: NodeId) => LungName | null;
   /** Merges records, and returns how many of them were refused. */
   readonly merge: (records: readonly VerifiedRecord[], from: NodeId, lung: LungName) => number;
 }
 
-/** What a peer's heartbeat said when a fetch from that peer began. */
-interface PeerCondition {
+/** What a peer's heartbeat reported when a fetch from that peer began. */
+interface PeerStatus {
+  /** The Merkle root of the peer's state. */
   readonly root: Digest;
-  /** When the heartbeat arrived, in monotonic ms. */
+  /** When the heartbeat arrived, in milliseconds on the monotonic clock. */
   readonly beaconAt: number;
-  /** The peer has lost no records, or has recovered them. */
+  /** True if the peer has lost no records, or has recovered them. */
   readonly isIntact: boolean;
 }
 
-interface Fetch extends PeerCondition {
+interface CertificateFetch extends PeerStatus {
   readonly startedAt: number;
-  /** The last dot that the peer has covered. */
+  /** The dot after which the next page of records starts. */
   after: Dot;
   state: 'running' | 'failed' | 'complete';
 }
 
-/** A peer that has sent requests, but no heartbeat. */
-interface Caller {
+/** A peer that has sent requests but no heartbeat, usually because it can only make outgoing connections. */
+interface OutboundOnlyPeer {
   readonly firstRequestAt: number;
   /** The authority's dots in the peer's last version vector, or null if the peer has sent no vector. */
   dots: VersionVector | null;
 }
 
-/** The time that a peer gets to push its certificates before the word of other peers settles the remaining dots. */
+/**
+ * How long an outbound-only peer gets to push its certificates. After this time, a certificate that is still missing
+ * counts as replaced if a completed fetch from another peer included its dot.
+ */
 const PUSH_WAIT_MS = 10_000;
 /** Minimum time between two fetches from one peer. It limits the load while the list stays incomplete. */
 const FETCH_INTERVAL_MS = 200;
-/** A fetch that has not ended by then starts again, so that a lost response does not block the peer. */
+/** A fetch that has not ended after this time starts again, so that a lost response does not block the fetcher. */
 const FETCH_TIMEOUT_MS = 30_000;
-/** A page holds some 200 certificates. The rest of the last page is wasted, so pages are small. */
-const PAGE_BYTES_MAX = 65_536;
-/** A longer version vector is left out of the request, and the peer then sends some records again. */
-const RANGES_MAX = 256;
+/**
+ * A page of this size holds about 200 certificates. Pages are small because the last page is filled up with the records
+ * of other authors, which are discarded.
+ */
+const MAX_PAGE_BYTES = 65_536;
+/** A version vector with more ranges is omitted from the request. The peer then sends some records again. */
+const MAX_VECTOR_RANGES = 256;
 
 /** Runs one fetch at a time with each peer, and remembers which peers have completed a fetch. */
 export class CertificateFetcher {
-  readonly #modules: CertificateFetcherModules;
-  readonly #fetches = new Map<NodeId, Fetch>();
-  readonly #callers = new Map<NodeId, Caller>();
-  readonly #completed = new Map<NodeId, Pick<PeerCondition, 'isIntact'>>();
-  /** The authority's dots that each peer had seen when its fetch ended. Those that did not arrive were replaced. */
+  readonly #dependencies: CertificateFetcherModules;
+  readonly #fetches = new Map<NodeId, CertificateFetch>();
+  readonly #outboundOnlyPeers = new Map<NodeId, OutboundOnlyPeer>();
+  readonly #completedPeers = new Map<NodeId, Pick<PeerStatus, 'isIntact'>>();
+  /**
+   * For each peer, the authority's dots that the peer had seen when its fetch ended. If the record of such a dot did
+   * not arrive, a newer certificate has replaced it.
+   */
   readonly #fetchedDots = new Map<NodeId, VersionVector>();
-  /** The last certificate about this node that was new when a peer sent it. */
+  /** The latest new certificate about this node, and the peer that delivered it first. */
   #admission: { readonly id: RecordId; readonly sender: NodeId } | null = null;
 
-  constructor(modules: CertificateFetcherModules) {
-    this.#modules = modules;
+  constructor(dependencies: CertificateFetcherModules) {
+    this.#dependencies = dependencies;
   }
 
-  /** The peers whose certificates this node has, with their condition at that time. */
-  get completed(): ReadonlyMap<NodeId, Pick<PeerCondition, 'isIntact'>> {
-    return this.#completed;
+  /** The peers whose certificates this node has received in full, and whether each peer was intact at that time. */
+  get completed(): ReadonlyMap<NodeId, Pick<PeerStatus, 'isIntact'>> {
+    return this.#completedPeers;
   }
 
-  /** Starts a fetch, unless the last fetch from this peer is recent, still runs or is still up to date. */
-  refresh(id: NodeId, condition: PeerCondition): void {
-    const { step, authority } = this.#modules;
-    const last = this.#fetches.get(id);
-    if (last !== undefined && !this.#isDue(last, condition)) return;
+  /** Starts a fetch, unless the previous fetch from this peer is recent, is still running, or is still up to date. */
+  refresh(id: NodeId, status: PeerStatus): void {
+    const { step, authority } = this.#dependencies;
+    const previousFetch = this.#fetches.get(id);
+    if (previousFetch !== undefined && !this.#isNewFetchDue(previousFetch, status)) return;
 
-    const after = { author: authority, sequence: 1 };
-    const fetch: Fetch = { ...condition, startedAt: step.now, after, state: 'running' };
+    const startDot = { author: authority, sequence: 1 };
+    const fetch: CertificateFetch = { ...status, startedAt: step.now, after: startDot, state: 'running' };
     this.#fetches.set(id, fetch);
     this.#requestPage(id, fetch);
   }
 
-  /** @param response null if the request failed */
+  /**
+   * Merges one page of certificates, and requests the next page if there is one.
+   *
+   * @param response The response, or null if the request failed.
+   */
   onResponse(id: NodeId, lung: LungName, response: SyncReply<VerifiedRecord> | null): void {
-    const { authority } = this.#modules;
+    const { authority } = this.#dependencies;
     const fetch = this.#fetches.get(id);
     if (fetch?.state !== 'running') return;
 
+    // The fetch counts as failed unless the response passes all of the following checks.
     fetch.state = 'failed';
     if (response?.type !== 'missing') return;
-    if (this.mergeCertificates(id, lung, recordsOf(response)) > 0) return;
+    const refusedCount = this.mergeCertificates(id, lung, recordsOf(response));
+    if (refusedCount > 0) return;
 
     const { after } = response;
     if (after?.author !== authority) {
+      // This is the last page, or the page ends with a record of a later author.
       fetch.state = 'complete';
-      this.#completed.set(id, fetch);
+      this.#completedPeers.set(id, fetch);
       this.#fetchedDots.set(id, this.#selectAuthorityDots(response.vector));
     } else if (after.sequence > fetch.after.sequence) {
       fetch.state = 'running';
@@ -119,86 +140,101 @@ export class CertificateFetcher {
     }
   }
 
-  /** Notes the request of a peer that has sent no heartbeat. */
+  /** Records a request from a peer that has sent no heartbeat. */
   onRequest(id: NodeId, request: SyncRequest): void {
-    const caller = this.#callers.get(id) ?? { firstRequestAt: this.#modules.step.now, dots: null };
-    if (request.type === 'delta') caller.dots = this.#selectAuthorityDots(request.vector);
-    this.#callers.set(id, caller);
+    const peer = this.#outboundOnlyPeers.get(id) ?? {
+      firstRequestAt: this.#dependencies.step.now,
+      dots: null,
+    };
+    if (request.type === 'delta') peer.dots = this.#selectAuthorityDots(request.vector);
+    this.#outboundOnlyPeers.set(id, peer);
   }
 
-  /** Checks whether a peer without heartbeats has supplied its certificates. Nothing shows that the peer is intact. */
+  /**
+   * Marks a peer that sends no heartbeats as completed once it has supplied all of its certificates. The peer does not
+   * count as intact, because only a heartbeat could show that.
+   */
   checkCaller(id: NodeId, root: Digest): void {
-    if (this.#completed.has(id)) return;
-    if (root === this.#modules.replica.root() || this.#hasPushedAll(id))
-      this.#completed.set(id, { isIntact: false });
+    if (this.#completedPeers.has(id)) return;
+
+    const hasSuppliedAll = root === this.#dependencies.replica.root() || this.#hasPushedAllCertificates(id);
+    if (hasSuppliedAll) this.#completedPeers.set(id, { isIntact: false });
   }
 
-  /** Merges the authority's records among those that a peer has sent, and returns how many of them were refused. */
+  /** Merges the records that the authority has signed, and ignores all others. Returns how many were refused. */
   mergeCertificates(id: NodeId, lung: LungName, records: readonly VerifiedRecord[]): number {
-    const { self, authority, getCertificateKey, replica, merge } = this.#modules;
+    const { self, authority, getCertificateKey, replica, merge } = this.#dependencies;
     const certificates = records.filter(({ dot }) => dot.author === authority);
 
     const ownKey = getCertificateKey(self);
     const admission = certificates.findLast(({ key, dot }) => key === ownKey && !replica.vector.has(dot));
-    const refused = merge(certificates, id, lung);
-    if (admission !== undefined && replica.record(admission.id, 'stub') !== null) {
+    const refusedCount = merge(certificates, id, lung);
+
+    const isNewlyAdmitted = admission !== undefined && replica.record(admission.id, 'stub') !== null;
+    if (isNewlyAdmitted) {
       this.#admission = { id: admission.id, sender: id };
-      // The peer's list has changed since the last fetch.
-      this.#completed.delete(id);
+      // The peer's member list has changed since the last fetch, so the list has to be fetched again.
+      this.#completedPeers.delete(id);
       if (this.#fetches.get(id)?.state === 'complete') this.#fetches.delete(id);
     }
-    return refused;
+    return refusedCount;
   }
 
-  /** Whether this node has learnt of its admission from this peer, and not from another peer or from the operator. */
+  /** Whether this node first received its admission from this peer, rather than from another peer or the operator. */
   isFirstSender(id: NodeId, admission: SignedRecord): boolean {
     return this.#admission?.id === admission.id && this.#admission.sender === id;
   }
 
   forget(id: NodeId): void {
     this.#fetches.delete(id);
-    this.#callers.delete(id);
+    this.#outboundOnlyPeers.delete(id);
     this.#fetchedDots.delete(id);
   }
 
-  #hasPushedAll(id: NodeId): boolean {
-    const { step, replica } = this.#modules;
-    const caller = this.#callers.get(id);
-    if (caller === undefined || caller.dots === null) return false;
+  #hasPushedAllCertificates(id: NodeId): boolean {
+    const { step, replica } = this.#dependencies;
+    const peer = this.#outboundOnlyPeers.get(id);
+    if (peer === undefined || peer.dots === null) return false;
 
-    let lacking = caller.dots.without(replica.vector);
-    if (step.now - caller.firstRequestAt >= PUSH_WAIT_MS)
-      for (const dots of this.#fetchedDots.values()) lacking = lacking.without(dots);
-    return lacking.size === 0;
+    let missingDots = peer.dots.without(replica.vector);
+    const hasWaitedLongEnough = step.now - peer.firstRequestAt >= PUSH_WAIT_MS;
+    if (hasWaitedLongEnough) {
+      for (const fetchedDots of this.#fetchedDots.values()) missingDots = missingDots.without(fetchedDots);
+    }
+    return missingDots.size === 0;
   }
 
   #selectAuthorityDots(vector: VersionVector): VersionVector {
-    return vector.ofAuthors((author) => author === this.#modules.authority);
+    return vector.ofAuthors((author) => author === this.#dependencies.authority);
   }
 
-  #isDue(last: Fetch, { root, beaconAt, isIntact }: PeerCondition): boolean {
-    const elapsedMs = this.#modules.step.now - last.startedAt;
-    if (last.state === 'running') return elapsedMs >= FETCH_TIMEOUT_MS;
+  #isNewFetchDue(previousFetch: CertificateFetch, { root, beaconAt, isIntact }: PeerStatus): boolean {
+    const elapsedMs = this.#dependencies.step.now - previousFetch.startedAt;
+    if (previousFetch.state === 'running') return elapsedMs >= FETCH_TIMEOUT_MS;
 
-    // A peer that refuses this node sends no more heartbeats, and is then left alone.
-    if (beaconAt === last.beaconAt) return false;
+    // Each fetch requires a new heartbeat. A peer that rejects this node stops sending heartbeats, and therefore gets
+    // no further requests.
+    if (beaconAt === previousFetch.beaconAt) return false;
 
-    const isUpToDate = last.state === 'complete' && last.root === root && last.isIntact === isIntact;
+    const isUpToDate =
+      previousFetch.state === 'complete' &&
+      previousFetch.root === root &&
+      previousFetch.isIntact === isIntact;
     return !isUpToDate && elapsedMs >= FETCH_INTERVAL_MS;
   }
 
-  #requestPage(id: NodeId, fetch: Fetch): void {
-    const { replica, exchanges, lungFor } = this.#modules;
+  #requestPage(id: NodeId, fetch: CertificateFetch): void {
+    const { replica, exchanges, lungFor } = this.#dependencies;
     const lung = lungFor(id);
     if (lung === null) {
       fetch.state = 'failed';
       return;
     }
 
-    const known = this.#selectAuthorityDots(replica.vector);
-    const vector = known.size <= RANGES_MAX ? known : new VersionVector();
-    const bytesMax = Math.min(PAGE_BYTES_MAX, exchanges.limitsFor(id, lung).pull);
-    const request = { root: replica.root(), vector, after: fetch.after, bytesMax, records: [] };
+    const knownDots = this.#selectAuthorityDots(replica.vector);
+    const vector = knownDots.size <= MAX_VECTOR_RANGES ? knownDots : new VersionVector();
+    const maxBytes = Math.min(MAX_PAGE_BYTES, exchanges.limitsFor(id, lung).pull);
+    const request = { root: replica.root(), vector, after: fetch.after, bytesMax: maxBytes, records: [] };
     exchanges.ask(id, lung, { type: 'delta', ...request }, { kind: 'certificates' });
   }
 }

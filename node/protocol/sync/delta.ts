@@ -1,11 +1,16 @@
 /**
- * The first strategy: version vectors say exactly what is missing, whatever the size of the state. The asker says what
- * it has seen; the peer sends the live records beyond that and says what it has seen itself; the asker sends what is
- * beyond that. For a newcomer the same strategy carries a whole snapshot, page by page, and resumes where it stopped
- * after an interruption.
+ * The delta, which is the first strategy of an anti-entropy session (see session.ts). It finds the missing records by
+ * comparing version vectors, so its cost does not depend on the size of the state. A dot identifies a write by its
+ * author and sequence number, and a version vector is the set of dots that a node has seen.
  *
- * If a key was overwritten many times while both were apart, only its last record is sent, so the two vectors never
- * become equal. `Exchanged` remembers what a pass has covered in this way; else every session would look it up again.
+ * The requester sends its vector. The peer responds with its own vector and with the live (not yet replaced) records
+ * whose dots the requester lacks. The requester then sends the records that the peer lacks. Records travel in pages,
+ * and one run through all pages in both directions is called a pass. A new node fetches the whole state in the same
+ * way, and after an interruption continues where it stopped.
+ *
+ * If a key was overwritten several times while the two nodes were disconnected, only its last record is sent, so the
+ * two vectors never become equal. `ExchangedDots` remembers which dots a pass has dealt with. Otherwise every session
+ * would look up the replaced records again.
  */
 import { always, sometimes } from '../assertions.ts';
 import type { Digest } from '../ids.ts';
@@ -21,170 +26,199 @@ import type { SyncReply, SyncRequest } from './messages.ts';
 import { PushRejections } from './push-rejections.ts';
 
 /**
- * What was exchanged with one peer since it was met; forgotten when one of the two restarts.
+ * Tracks which dots this node and one peer have exchanged. The information is lost when either of them restarts.
  *
- * Differences subtract the exchanged dots first. The rest is recent, so the old holes of a long vector cost no time.
+ * The methods subtract the exchanged dots before they subtract a version vector. Only recent dots remain after that, so
+ * the many old gaps in a long vector cost no time.
  */
 export class Exchanged {
-  #seen: VersionVector | null = null;
-  #root: Digest | null = null;
-  /** dots that the peer has seen and whose live records it has sent us */
+  #peerVector: VersionVector | null = null;
+  /** The peer's Merkle root at the time when it reported `#peerVector`. */
+  #peerRoot: Digest | null = null;
+  /** The dots that the peer has seen and whose live records it has sent to this node. */
   pulled = new VersionVector();
   /**
-   * Dots that count as pulled only because the roots were equal. Messages can arrive out of order, so that root may be
-   * older than `seen`, and we may still lack these records.
+   * The dots that count as pulled only because the two Merkle roots were equal. Messages can arrive out of order, so
+   * that root may be older than the peer's vector, and this node may still lack these records.
    */
-  #assumed = new VersionVector();
-  /** dots that we have seen and whose live records the peer has accepted */
+  #assumedDots = new VersionVector();
+  /** The dots that this node has seen and whose live records the peer has accepted. */
   pushed = new VersionVector();
 
-  /** What the peer last said it has seen; null while it does not say. */
+  /** The version vector that the peer last reported, or null if the peer currently reports none. */
   get seen(): VersionVector | null {
-    return this.#seen;
-  }
-
-  /** The peer has not changed since it said what it has seen. @param root as it last said */
-  isCurrent(root: Digest | null): boolean {
-    return this.#root !== null && this.#root === root;
+    return this.#peerVector;
   }
 
   /**
-   * Those of the peer's dots whose records have not arrived. A record has arrived if it was merged here, or if a whole
-   * pass left it out because it had been replaced. Catch-up, stability and the sessions all decide by this rule.
+   * Whether the peer's state is unchanged since the peer reported its version vector.
    *
-   * @param vector what we have seen
+   * @param latestPeerRoot The Merkle root that the peer reported most recently.
    */
-  outstanding(dots: VersionVector, vector: VersionVector): VersionVector {
-    return dots.without(this.pulled).without(vector);
+  isCurrent(latestPeerRoot: Digest | null): boolean {
+    return this.#peerRoot !== null && this.#peerRoot === latestPeerRoot;
   }
 
-  /** What the peer has and we lack; null while it does not say. @param vector what we have seen */
-  lackingHere(vector: VersionVector): VersionVector | null {
-    return this.#seen && this.outstanding(this.#seen, vector);
+  /**
+   * Returns the dots among `peerDots` whose records this node has not received. A record counts as received if this
+   * node has merged it, or if a complete pass omitted it because it had been replaced. The other anti-entropy modules
+   * all use this rule.
+   */
+  outstanding(peerDots: VersionVector, localVector: VersionVector): VersionVector {
+    return peerDots.without(this.pulled).without(localVector);
   }
 
-  /** What we have and the peer lacks, as far as it says. */
-  lackingThere(vector: VersionVector): VersionVector {
-    return this.#seen === null ? new VersionVector() : vector.without(this.pushed).without(this.#seen);
+  /** Returns the dots that the peer has and this node lacks, or null if the peer's vector is unknown. */
+  lackingHere(localVector: VersionVector): VersionVector | null {
+    if (this.#peerVector === null) return null;
+    return this.outstanding(this.#peerVector, localVector);
   }
 
-  /** Both roots are equal, so both sides have the same live records. @param vector what we have seen */
-  onEqualRoots(vector: VersionVector, root: Digest): void {
-    this.pushed = vector.clone();
-    if (this.#seen === null) return;
-    const certain = this.isCurrent(root) ? this.#seen : this.pulled.without(this.#assumed);
-    this.#assumed = this.#seen.without(certain).without(vector);
-    this.pulled = this.#seen.clone();
+  /** Returns the dots among `localDots` that the peer lacks. The result is empty if the peer's vector is unknown. */
+  lackingThere(localDots: VersionVector): VersionVector {
+    if (this.#peerVector === null) return new VersionVector();
+    return localDots.without(this.pushed).without(this.#peerVector);
   }
 
-  /** Whether the peer has certainly sent us the live records of these dots. */
+  /** Marks all dots as exchanged, because equal Merkle roots show that both nodes have the same live records. */
+  onEqualRoots(localVector: VersionVector, root: Digest): void {
+    this.pushed = localVector.clone();
+    if (this.#peerVector === null) return;
+
+    const certainDots = this.isCurrent(root) ? this.#peerVector : this.pulled.without(this.#assumedDots);
+    this.#assumedDots = this.#peerVector.without(certainDots).without(localVector);
+    this.pulled = this.#peerVector.clone();
+  }
+
+  /** Whether the peer has certainly sent the live records of all these dots. */
   hasPulled(dots: VersionVector): boolean {
-    return dots.isWithin(this.pulled) && dots.intersection(this.#assumed).size === 0;
+    return dots.isWithin(this.pulled) && dots.intersection(this.#assumedDots).size === 0;
   }
 
-  /** Keeps in `pulled` only what is certain. @returns whether anything was assumed */
+  /**
+   * Removes the dots that were only assumed to be pulled from `pulledDots`.
+   *
+   * @returns Whether there were any such dots.
+   */
   forgetAssumed(): boolean {
-    if (this.#assumed.size === 0) return false;
-    this.pulled = this.pulled.without(this.#assumed);
-    this.#assumed = new VersionVector();
+    if (this.#assumedDots.size === 0) return false;
+
+    this.pulled = this.pulled.without(this.#assumedDots);
+    this.#assumedDots = new VersionVector();
     return true;
   }
 
   /**
-   * @param seen as the peer reports it. If it has shrunk, the peer restored a backup, and earlier pushes no longer
-   *   count
-   * @param root of the peer at that moment
+   * Stores the version vector that the peer has reported.
+   *
+   * @param peerVector The vector, or null if the peer has reported none.
+   * @param peerRoot The peer's Merkle root in the same report.
    */
-  onVector(seen: VersionVector | null, root: Digest): void {
-    sometimes(seen === null, 'a member states no version vector');
-    if (seen !== null && this.#seen !== null && !this.#seen.isWithin(seen)) this.pushed = new VersionVector();
-    this.#seen = seen;
-    this.#root = root;
+  onVector(peerVector: VersionVector | null, peerRoot: Digest): void {
+    sometimes(peerVector === null, 'a member states no version vector');
+
+    // A vector shrinks if the peer has restored a backup. The peer may then have lost the records that were pushed.
+    const hasShrunk =
+      peerVector !== null && this.#peerVector !== null && !this.#peerVector.isWithin(peerVector);
+    if (hasShrunk) this.pushed = new VersionVector();
+
+    this.#peerVector = peerVector;
+    this.#peerRoot = peerRoot;
   }
 }
 
+/** The part of the missing records that fits into one message. */
 export interface Page {
-  /** by author, then sequence */
+  /** The records, sorted by author and then by sequence number. */
   readonly records: readonly SignedRecord[];
-  /** where to continue; null on the last page */
+  /** The dot after which the next page starts, or null if this is the last page. */
   readonly after: Dot | null;
-  /** missing dots after `after`, live or replaced */
+  /** How many missing dots follow this page, including the dots of replaced records. */
   readonly left: number;
-  /** some records before `after` may not be sent now, or their bytes are lost */
+  /** True if the page omits records because they may not be sent now, or because their bytes are unreadable. */
   readonly isWithheld: boolean;
 }
 
 export interface PageLimits {
-  /** of records; the first record is always included */
+  /** Maximum total size of the records. The first record is included even if it is larger. */
   readonly bytesMax: number;
-  /** Records that are looked at, some of which may not be sent: 10,000 take up to 0.1 s. */
+  /** How many records are looked up at most, including withheld records. 10,000 lookups take up to 0.1 s. */
   readonly recordsMax: number;
 }
 
+/** Determines which records a page withholds. By default, all readable records are included. */
+interface PageFilter {
+  readonly mayPush?: TransferLimits['mayPush'];
+  readonly rejections?: PushRejections;
+}
+
 /**
- * One page of the live records whose dots are lacking. Replaced records cost no time.
+ * Reads one page of the live records whose dots are in `missingDots`. Dots of replaced records cost no time.
  *
- * @param after the end of the page before, null for the first
- * @param options what may not be sent; by default, everything may
+ * @param after The dot at which the previous page ended, or null for the first page.
  */
 export function pageOf(
   replica: Replica,
-  lacking: VersionVector,
+  missingDots: VersionVector,
   after: Dot | null,
   { bytesMax, recordsMax }: PageLimits,
-  {
-    mayPush = () => true,
-    rejections,
-  }: { readonly mayPush?: TransferLimits['mayPush']; readonly rejections?: PushRejections } = {},
+  filter: PageFilter = {},
 ): Page {
+  const { mayPush = () => true, rejections } = filter;
   const records: SignedRecord[] = [];
-  const list = new ListBytes();
-  let bytes = 0;
-  let lookups = 0;
+  const sizeCounter = new ListBytes();
+  let totalBytes = 0;
+  let lookupCount = 0;
   let isWithheld = false;
-  for (const dot of replica.liveDots(lacking, after)) {
-    always(lacking.has(dot), 'a page has only records that the member lacks');
+
+  // A dot normally has one record. It has several if its author has signed conflicting records.
+  for (const dot of replica.liveDots(missingDots, after)) {
+    always(missingDots.has(dot), 'a page has only records that the member lacks');
+
+    // A stub is a record without its value, so this check does not read a large value from the disk.
     const isExcluded =
       rejections?.isEmpty === false &&
-      replica.recordsOf(dot, 'stub').every((one) => rejections.excludes(one));
-    const all = isExcluded ? [] : replica.recordsOf(dot);
-    const live = all.filter((record) => isWhole(record) && mayPush(record));
-    for (const record of live) bytes += list.add(record);
-    if (lookups >= recordsMax || (records.length > 0 && bytes > bytesMax)) {
-      const last = lacking.before(dot);
-      always(last !== null || lookups === 0, 'a full page says where the next one begins');
+      replica.recordsOf(dot, 'stub').every((stub) => rejections.excludes(stub));
+    const candidates = isExcluded ? [] : replica.recordsOf(dot);
+    const sendableRecords = candidates.filter((record) => isWhole(record) && mayPush(record));
+    for (const record of sendableRecords) totalBytes += sizeCounter.add(record);
+
+    const isPageFull = lookupCount >= recordsMax || (records.length > 0 && totalBytes > bytesMax);
+    if (isPageFull) {
+      const lastDot = missingDots.before(dot);
+      always(lastDot !== null || lookupCount === 0, 'a full page says where the next one begins');
       sometimes(true, 'a page is full');
-      return { records, after: last, left: lacking.countAfter(last), isWithheld };
+      return { records, after: lastDot, left: missingDots.countAfter(lastDot), isWithheld };
     }
-    records.push(...live);
-    isWithheld ||= isExcluded || live.length < all.length;
-    lookups += 1;
+
+    records.push(...sendableRecords);
+    if (isExcluded || sendableRecords.length < candidates.length) isWithheld = true;
+    lookupCount += 1;
   }
   return { records, after: null, left: 0, isWithheld };
 }
 
-const EMPTY_ROOT = hashLeaf([]);
-const NOTHING: Page = { records: [], after: null, left: 0, isWithheld: false };
-
+const EMPTY_STATE_ROOT = hashLeaf([]);
+const EMPTY_PAGE: Page = { records: [], after: null, left: 0, isWithheld: false };
 const NO_DOTS = new VersionVector();
 
-/** This session's part of the work where several are under way. */
+/** One session's share of the work if sessions with several peers run at the same time (see donor-selector.ts). */
 export interface Share {
-  /** what we had seen when the session began */
+  /** This node's version vector when the session began. */
   readonly vector: VersionVector;
-  /** the peer has not changed since it said what it has seen */
+  /** True if the peer's state is unchanged since the peer reported its version vector. */
   readonly isCurrent: boolean;
-  /** dots that other members are bringing: the peer need not send them */
+  /** Returns the dots that other peers are delivering, which this peer therefore need not send. */
   readonly elsewhere: () => VersionVector;
-  /** whether those are many */
+  /** Returns whether other peers are delivering a large number of records. */
   readonly isBesideFetch: () => boolean;
-  /** bytes of records in one page at most. @param asked the number of pages requested so far */
-  readonly pageBytes: (asked: number) => number;
-  /** records that are pushed at most: if the peer lacks more, it fetches them */
+  /** Returns the maximum total size of the records in the next page, given how many pages were requested before. */
+  readonly pageBytes: (requestedPageCount: number) => number;
+  /** Returns how many records the session may push. A peer that lacks more records has to fetch them itself. */
   readonly pushMax: () => number;
 }
 
-/** No other session is under way. */
+/** The share of a session if no other session is running. */
 export const WHOLE_SHARE: Share = {
   vector: NO_DOTS,
   isCurrent: true,
@@ -194,239 +228,292 @@ export const WHOLE_SHARE: Share = {
   pushMax: () => Number.POSITIVE_INFINITY,
 };
 
-/** One session's exchange by version vectors. Call `next` and `onReply` in turn. */
+/**
+ * Runs the delta strategy for one session. Call `createNextRequest` and `onResponse` alternately. Each request pushes a
+ * page of this node's records to the peer, and each response pulls a page of the peer's records.
+ */
 export class Delta {
   readonly #options: DeltaOptions;
-  readonly #exchanged: Exchanged;
+  readonly #exchangedDots: Exchanged;
   readonly #limits: TransferLimits;
   readonly #share: Share;
   readonly #rejections = new PushRejections();
-  #passes = 0;
-  /** where the peer's next page in this pass starts */
-  #pullAfter: Dot | null = null;
-  #hasPulled = false;
-  /** what the peer had seen when this pass began; empty once a page states no vector */
-  #pullVector: VersionVector | null = null;
-  /** our next page, once it is looked up */
-  #page: Page | null = null;
-  #pushAfter: Dot | null = null;
-  #hasPushed = false;
-  /** what we had seen when this pass began */
-  #pushVector = NO_DOTS;
-  #pushing: readonly SignedRecord[] = [];
-  #pagesAsked = 0;
-  #isAnswered = false;
-  /** what the last question claimed to have */
-  #told = NO_DOTS;
-  /** dots of this pass that others are bringing */
-  #elsewhere = NO_DOTS;
-  /** the peer fetches what it lacks */
+  #passCount = 0;
+  /** The dot after which the peer's next page starts, or null at the start of a pass. */
+  #pullCursor: Dot | null = null;
+  #isPullFinished = false;
+  /** The peer's vector in the first response of this pass. It becomes empty if a later response has no vector. */
+  #peerVectorAtPassStart: VersionVector | null = null;
+  /** The next page to push, if it has already been read. */
+  #cachedPushPage: Page | null = null;
+  /** The dot after which this node's next page starts, or null at the start of a pass. */
+  #pushCursor: Dot | null = null;
+  #isPushFinished = false;
+  #localVectorAtPassStart = NO_DOTS;
+  /** The records in the request that is waiting for its response. */
+  #outgoingRecords: readonly SignedRecord[] = [];
+  #requestedPageCount = 0;
+  #hasReceivedResponse = false;
+  /** The vector in the latest request, which lists the dots that the peer need not send. */
+  #lastSentVector = NO_DOTS;
+  /** The dots that this pass has not requested because other peers are delivering them. */
+  #dotsFromOtherPeers = NO_DOTS;
+  /** True if the peer lacks too many records for this pass to push, and is expected to fetch them itself. */
   isLeftToPeer = false;
-  /** this pass moved a record */
-  #hasMoved = false;
-  /** our root when this pass began; records that were known, or refused, do not change it */
-  #passRoot: Digest | null = null;
-  /** a record was not accepted, or not sent, on either side: nothing counts as exchanged */
+  /** True if this pass has changed the state of either node. */
+  #hasMadeProgress = false;
+  /** This node's Merkle root when the pass began. Known or refused records do not change the root. */
+  #rootAtPassStart: Digest | null = null;
+  /** True if either node has withheld or refused a record. The session then marks no dots as exchanged. */
   hasGaps = false;
   pushed = 0;
   pulled = 0;
 
-  constructor(options: DeltaOptions, exchanged: Exchanged, limits: TransferLimits, share: Share) {
+  constructor(options: DeltaOptions, exchangedDots: Exchanged, limits: TransferLimits, share: Share) {
     this.#options = options;
-    this.#exchanged = exchanged;
+    this.#exchangedDots = exchangedDots;
     this.#limits = limits;
     this.#share = share;
   }
 
-  /** What the peer has seen; null while it does not say, or has changed since. */
-  get #seen(): VersionVector | null {
-    return this.#share.isCurrent || this.#isAnswered ? this.#exchanged.seen : null;
+  /** The peer's version vector, or null if the vector is unknown or out of date. */
+  get #currentPeerVector(): VersionVector | null {
+    const isUpToDate = this.#share.isCurrent || this.#hasReceivedResponse;
+    return isUpToDate ? this.#exchangedDots.seen : null;
   }
 
-  /** Dots that the peer is bringing; null while we do not know what it has. */
+  /** The dots that the peer is expected to deliver, or null if the peer's version vector is not known yet. */
   get coming(): VersionVector | null {
-    if (this.#hasPulled) return NO_DOTS;
-    return this.#seen?.without(this.#told) ?? null;
+    if (this.#isPullFinished) return NO_DOTS;
+    return this.#currentPeerVector?.without(this.#lastSentVector) ?? null;
   }
 
   /**
-   * Dots of the records in the pending request, which our answers leave out. Records that conflict with a tombstone are
-   * not among them: the request may be lost, and the peer must know of them before it collects (stability.ts).
+   * Returns the dots of the records in the pending request. This node omits these records when it responds to the
+   * peer's own requests.
+   *
+   * Records that conflict with a tombstone (the record of a delete) are not included. The pending request may get lost,
+   * and the peer must know of such records before it garbage-collects the tombstone (see stability.ts).
    */
   onTheirWay(replica: Replica): VersionVector {
     const dots = new VersionVector();
-    const mayConflict = replica.tombstoneCount > 0 && replica.siblingCount() > 0;
-    for (const { dot, key } of this.#pushing) {
-      const live = mayConflict ? replica.live(key, 'stub') : [];
-      if (live.length < 2 || live.every(({ value }) => value !== null)) dots.add(dot);
+    const canHaveTombstoneConflict = replica.tombstoneCount > 0 && replica.siblingCount() > 0;
+    for (const { dot, key } of this.#outgoingRecords) {
+      const liveRecords = canHaveTombstoneConflict ? replica.live(key, 'stub') : [];
+      const hasTombstoneConflict = liveRecords.length >= 2 && liveRecords.some(({ value }) => value === null);
+      if (!hasTombstoneConflict) dots.add(dot);
     }
     return dots;
   }
 
-  /** Whether the version vectors say that neither side lacks anything. */
+  /** Whether the version vectors show that neither node lacks a record, apart from records that this node refuses. */
   isComplete(replica: Replica): boolean {
-    const seen = this.#seen;
-    if (seen === null || !this.#exchanged.outstanding(seen, replica.vector).isWithin(this.#limits.unwanted))
-      return false;
-    return this.#exchanged.lackingThere(replica.vector).size === 0;
+    const peerVector = this.#currentPeerVector;
+    if (peerVector === null) return false;
+
+    const missingDots = this.#exchangedDots.outstanding(peerVector, replica.vector);
+    if (!missingDots.isWithin(this.#limits.unwanted)) return false;
+
+    return this.#exchangedDots.lackingThere(replica.vector).size === 0;
   }
 
-  /** Whether our vector is too long to send in a request. */
+  /** Whether this node's version vector has too many ranges to be sent in a request. */
   isTooLong(replica: Replica): boolean {
-    return (
-      replica.vector.size > this.#options.rangesMax && this.#notNeeded(replica).size > this.#options.rangesMax
-    );
+    const { rangesMax } = this.#options;
+    return replica.vector.size > rangesMax && this.#computeUnneededDots(replica).size > rangesMax;
   }
 
-  /** The last pass moved nothing: version vectors do not explain why the roots differ. */
+  /** Whether the last pass achieved nothing, which means that version vectors do not explain why the roots differ. */
   isExhausted(replica: Replica): boolean {
-    return !this.#hasMoved && !this.hasLeft(replica);
+    return !this.#hasMadeProgress && !this.hasLeft(replica);
   }
 
-  /** Something is still lacking that this session leaves to others. */
+  /** Whether either node still lacks records that this session has left to other sessions. */
   hasLeft(replica: Replica): boolean {
     if (this.isLeftToPeer) return true;
-    const lacking = this.#exchanged.lackingHere(replica.vector);
-    return lacking !== null && lacking.intersection(this.#elsewhere).size > 0;
+
+    const missingDots = this.#exchangedDots.lackingHere(replica.vector);
+    return missingDots !== null && missingDots.intersection(this.#dotsFromOtherPeers).size > 0;
   }
 
-  /** @returns the next question; null when a whole pass moved nothing, or after `passesMax` passes */
+  /** Returns the next request, or null if the last pass has ended and no further pass is worthwhile. */
   next(replica: Replica): SyncRequest | null {
-    if (this.#passes === 0) this.#beginPass(replica);
-    else if (this.#isPassOver(replica)) {
-      if (replica.root() !== this.#passRoot) this.#hasMoved = true;
-      if (!this.#hasMoved || this.#passes >= this.#options.passesMax) return null;
-      // Beside a large fetch, another pass would only repeat what gossip is bringing.
-      if (this.hasLeft(replica) && this.#share.isBesideFetch()) return null;
+    if (this.#passCount === 0) {
+      this.#beginPass(replica);
+    } else if (this.#tryFinishPass(replica)) {
+      if (replica.root() !== this.#rootAtPassStart) this.#hasMadeProgress = true;
+      if (!this.#isAnotherPassUseful(replica)) return null;
       this.#beginPass(replica);
     }
-    const page = this.#nextPage(replica);
+
+    const page = this.#readPushPage(replica);
     if (page.isWithheld) this.hasGaps = true;
-    this.#page = null;
-    this.#pushAfter = page.after;
-    this.#hasPushed = page.after === null && this.#seen !== null;
-    this.#pushing = page.records;
-    return this.#question(replica, this.#pullAfter, page.records);
+    this.#cachedPushPage = null;
+    this.#pushCursor = page.after;
+    this.#isPushFinished = page.after === null && this.#currentPeerVector !== null;
+    this.#outgoingRecords = page.records;
+    return this.#createRequest(replica, this.#pullCursor, page.records);
   }
 
   /**
-   * Asks for the next page while the current one is still being verified. The records of the current page come before
-   * `after`, so they are not sent twice.
+   * Creates the request for the next page while the signatures in the current page are still being verified.
    *
-   * @returns null while there are records to push, because each push waits for the previous answer
+   * @param after The dot at which the current page ends. The next page starts there, so no record is sent twice.
+   * @returns Null if there are still records to push, because each push has to wait for the previous response.
    */
   nextAhead(after: Dot, replica: Replica): SyncRequest | null {
-    if (this.#pushing.length > 0 || !isBehind(after, this.#pullAfter)) return null;
-    const isPulling = this.#seen === null || this.#isPushOver(replica);
-    return isPulling ? this.#question(replica, after, []) : null;
+    if (this.#outgoingRecords.length > 0 || !isAfterCursor(after, this.#pullCursor)) return null;
+
+    const hasNothingToPush = this.#currentPeerVector === null || this.#tryFinishPush(replica);
+    return hasNothingToPush ? this.#createRequest(replica, after, []) : null;
   }
 
-  countArrived(count: number): void {
-    this.pulled += count;
+  countArrived(recordCount: number): void {
+    this.pulled += recordCount;
   }
 
-  /** Records in the reply must have been merged. @returns what is wrong with it; null when nothing is */
-  onReply(reply: SyncReply): string | null {
-    if (reply.type !== 'missing') return 'wrong_reply_type';
-    const { vector, records, after, root } = reply;
-    if (after !== null && !isBehind(after, this.#pullAfter)) return 'no_progress';
-    // A peer states no vector if its store takes no writes, it cannot read a record, or the vector is too long.
-    const seen = vector.size === 0 && root !== EMPTY_ROOT ? null : vector;
-    this.#exchanged.onVector(seen, root);
-    this.#isAnswered = true;
-    const refused = this.#pushing.filter(({ dot }) => seen?.has(dot) !== true);
-    const taken = this.#pushing.length - refused.length;
-    if (refused.length > 0) this.hasGaps = true;
-    sometimes(refused.length > 0, 'a member does not take a record of a session');
-    if (seen !== null) this.#rejections.record(refused);
-    this.#pushing = [];
+  /**
+   * Processes a response. The caller must already have merged the records in the response.
+   *
+   * @returns A code for what is wrong with the response, or null if the response is valid.
+   */
+  onReply(response: SyncReply): string | null {
+    if (response.type !== 'missing') return 'wrong_reply_type';
+    const { vector, records, after, root } = response;
+    if (after !== null && !isAfterCursor(after, this.#pullCursor)) return 'no_progress';
+
+    // A peer omits its vector if its store accepts no writes, if it cannot read a record, or if the vector is too long.
+    const isVectorOmitted = vector.size === 0 && root !== EMPTY_STATE_ROOT;
+    const peerVector = isVectorOmitted ? null : vector;
+    this.#exchangedDots.onVector(peerVector, root);
+    this.#hasReceivedResponse = true;
+
+    this.#recordPushOutcome(peerVector);
     this.countArrived(records.length);
-    this.pushed += taken;
-    if (taken > 0) this.#hasMoved = true;
-    // A page without a vector may have left records out, so the claim of the first page no longer holds.
-    if (this.#pullVector === null || seen === null) this.#pullVector = vector;
-    this.#pullAfter = after;
-    this.#hasPulled = after === null;
-    // Only the latest claim counts, so that a broken member's inventions do not pile up.
-    if (this.#hasPulled && !this.hasGaps) this.#exchanged.pulled = this.#pullVector.without(this.#elsewhere);
+
+    // A page without a vector may have omitted records, so the vector of the first page no longer shows what was
+    // pulled.
+    if (this.#peerVectorAtPassStart === null || isVectorOmitted) this.#peerVectorAtPassStart = vector;
+    this.#pullCursor = after;
+    this.#isPullFinished = after === null;
+    if (this.#isPullFinished && !this.hasGaps) {
+      // The pulled dots are replaced rather than extended, so that dots invented by a faulty peer do not accumulate.
+      this.#exchangedDots.pulled = this.#peerVectorAtPassStart.without(this.#dotsFromOtherPeers);
+    }
     return null;
   }
 
-  #question(replica: Replica, after: Dot | null, records: readonly SignedRecord[]): SyncRequest {
-    const elsewhere = this.#share.elsewhere();
-    this.#elsewhere.join(elsewhere);
-    const vector = this.#notNeeded(replica);
-    vector.join(elsewhere);
-    this.#told = vector.clone();
-    const bytesMax = Math.min(
+  /** Counts a pushed record as accepted if the version vector in the peer's response contains its dot. */
+  #recordPushOutcome(peerVector: VersionVector | null): void {
+    const refusedRecords = this.#outgoingRecords.filter(({ dot }) => peerVector?.has(dot) !== true);
+    const acceptedCount = this.#outgoingRecords.length - refusedRecords.length;
+
+    if (refusedRecords.length > 0) this.hasGaps = true;
+    sometimes(refusedRecords.length > 0, 'a member does not take a record of a session');
+    if (peerVector !== null) this.#rejections.record(refusedRecords);
+
+    this.#outgoingRecords = [];
+    this.pushed += acceptedCount;
+    if (acceptedCount > 0) this.#hasMadeProgress = true;
+  }
+
+  #createRequest(replica: Replica, after: Dot | null, records: readonly SignedRecord[]): SyncRequest {
+    const dotsFromOtherPeers = this.#share.elsewhere();
+    this.#dotsFromOtherPeers.join(dotsFromOtherPeers);
+
+    const vector = this.#computeUnneededDots(replica);
+    vector.join(dotsFromOtherPeers);
+    this.#lastSentVector = vector.clone();
+
+    const maxBytes = Math.min(
       this.#options.pullBytesMax,
       this.#limits.pull,
-      this.#share.pageBytes(this.#pagesAsked),
+      this.#share.pageBytes(this.#requestedPageCount),
     );
-    this.#pagesAsked += 1;
-    return { type: 'delta', root: replica.root(), vector, after, bytesMax, records };
+    this.#requestedPageCount += 1;
+    return { type: 'delta', root: replica.root(), vector, after, bytesMax: maxBytes, records };
   }
 
   #beginPass(replica: Replica): void {
-    this.#passes += 1;
-    this.#pullAfter = null;
-    this.#hasPulled = false;
-    this.#pullVector = null;
-    this.#page = null;
-    this.#pushAfter = null;
-    this.#hasPushed = false;
-    this.#pushVector = replica.vector.clone();
-    this.#elsewhere = new VersionVector();
+    this.#passCount += 1;
+
+    this.#pullCursor = null;
+    this.#isPullFinished = false;
+    this.#peerVectorAtPassStart = null;
+
+    this.#cachedPushPage = null;
+    this.#pushCursor = null;
+    this.#isPushFinished = false;
+    this.#localVectorAtPassStart = replica.vector.clone();
+
+    this.#dotsFromOtherPeers = new VersionVector();
     this.isLeftToPeer = false;
-    this.#passRoot = replica.root();
-    this.#hasMoved = false;
+    this.#rootAtPassStart = replica.root();
+    this.#hasMadeProgress = false;
   }
 
-  /** Nothing is left to be asked for, nor to be sent. */
-  #isPassOver(replica: Replica): boolean {
-    if (!this.#hasPulled) return false;
-    if (this.#seen === null) return true;
-    if (!this.#isPushOver(replica)) return false;
-    if (!this.hasGaps && !this.isLeftToPeer) this.#exchanged.pushed.join(this.#pushVector);
+  #isAnotherPassUseful(replica: Replica): boolean {
+    if (!this.#hasMadeProgress || this.#passCount >= this.#options.passesMax) return false;
+
+    // While other peers deliver a large backlog, another pass would only repeat the records that gossip delivers.
+    const isWaitingForLargeFetch = this.hasLeft(replica) && this.#share.isBesideFetch();
+    return !isWaitingForLargeFetch;
+  }
+
+  /** Finishes the pass if nothing remains to be pulled or pushed. Returns whether the pass is finished. */
+  #tryFinishPass(replica: Replica): boolean {
+    if (!this.#isPullFinished) return false;
+    // Without the peer's vector, this node cannot determine what to push.
+    if (this.#currentPeerVector === null) return true;
+    if (!this.#tryFinishPush(replica)) return false;
+
+    const hasPushedEverything = !this.hasGaps && !this.isLeftToPeer;
+    if (hasPushedEverything) this.#exchangedDots.pushed.join(this.#localVectorAtPassStart);
     return true;
   }
 
-  /** Looks for records that are left to push. */
-  #isPushOver(replica: Replica): boolean {
-    if (this.#hasPushed) return true;
-    this.#page = this.#nextPage(replica);
-    if (this.#page.records.length > 0 || this.#page.after !== null) return false;
-    if (this.#page.isWithheld) this.hasGaps = true;
-    this.#hasPushed = true;
+  /** Finishes the push if the next page is empty, and otherwise caches that page. Returns whether it is finished. */
+  #tryFinishPush(replica: Replica): boolean {
+    if (this.#isPushFinished) return true;
+
+    const page = this.#readPushPage(replica);
+    this.#cachedPushPage = page;
+    if (page.records.length > 0 || page.after !== null) return false;
+
+    if (page.isWithheld) this.hasGaps = true;
+    this.#isPushFinished = true;
     return true;
   }
 
-  #nextPage(replica: Replica): Page {
-    if (this.#page !== null) return this.#page;
-    if (this.#seen === null || this.#hasPushed) return NOTHING;
-    const { pushBytesMax, pushRecordsMax: recordsMax } = this.#options;
-    const bytesMax = Math.min(pushBytesMax, this.#limits.push);
-    // With the current vector, a pass would last for as long as clients write.
-    const lacking = this.#exchanged.lackingThere(this.#pushVector);
-    if (lacking.count > this.#share.pushMax()) {
+  #readPushPage(replica: Replica): Page {
+    if (this.#cachedPushPage !== null) return this.#cachedPushPage;
+    if (this.#currentPeerVector === null || this.#isPushFinished) return EMPTY_PAGE;
+
+    const maxBytes = Math.min(this.#options.pushBytesMax, this.#limits.push);
+
+    // Writes that arrive during the pass are not pushed. Otherwise a pass would last for as long as clients write.
+    const missingOnPeer = this.#exchangedDots.lackingThere(this.#localVectorAtPassStart);
+    if (missingOnPeer.count > this.#share.pushMax()) {
       this.isLeftToPeer = true;
-      return NOTHING;
+      return EMPTY_PAGE;
     }
-    const options = { mayPush: this.#limits.mayPush, rejections: this.#rejections };
-    return pageOf(replica, lacking, this.#pushAfter, { bytesMax, recordsMax }, options);
+
+    const pageLimits = { bytesMax: maxBytes, recordsMax: this.#options.pushRecordsMax };
+    const filter = { mayPush: this.#limits.mayPush, rejections: this.#rejections };
+    return pageOf(replica, missingOnPeer, this.#pushCursor, pageLimits, filter);
   }
 
-  /** What we have seen, would refuse, or know that the peer need not look up. */
-  #notNeeded(replica: Replica): VersionVector {
-    const exchanged = replica.vector.clone();
-    exchanged.join(this.#exchanged.pulled);
-    exchanged.join(this.#limits.unwanted);
-    return exchanged;
+  /** Returns the dots that this node has seen, has already pulled, or would refuse. */
+  #computeUnneededDots(replica: Replica): VersionVector {
+    const dots = replica.vector.clone();
+    dots.join(this.#exchangedDots.pulled);
+    dots.join(this.#limits.unwanted);
+    return dots;
   }
 }
 
-/** Whether `dot` comes after `before` in the order of a vector's dots. */
-function isBehind(dot: Dot, before: Dot | null): boolean {
-  if (before === null || dot.author > before.author) return true;
-  return dot.author === before.author && dot.sequence > before.sequence;
+/** Whether `dot` sorts after `cursor`, by author and then by sequence number. A null cursor precedes all dots. */
+function isAfterCursor(dot: Dot, cursor: Dot | null): boolean {
+  if (cursor === null || dot.author > cursor.author) return true;
+  return dot.author === cursor.author && dot.sequence > cursor.sequence;
 }

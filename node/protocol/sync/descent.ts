@@ -1,100 +1,139 @@
 /**
- * The strategy for what version vectors cannot explain: a hole, a restored backup, a damaged disk, an equivocating
- * author. It walks both Merkle tries down to where they differ. Its cost is proportional to the difference times
- * the depth of the trie.
+ * The descent, which is the second strategy of an anti-entropy session (see session.ts). It finds differences that
+ * version vectors cannot show, such as those caused by a gap in a vector, a restored backup, a damaged disk, or an
+ * author that has signed two records with the same sequence number.
  *
- *     compare '' → children that differ → … → ids in buckets that differ
+ * The descent compares the Merkle tries of the two nodes. It starts at the root, continues with the children whose
+ * digests differ, and ends with the record ids in the leaves that differ. Its cost is proportional to the size of the
+ * difference times the depth of the trie. A subtree is identified by its prefix, the hex digits that lead to it.
  */
 import { sometimes } from '../assertions.ts';
+import type { RecordId } from '../ids.ts';
 import type { Replica } from '../state/replica.ts';
 import { DESCENT_LISTED_MAX, DESCENT_STEP_KEYS } from './options.ts';
 import type { Difference, Subtree, SyncReply, SyncRequest } from './messages.ts';
 import type { Transfers } from './transfers.ts';
 
-/** SHA-256 has 64 nibbles; a peer that answers "children" below that is broken. */
-const PREFIX_NIBBLES_MAX = 64;
-const NIBBLES = '0123456789abcdef';
+/** A SHA-256 hash has 64 hex digits, so a peer that reports children below that depth is faulty. */
+const MAX_PREFIX_DIGITS = 64;
+const HEX_DIGITS = '0123456789abcdef';
 
-/** One session's walk of the tries. It lists the differences in `Transfers`. */
+/** Runs the descent for one session, and adds each record that only one node has to the session's `Transfers`. */
 export class Descent {
   readonly #transfers: Transfers;
-  readonly #subtreesMax: number;
-  /** subtrees still to be compared */
-  readonly #frontier: string[] = [''];
-  #asked: readonly string[] | null = null;
-  /** ids that the peer has listed and that are not here */
-  #wanted = 0;
-  /** how many more keys we have than the current reply has listed so far */
-  #surplus = 0;
-  /** some subtrees were left to the next session */
+  readonly #maxSubtreesPerRequest: number;
+  /** The subtrees that still have to be compared. The empty prefix stands for the whole trie. */
+  readonly #queuedPrefixes: string[] = [''];
+  /** The subtrees in the pending request, or null if no request is pending. */
+  #requestedPrefixes: readonly string[] | null = null;
+  /** How many of the ids that the peer has listed are missing on this node. */
+  #missingIdCount = 0;
+  /** How many more keys this node has than the peer, in the subtrees of the current response so far. */
+  #surplusKeyCount = 0;
+  /** True if the descent has reached a limit and has left some subtrees to the next session. */
   isCutShort = false;
 
-  /** @param subtreesMax in one question */
-  constructor(transfers: Transfers, subtreesMax: number) {
+  constructor(transfers: Transfers, maxSubtreesPerRequest: number) {
     this.#transfers = transfers;
-    this.#subtreesMax = subtreesMax;
+    this.#maxSubtreesPerRequest = maxSubtreesPerRequest;
   }
 
+  /** Returns the next request, or null if all subtrees have been compared. */
   next(replica: Replica): SyncRequest | null {
-    if (this.#frontier.length === 0) return null;
-    const prefixes = this.#frontier.slice(0, this.#subtreesMax);
-    this.#asked = prefixes;
+    if (this.#queuedPrefixes.length === 0) return null;
+
+    const prefixes = this.#queuedPrefixes.slice(0, this.#maxSubtreesPerRequest);
+    this.#requestedPrefixes = prefixes;
     const subtrees: Subtree[] = prefixes.map((prefix) => ({ prefix, digest: replica.trie.digest(prefix) }));
     return { type: 'compare', root: replica.root(), subtrees };
   }
 
-  /** @returns what is wrong with the reply; null when nothing is */
-  onReply(reply: SyncReply, replica: Replica): string | null {
-    const asked = this.#asked;
-    this.#asked = null;
-    if (asked === null || reply.type !== 'differences') return 'wrong_reply_type';
-    if (reply.answered < 1 || reply.answered > asked.length) return 'wrong_answered_count';
-    const covered = new Set(asked.slice(0, reply.answered));
-    this.#frontier.splice(0, reply.answered);
-    this.#surplus = 0;
-    for (const difference of reply.differences) {
-      if (!covered.delete(difference.prefix)) return 'unasked_prefix';
-      const wrong = this.#descend(difference, replica);
-      if (wrong !== null) return wrong;
+  /** Processes a response. Returns a code for what is wrong with the response, or null if the response is valid. */
+  onReply(response: SyncReply, replica: Replica): string | null {
+    const requestedPrefixes = this.#requestedPrefixes;
+    this.#requestedPrefixes = null;
+    if (requestedPrefixes === null || response.type !== 'differences') return 'wrong_reply_type';
+
+    const comparedCount = response.answered;
+    if (comparedCount < 1 || comparedCount > requestedPrefixes.length) return 'wrong_answered_count';
+    const allowedPrefixes = new Set(requestedPrefixes.slice(0, comparedCount));
+    this.#queuedPrefixes.splice(0, comparedCount);
+
+    this.#surplusKeyCount = 0;
+    for (const difference of response.differences) {
+      // Each prefix is removed from the set, so that a repeated prefix is rejected too.
+      const wasAllowed = allowedPrefixes.delete(difference.prefix);
+      if (!wasAllowed) return 'unasked_prefix';
+
+      const problem = this.#processDifference(difference, replica);
+      if (problem !== null) return problem;
     }
-    // A liar could go on for ever. What an honest peer has beyond these limits comes in the next session.
-    const kept = this.#wanted > DESCENT_LISTED_MAX ? 0 : DESCENT_LISTED_MAX;
-    if (this.#frontier.splice(kept).length > 0) this.isCutShort = true;
-    this.#transfers.hasGaps ||= this.isCutShort;
+
+    this.#truncateQueue();
     return null;
   }
 
-  #descend(difference: Difference, replica: Replica): string | null {
+  /**
+   * Limits the work, because a malicious peer could report differences forever. If an honest peer has more differences
+   * than the limit allows, the next session finds the rest.
+   */
+  #truncateQueue(): void {
+    const hasTooManyMissingIds = this.#missingIdCount > DESCENT_LISTED_MAX;
+    const maxQueueLength = hasTooManyMissingIds ? 0 : DESCENT_LISTED_MAX;
+    const droppedPrefixes = this.#queuedPrefixes.splice(maxQueueLength);
+
+    if (droppedPrefixes.length > 0) this.isCutShort = true;
+    if (this.isCutShort) this.#transfers.hasGaps = true;
+  }
+
+  /** Returns a code for what is wrong with the difference, or null if the difference is valid. */
+  #processDifference(difference: Difference, replica: Replica): string | null {
     const { prefix } = difference;
     switch (difference.kind) {
       case 'children':
-        if (prefix.length >= PREFIX_NIBBLES_MAX) return 'prefix_too_deep';
-        difference.digests.forEach((digest, i) => {
-          const child = prefix + NIBBLES.charAt(i);
-          if (replica.trie.digest(child) !== digest) this.#frontier.push(child);
+        if (prefix.length >= MAX_PREFIX_DIGITS) return 'prefix_too_deep';
+        difference.digests.forEach((peerDigest, childIndex) => {
+          const childPrefix = prefix + HEX_DIGITS.charAt(childIndex);
+          if (replica.trie.digest(childPrefix) !== peerDigest) this.#queuedPrefixes.push(childPrefix);
         });
         return null;
-      case 'entries': {
-        // A nearly empty peer lists a whole subtree in a few bytes, and ours may be too large for one step.
-        const surplus = Math.max(0, replica.trie.count(prefix) - difference.ids.length);
-        if (this.#surplus + surplus > DESCENT_STEP_KEYS) {
-          const isSplit = surplus > DESCENT_STEP_KEYS;
-          this.#frontier.push(...(isSplit ? Array.from(NIBBLES, (nibble) => prefix + nibble) : [prefix]));
-          return null;
-        }
-        this.#surplus += surplus;
-        const theirs = new Set(difference.ids);
-        const ours = new Set(replica.trie.ids(prefix, Number.MAX_SAFE_INTEGER));
-        const wanted = difference.ids.filter((id) => !ours.has(id));
-        this.#wanted += wanted.length;
-        sometimes(
-          prefix.length > 0 && wanted.length > 0,
-          'a descent finds a missing record below the top of the trie',
-        );
-        for (const id of wanted) this.#transfers.listTheirs(id);
-        for (const id of ours) if (!theirs.has(id)) this.#transfers.listOurs(id);
+      case 'entries':
+        this.#compareRecordIds(prefix, difference.ids, replica);
         return null;
-      }
+    }
+  }
+
+  #compareRecordIds(prefix: string, peerIds: readonly RecordId[], replica: Replica): void {
+    // A nearly empty peer lists a whole subtree in a few bytes, but this node may have too many keys in the same
+    // subtree to list them without blocking other work.
+    const surplusKeyCount = Math.max(0, replica.trie.count(prefix) - peerIds.length);
+    if (this.#surplusKeyCount + surplusKeyCount > DESCENT_STEP_KEYS) {
+      this.#postponeSubtree(prefix, surplusKeyCount);
+      return;
+    }
+    this.#surplusKeyCount += surplusKeyCount;
+
+    const peerIdSet = new Set(peerIds);
+    const localIdSet = new Set(replica.trie.ids(prefix, Number.MAX_SAFE_INTEGER));
+    const missingIds = peerIds.filter((id) => !localIdSet.has(id));
+    this.#missingIdCount += missingIds.length;
+    sometimes(
+      prefix.length > 0 && missingIds.length > 0,
+      'a descent finds a missing record below the top of the trie',
+    );
+
+    for (const id of missingIds) this.#transfers.listTheirs(id);
+    for (const id of localIdSet) {
+      if (!peerIdSet.has(id)) this.#transfers.listOurs(id);
+    }
+  }
+
+  /** Queues the subtree again, or queues its children if the subtree alone exceeds the limit. */
+  #postponeSubtree(prefix: string, surplusKeyCount: number): void {
+    if (surplusKeyCount > DESCENT_STEP_KEYS) {
+      for (const digit of HEX_DIGITS) this.#queuedPrefixes.push(prefix + digit);
+    } else {
+      this.#queuedPrefixes.push(prefix);
     }
   }
 }

@@ -1,39 +1,56 @@
 /**
- * Reports live values that a member claims to have replaced, without signed proof. The values stay. Usually the proof
- * is just still in transit. If the claim persists, the member lies, or this store is a backup from before tombstones
- * were kept. An operator must then investigate.
+ * Reports disputes. A dispute arises during anti-entropy when a peer claims that one of this node's values has been
+ * replaced, but this node has no signed record that proves the claim. The node keeps such a value.
+ *
+ * Usually the proof is still in transit, and the dispute ends by itself. If the dispute lasts, either the peer is
+ * malicious, or this node's store is a backup that is older than the oldest delete that is still remembered. An
+ * operator must then investigate.
  */
 import type { NodeId, RecordId } from '../ids.ts';
 import type { Step } from '../step.ts';
 import { DISPUTE_PATIENCE_MS, DISPUTED_MAX, KEYS_NAMED, REPORT_EVERY_MS } from './options.ts';
 
+/** A record that a peer claims to have replaced. */
 export interface Disputed {
   readonly id: RecordId;
   readonly key: string;
 }
 
-/** Emits `disputed` when a member keeps claiming without proof that a value was replaced. */
+/** Emits a `disputed` event if one peer keeps claiming without proof that a value has been replaced. */
 export class Disputes {
   readonly #step: Step;
-  /** when each record was first disputed. Under steady overwrites, every session disputes some, but never the same */
-  #since = new Map<RecordId, number>();
-  #toldAt = -Infinity;
+  /**
+   * When each record was first disputed. While clients keep overwriting keys, every session disputes some records, so
+   * only a dispute about the same record counts as lasting.
+   */
+  #disputedSince = new Map<RecordId, number>();
+  #lastReportedAt = -Infinity;
 
   constructor(step: Step) {
     this.#step = step;
   }
 
-  /** @param values at the end of a session with this member */
-  record(peer: NodeId, values: readonly Disputed[]): void {
+  /** Replaces the tracked disputes with those that remain at the end of a session, and reports them if they last. */
+  record(peer: NodeId, disputedRecords: readonly Disputed[]): void {
     const { now } = this.#step;
-    const before = this.#since;
-    const old = values.filter(({ id }) => before.has(id));
-    const oldFirst = [...old, ...values.filter(({ id }) => !before.has(id))].slice(0, DISPUTED_MAX);
-    this.#since = new Map(oldFirst.map(({ id }) => [id, before.get(id) ?? now]));
-    const persists = [...this.#since.values()].some((since) => now - since >= DISPUTE_PATIENCE_MS);
-    if (!persists || now - this.#toldAt < REPORT_EVERY_MS) return;
-    this.#toldAt = now;
-    const keys = [...new Set(oldFirst.map(({ key }) => key))].slice(0, KEYS_NAMED);
-    this.#step.emit({ type: 'disputed', peer, records: values.length, keys });
+    const previouslyDisputedSince = this.#disputedSince;
+
+    // If there are too many disputes to track, the older disputes take precedence.
+    const olderDisputes = disputedRecords.filter(({ id }) => previouslyDisputedSince.has(id));
+    const newDisputes = disputedRecords.filter(({ id }) => !previouslyDisputedSince.has(id));
+    const trackedDisputes = [...olderDisputes, ...newDisputes].slice(0, DISPUTED_MAX);
+    this.#disputedSince = new Map(
+      trackedDisputes.map(({ id }) => [id, previouslyDisputedSince.get(id) ?? now]),
+    );
+
+    const startTimes = [...this.#disputedSince.values()];
+    const hasLastingDispute = startTimes.some((startedAt) => now - startedAt >= DISPUTE_PATIENCE_MS);
+    const wasRecentlyReported = now - this.#lastReportedAt < REPORT_EVERY_MS;
+    if (!hasLastingDispute || wasRecentlyReported) return;
+
+    this.#lastReportedAt = now;
+    const distinctKeys = new Set(trackedDisputes.map(({ key }) => key));
+    const keys = [...distinctKeys].slice(0, KEYS_NAMED);
+    this.#step.emit({ type: 'disputed', peer, records: disputedRecords.length, keys });
   }
 }

@@ -1,10 +1,13 @@
 /**
- * Divides a large difference among members after a partition heals, when several members could bring the same records.
- * The member that lacks them fetches them, each from one member at a time. Its requests to the others list the records
- * already on their way, so the others send only the rest.
+ * Decides which peer sends which records when several peers have the records that this node lacks, for example after a
+ * network partition. The reconciler (reconciler.ts) consults this module when it starts an anti-entropy session.
  *
- * No member is trusted to deliver. It counts as a source only while its records keep arriving: what we still lack of
- * another member's records must keep shrinking, or that other member is asked for them too.
+ * The node that lacks the records fetches each of them from one peer at a time, called the donor. Its requests to the
+ * other peers list the dots (the author and sequence number of each record) that the donor is delivering, so the other
+ * peers send only the rest.
+ *
+ * No donor is trusted to deliver. If another peer has the same records, and the number of those records that this node
+ * lacks does not shrink fast enough, this node requests them from that other peer too.
  */
 import type { LungName } from '../events.ts';
 import type { Digest, NodeId } from '../ids.ts';
@@ -19,131 +22,182 @@ import type { Session } from './session.ts';
 export interface DonorSelectorModules {
   readonly step: Step;
   readonly replica: Replica;
-  /** sessions under way that this node began */
+  /** Returns the running sessions that this node has started. */
   readonly sessions: () => Iterable<Fetching>;
-  /** the usual round trip, 0 if none was measured */
+  /** Returns the usual round-trip time to the peer over a lung (transport), or 0 if none has been measured. */
   readonly rttMs: (id: NodeId, lung: LungName) => number;
 }
 
-/** What this class needs to know about a session. */
+/** The parts of a running session that the selector reads. */
 export type Fetching = Pick<Session, 'heardAt' | 'peerRoot' | 'coming' | 'throughput'> & {
   readonly start: Pick<Session['start'], 'peer' | 'lung' | 'at' | 'roots'> & {
     readonly share: Pick<Share, 'vector'>;
   };
 };
 
-/** The member that a session may begin with. */
+/** A peer with which a session may be started. */
 export interface Partner {
   readonly id: NodeId;
+  /** The Merkle root that the peer last reported, or null if it has reported none. */
   readonly root: Digest | null;
   readonly exchanged: Exchanged;
   readonly catchUp?: CatchUp | null;
 }
 
 /**
- * What is to be done about the difference with one member.
+ * What this node should do about its difference with one peer:
  *
- *   fetch     it has much that nobody is bringing us: we begin at once
- *   leave     it lacks much of what we have: it begins
- *   wait      others are bringing all that we lack
- *   either    little is lacking, or we do not know: one of the two begins
+ * - `fetch`: The peer has many records that no other peer is delivering, so this node starts a session at once.
+ * - `leave`: The peer lacks many of this node's records, so this node leaves it to the peer to start a session.
+ * - `wait`: Other peers are already delivering all the records that this node lacks.
+ * - `either`: The difference is small or unknown, so either node may start the session.
  */
 export type Task = 'fetch' | 'leave' | 'wait' | 'either';
 
-/** Decides which member sends which of the missing records. */
+/** Every time limit for a donor is extended by this many round-trip times. */
+const ALLOWED_ROUND_TRIPS = 2;
+
+/** Decides which peer sends which of the missing records. */
 export class DonorSelector {
-  readonly #modules: DonorSelectorModules;
+  readonly #dependencies: DonorSelectorModules;
   readonly #options: SyncOptions;
 
-  constructor(modules: DonorSelectorModules, options: SyncOptions) {
-    this.#modules = modules;
+  constructor(dependencies: DonorSelectorModules, options: SyncOptions) {
+    this.#dependencies = dependencies;
     this.#options = options;
   }
 
-  taskWith(partner: Partner): Task {
-    const { exchanged } = partner;
-    const { vector } = this.#modules.replica;
-    if (this.#isSameRootComing(partner)) return 'wait';
-    const lacking = exchanged.lackingHere(vector);
-    if (lacking === null) return 'either';
-    const rest = lacking.without(this.elsewhere(partner));
+  taskWith(peer: Partner): Task {
+    const { exchanged } = peer;
+    const localVector = this.#dependencies.replica.vector;
+    if (this.#isFetchingSameState(peer)) return 'wait';
+
+    const missingDots = exchanged.lackingHere(localVector);
+    if (missingDots === null) return 'either';
+
     const { fetchMin } = this.#options;
-    if (rest.count > fetchMin) return 'fetch';
-    const lackingThere = exchanged.lackingThere(vector).count;
-    if (lackingThere > fetchMin) return 'leave';
-    return rest.count + lackingThere === 0 && lacking.count > 0 ? 'wait' : 'either';
+    const dotsWithoutDonor = missingDots.without(this.elsewhere(peer));
+    if (dotsWithoutDonor.count > fetchMin) return 'fetch';
+
+    const missingOnPeerCount = exchanged.lackingThere(localVector).count;
+    if (missingOnPeerCount > fetchMin) return 'leave';
+
+    const hasNothingToExchange = dotsWithoutDonor.count === 0 && missingOnPeerCount === 0;
+    return hasNothingToExchange && missingDots.count > 0 ? 'wait' : 'either';
   }
 
-  /** What a session that begins now has to do. @param isAlone nobody else could bring these records */
-  shareOf(partner: Partner, task: Task, isAlone: boolean): Share {
-    // If others are sending records, a page of one record shows what this member has and what is left for it to send.
-    const isCurrent = partner.exchanged.isCurrent(partner.root);
-    const isProbe = this.#isFetching(isCurrent);
-    let pushesAll: boolean | undefined;
+  /**
+   * Determines the share of the work for a session that starts now.
+   *
+   * @param isOnlyPeer True if there is no other peer that could send the records.
+   */
+  shareOf(peer: Partner, task: Task, isOnlyPeer: boolean): Share {
+    const isVectorCurrent = peer.exchanged.isCurrent(peer.root);
+    const shouldProbeFirst = this.#mayOverlapRunningFetch(isVectorCurrent);
+
+    const getMaxPageBytes = (requestedPageCount: number): number => {
+      if (isOnlyPeer) return Number.POSITIVE_INFINITY;
+      // A limit of 0 yields a single record and the peer's version vector, which shows what remains for this peer to
+      // send.
+      if (shouldProbeFirst && requestedPageCount === 0) return 0;
+      return FIRST_PAGE_BYTES * PAGE_GROWTH ** requestedPageCount;
+    };
+
+    // With the task `leave`, the peer has already had its time to fetch the records. The session then pushes all of
+    // them, unless the peer is receiving them from another node. That decision is made on first use, because over HTTP
+    // only the peer's first response shows its progress.
+    let shouldPushAll: boolean | undefined;
+    const getMaxPushCount = (): number => {
+      shouldPushAll ??= task === 'leave' && peer.catchUp?.hasAdvanced(peer.exchanged) !== true;
+      return shouldPushAll ? Number.POSITIVE_INFINITY : this.#options.fetchMin;
+    };
+
     return {
-      // If the member was to fetch our records, it may have done so already. So ask before sending much.
-      isCurrent: isCurrent && task !== 'leave',
-      vector: this.#modules.replica.vector.clone(),
-      elsewhere: () => this.elsewhere(partner),
-      isBesideFetch: () => this.elsewhere(partner).count > this.#options.fetchMin,
-      pageBytes: (asked) => {
-        if (isAlone) return Number.POSITIVE_INFINITY;
-        return isProbe && asked === 0 ? 0 : FIRST_PAGE_BYTES * PAGE_GROWTH ** asked;
-      },
-      // With `leave`, the member has had its time to fetch the records. Over HTTP, only its answer shows progress.
-      pushMax: () => {
-        pushesAll ??= task === 'leave' && partner.catchUp?.hasAdvanced(partner.exchanged) !== true;
-        return pushesAll ? Number.POSITIVE_INFINITY : this.#options.fetchMin;
-      },
+      // A peer that was expected to fetch the records may have done so by now. Its vector is therefore treated as
+      // outdated, so that the session requests a new vector before it sends many records.
+      isCurrent: isVectorCurrent && task !== 'leave',
+      vector: this.#dependencies.replica.vector.clone(),
+      elsewhere: () => this.elsewhere(peer),
+      isBesideFetch: () => this.elsewhere(peer).count > this.#options.fetchMin,
+      pageBytes: getMaxPageBytes,
+      pushMax: getMaxPushCount,
     };
   }
 
-  /** @param isKnown whether the partner's vector is current; if so, only sessions with an unknown `coming` count */
-  #isFetching(isKnown: boolean): boolean {
-    for (const session of this.#modules.sessions()) {
-      const isCounted = session.coming === null || (!isKnown && session.coming.size > 0);
-      if (isCounted && !this.#isLate(session, null)) return true;
+  /**
+   * Whether a new session could unknowingly request records that a running session is already fetching. That is
+   * possible if the version vector of either session's peer is unknown.
+   *
+   * @param isVectorCurrent Whether the vector of the new session's peer is known and up to date.
+   */
+  #mayOverlapRunningFetch(isVectorCurrent: boolean): boolean {
+    for (const session of this.#dependencies.sessions()) {
+      const mayOverlap = session.coming === null || (!isVectorCurrent && session.coming.size > 0);
+      if (mayOverlap && !this.#isDonorTooSlow(session, null)) return true;
     }
     return false;
   }
 
   /**
-   * Whether this member's vector is unknown, while another member with the same root is already sending its records.
+   * Whether this peer's version vector is unknown, while another peer with the same Merkle root, and therefore the same
+   * records, is already sending its records.
    */
-  #isSameRootComing({ id, root, exchanged }: Partner): boolean {
+  #isFetchingSameState({ id, root, exchanged }: Partner): boolean {
     if (exchanged.isCurrent(root)) return false;
-    for (const session of this.#modules.sessions()) {
-      const { peer, roots } = session.start;
-      if (peer === id || (session.peerRoot ?? roots.remote) !== root) continue;
-      if (!this.#isLate(session, null) && session.coming?.size !== 0) return true;
+
+    for (const session of this.#dependencies.sessions()) {
+      const donorRoot = session.peerRoot ?? session.start.roots.remote;
+      if (session.start.peer === id || donorRoot !== root) continue;
+      if (this.#isDonorTooSlow(session, null)) continue;
+
+      const mayDeliverMore = session.coming?.size !== 0;
+      if (mayDeliverMore) return true;
     }
     return false;
   }
 
-  /** Dots that this member need not send, because others are bringing them. */
-  elsewhere({ id, exchanged: { seen } }: Partner): VersionVector {
+  /** Returns the dots that this peer need not send, because other peers are delivering them fast enough. */
+  elsewhere(peer: Partner): VersionVector {
+    const peerVector = peer.exchanged.seen;
     const dots = new VersionVector();
-    for (const session of this.#modules.sessions()) {
-      if (session.start.peer === id || session.coming === null || this.#isLate(session, seen)) continue;
-      dots.join(session.coming);
+    for (const session of this.#dependencies.sessions()) {
+      if (session.start.peer === peer.id || session.coming === null) continue;
+      if (!this.#isDonorTooSlow(session, peerVector)) dots.join(session.coming);
     }
     return dots;
   }
 
-  /** @param seen what another member has: a share of it must have arrived by now, or be arriving fast in bytes */
-  #isLate(session: Fetching, seen: VersionVector | null): boolean {
-    const { step, rttMs, replica } = this.#modules;
+  /**
+   * Whether a session's donor has been silent for too long, or has exceeded its time limit.
+   *
+   * @param alternativeDots The version vector of another peer that could send records instead. The donor earns extra
+   *   time by delivering records that this other peer has. With null, the donor earns no extra time.
+   */
+  #isDonorTooSlow(session: Fetching, alternativeDots: VersionVector | null): boolean {
+    const { step, rttMs, replica } = this.#dependencies;
     const { fetchPatienceMs, fetchSignMs, fetchSilenceMs, fetchRecordMs, fetchBytesPerMs } = this.#options;
     const { start, heardAt, throughput } = session;
     const { now } = step;
-    const times = step.health.multiplier;
-    const usualMs = 2 * rttMs(start.peer, start.lung);
-    const silenceMs = heardAt === null ? fetchSignMs : fetchSilenceMs;
-    if (now - (heardAt ?? start.at) > times * silenceMs + usualMs) return true;
-    const leftMs = start.at + times * fetchPatienceMs + usualMs - now;
-    if (leftMs >= 0 || seen === null) return leftMs < 0;
-    if (times * throughput.bytesPerMs(seen, now) >= fetchBytesPerMs) return false;
-    const came = seen.without(start.share.vector).count - seen.without(replica.vector).count;
-    return leftMs + times * came * fetchRecordMs < 0;
+    // An overloaded node lengthens its time limits by this factor, because the delay may be its own fault.
+    const loadFactor = step.health.multiplier;
+    const networkDelayMs = ALLOWED_ROUND_TRIPS * rttMs(start.peer, start.lung);
+
+    const silenceTimeoutMs = heardAt === null ? fetchSignMs : fetchSilenceMs;
+    const silentForMs = now - (heardAt ?? start.at);
+    if (silentForMs > loadFactor * silenceTimeoutMs + networkDelayMs) return true;
+
+    const deadline = start.at + loadFactor * fetchPatienceMs + networkDelayMs;
+    const overdueMs = now - deadline;
+    if (overdueMs <= 0) return false;
+    if (alternativeDots === null) return true;
+
+    const hasEnoughThroughput = loadFactor * throughput.bytesPerMs(alternativeDots, now) >= fetchBytesPerMs;
+    if (hasEnoughThroughput) return false;
+
+    const missingAtStartCount = alternativeDots.without(start.share.vector).count;
+    const missingNowCount = alternativeDots.without(replica.vector).count;
+    const receivedCount = missingAtStartCount - missingNowCount;
+    const extraTimeMs = loadFactor * receivedCount * fetchRecordMs;
+    return overdueMs > extraTimeMs;
   }
 }

@@ -1,5 +1,10 @@
 /**
- * Questions under way: what each is for, how much it carries, and how much the next one to the same member may carry.
+ * Tracks this node's pending requests to its peers. An exchange is one request and its response, over one lung (one of
+ * the node's two transports, libp2p or HTTP).
+ *
+ * All modules of the protocol core send their requests through `Exchanges`. It remembers the purpose of each request,
+ * so that the core can pass the response to the right module. It also adapts how much data the next request to the same
+ * peer may carry (see page-size.ts).
  */
 import type { LungName } from '../events.ts';
 import type { NodeId, RecordId } from '../ids.ts';
@@ -12,20 +17,23 @@ import { AdaptivePageSize, type Load, type SizeFailure } from './page-size.ts';
 import { recordsOf, type SyncReply, type SyncRequest } from './messages.ts';
 import type { Session } from './session.ts';
 
-/**
- * What a question is for: anti-entropy, fresh records for a member that gossip misses, an acknowledgement for `w=`,
- * records whose bytes the store lost, or the certificates of a lost member list.
- */
+/** Why a request was sent. */
 export type Purpose =
+  /** The request is part of an anti-entropy session. */
   | { readonly kind: 'session'; readonly session: Session }
+  /** The request delivers new records to a member that gossip does not reach. */
   | { readonly kind: 'push' }
+  /** The request obtains an acknowledgement for a write that must be stored on several members. */
   | { readonly kind: 'ack' }
+  /** The request fetches records whose bytes the local store has lost. */
   | { readonly kind: 'repair' }
+  /** The request fetches the certificates of a lost member list. */
   | { readonly kind: 'certificates' };
 
 export type PendingExchange = Purpose & {
   readonly peer: NodeId;
   readonly lung: LungName;
+  /** The number and total size of the records in the request. */
   readonly sent: Load;
 };
 
@@ -33,19 +41,19 @@ export interface ExchangesModules {
   readonly step: Step;
   readonly state: Pick<StateView, 'root'>;
   readonly unwanted: Unwanted;
-  /** whether this member would take the record, going by its clock */
+  /** Whether the peer would accept the record, which it does unless the timestamp is too far ahead of its clock. */
   readonly isTaken: (id: NodeId, record: SignedRecord) => boolean;
 }
 
-/** Numbers the outgoing requests, and matches answers and failures to them. */
+/** Assigns a number to each outgoing request, and matches responses and failures to their requests by that number. */
 export class Exchanges {
-  readonly #modules: ExchangesModules;
+  readonly #dependencies: ExchangesModules;
   readonly #pageSizes = new Map<NodeId, Readonly<Record<LungName, AdaptivePageSize>>>();
-  readonly #underWay = new Map<number, PendingExchange>();
-  #next = 1;
+  readonly #pendingById = new Map<number, PendingExchange>();
+  #nextExchangeId = 1;
 
-  constructor(modules: ExchangesModules) {
-    this.#modules = modules;
+  constructor(dependencies: ExchangesModules) {
+    this.#dependencies = dependencies;
   }
 
   meet(id: NodeId): void {
@@ -57,92 +65,104 @@ export class Exchanges {
   }
 
   ask(peer: NodeId, lung: LungName, message: SyncRequest, purpose: Purpose): void {
-    const exchange = this.#next++;
-    this.#underWay.set(exchange, { ...purpose, peer, lung, sent: loadOf(message) });
+    const { step } = this.#dependencies;
+    const exchangeId = this.#nextExchangeId;
+    this.#nextExchangeId += 1;
+
+    this.#pendingById.set(exchangeId, { ...purpose, peer, lung, sent: measurePayload(message) });
     // mutation point: ask-peer
-    this.#modules.step.output({ type: 'send-request', peer, lung, exchange, message });
+    step.output({ type: 'send-request', peer, lung, exchange: exchangeId, message });
   }
 
-  /** Sends records in a transfer that requests none. */
+  /** Sends records to a peer without requesting any in return. */
   offer(peer: NodeId, lung: LungName, records: readonly SignedRecord[], kind: 'push' | 'ack'): void {
-    const root = this.#modules.state.root();
+    const root = this.#dependencies.state.root();
     this.ask(peer, lung, { type: 'transfer', root, want: [], records }, { kind });
   }
 
-  /** Asks for records whose bytes the store lost. */
-  fetch(peer: NodeId, lung: LungName, want: readonly RecordId[]): void {
-    const root = this.#modules.state.root();
-    this.ask(peer, lung, { type: 'transfer', root, want, records: [] }, { kind: 'repair' });
+  /** Requests records whose bytes the local store has lost. */
+  fetch(peer: NodeId, lung: LungName, ids: readonly RecordId[]): void {
+    const root = this.#dependencies.state.root();
+    this.ask(peer, lung, { type: 'transfer', root, want: ids, records: [] }, { kind: 'repair' });
   }
 
-  get(exchange: number): PendingExchange | null {
-    return this.#underWay.get(exchange) ?? null;
+  /** Returns null if the exchange has ended or was abandoned. */
+  get(exchangeId: number): PendingExchange | null {
+    return this.#pendingById.get(exchangeId) ?? null;
   }
 
-  /** @returns what the question was for; null where nobody waits for the answer any more */
-  answered(exchange: number, peer: NodeId, lung: LungName, reply: SyncReply): PendingExchange | null {
-    const underWay = this.#remove(exchange);
-    if (underWay !== null)
-      this.#pageSizes.get(peer)?.[lung].passed(underWay.sent, loadOf(reply).bytes, this.#modules.step.now);
-    return underWay;
+  /** Ends an exchange that has succeeded. Returns the exchange, or null if it had already ended or was abandoned. */
+  answered(exchangeId: number, peer: NodeId, lung: LungName, response: SyncReply): PendingExchange | null {
+    const exchange = this.#removePending(exchangeId);
+    if (exchange === null) return null;
+
+    const pageSize = this.#pageSizes.get(peer)?.[lung];
+    pageSize?.passed(exchange.sent, measurePayload(response).bytes, this.#dependencies.step.now);
+    return exchange;
   }
 
-  /** @returns as `answered` */
-  failed(exchange: number, peer: NodeId, lung: LungName, doubt: SizeFailure): PendingExchange | null {
-    const underWay = this.#remove(exchange);
-    if (underWay === null) return null;
-    const { step } = this.#modules;
-    const limited = this.#pageSizes.get(peer)?.[lung].failed(underWay.sent, doubt, step.now) ?? null;
-    if (limited !== null) step.emit({ type: 'limited', peer, lung, ...limited });
-    return underWay;
+  /** Ends an exchange that has failed. Returns the exchange, or null if it had already ended or was abandoned. */
+  failed(exchangeId: number, peer: NodeId, lung: LungName, failure: SizeFailure): PendingExchange | null {
+    const exchange = this.#removePending(exchangeId);
+    if (exchange === null) return null;
+
+    const { step } = this.#dependencies;
+    const pageSize = this.#pageSizes.get(peer)?.[lung];
+    const sizeLimitReport = pageSize?.failed(exchange.sent, failure, step.now) ?? null;
+    if (sizeLimitReport !== null) step.emit({ type: 'limited', peer, lung, ...sizeLimitReport });
+    return exchange;
   }
 
-  /** Stops waiting for the answers to this session's pending requests. */
+  /** Stops waiting for the responses to this session's pending requests. */
   abandon(session: Session): void {
-    for (const [exchange, purpose] of this.#underWay)
-      if (purpose.kind === 'session' && purpose.session === session) this.#underWay.delete(exchange);
+    for (const [exchangeId, exchange] of this.#pendingById) {
+      if (exchange.kind === 'session' && exchange.session === session) this.#pendingById.delete(exchangeId);
+    }
   }
 
-  /** Stops waiting for this member's acknowledgement over this lung. @returns whether it was asked for one there */
+  /** Stops waiting for the peer's acknowledgement over this lung. Returns whether such a request was pending. */
   abandonAck(peer: NodeId, lung: LungName): boolean {
-    for (const [exchange, one] of this.#underWay)
-      if (one.kind === 'ack' && one.peer === peer && one.lung === lung)
-        return this.#underWay.delete(exchange);
+    for (const [exchangeId, exchange] of this.#pendingById) {
+      if (exchange.kind === 'ack' && exchange.peer === peer && exchange.lung === lung) {
+        this.#pendingById.delete(exchangeId);
+        return true;
+      }
+    }
     return false;
   }
 
-  /** The lung was dead and is back: earlier failures say nothing about sizes. */
+  /** Call this when a dead lung reaches the peer again. The earlier failures were then not caused by message sizes. */
   renew(id: NodeId, lung: LungName): void {
     this.#pageSizes.get(id)?.[lung].renew();
   }
 
-  /** What may go to this member in one exchange, evaluated on each access. */
+  /** Returns a live view of the limits for exchanges with this peer. Each access returns the current value. */
   limitsFor(id: NodeId, lung: LungName): TransferLimits {
-    const load = this.#pageSizes.get(id)?.[lung] ?? new AdaptivePageSize();
-    const { unwanted, isTaken } = this.#modules;
+    const pageSize = this.#pageSizes.get(id)?.[lung] ?? new AdaptivePageSize();
+    const { unwanted, isTaken } = this.#dependencies;
     return {
       get pull() {
-        return load.pull;
+        return pageSize.pull;
       },
       get push() {
-        return load.push;
+        return pageSize.push;
       },
       get unwanted() {
         return unwanted.dots;
       },
-      mayPush: (record) => load.mayCarry(listBytes([record])) && isTaken(id, record),
-      isUnwanted: (record) => unwanted.has(record),
+      mayPush: (record) => pageSize.mayCarry(listBytes([record])) && isTaken(id, record),
+      isUnwanted: (recordId) => unwanted.has(recordId),
     };
   }
 
-  #remove(exchange: number): PendingExchange | null {
-    const underWay = this.#underWay.get(exchange) ?? null;
-    this.#underWay.delete(exchange);
-    return underWay;
+  #removePending(exchangeId: number): PendingExchange | null {
+    const exchange = this.#pendingById.get(exchangeId) ?? null;
+    this.#pendingById.delete(exchangeId);
+    return exchange;
   }
 }
 
-function loadOf(message: SyncRequest | SyncReply): Load {
+function measurePayload(message: SyncRequest | SyncReply): Load {
   const records = recordsOf(message);
   return { records: records.length, bytes: listBytes(records) };
 }

@@ -1,40 +1,52 @@
-/** Tracks whether this node has fetched all records that one member had at some moment since this node started. */
+/**
+ * Tracks whether this node has fetched all records that one peer had at some moment since this node started.
+ * initial-sync.ts and recovery.ts use the result to decide when the node has caught up.
+ *
+ * The decision is based on version vectors. A version vector is the set of writes that a node has seen.
+ */
 import type { Replica } from '../state/replica.ts';
 import type { VersionVector } from '../state/version-vector.ts';
 import type { Exchanged } from './delta.ts';
 import type { PeerSyncState } from './peer-state.ts';
 
-/** The progress with one member. */
+/** The progress of fetching one peer's records. */
 export class FetchProgress {
-  /** The member's live records when the tracking began. */
+  /** How many records the peer had when the tracking began. */
   readonly records: number;
   readonly #replica: Replica;
-  #target: VersionVector | null = null;
-  /** The fewest values that this node has had since it reached the target. */
-  #ownValues = Infinity;
+  /** The writes that this node has to fetch, or null until the peer has reported an up-to-date version vector. */
+  #targetVector: VersionVector | null = null;
+  /** The lowest number of values that this node has had since it received everything in the target. */
+  #minLocalValueCount = Infinity;
 
-  constructor(replica: Replica, records: number) {
+  constructor(replica: Replica, peerRecordCount: number) {
     this.#replica = replica;
-    this.records = records;
+    this.records = peerRecordCount;
   }
 
-  /** Returns a version vector that covers the member's state if this node has that state now, and otherwise null. */
+  /**
+   * Returns a version vector that describes the peer's state if this node has fetched that state, and otherwise null.
+   */
   findFetchedVector({ root, exchanged }: PeerSyncState): VersionVector | null {
-    // The target is the member's first vector, because its latest vector is never reached under steady writes.
-    if (exchanged.isCurrent(root)) this.#target ??= exchanged.seen?.clone() ?? null;
+    // The target is the peer's first vector, because this node never reaches the latest vector while clients write.
+    if (exchanged.isCurrent(root)) this.#targetVector ??= exchanged.seen?.clone() ?? null;
 
     if (root === this.#replica.root()) return this.#replica.vector;
-    return this.#hasReachedTarget(exchanged) ? this.#target : null;
+    return this.#hasReachedTarget(exchanged) ? this.#targetVector : null;
   }
 
-  #hasReachedTarget(exchanged: Exchanged): boolean {
+  #hasReachedTarget(exchangedDots: Exchanged): boolean {
     const replica = this.#replica;
-    const target = this.#target;
-    if (target === null || exchanged.outstanding(target, replica.vector).size > 0) return false;
+    const target = this.#targetVector;
+    if (target === null || exchangedDots.outstanding(target, replica.vector).size > 0) return false;
     if (target.isWithin(replica.vector)) return true;
 
-    // Dots that never came were overwritten, or were collected tombstones. In that case we have too many values.
-    this.#ownValues = Math.min(this.#ownValues, replica.recordCount() - replica.tombstoneCount);
-    return this.#ownValues <= this.records + replica.vector.without(target).count;
+    // The peer has sent no records for some writes in the target. Those writes were either overwritten, which is
+    // harmless, or were deletes whose tombstones the peer has garbage-collected. In the second case this node still has
+    // the deleted values, and so has more values than the peer's records and the later writes can account for.
+    const localValueCount = replica.recordCount() - replica.tombstoneCount;
+    this.#minLocalValueCount = Math.min(this.#minLocalValueCount, localValueCount);
+    const laterWriteCount = replica.vector.without(target).count;
+    return this.#minLocalValueCount <= this.records + laterWriteCount;
   }
 }

@@ -1,68 +1,88 @@
 /**
- * Decides when two members compare all their records, by a descent, although writes go on (ADR 11).
+ * Schedules full comparisons with one peer for the reconciler. A full comparison checks all records of the two nodes by
+ * comparing their Merkle tries (see descent.ts), even though clients keep writing (ADR 11).
  *
- * Version vectors miss some differences, such as a deleted value that a backup has brought back. A session looks for
- * these once its delta moves nothing. Under steady writes, that moment never comes.
+ * The cheaper exchange of version vectors misses some differences, such as a deleted value that a restored backup has
+ * brought back. A session normally looks for such differences once that exchange transfers no more records. While
+ * clients keep writing, that moment never comes, so comparisons also have to run on a schedule.
  */
 import { RARE_TIMES, type SyncOptions } from './options.ts';
 
-type Pauses = Pick<SyncOptions, 'fullPauseMinMs' | 'fullPauseMaxMs'>;
+type PauseOptions = Pick<SyncOptions, 'fullPauseMinMs' | 'fullPauseMaxMs'>;
 
-/** Times are ms, monotonic. */
+/** Decides when the next full comparison with one peer is due. All times are milliseconds on the monotonic clock. */
 export class FullComparison {
-  readonly #pauses: Pauses;
-  readonly #share: number;
-  #lastAt = -Infinity;
-  /** when the member last came back; -Infinity: the roots have been equal since */
-  #startedOverAt = -Infinity;
+  readonly #options: PauseOptions;
+  readonly #staggerFraction: number;
+  /** When the last finished comparison started. */
+  #lastComparisonAt = -Infinity;
+  /** When the peer last became reachable, or -Infinity if the Merkle roots have been equal since then. */
+  #reconnectedAt = -Infinity;
   #requestedAt = -Infinity;
 
-  /** @param share in [0, 1); spreads the comparisons of different pairs over time */
-  constructor(pauses: Pauses, share: number) {
-    this.#share = share;
-    this.#pauses = pauses;
+  /** @param staggerFraction A number in [0, 1) that spreads the comparisons with different peers over time. */
+  constructor(options: PauseOptions, staggerFraction: number) {
+    this.#staggerFraction = staggerFraction;
+    this.#options = options;
   }
 
-  /** This node has finished one. The member's own do not count, because only the asker learns the result. */
+  /**
+   * Records that this node has finished a comparison. Comparisons that the peer starts do not count, because only the
+   * requester learns the result.
+   */
   onFinished(startedAt: number): void {
-    this.#lastAt = startedAt;
+    this.#lastComparisonAt = startedAt;
   }
 
-  /** The next one need not wait for the pause. One that is already running does not count. */
+  /** Makes a comparison due at once. A comparison that is already running does not satisfy the request. */
   request(now: number): void {
     this.#requestedAt = now;
   }
 
-  /** @param unlikeSince when the roots began to differ */
-  isRequested(unlikeSince: number): boolean {
-    return this.#requestedAt >= Math.max(unlikeSince, this.#lastAt);
+  /** Whether a comparison has been requested since the roots began to differ, and since the last comparison. */
+  isRequested(rootsDifferSince: number): boolean {
+    return this.#requestedAt >= Math.max(rootsDifferSince, this.#lastComparisonAt);
   }
 
-  /** The member may have restarted with another state, so the pauses begin short again. */
+  /** Starts again with short pauses, because a peer that was unreachable may have restarted with another state. */
   startOver(now: number): void {
-    this.#startedOverAt = now;
+    this.#reconnectedAt = now;
   }
 
-  /** Both sides had the same records. A difference that no version vector shows is unlikely from now on. */
+  /** Ends the short pauses. After equal roots, a difference that version vectors do not show is unlikely. */
   onEqualRoots(): void {
-    this.#startedOverAt = -Infinity;
+    this.#reconnectedAt = -Infinity;
   }
 
   /**
-   * After a member came back, each pause lasts as long as all earlier ones together, up to `fullPauseMaxMs`. From then
-   * on, and after equal roots, the member is compared rarely, unless `isFrequent`. That holds at least for each node's
-   * successor. The successors form a ring, so a difference anywhere shows between some node and its successor.
+   * Whether a comparison has been requested, or the pause since the last comparison is over.
    *
-   * @param unlikeSince when the roots began to differ
+   * After a peer has reconnected, each pause lasts as long as all earlier pauses together, up to
+   * `maxFullComparisonPauseMs`. From then on, and after equal roots, the peer is compared rarely.
+   *
+   * @param isComparedFrequently Exempts the peer from the rare schedule. The caller sets it at least for this node's
+   *   successor, the next member in the order of ids. The successors form a ring, so every difference in the cluster
+   *   shows between some node and its successor.
    */
-  isDue(now: number, unlikeSince: number, isFrequent: boolean): boolean {
-    if (this.isRequested(unlikeSince)) return true;
-    const { fullPauseMinMs, fullPauseMaxMs } = this.#pauses;
-    const since = Math.max(unlikeSince, this.#lastAt);
-    const earlierMs = since - this.#startedOverAt;
-    let pauseMs = fullPauseMaxMs * RARE_TIMES * (1 + this.#share);
-    if (earlierMs < fullPauseMaxMs) pauseMs = Math.max(fullPauseMinMs, earlierMs);
-    else if (isFrequent) pauseMs = this.#lastAt < unlikeSince ? fullPauseMinMs : fullPauseMaxMs;
-    return now - since >= pauseMs;
+  isDue(now: number, rootsDifferSince: number, isComparedFrequently: boolean): boolean {
+    if (this.isRequested(rootsDifferSince)) return true;
+
+    const pauseStartedAt = Math.max(rootsDifferSince, this.#lastComparisonAt);
+    const pauseMs = this.#computePauseMs(pauseStartedAt, rootsDifferSince, isComparedFrequently);
+    return now - pauseStartedAt >= pauseMs;
+  }
+
+  #computePauseMs(pauseStartedAt: number, rootsDifferSince: number, isComparedFrequently: boolean): number {
+    const { fullPauseMinMs, fullPauseMaxMs } = this.#options;
+
+    const timeSinceReconnectMs = pauseStartedAt - this.#reconnectedAt;
+    if (timeSinceReconnectMs < fullPauseMaxMs) return Math.max(fullPauseMinMs, timeSinceReconnectMs);
+
+    if (isComparedFrequently) {
+      const isFirstComparison = this.#lastComparisonAt < rootsDifferSince;
+      return isFirstComparison ? fullPauseMinMs : fullPauseMaxMs;
+    }
+
+    return fullPauseMaxMs * RARE_TIMES * (1 + this.#staggerFraction);
   }
 }

@@ -1,79 +1,126 @@
 /**
- * While writes flow, the roots in heartbeats always differ, although gossip or pushes carry everything. A session
- * would only send it again. So differing roots are ignored as long as the version vectors show that each side keeps
- * getting what the other had a moment before.
+ * Decides whether gossip is keeping this node and one peer up to date, so that the reconciler can skip an anti-entropy
+ * session with that peer.
+ *
+ * While clients write, the Merkle roots in the heartbeats always differ, even though gossip or direct pushes deliver
+ * every record. A session would only send those records again. So this module takes a checkpoint of both nodes' version
+ * vectors (the sets of dots, or write ids, that they have seen). Different roots are ignored as long as each node soon
+ * receives everything that the other node had at the checkpoint.
  */
 import { VersionVector } from '../state/version-vector.ts';
 import type { Exchanged } from './delta.ts';
 import { POLLED_AUTHORS_MAX, POLLED_RANGES_MAX, REPORT_WAIT_TIMES, STALE_DELIVERIES } from './options.ts';
 
-/** Times in ms. */
+/** All times are in milliseconds, and points in time are on the monotonic clock. */
 export interface ProgressTimes {
   readonly now: number;
-  /** when the roots began to differ */
+  /** When the Merkle roots of the two nodes began to differ. */
   readonly unlikeSince: number;
-  /** when the member last reported its state */
+  /** When the peer last reported its state in a beacon, which is part of each heartbeat and poll. */
   readonly beaconAt: number;
-  /** how long a record may be on its way */
+  /** How long the delivery of a record may take. */
   readonly deliveryMs: number;
 }
 
-/** What both sides had seen at some moment; null: the member did not say. */
-interface Mark {
-  readonly at: number;
-  readonly own: VersionVector;
-  readonly theirs: VersionVector | null;
-  /** what was overdue by then, but on its way from other members */
-  readonly owed: VersionVector;
-  /** the mark before it was old, for example because this process was frozen */
-  readonly followsPause: boolean;
+/** What the two nodes had seen at one moment. */
+interface Checkpoint {
+  readonly createdAt: number;
+  readonly localVector: VersionVector;
+  /** Null if the peer had reported no vector. */
+  readonly peerVector: VersionVector | null;
+  /** The dots that were already overdue, but that sessions with other peers were delivering. */
+  readonly overdueDots: VersionVector;
+  /** True if the previous checkpoint was very old, for example because this process had been frozen. */
+  readonly isAfterLongPause: boolean;
 }
 
 const NO_DOTS = new VersionVector();
 
-/** Decides from version vectors whether gossip keeps this node and one member up to date. */
+/** Decides from version vectors whether gossip keeps this node and one peer up to date. */
 export class GossipProgress {
-  #mark: Mark | null = null;
+  #checkpoint: Checkpoint | null = null;
 
-  /** Much may be lacking although `carries` holds, and a full comparison would fetch all of it from this member too. */
+  /**
+   * True if this node may lack many records although `checkIsKeepingUp` returns true. A full comparison should then be
+   * postponed, because it would fetch all those records from this peer too.
+   */
   get mayBeBehind(): boolean {
-    return this.#mark !== null && (this.#mark.followsPause || this.#mark.owed.size > 0);
+    if (this.#checkpoint === null) return false;
+    return this.#checkpoint.isAfterLongPause || this.#checkpoint.overdueDots.size > 0;
   }
 
   /**
-   * @param own what we have seen
-   * @param exchanged what the member has seen, and what sessions have exchanged with it
-   * @param coming what sessions with other members are bringing in time (donor-selector.ts)
-   * @returns whether gossip and those sessions keep both up to date, as far as is known
+   * Checks the progress since the checkpoint, and takes a new checkpoint once both nodes have reached the old one.
+   *
+   * @param getDotsFromOtherPeers Returns the dots that sessions with other peers are delivering fast enough (see
+   *   donor-selector.ts).
+   * @returns False if there is evidence that gossip and those sessions do not keep both nodes up to date.
    */
   carries(
-    { now, unlikeSince, beaconAt, deliveryMs }: ProgressTimes,
-    own: VersionVector,
-    exchanged: Exchanged,
-    coming: () => VersionVector = () => NO_DOTS,
+    times: ProgressTimes,
+    localVector: VersionVector,
+    exchangedDots: Exchanged,
+    getDotsFromOtherPeers: () => VersionVector = () => NO_DOTS,
   ): boolean {
-    const theirs = exchanged.seen;
-    const mark = this.#mark !== null && this.#mark.at >= unlikeSince ? this.#mark : null;
-    const isOver = mark !== null && now - mark.at >= deliveryMs;
-    const due = (isOver ? mark.theirs : mark?.owed) ?? NO_DOTS;
-    // A record that was replaced before it arrived leaves a hole in the vector for good. Sessions cover such dots.
-    const owed = due.size === 0 ? NO_DOTS : exchanged.outstanding(due, own);
-    if (owed.size > 0 && !owed.isWithin(coming())) return false;
-    if (mark !== null) {
-      if (!isOver) return true;
-      if (theirs === null) return false;
-      const hasMoved = !mark.own.equals(own) || mark.theirs?.equals(theirs) === false;
-      // An earlier report may predate records that were on their way.
-      const awaitsReport = beaconAt - mark.at < deliveryMs && now - mark.at < REPORT_WAIT_TIMES * deliveryMs;
-      if (!hasMoved || exchanged.lackingThere(mark.own).size > 0) return awaitsReport;
+    const { now, unlikeSince, deliveryMs } = times;
+    const peerVector = exchangedDots.seen;
+    const checkpoint = this.#findCheckpointSince(unlikeSince);
+    const hasDeadlinePassed = checkpoint !== null && now - checkpoint.createdAt >= deliveryMs;
+
+    // First check that this node has received the peer's records. A record that was replaced before it arrived leaves a
+    // permanent gap in the local vector, but stops being overdue once a session has dealt with its dot.
+    const expectedDots = hasDeadlinePassed ? checkpoint.peerVector : checkpoint?.overdueDots;
+    let overdueDots = NO_DOTS;
+    if (expectedDots && expectedDots.size > 0)
+      overdueDots = exchangedDots.outstanding(expectedDots, localVector);
+    if (overdueDots.size > 0 && !overdueDots.isWithin(getDotsFromOtherPeers())) return false;
+
+    // Then check that the peer has received this node's records.
+    if (checkpoint !== null) {
+      if (!hasDeadlinePassed) return true;
+      if (peerVector === null) return false;
+
+      // If neither vector has changed, new writes do not explain why the roots differ.
+      const hasAnyVectorChanged =
+        !checkpoint.localVector.equals(localVector) || checkpoint.peerVector?.equals(peerVector) === false;
+      const isKeepingUp =
+        hasAnyVectorChanged && exchangedDots.lackingThere(checkpoint.localVector).size === 0;
+      if (!isKeepingUp) return isWaitingForNewerBeacon(checkpoint, times);
     }
-    const followsPause = mark !== null && now - mark.at >= STALE_DELIVERIES * deliveryMs;
-    this.#mark = { at: now, own: own.clone(), theirs: theirs?.clone() ?? null, owed, followsPause };
+
+    const isAfterLongPause =
+      checkpoint !== null && now - checkpoint.createdAt >= STALE_DELIVERIES * deliveryMs;
+    this.#checkpoint = {
+      createdAt: now,
+      localVector: localVector.clone(),
+      peerVector: peerVector?.clone() ?? null,
+      overdueDots,
+      isAfterLongPause,
+    };
     return true;
+  }
+
+  /** Returns the checkpoint, or null if there is none or if it was taken before the given time. */
+  #findCheckpointSince(earliestTime: number): Checkpoint | null {
+    const checkpoint = this.#checkpoint;
+    return checkpoint !== null && checkpoint.createdAt >= earliestTime ? checkpoint : null;
   }
 }
 
-/** @returns a copy of the vector for the answer to a poll; null if it is too long for that */
+/**
+ * A beacon from before the delivery deadline may not reflect records that were still in transit. In that case this node
+ * waits a limited time for a newer beacon.
+ */
+function isWaitingForNewerBeacon(
+  checkpoint: Checkpoint,
+  { now, beaconAt, deliveryMs }: ProgressTimes,
+): boolean {
+  const isBeaconTooEarly = beaconAt - checkpoint.createdAt < deliveryMs;
+  return isBeaconTooEarly && now - checkpoint.createdAt < REPORT_WAIT_TIMES * deliveryMs;
+}
+
+/** Returns a copy of the vector for the response to an HTTP poll, or null if the vector is too long for that. */
 export function polledVector(vector: VersionVector): VersionVector | null {
-  return vector.authorCount <= POLLED_AUTHORS_MAX && vector.size <= POLLED_RANGES_MAX ? vector.clone() : null;
+  const fitsInResponse = vector.authorCount <= POLLED_AUTHORS_MAX && vector.size <= POLLED_RANGES_MAX;
+  return fitsInResponse ? vector.clone() : null;
 }

@@ -1,12 +1,14 @@
 /**
- * Decides when a node has caught up after its start. Until then it cannot say that a key is absent, or that its state
- * is complete. Once a member was heard, the decision is final: nobody can take a serving node out of service.
+ * Decides when a node has caught up with the cluster after its start. Until then, the node must not report that a key
+ * is absent or that its state is complete. Once the node has seen a peer, the decision is final, so that no peer can
+ * take a serving node out of service.
  *
- * Usually the node fetches all records of one member that has caught up itself. When a whole cluster starts, there is
- * no such member. Then the node needs the records of all that it hears, and waits a while for the others.
+ * Usually the node has caught up when it has fetched all records of one peer that has caught up itself. When a whole
+ * cluster starts, there is no such peer. The node then needs the records of all online peers, and waits a while for the
+ * offline members.
  *
- * A node whose store lost records is healing. It can catch up only with a member that knew it before the loss, because
- * any other one may never have had those records (ADR 19).
+ * A node whose store has lost records is called "healing". It can catch up only with a member that knew it before the
+ * loss, because any other member may never have had the lost records (ADR 19).
  */
 import type { Beacon, Loss } from '../inputs-effects.ts';
 import type { NodeId } from '../ids.ts';
@@ -18,63 +20,98 @@ import type { Step } from '../step.ts';
 import { FetchProgress } from './fetch-progress.ts';
 import type { PeerSyncState } from './peer-state.ts';
 
-/** `alone`: the node was a member before, and hears nobody. It has not caught up, but nothing better is coming. */
+/**
+ * `alone` means that the node has been a member before, but now reaches no peer. It has not caught up, but has no
+ * source of newer data either.
+ */
 export type InitialSyncState = 'running' | 'alone' | 'done';
 
 export interface InitialSyncModules {
   readonly step: Step;
   readonly self: NodeId;
-  /** the operator's certificates for this node */
+  /** Returns the certificates that the operator has signed for this node. */
   readonly admissions: () => readonly SignedRecord[];
   readonly replica: Replica;
-  readonly members: { readonly counting: number; readonly size: number; counts(id: NodeId): boolean };
+  readonly members: {
+    /** How many other members count for quorums. */
+    readonly counting: number;
+    /** How many other members this node has met, whether or not they count for quorums. */
+    readonly size: number;
+    counts(id: NodeId): boolean;
+  };
   readonly refusals: { readonly lacksSpace: boolean };
   readonly recovery: { readonly hasMemberList: boolean; readonly countsForQuorum: boolean };
+  /** Whether a message from the peer has arrived recently. This file calls such a peer online. */
   readonly isHeard: (id: NodeId) => boolean;
   readonly peers: () => Iterable<PeerSyncState>;
 }
 
-/** How long no missing record must have arrived, in ms, if no member has caught up. All are guesses. */
-const QUIET_MS = {
-  /** everybody is heard, but one of them may be fetching records from a node that we do not know */
-  complete: 1_000,
-  /** some are silent, and this node has been a member before */
-  returning: 1_500,
-  /** some are silent and may have all the data; or a member's state stays different, for example for lack of room */
-  doubtful: 10_000,
+/**
+ * If no peer has caught up, this node counts as caught up once no old record has arrived for a quiet period. The length
+ * of that period depends on the situation. All values are estimates.
+ */
+const QUIET_PERIOD_MS = {
+  /** All members are online, but one of them may still be fetching records from a node that this node does not know. */
+  allOnline: 1_000,
+  /** Some members are offline, and this node has been a member before. */
+  returningMember: 1_500,
+  /**
+   * Some members are offline and may have all the data, or a peer's state stays different, for example because a store
+   * is full.
+   */
+  uncertain: 10_000,
 } as const;
 
-/** Members that have just met differ by a few certificates and writes. More records are a past that we lack. */
-const LEAD_RECORDS_MAX = 64;
+/**
+ * Members of a new cluster differ by a few certificates and writes. If a peer has more extra records than this, the
+ * cluster has existed before this node started.
+ */
+const MAX_RECORD_LEAD_IN_NEW_CLUSTER = 64;
 
-/** What a member said, and how far we are with its records. */
-interface Source {
+/** What a peer has reported about itself, and how far this node is with fetching that peer's records. */
+interface SourcePeer {
   readonly hasCaughtUp: boolean;
   readonly progress: FetchProgress;
+  /** True once this node has fetched the peer's records. */
   isFetched: boolean;
-  /** it has been healing ever since we first heard it, so we have never seen what it lost */
-  isLostToUs: boolean;
-  /** it knows of a node that it does not hear */
-  isWaiting: boolean;
+  /** True if the peer has been healing since its first beacon, so that this node has never seen the lost records. */
+  isHealingSinceFirstContact: boolean;
+  /** True if the peer knows of a node that is offline. */
+  isWaitingForOfflineNode: boolean;
+}
+
+/** The situation in which this node started. */
+interface StartInfo {
+  readonly monotonicMs: number;
+  readonly wallMs: number;
+  /** True if the node remembers members from before the start. */
+  readonly isReturningMember: boolean;
+  /** True if the node has never caught up, or has no values. */
+  readonly isNewNode: boolean;
 }
 
 /** Tracks whether this node has caught up since its start. */
 export class InitialSync {
-  readonly #modules: InitialSyncModules;
-  readonly #sources = new Map<NodeId, Source>();
+  readonly #dependencies: InitialSyncModules;
+  readonly #sources = new Map<NodeId, SourcePeer>();
   #state: InitialSyncState = 'running';
-  #start = { at: 0, wallMs: 0, isReturning: false, isNew: false };
+  #startInfo: StartInfo = { monotonicMs: 0, wallMs: 0, isReturningMember: false, isNewNode: false };
+  /** What is known about the loss of records, or null if the node is not healing. */
   #loss: Loss | null = null;
-  /** when a record from before the start last arrived, and when nobody was last heard; ms, monotonic */
-  #fetchedAt = -Infinity;
-  #aloneAt = 0;
-  #isWaiting = true;
-  #hasHeard = false;
-  /** The damaged store has own records that no member had before the loss. A member that has them proves nothing. */
+  /** When a record that was written before this node's start last arrived, on the monotonic clock. */
+  #lastOldRecordAt = -Infinity;
+  /** When this node last had no online peer, on the monotonic clock. */
+  #lastAloneAt = 0;
+  #isWaitingForOfflineNode = true;
+  #hasReceivedBeacon = false;
+  /**
+   * True if the damaged store contains records by this node that no member had before the loss. A member that has such
+   * records now need not have known this node before the loss.
+   */
   #hasUnsharedRecords = false;
 
-  constructor(modules: InitialSyncModules) {
-    this.#modules = modules;
+  constructor(dependencies: InitialSyncModules) {
+    this.#dependencies = dependencies;
   }
 
   get state(): InitialSyncState {
@@ -85,153 +122,230 @@ export class InitialSync {
     return this.#loss !== null;
   }
 
-  /** What the members are told. A node that is recovering, or is full and has refused records, vouches for no state. */
+  /** The flags that this node sends in its beacon, the summary of its state in each heartbeat and poll. */
   get told(): Pick<Beacon, 'isHealing' | 'isCatchingUp' | 'isWaiting'> {
     const { isHealing } = this;
-    if (this.#state !== 'done') return { isHealing, isCatchingUp: true, isWaiting: this.#isWaiting };
-    const { refusals, recovery } = this.#modules;
-    return { isHealing, isCatchingUp: refusals.lacksSpace || !recovery.countsForQuorum, isWaiting: false };
+    if (this.#state !== 'done')
+      return { isHealing, isCatchingUp: true, isWaiting: this.#isWaitingForOfflineNode };
+
+    // A node that has refused records for lack of space, or that is recovering, must not claim a complete state.
+    const { refusals, recovery } = this.#dependencies;
+    const mayLackRecords = refusals.lacksSpace || !recovery.countsForQuorum;
+    return { isHealing, isCatchingUp: mayLackRecords, isWaiting: false };
   }
 
+  /**
+   * Starts the initial sync. Call this once, after the store has been loaded.
+   *
+   * @param loss What is known about a loss of records, or null if the store is intact.
+   * @param isJoining True if the node has never caught up before.
+   */
   start(loss: Loss | null, isJoining = false): void {
-    const { self, step, members, replica } = this.#modules;
-    // A node that was still joining may have met no member yet. Then only signed records can show who knew the node.
+    const { self, step, members, replica } = this.#dependencies;
+
+    // A node that was still joining may not have met any member before the loss. Its empty list of members is then
+    // treated as unknown, and only signed records can show which members knew the node.
     const hasMetNobody = isJoining && loss?.members?.length === 0;
     this.#loss = hasMetNobody ? { ...loss, members: null } : loss;
     this.#hasUnsharedRecords = hasMetNobody && replica.vector.last(self) > 0;
-    this.#start = {
-      at: step.now,
+
+    this.#startInfo = {
+      monotonicMs: step.now,
       wallMs: step.wallMs,
-      isReturning: members.size > 0,
-      isNew: isJoining || replica.size() === 0,
+      isReturningMember: members.size > 0,
+      isNewNode: isJoining || replica.size() === 0,
     };
     this.update();
   }
 
-  onBeacon(
-    id: NodeId,
-    { records, isCatchingUp = false, isHealing = false, isWaiting = false }: Beacon,
-  ): void {
-    const { step, replica } = this.#modules;
-    // A node without addresses took itself for a new cluster, but replaces a lost member of an old one.
-    if (!this.#hasHeard && records > replica.recordCount() + LEAD_RECORDS_MAX) {
+  onBeacon(id: NodeId, beacon: Beacon): void {
+    const { step, replica } = this.#dependencies;
+
+    // A node that has no addresses of peers assumes that it starts a new cluster, and is done at once. If the first
+    // peer that contacts it has many more records, the node actually replaces a lost member of an existing cluster.
+    const isFirstBeacon = !this.#hasReceivedBeacon;
+    if (isFirstBeacon && beacon.records > replica.recordCount() + MAX_RECORD_LEAD_IN_NEW_CLUSTER) {
       this.#state = 'running';
-      this.#aloneAt = step.now;
+      this.#lastAloneAt = step.now;
     }
-    this.#hasHeard = true;
+    this.#hasReceivedBeacon = true;
     if (this.#state === 'done') return;
-    const hasCaughtUp = !isCatchingUp && !isHealing;
-    const source = this.#sources.get(id);
-    const isLostToUs = isHealing && source?.isLostToUs !== false;
-    if (source?.hasCaughtUp === hasCaughtUp) Object.assign(source, { isWaiting, isLostToUs });
-    else
-      this.#sources.set(id, {
-        hasCaughtUp,
-        isWaiting,
-        isLostToUs,
-        progress: new FetchProgress(replica, records),
-        isFetched: false,
-      });
+
+    this.#updateSource(id, beacon);
     this.update();
   }
 
-  /** @param fresh records of others that have just been merged */
-  learn(fresh: readonly SignedRecord[]): void {
+  /** Call this with the records of other nodes that have just been merged and were new to this node. */
+  learn(newRecords: readonly SignedRecord[]): void {
     if (this.#state === 'done') return;
-    if (fresh.some(({ key, stamp }) => stamp.wallMs < this.#start.wallMs && !isReserved(key)))
-      this.#fetchedAt = this.#modules.step.now;
+
+    // Reserved keys hold the cluster's own data, such as certificates, and do not count.
+    const hasOldRecord = newRecords.some(
+      ({ key, stamp }) => stamp.wallMs < this.#startInfo.wallMs && !isReserved(key),
+    );
+    if (hasOldRecord) this.#lastOldRecordAt = this.#dependencies.step.now;
   }
 
+  /** Evaluates the state again, and emits `caught_up` when the initial sync is done. */
   update(): void {
     if (this.#state === 'done') return;
-    const { step, isHeard, members } = this.#modules;
-    const heard = this.#getUsablePeers();
-    for (const id of this.#sources.keys()) if (!isHeard(id) && !members.counts(id)) this.#sources.delete(id);
-    this.#isWaiting = heard.length < Math.max(step.seeds, members.counting);
-    const recoveredFrom = this.#loss && this.#recoveredFrom(this.#loss, heard);
-    if (this.#loss !== null) this.#state = recoveredFrom === null ? 'running' : 'done';
-    else if (heard.length === 0) this.#state = this.#withoutMembers();
-    else this.#state = this.#hasCaughtUp(heard) ? 'done' : 'running';
+
+    const { step, isHeard, members } = this.#dependencies;
+    const onlinePeers = this.#listUsableOnlinePeers();
+    for (const id of this.#sources.keys()) {
+      if (!isHeard(id) && !members.counts(id)) this.#sources.delete(id);
+    }
+    const expectedPeerCount = Math.max(step.seeds, members.counting);
+    this.#isWaitingForOfflineNode = onlinePeers.length < expectedPeerCount;
+
+    let recoveredFrom: NodeId | null = null;
+    if (this.#loss !== null) {
+      recoveredFrom = this.#findHealingSource(this.#loss, onlinePeers);
+      this.#state = recoveredFrom === null ? 'running' : 'done';
+    } else if (onlinePeers.length === 0) {
+      this.#lastAloneAt = step.now;
+      this.#state = this.#computeStateWithoutPeers();
+    } else {
+      this.#state = this.#hasCaughtUp(onlinePeers) ? 'done' : 'running';
+    }
     if (this.#state !== 'done') return;
+
     this.#loss = null;
     this.#sources.clear();
     step.emit({ type: 'caught_up', recoveredFrom });
   }
 
-  /** A node without the member list fetches no records, so it cannot catch up with the peers that it hears. */
-  #getUsablePeers(): readonly PeerSyncState[] {
-    const { peers, isHeard, recovery, replica } = this.#modules;
-    const heard = [...peers()].filter(({ id }) => isHeard(id));
-    if (recovery.hasMemberList) return heard;
+  #updateSource(id: NodeId, beacon: Beacon): void {
+    const { isCatchingUp = false, isHealing = false, isWaiting = false } = beacon;
+    const hasCaughtUp = !isCatchingUp && !isHealing;
+    const source = this.#sources.get(id);
+    const isHealingSinceFirstContact =
+      isHealing && (source === undefined || source.isHealingSinceFirstContact);
 
-    // The nodes of a new cluster have nothing to fetch, and need not wait for the operator's first list.
-    const isNewCluster = replica.recordCount() === 0 && heard.every(({ root }) => root === replica.root());
-    return isNewCluster && recovery.countsForQuorum ? heard : [];
+    if (source?.hasCaughtUp === hasCaughtUp) {
+      source.isWaitingForOfflineNode = isWaiting;
+      source.isHealingSinceFirstContact = isHealingSinceFirstContact;
+      return;
+    }
+
+    // The peer is new or its status has changed, so the tracking starts again from its current state.
+    this.#sources.set(id, {
+      hasCaughtUp,
+      isWaitingForOfflineNode: isWaiting,
+      isHealingSinceFirstContact,
+      progress: new FetchProgress(this.#dependencies.replica, beacon.records),
+      isFetched: false,
+    });
   }
 
-  /** A member that knew this node before the loss, and whose records we have fetched. */
-  #recoveredFrom(loss: Loss, heard: readonly PeerSyncState[]): NodeId | null {
-    for (const peer of heard) {
-      const { id } = peer;
-      const source = this.#sources.get(id);
+  /** A node without the member list fetches no records, so it normally cannot catch up with any online peer. */
+  #listUsableOnlinePeers(): readonly PeerSyncState[] {
+    const { peers, isHeard, recovery, replica } = this.#dependencies;
+    const onlinePeers = [...peers()].filter(({ id }) => isHeard(id));
+    if (recovery.hasMemberList) return onlinePeers;
+
+    // The nodes of a new cluster have nothing to fetch, and need not wait for the operator's first member list.
+    const isNewCluster =
+      replica.recordCount() === 0 && onlinePeers.every(({ root }) => root === replica.root());
+    return isNewCluster && recovery.countsForQuorum ? onlinePeers : [];
+  }
+
+  /** Finds a peer that has caught up, that knew this node before the loss, and whose records this node has fetched. */
+  #findHealingSource(loss: Loss, onlinePeers: readonly PeerSyncState[]): NodeId | null {
+    for (const peer of onlinePeers) {
+      const source = this.#sources.get(peer.id);
       if (source?.hasCaughtUp !== true) continue;
-      const fetched = source.progress.findFetchedVector(peer);
-      if (fetched && (loss.members?.includes(id) ?? this.#showsOurPast(fetched, loss))) return id;
+
+      const fetchedVector = source.progress.findFetchedVector(peer);
+      if (fetchedVector === null) continue;
+
+      const didKnowThisNode =
+        loss.members === null
+          ? this.#hasRecordsFromBeforeLoss(fetchedVector, loss)
+          : loss.members.includes(peer.id);
+      if (didKnowThisNode) return peer.id;
     }
     return null;
   }
 
   /**
-   * Whether a member's state has signed records about this node from before the loss. A healing node signs nothing, so
-   * any record of its own will do. Under an operator it may never have signed one, but it was admitted.
+   * Whether a peer's version vector (the set of writes that it has seen) includes records by or about this node from
+   * before the loss. A healing node signs nothing, so every record by this node is from before the loss. In a cluster
+   * with an operator, the node may never have signed a record, but the operator has signed its admission.
    */
-  #showsOurPast(fetched: VersionVector, { atMs }: Loss): boolean {
-    const { self, admissions, replica } = this.#modules;
-    const sharesOwnRecords = replica.vector.last(self) > 0 && fetched.last(self) > 0;
-    if (sharesOwnRecords && !this.#hasUnsharedRecords) return true;
-    return admissions().some(({ dot, stamp }) => stamp.wallMs < atMs && fetched.has(dot));
+  #hasRecordsFromBeforeLoss(peerVector: VersionVector, loss: Loss): boolean {
+    const { self, admissions, replica } = this.#dependencies;
+    const hasRecordsByThisNode = replica.vector.last(self) > 0 && peerVector.last(self) > 0;
+    if (hasRecordsByThisNode && !this.#hasUnsharedRecords) return true;
+
+    return admissions().some(({ dot, stamp }) => stamp.wallMs < loss.atMs && peerVector.has(dot));
   }
 
-  #withoutMembers(): InitialSyncState {
-    const { step, members } = this.#modules;
-    const { at, isReturning } = this.#start;
-    this.#aloneAt = step.now;
-    if (members.counting === 0 && step.seeds === 0) return 'done';
-    if (!isReturning || step.now - Math.max(at, this.#fetchedAt) < QUIET_MS.returning) return 'running';
-    // All others have left, or an operator has had them forgotten.
+  #computeStateWithoutPeers(): InitialSyncState {
+    const { step, members } = this.#dependencies;
+    const isSingleNodeCluster = members.counting === 0 && step.seeds === 0;
+    if (isSingleNodeCluster) return 'done';
+    if (!this.#startInfo.isReturningMember) return 'running';
+
+    const quietSince = Math.max(this.#startInfo.monotonicMs, this.#lastOldRecordAt);
+    if (step.now - quietSince < QUIET_PERIOD_MS.returningMember) return 'running';
+
+    // If no other member counts any longer, all of them have left, or an operator has removed them.
     return members.counting === 0 ? 'done' : 'alone';
   }
 
-  #hasCaughtUp(heard: readonly PeerSyncState[]): boolean {
-    const { step } = this.#modules;
-    const fetched = heard.filter((peer) => this.#isFetched(peer));
-    if (fetched.some(({ id }) => this.#sources.get(id)?.hasCaughtUp)) return true;
-    // New nodes beside a damaged one are no new cluster.
-    if (this.#start.isNew && heard.some(({ id }) => this.#sources.get(id)?.isLostToUs)) return false;
-    const hasAll = fetched.length === heard.length;
-    if (!this.#start.isReturning && this.#missesSource()) return false;
-    if (hasAll && !this.#isWaiting && !heard.some(({ id }) => this.#sources.get(id)?.isWaiting))
-      return step.now - this.#fetchedAt >= QUIET_MS.complete;
-    // Nothing arrives, but only because the sessions fail or are slow.
-    if (fetched.length === 0 && heard.every(({ isUnfinished }) => isUnfinished)) return false;
-    const quietMs = hasAll && this.#start.isReturning ? QUIET_MS.returning : QUIET_MS.doubtful;
-    return step.now - Math.max(this.#fetchedAt, this.#aloneAt) >= step.scaledMs(quietMs);
+  #hasCaughtUp(onlinePeers: readonly PeerSyncState[]): boolean {
+    const { step } = this.#dependencies;
+    const { isNewNode, isReturningMember } = this.#startInfo;
+
+    const fetchedPeers = onlinePeers.filter((peer) => this.#checkIsFetched(peer));
+    if (fetchedPeers.some(({ id }) => this.#sources.get(id)?.hasCaughtUp)) return true;
+
+    // A healing peer shows that the cluster is not new, so a new node must not assume that there is no data.
+    if (isNewNode && onlinePeers.some(({ id }) => this.#sources.get(id)?.isHealingSinceFirstContact))
+      return false;
+    if (!isReturningMember && this.#hasUnfetchedOfflineSource()) return false;
+
+    const hasFetchedAllOnlinePeers = fetchedPeers.length === onlinePeers.length;
+    if (hasFetchedAllOnlinePeers && !this.#isAnyNodeOffline(onlinePeers))
+      return step.now - this.#lastOldRecordAt >= QUIET_PERIOD_MS.allOnline;
+
+    // A quiet period proves nothing if no records arrive only because all sessions fail or are slow.
+    if (fetchedPeers.length === 0 && onlinePeers.every((peer) => peer.isUnfinished)) return false;
+
+    const quietPeriodMs =
+      hasFetchedAllOnlinePeers && isReturningMember
+        ? QUIET_PERIOD_MS.returningMember
+        : QUIET_PERIOD_MS.uncertain;
+    const quietSince = Math.max(this.#lastOldRecordAt, this.#lastAloneAt);
+    return step.now - quietSince >= step.scaledMs(quietPeriodMs);
   }
 
-  /** Whether we have, or once had, all that this member had at some moment since our start. */
-  #isFetched(peer: PeerSyncState): boolean {
+  /** Whether this node or any online peer knows of a node that is offline. */
+  #isAnyNodeOffline(onlinePeers: readonly PeerSyncState[]): boolean {
+    if (this.#isWaitingForOfflineNode) return true;
+    return onlinePeers.some(({ id }) => this.#sources.get(id)?.isWaitingForOfflineNode);
+  }
+
+  /**
+   * Checks whether this node has fetched everything that the peer had at some moment since this node's start. A
+   * positive result is remembered.
+   */
+  #checkIsFetched(peer: PeerSyncState): boolean {
     const source = this.#sources.get(peer.id);
-    if (source === undefined) return peer.root === this.#modules.replica.root();
-    source.isFetched ||= source.progress.findFetchedVector(peer) !== null;
+    if (source === undefined) return peer.root === this.#dependencies.replica.root();
+
+    if (!source.isFetched) source.isFetched = source.progress.findFetchedVector(peer) !== null;
     return source.isFetched;
   }
 
-  /** Whether a member with more records has fallen silent before we had them. */
-  #missesSource(): boolean {
-    const { replica, isHeard } = this.#modules;
-    return [...this.#sources].some(
-      ([id, { isFetched, progress }]) =>
-        !isFetched && progress.records > replica.recordCount() && !isHeard(id),
-    );
+  /** Whether a peer with more records than this node went offline before this node had fetched them. */
+  #hasUnfetchedOfflineSource(): boolean {
+    const { replica, isHeard } = this.#dependencies;
+    for (const [id, source] of this.#sources) {
+      const hasUnfetchedRecords = !source.isFetched && source.progress.records > replica.recordCount();
+      if (hasUnfetchedRecords && !isHeard(id)) return true;
+    }
+    return false;
   }
 }

@@ -1,43 +1,57 @@
 /**
- * Notices that this node or a member is collecting many tombstones. Each does so at its own speed, and their roots
- * differ until both are done. A descent would list and send the tombstones that are about to go, so
- * sessions use only version vectors meanwhile.
+ * Detects that this node or one of its peers is garbage-collecting many tombstones (the records of deletes).
+ *
+ * Each node collects at its own speed, so their Merkle roots differ until both have finished. A comparison of the
+ * Merkle tries would list and send tombstones that are about to be removed. The reconciler therefore uses only version
+ * vectors while a mass collection is in progress.
  */
 import type { Replica } from '../state/replica.ts';
 import { SHRINK_HOLD_MAX_MS, SHRINK_HOLD_MS, SHRINK_RECORDS_MIN } from './options.ts';
 
-type Counts = Pick<Replica, 'recordCount' | 'tombstoneCount'>;
+type RecordCounts = Pick<Replica, 'recordCount' | 'tombstoneCount'>;
 
-/** Times are ms, monotonic. */
+/**
+ * A drop in the record count starts a new collection only after this long without drops. The gap leaves enough time for
+ * a session between two collections.
+ */
+const MIN_GAP_BETWEEN_COLLECTIONS_MS = 3 * SHRINK_HOLD_MS;
+
+/** Watches for large drops in the record counts of this node and one peer. Times are on the monotonic clock. */
 export class MassCollection {
-  #own = 0;
-  #theirs = 0;
-  #firstAt = -Infinity;
-  #lastAt = -Infinity;
+  #localRecordCount = 0;
+  #peerRecordCount = 0;
+  #collectionStartedAt = -Infinity;
+  #lastDropAt = -Infinity;
 
-  /** @param records live on the member */
-  onRecordCount(records: number, replica: Counts, now: number): void {
-    this.#observeOwn(replica, now);
-    // If we had no such tombstones, the member has lost records, and needs them at once.
-    const hadTombstones = replica.tombstoneCount >= SHRINK_RECORDS_MIN || now - this.#lastAt < SHRINK_HOLD_MS;
-    if (hadTombstones) this.#onShrunk(this.#theirs - records, now);
-    this.#theirs = records;
+  /** Call this whenever the peer reports how many records it has. */
+  onRecordCount(peerRecordCount: number, replica: RecordCounts, now: number): void {
+    this.#observeLocalCount(replica, now);
+
+    // If this node has not had many tombstones, the peer has lost records rather than collected them, and needs them
+    // back at once.
+    const hadManyTombstones =
+      replica.tombstoneCount >= SHRINK_RECORDS_MIN || now - this.#lastDropAt < SHRINK_HOLD_MS;
+    if (hadManyTombstones) this.#recordDropIfLarge(this.#peerRecordCount - peerRecordCount, now);
+    this.#peerRecordCount = peerRecordCount;
   }
 
-  isUnderWay(replica: Counts, now: number): boolean {
-    this.#observeOwn(replica, now);
-    return now - this.#lastAt < SHRINK_HOLD_MS && now - this.#firstAt < SHRINK_HOLD_MAX_MS;
+  /** Whether either node is collecting. A collection that lasts longer than the limit is ignored. */
+  isUnderWay(replica: RecordCounts, now: number): boolean {
+    this.#observeLocalCount(replica, now);
+
+    const hasRecentDrop = now - this.#lastDropAt < SHRINK_HOLD_MS;
+    return hasRecentDrop && now - this.#collectionStartedAt < SHRINK_HOLD_MAX_MS;
   }
 
-  #observeOwn(replica: Counts, now: number): void {
-    this.#onShrunk(this.#own - replica.recordCount(), now);
-    this.#own = replica.recordCount();
+  #observeLocalCount(replica: RecordCounts, now: number): void {
+    this.#recordDropIfLarge(this.#localRecordCount - replica.recordCount(), now);
+    this.#localRecordCount = replica.recordCount();
   }
 
-  #onShrunk(gone: number, now: number): void {
-    if (gone < SHRINK_RECORDS_MIN) return;
-    // A new wait needs a pause after the last one, long enough for a session.
-    if (now - this.#lastAt >= 3 * SHRINK_HOLD_MS) this.#firstAt = now;
-    this.#lastAt = now;
+  #recordDropIfLarge(removedCount: number, now: number): void {
+    if (removedCount < SHRINK_RECORDS_MIN) return;
+
+    if (now - this.#lastDropAt >= MIN_GAP_BETWEEN_COLLECTIONS_MS) this.#collectionStartedAt = now;
+    this.#lastDropAt = now;
   }
 }

@@ -1,118 +1,150 @@
 /**
- * The one exchange of anti-entropy, carried alike by a libp2p stream and by HTTP. The asker keeps the session; the
- * answerer is stateless: every request is answered from the state of that moment. One request and one reply for each
- * strategy, and a transfer for what a descent found.
+ * The messages of anti-entropy, the process by which two nodes compare their states and repair the difference. The
+ * messages are the same on both of the node's transports, libp2p and HTTP. codec.ts encodes them.
  *
- *     delta    → missing       what you have seen and I have not, and the other way round (version vectors)
- *     compare  → differences   what differs below these subtrees
- *     transfer → transferred   these records, please; here are yours
+ * The requester keeps all state of a session (session.ts). The responder is stateless, and computes each response from
+ * its current records (responder.ts). There are three kinds of exchange:
+ *
+ *     request    response      purpose
+ *     delta      missing       exchanges the records that the two version vectors show to be missing
+ *     compare    differences   finds out what differs below some subtrees of the Merkle trie
+ *     transfer   transferred   requests records by id, and delivers records that the responder lacks
+ *
+ * A dot identifies a write by its author and sequence number, and a version vector is the set of dots that a node has
+ * seen. The `root` in a message is the Merkle root of the sender's state.
  */
 import type { Digest, RecordId } from '../ids.ts';
 import type { Dot, SignedRecord } from '../state/record.ts';
 import type { VersionVector } from '../state/version-vector.ts';
 
-/** One message, in bytes; every lung carries this much. 4 MiB: 10,000 records in one round trip. */
+/** Maximum size of a message on either transport. 4 MiB is enough for 10,000 records in one round trip. */
 export const EXCHANGE_BYTES_MAX = 4_194_304;
 
 /**
- * Bytes of records in one reply, which leaves room for a long vector in one message: some 12,000 records of 300 bytes.
+ * Maximum total size of the records in a response. 3.5 MiB holds about 12,000 records of 300 bytes, and leaves room in
+ * the message for a long version vector.
  */
 export const PULL_BYTES_MAX = 3_670_016;
-/** The same for one request: some 2,000 records, which the peer verifies before it answers. */
+
+/**
+ * Maximum total size of the records in a request. 512 KiB holds about 2,000 records, all of which the responder
+ * verifies before it responds.
+ */
 export const PUSH_BYTES_MAX = 524_288;
 
-/** A subtree: its path in hex nibbles from the root ('' is the whole state) and its digest. */
+/** A subtree of the Merkle trie. */
 export interface Subtree {
+  /** The path from the root to the subtree, in hex digits. The empty string stands for the whole trie. */
   readonly prefix: string;
   readonly digest: Digest;
 }
 
 /**
- * What the answerer has below a differing prefix: sixteen child digests or, if there are few records, the record ids
- * themselves.
+ * The responder's content of a subtree that differs between the two nodes: the digests of its 16 children or, if the
+ * subtree is small, the ids of its records.
  */
 export type Difference =
   | { readonly kind: 'children'; readonly prefix: string; readonly digests: readonly Digest[] }
   | { readonly kind: 'entries'; readonly prefix: string; readonly ids: readonly RecordId[] };
 
-/** `R`: whether the records inside were verified. Lungs deliver SignedRecord; the core accepts VerifiedRecord only. */
+/**
+ * An anti-entropy request. The type parameter shows whether the signatures of its records have been verified. The
+ * transports deliver `SignedRecord`, whereas the protocol core accepts only `VerifiedRecord`.
+ */
 export type SyncRequest<R extends SignedRecord = SignedRecord> =
-  /** here is what I have seen: send me the live records beyond it, and take those that you seem to lack */
+  /** Requests one page of the records whose dots are not in `vector`. */
   | {
       readonly type: 'delta';
       readonly root: Digest;
+      /** The dots that the requester has seen or does not need. */
       readonly vector: VersionVector;
-      /** where the last reply stopped; null from the start */
+      /** The dot at which the previous page ended, or null to request the first page. */
       readonly after: Dot | null;
-      /** bytes of records that the reply may hold; it may hold fewer */
+      /** Maximum total size of the records in the response. */
       readonly bytesMax: number;
+      /** Records that the responder seems to lack. */
       readonly records: readonly R[];
     }
-  /** which of these subtrees differ from yours? */
+  /** Requests the content of each listed subtree that has a different digest on the responder. */
   | { readonly type: 'compare'; readonly root: Digest; readonly subtrees: readonly Subtree[] }
-  /** here are records that you lack, send me those that I lack; with nothing wanted it is a push of fresh records */
+  /** Requests records by id, and delivers records. If `want` is empty, the request is a push of new records. */
   | {
       readonly type: 'transfer';
       readonly root: Digest;
+      /** The ids of the records that the requester lacks. */
       readonly want: readonly RecordId[];
+      /** Records that the responder lacks. */
       readonly records: readonly R[];
     };
 
+/** An anti-entropy response. The type parameter has the same meaning as in `SyncRequest`. */
 export type SyncReply<R extends SignedRecord = SignedRecord> =
+  /** The response to `delta`, with one page of the records that the requester lacks. */
   | {
       readonly type: 'missing';
       readonly root: Digest;
       /**
-       * What the answerer has seen, the offered records included. It is left empty if the answerer's store accepts no
-       * writes, or if the vector is too long.
+       * The dots that the responder has seen, including the dots of the records in the request. The vector is empty if
+       * the responder's store accepts no writes, or if the vector is too long to send.
        */
       readonly vector: VersionVector;
-      /** continue after this dot; null on the last page */
+      /** The dot after which the next page starts, or null if this is the last page. */
       readonly after: Dot | null;
-      /** dots after `after` that the asker has not seen, live or replaced */
+      /** How many dots the requester still lacks beyond this page, including dots whose records have been replaced. */
       readonly left: number;
       readonly records: readonly R[];
     }
-  /**
-   * `answered`: how many of the subtrees asked about, from the first, this reply covers; those without a difference are
-   * alike
-   */
+  /** The response to `compare`. */
   | {
       readonly type: 'differences';
       readonly root: Digest;
+      /**
+       * How many of the requested subtrees, counted from the first, the responder has compared. A compared subtree that
+       * is not in `differences` is equal on both nodes.
+       */
       readonly answered: number;
       readonly differences: readonly Difference[];
     }
-  /**
-   * `answered`: how many of the wanted records, from the first, this reply covers; those without a record are gone here
-   * `refused`: how many of the offered records are not taken here; the others are durable
-   * `covered`: which of them, counted from 0, had been replaced here before
-   * `acknowledgement`: of the records that a push brought, see state/acknowledgement.ts; empty: not all were taken
-   */
+  /** The response to `transfer`. */
   | {
       readonly type: 'transferred';
       readonly root: Digest;
+      /**
+       * How many of the requested ids, counted from the first, the responder has looked up. If such an id has no record
+       * in `records`, the responder no longer has that record.
+       */
       readonly answered: number;
+      /** How many of the request's records the responder has refused. It has stored the other records durably. */
       readonly refused: number;
+      /** The zero-based positions of the request's records that newer records had already replaced on the responder. */
       readonly covered: readonly number[];
+      /**
+       * The responder's signed statement that it has stored the records of a push (see ../state/acknowledgement.ts). It
+       * is empty if the responder did not accept all of the records.
+       */
       readonly acknowledgement: Uint8Array;
       readonly records: readonly R[];
     }
+  /** The response to any request that the responder does not serve, for example because of its rate limit. */
   | { readonly type: 'refused'; readonly reason: string };
 
-/** What became of the records that came with a request; the rest was taken, or known. */
+/**
+ * The result of merging the records that came with a request. Records that are neither refused nor replaced were
+ * accepted, or were already known.
+ */
 export interface Offered {
+  /** How many records were refused. */
   readonly refused: number;
-  /** positions, ascending */
+  /** The positions, in ascending order, of the records that newer records had already replaced. */
   readonly covered: readonly number[];
 }
 
-/** The records that a message carries. */
+/** Returns the records in a message, or an empty list if this type of message has none. */
 export function recordsOf<R extends SignedRecord>(message: SyncRequest<R> | SyncReply<R>): readonly R[] {
   return 'records' in message ? message.records : [];
 }
 
-/** A transfer that requests nothing is a push of fresh records. */
+/** Whether the request only delivers new records, which is the case for a `transfer` that requests nothing. */
 export function isPush(message: SyncRequest): boolean {
   return message.type === 'transfer' && message.want.length === 0;
 }

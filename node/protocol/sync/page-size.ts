@@ -1,15 +1,22 @@
 /**
- * How much one exchange with a member may carry over one lung, each way. A slow link and a proxy that limits the size
- * of bodies look alike: large messages do not arrive. Sizes shrink until they do, and grow again slowly.
+ * Adapts the page size, which is how many bytes of records one message to or from a peer may carry. exchanges.ts keeps
+ * one instance for each peer and lung (one of the node's two transports, libp2p or HTTP).
  *
- *   refused for its size (413)     send half as much; hold that for a minute, twice as long each time
- *   cut off                        a quarter, both ways; hold it if something had passed since the last failure
- *   no answer in time              a quarter, both ways, but no less than any link carries within an exchange
- *   the same at that size          a quarter again, and hold it, if smaller messages pass: sessions share a slow link
- *   nearly full message passed     twice as much, unless a size is held
+ * A slow link and a proxy that limits the size of bodies have the same symptom: large messages do not arrive. The page
+ * sizes shrink until messages arrive, and then slowly grow again. A size can be frozen, which stops it from growing.
+ * The first freeze lasts a minute, and each further freeze lasts twice as long.
  *
- * A single record that does not get through is left out while the size is held, so that the others still do.
- * A cut is never blamed on records that fit the smallest message: leaving those out would leave out nearly all.
+ * - If a request is refused for its size (HTTP 413), the size of requests is halved and frozen.
+ * - If an exchange is cut off, both sizes drop to a quarter. They are frozen if an exchange has succeeded since the
+ *   previous failure.
+ * - If an exchange times out, both sizes drop to a quarter, but not below what every link can deliver in time.
+ * - If an exchange times out even at that size although smaller messages arrive, several sessions share a slow link.
+ *   The sizes drop to a quarter again, and are frozen.
+ * - If a message that is at least half full arrives, its size limit doubles, unless the sizes are frozen.
+ *
+ * If a single record does not get through, records of that size are skipped while the sizes are frozen, so that the
+ * other records still arrive. A cutoff is never blamed on a record that fits into the smallest page, because that would
+ * skip nearly all records.
  */
 import { always } from '../assertions.ts';
 import {
@@ -23,116 +30,165 @@ import {
 } from './options.ts';
 import { PULL_BYTES_MAX, PUSH_BYTES_MAX } from './messages.ts';
 
-/** What was sent in one message: bytes of records, and how many. */
+/** The total size and the number of the records in one message. */
 export interface Load {
   readonly bytes: number;
   readonly records: number;
 }
 
 /**
- * Why a message may have failed: `refused`, a proxy said that it is too large; `cut`, perhaps for its size; null,
- * unknown.
+ * What a failed exchange reveals about the size of its messages:
+ *
+ * - `refused`: A proxy has rejected the request as too large.
+ * - `cut`: The exchange was cut off, possibly because of its size.
+ * - null: The cause is unknown, as after a timeout.
  */
 export type SizeFailure = 'refused' | 'cut' | null;
 
-/** Messages of this many bytes do not pass. `isRecord`: it was a single record, which is left out. */
+/** A report for the operator that messages of some size do not reach the peer. */
 export interface Limited {
+  /** The total size of the records in the failed message. */
   readonly bytes: number;
+  /** True if the message contained a single record, which is now being skipped. */
   readonly isRecord: boolean;
 }
 
-/** The page sizes for one member and lung, in bytes of records. */
-export class AdaptivePageSize {
-  #pull = PULL_BYTES_MAX;
-  #push = PUSH_BYTES_MAX;
-  #recordMax = Infinity;
-  #heldUntil = 0;
-  #holdMs = HOLD_MIN_MS;
-  /** something passed since the last failure */
-  #hasPassed = false;
-  #singles = { cuts: 0, since: 0 };
-  /** what was reported to the operator since full-size messages last got through */
-  #told = { message: false, record: false };
+const GROWTH_FACTOR = 2;
+const SHRINK_DIVISOR_AFTER_REFUSAL = 2;
+const SHRINK_DIVISOR_AFTER_OTHER_FAILURE = 4;
 
-  /** Bytes of records to ask for. */
+/** The page sizes for one peer and lung. Times are milliseconds on the monotonic clock. */
+export class AdaptivePageSize {
+  #maxPullBytes = PULL_BYTES_MAX;
+  #maxPushBytes = PUSH_BYTES_MAX;
+  /** Records that are larger than this are skipped. */
+  #maxRecordBytes = Infinity;
+  #frozenUntil = 0;
+  #nextFreezeMs = HOLD_MIN_MS;
+  #hasSucceededSinceFailure = false;
+  /** The consecutive cutoffs of messages that contained a single record. */
+  #singleRecordCutoffs = { count: 0, firstAt: 0 };
+  /** Which kinds of problem have been reported to the operator since messages of full size last got through. */
+  #wasReported = { message: false, record: false };
+
+  /** How many bytes of records to request in one message. */
   get pull(): number {
-    return this.#pull;
+    return this.#maxPullBytes;
   }
 
-  /** Bytes of records to send in one message, one record at least. */
+  /** How many bytes of records to send in one message. A message may always contain at least one record. */
   get push(): number {
-    return this.#push;
+    return this.#maxPushBytes;
   }
 
   mayCarry(recordBytes: number): boolean {
-    return recordBytes <= this.#recordMax;
+    return recordBytes <= this.#maxRecordBytes;
   }
 
   /**
-   * An exchange succeeded.
+   * Lets the page sizes grow after a successful exchange.
    *
-   * @param pulled bytes of records in the reply
-   * @param now ms, monotonic
+   * @param pulledBytes The total size of the records in the response.
    */
-  passed(sent: Load, pulled: number, now: number): void {
-    this.#hasPassed = true;
-    if (sent.records > 0) this.#singles.cuts = 0;
-    if (now < this.#heldUntil) return;
-    this.#recordMax = Infinity;
-    if (2 * sent.bytes >= this.#push) this.#push = Math.min(2 * this.#push, PUSH_BYTES_MAX);
-    if (2 * pulled >= this.#pull) this.#pull = Math.min(2 * this.#pull, PULL_BYTES_MAX);
-    if (this.#push < PUSH_BYTES_MAX) return;
-    this.#holdMs = HOLD_MIN_MS;
-    this.#told = { message: false, record: false };
-  }
+  passed(request: Load, pulledBytes: number, now: number): void {
+    this.#hasSucceededSinceFailure = true;
+    if (request.records > 0) this.#singleRecordCutoffs.count = 0;
+    if (now < this.#frozenUntil) return;
 
-  /** @returns what to report to the operator, once; null: nothing new */
-  failed(sent: Load, doubt: SizeFailure, now: number): Limited | null {
-    const isCongested =
-      doubt === null && this.#hasPassed && this.#pull <= LINE_MIN && sent.bytes > SHARED_LINE_MIN;
-    const isHeld = isCongested || doubt === 'refused' || (doubt === 'cut' && this.#hasPassed);
-    this.#hasPassed = false;
-    const least = isCongested ? SHARED_LINE_MIN : doubt === null ? LINE_MIN : LOAD_MIN;
-    if (doubt !== 'refused') this.#pull = Math.min(this.#pull, Math.max(least, this.#pull / 4));
-    const share = doubt === 'refused' ? 2 : 4;
-    if (sent.bytes > least)
-      this.#push = Math.min(this.#push, Math.max(least, Math.floor(sent.bytes / share)));
-    always(this.#pull > 0 && this.#push > 0, 'a page never shrinks to nothing');
-    if (isHeld) this.#hold(now);
-    if (sent.records === 0 || doubt === null) return null;
-    if (doubt === 'cut' && sent.bytes <= LOAD_MIN) return null;
-    const isRecord = sent.records === 1 && (doubt === 'refused' || this.#isCutAgain(now));
-    if (isRecord) {
-      this.#hold(now);
-      this.#recordMax = Math.min(this.#recordMax, sent.bytes - 1);
+    this.#maxRecordBytes = Infinity;
+    if (request.bytes >= this.#maxPushBytes / 2)
+      this.#maxPushBytes = Math.min(GROWTH_FACTOR * this.#maxPushBytes, PUSH_BYTES_MAX);
+    if (pulledBytes >= this.#maxPullBytes / 2)
+      this.#maxPullBytes = Math.min(GROWTH_FACTOR * this.#maxPullBytes, PULL_BYTES_MAX);
+
+    const hasReachedFullSize = this.#maxPushBytes >= PUSH_BYTES_MAX;
+    if (hasReachedFullSize) {
+      this.#nextFreezeMs = HOLD_MIN_MS;
+      this.#wasReported = { message: false, record: false };
     }
-    return isHeld || isRecord ? this.#report({ bytes: sent.bytes, isRecord }) : null;
   }
 
-  /** The lung was dead and is back: earlier failures say nothing about sizes. */
+  /**
+   * Shrinks the page sizes after a failed exchange.
+   *
+   * @returns A report for the operator, or null if there is nothing new to report.
+   */
+  failed(request: Load, failure: SizeFailure, now: number): Limited | null {
+    const hadSucceeded = this.#hasSucceededSinceFailure;
+    this.#hasSucceededSinceFailure = false;
+
+    const hasTimedOutAtSafeSize = failure === null && this.#maxPullBytes <= LINE_MIN;
+    const isLinkCongested = hasTimedOutAtSafeSize && hadSucceeded && request.bytes > SHARED_LINE_MIN;
+    this.#shrink(request, failure, getMinPageBytes(failure, isLinkCongested));
+
+    const shouldFreeze = isLinkCongested || failure === 'refused' || (failure === 'cut' && hadSucceeded);
+    if (shouldFreeze) this.#freeze(now);
+
+    // The rest applies only if the size of the request's records can have caused the failure.
+    if (request.records === 0 || failure === null) return null;
+    if (failure === 'cut' && request.bytes <= LOAD_MIN) return null;
+
+    let isRecordTooLarge = false;
+    if (request.records === 1) isRecordTooLarge = failure === 'refused' || this.#countSingleRecordCutoff(now);
+    if (isRecordTooLarge) {
+      this.#freeze(now);
+      this.#maxRecordBytes = Math.min(this.#maxRecordBytes, request.bytes - 1);
+    }
+
+    if (!shouldFreeze && !isRecordTooLarge) return null;
+    return this.#reportOnce({ bytes: request.bytes, isRecord: isRecordTooLarge });
+  }
+
+  /** Call this when a dead lung reaches the peer again. The earlier failures were then not caused by message sizes. */
   renew(): void {
-    this.#singles.cuts = 0;
-    this.#recordMax = Infinity;
-    this.#heldUntil = 0;
+    this.#singleRecordCutoffs.count = 0;
+    this.#maxRecordBytes = Infinity;
+    this.#frozenUntil = 0;
   }
 
-  #isCutAgain(now: number): boolean {
-    if (this.#singles.cuts === 0) this.#singles.since = now;
-    this.#singles.cuts += 1;
-    return this.#singles.cuts >= SINGLE_CUTS && now - this.#singles.since >= SINGLE_CUTS_MS;
+  #shrink(request: Load, failure: SizeFailure, minBytes: number): void {
+    const divisor = failure === 'refused' ? SHRINK_DIVISOR_AFTER_REFUSAL : SHRINK_DIVISOR_AFTER_OTHER_FAILURE;
+
+    // A refused request reveals nothing about the size of responses.
+    if (failure !== 'refused') {
+      const reducedPullBytes = Math.max(minBytes, this.#maxPullBytes / divisor);
+      this.#maxPullBytes = Math.min(this.#maxPullBytes, reducedPullBytes);
+    }
+    if (request.bytes > minBytes) {
+      const reducedPushBytes = Math.max(minBytes, Math.floor(request.bytes / divisor));
+      this.#maxPushBytes = Math.min(this.#maxPushBytes, reducedPushBytes);
+    }
+    always(this.#maxPullBytes > 0 && this.#maxPushBytes > 0, 'a page never shrinks to nothing');
   }
 
-  /** Several questions may fail together: one hold is enough. */
-  #hold(now: number): void {
-    if (now < this.#heldUntil) return;
-    this.#heldUntil = now + this.#holdMs;
-    this.#holdMs = Math.min(2 * this.#holdMs, HOLD_MAX_MS);
+  /** Counts a cutoff of a message with a single record. Returns whether there have been enough to blame the record. */
+  #countSingleRecordCutoff(now: number): boolean {
+    const cutoffs = this.#singleRecordCutoffs;
+    if (cutoffs.count === 0) cutoffs.firstAt = now;
+    cutoffs.count += 1;
+    return cutoffs.count >= SINGLE_CUTS && now - cutoffs.firstAt >= SINGLE_CUTS_MS;
   }
 
-  #report(limited: Limited): Limited | null {
-    const what = limited.isRecord ? 'record' : 'message';
-    if (this.#told[what]) return null;
-    this.#told[what] = true;
-    return limited;
+  #freeze(now: number): void {
+    // Several requests may fail together, and should cause only one freeze.
+    if (now < this.#frozenUntil) return;
+
+    this.#frozenUntil = now + this.#nextFreezeMs;
+    this.#nextFreezeMs = Math.min(2 * this.#nextFreezeMs, HOLD_MAX_MS);
   }
+
+  /** Returns the report, or null if a problem of the same kind has already been reported. */
+  #reportOnce(report: Limited): Limited | null {
+    const kind = report.isRecord ? 'record' : 'message';
+    if (this.#wasReported[kind]) return null;
+
+    this.#wasReported[kind] = true;
+    return report;
+  }
+}
+
+/** Returns the size below which this kind of failure does not shrink a page. */
+function getMinPageBytes(failure: SizeFailure, isLinkCongested: boolean): number {
+  if (isLinkCongested) return SHARED_LINE_MIN;
+  return failure === null ? LINE_MIN : LOAD_MIN;
 }

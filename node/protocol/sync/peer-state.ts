@@ -1,4 +1,7 @@
-/** What the reconciler keeps for each member. */
+/**
+ * The state that the reconciler (reconciler.ts) keeps for each peer, in order to decide when to start an anti-entropy
+ * session that repairs the difference between the two nodes.
+ */
 import { publicKeyOf, type Digest, type NodeId } from '../ids.ts';
 import type { Step } from '../step.ts';
 import type { CatchUp } from './catch-up.ts';
@@ -10,49 +13,63 @@ import type { SyncOptions } from './options.ts';
 import { MassCollection } from './mass-collection.ts';
 import { Stability } from './stability.ts';
 
-/** A member's state as it told us, and our schedule with it. Times are ms, monotonic. */
+/**
+ * What a peer has reported about its state, and when the next session with it is due. Times are milliseconds on the
+ * monotonic clock.
+ */
 export interface PeerSyncState {
   readonly id: NodeId;
-  /** as it last said, over either lung */
+  /** The Merkle root that the peer last reported over either transport, or null if it has reported none. */
   root: Digest | null;
+  /** Whether the peer's store has lost records that it has not fetched again, or null before the first beacon. */
   isHealing: boolean | null;
-  /** when its last heartbeat or answer to a poll arrived */
+  /** When the peer's last beacon arrived. A beacon is the summary of its state in a heartbeat or a poll response. */
   beaconAt: number;
-  /** it has what was stored here at or before this serial, as equal roots have shown; 0: nothing is known */
+  /**
+   * The local store's last serial number when the two roots were last equal, or 0 if they never were. The peer has
+   * every record that this node had stored up to that serial number.
+   */
   equalSerial: number;
-  /** the same, as equal roots, version vectors or full comparisons have shown */
+  /** Tracks a similar serial number, but also uses version vectors and full comparisons as evidence. */
   readonly stability: Stability;
-  /** its last write that we had when the roots were equal; so we lack nothing that it wrote before */
+  /**
+   * The highest sequence number among the peer's own writes that this node had when the roots were last equal. This
+   * node lacks none of the peer's earlier writes.
+   */
   equalSequence: number;
-  /** what its version vector says, and what sessions have exchanged */
+  /** The peer's version vector, and the writes that sessions have already exchanged with the peer. */
   readonly exchanged: Exchanged;
-  /** whether gossip keeps both up to date */
+  /** Determines whether gossip keeps both nodes up to date, so that no session is needed. */
   readonly progress: GossipProgress;
   readonly full: FullComparison;
   readonly massCollection: MassCollection;
-  /** records that it claims to have replaced, without proof */
+  /** The records that the peer claims, without proof, to have replaced. */
   readonly disputes: Disputes;
-  /** since when its root and ours have differed without a break */
+  /** Since when the two roots have differed without interruption, or null if they are not known to differ. */
   unlikeSince: number | null;
-  /** since when a session is due, and we wait for the member to begin it */
+  /** Since when this node has been waiting for the peer to start a due session, or null if it is not waiting. */
   dueSince: number | null;
-  /** what it lacked when we began to leave the fetching to it */
+  /** Monitors the peer's progress while this node leaves it to the peer to fetch a large backlog. Otherwise null. */
   catchUp: CatchUp | null;
-  /** a session is due as soon as roots differ */
+  /** True if a session is due as soon as the roots differ, without the usual delay. */
   isUrgent: boolean;
-  /** the two roots between which the last session moved nothing; null: it did, or they became equal */
+  /** The two different roots that the last session failed to change, or null if that session made progress. */
   stuck: { readonly local: Digest; readonly remote: Digest } | null;
-  /** when it last sent us a request; while it reconciles with us, we begin no session */
+  /**
+   * When the peer last sent a request, or null if it never did. This node normally starts no session while the peer is
+   * running its own.
+   */
   askedAt: number | null;
-  /** that request showed that it has many records that we lack */
+  /** True if the peer's last request showed that the peer has many records that this node lacks. */
   isAhead: boolean;
-  /** our last session with it has failed, or still runs */
+  /** True if this node's last session with the peer has failed or is still running. */
   isUnfinished: boolean;
   notBefore: number;
+  /** The pause that will follow the next session. */
   backoffMs: number;
 }
 
-/** The state for a member that was just met: a session is due as soon as the roots differ. */
+/** Creates the state for a peer that this node has just met. A session is due as soon as the roots differ. */
 export function newPeerSyncState(id: NodeId, step: Step, options: SyncOptions): PeerSyncState {
   return {
     id,
@@ -64,7 +81,7 @@ export function newPeerSyncState(id: NodeId, step: Step, options: SyncOptions): 
     stability: new Stability(),
     exchanged: new Exchanged(),
     progress: new GossipProgress(),
-    full: new FullComparison(options, shareOf(id)),
+    full: new FullComparison(options, computeStaggerFraction(id)),
     massCollection: new MassCollection(),
     disputes: new Disputes(step),
     unlikeSince: null,
@@ -80,7 +97,8 @@ export function newPeerSyncState(id: NodeId, step: Step, options: SyncOptions): 
   };
 }
 
-/** In [0, 1), and as random as the member's key. */
-function shareOf(id: NodeId): number {
-  return (publicKeyOf(id)[0] ?? 0) / 256;
+/** Derives a pseudo-random number in [0, 1) from the first byte of the peer's public key. */
+function computeStaggerFraction(id: NodeId): number {
+  const firstByte = publicKeyOf(id)[0] ?? 0;
+  return firstByte / 256;
 }

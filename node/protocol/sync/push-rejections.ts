@@ -1,47 +1,56 @@
 /**
- * Stops a session from pushing a whole state to a member that has no room for it. Once the member has refused many
- * values of one kind, it gets no more of that kind. The next session tries again.
+ * Stops an anti-entropy session from sending the whole state to a peer that has no space for it. Once the peer has
+ * refused many records of one category, the session sends no more records of that category. The next session tries
+ * again.
  *
- * Each author's new keys are a kind, and so are its large overwrites. So a liar's unacceptable records do not hold back
- * those of others, and new keys do not hold back overwrites, which often fit.
+ * Each author has two categories: its new keys and its large overwrites. The unacceptable records of a malicious author
+ * therefore do not block the records of other authors, and new keys do not block overwrites, which often fit.
  */
 import { unsealedBytes, type FormerRecord } from '../state/former-record.ts';
 import type { SignedRecord } from '../state/record.ts';
 import { isReserved } from '../state/reserved.ts';
 import { REJECTED_BYTES_MAX, SMALL_OVERWRITE_BYTES } from './options.ts';
 
-/** Counts the bytes that a member refused in one session, by kind of record. */
+/** Counts the bytes that a peer has refused in one session, by category of record. */
 export class PushRejections {
-  /** by kind */
-  readonly #bytes = new Map<string, number>();
+  readonly #refusedBytesByCategory = new Map<string, number>();
 
   get isEmpty(): boolean {
-    return this.#bytes.size === 0;
+    return this.#refusedBytesByCategory.size === 0;
   }
 
-  /** @param refused pushed records that the member did not take */
-  record(refused: readonly SignedRecord[]): void {
-    for (const record of refused.filter(needsSpace))
-      this.#bytes.set(kindOf(record), this.#bytesLike(record) + record.bytes.length);
+  /** Counts records that this node has sent and the peer has refused. */
+  record(refusedRecords: readonly SignedRecord[]): void {
+    for (const record of refusedRecords.filter(needsSpace)) {
+      const totalBytes = this.#getRefusedBytesInCategory(record) + record.bytes.length;
+      this.#refusedBytesByCategory.set(getCategory(record), totalBytes);
+    }
   }
 
-  /** Whether the rest of the session leaves this record out. A stub is enough. */
+  /** Whether the rest of the session should skip this record. The record's value need not be loaded. */
   excludes(record: SignedRecord): boolean {
-    return !this.isEmpty && needsSpace(record) && this.#bytesLike(record) >= REJECTED_BYTES_MAX;
+    return (
+      !this.isEmpty && needsSpace(record) && this.#getRefusedBytesInCategory(record) >= REJECTED_BYTES_MAX
+    );
   }
 
-  #bytesLike(record: SignedRecord): number {
-    return this.#bytes.get(kindOf(record)) ?? 0;
+  #getRefusedBytesInCategory(record: SignedRecord): number {
+    return this.#refusedBytesByCategory.get(getCategory(record)) ?? 0;
   }
 }
 
-/** Deletes, reserved keys and small overwrites are always pushed: they may make room. */
+/**
+ * Whether a record is subject to the limit. Deletes, the cluster's reserved keys and small overwrites are always sent,
+ * because they may free space.
+ */
 export function needsSpace(record: FormerRecord): boolean {
   const { key, value, context } = record;
+  // A record's context lists the records that it replaces.
   const isSmallOverwrite = context.length > 0 && unsealedBytes(record) <= SMALL_OVERWRITE_BYTES;
   return value !== null && !isReserved(key) && !isSmallOverwrite;
 }
 
-function kindOf({ dot, context }: SignedRecord): string {
-  return context.length === 0 ? dot.author : `${dot.author} again`;
+function getCategory({ dot, context }: SignedRecord): string {
+  const isNewKey = context.length === 0;
+  return isNewKey ? dot.author : `${dot.author} again`;
 }

@@ -1,37 +1,49 @@
-/** Rate-limits each member's requests with a token bucket, because a request costs the asker less than the answerer. */
+/**
+ * Limits the rate of each peer's anti-entropy requests, because a request costs the requester less than the responder.
+ * The protocol core refuses the requests that exceed the limit.
+ */
 import type { NodeId } from '../ids.ts';
 import type { Step } from '../step.ts';
 
-/** One token bucket per member. */
+interface TokenBucket {
+  tokens: number;
+  /** When `tokens` was last updated, in milliseconds on the monotonic clock. */
+  updatedAt: number;
+}
+
+/** Keeps one token bucket for each peer. */
 export class RateLimiter {
   readonly #step: Step;
-  readonly #max: number;
-  readonly #left = new Map<NodeId, { left: number; at: number }>();
+  readonly #maxRequestsPerSecond: number;
+  readonly #buckets = new Map<NodeId, TokenBucket>();
 
-  /** @param max in a burst, and per second */
-  constructor(step: Step, max: number) {
+  /** @param maxRequestsPerSecond The rate at which a bucket refills, which is also the capacity of the bucket. */
+  constructor(step: Step, maxRequestsPerSecond: number) {
     this.#step = step;
-    this.#max = max;
+    this.#maxRequestsPerSecond = maxRequestsPerSecond;
   }
 
   meet(id: NodeId): void {
-    this.#left.set(id, { left: this.#max, at: this.#step.now });
+    this.#buckets.set(id, { tokens: this.#maxRequestsPerSecond, updatedAt: this.#step.now });
   }
 
   forget(id: NodeId): void {
-    this.#left.delete(id);
+    this.#buckets.delete(id);
   }
 
-  /** Counts a request. @returns whether it is answered */
+  /** Takes one token for a request. Returns false if the peer has exceeded its limit or is unknown. */
   tryAcquire(id: NodeId): boolean {
-    const bucket = this.#left.get(id);
+    const bucket = this.#buckets.get(id);
     if (bucket === undefined) return false;
+
     const { now } = this.#step;
-    const earned = ((now - bucket.at) * this.#max) / 1_000;
-    bucket.left = Math.min(this.#max, bucket.left + earned) - 1;
-    bucket.at = now;
-    if (bucket.left >= 0) return true;
-    bucket.left = 0;
-    return false;
+    const elapsedMs = now - bucket.updatedAt;
+    const earnedTokens = (elapsedMs * this.#maxRequestsPerSecond) / 1_000;
+    const availableTokens = Math.min(this.#maxRequestsPerSecond, bucket.tokens + earnedTokens);
+
+    // A refused request uses up the fraction of a token that the bucket holds.
+    bucket.tokens = Math.max(0, availableTokens - 1);
+    bucket.updatedAt = now;
+    return availableTokens >= 1;
   }
 }

@@ -1,10 +1,16 @@
 /**
- * Anti-entropy, seen from the side that asks: what each member said of its state, when a session with it is due, and
- * the sessions under way.
+ * Schedules and runs this node's anti-entropy sessions. Anti-entropy compares the states of two nodes and repairs the
+ * difference, so that a record arrives even if gossip has missed it. This is the main file of the folder, which
+ * contains everything that a node needs to catch up with its peers.
  *
- * A session is due once the roots have differed for a while, at once after a failover, a failback or a first contact.
- * When both members see that their roots differ, only one begins (`#yieldMs`). A session that did not help makes the
- * next one wait longer.
+ * Each peer regularly sends a beacon, which contains the Merkle root of its state and usually its version vector. A
+ * version vector is the set of dots that a node has seen, and a dot identifies a write by its author and sequence
+ * number. A session is due once the two roots have differed for a while. It is due at once after the first contact, and
+ * after a lung (one of the node's two transports, libp2p or HTTP) has failed or recovered. If both nodes see that their
+ * roots differ, only one of them starts a session. A session that does not help makes the next one wait longer.
+ *
+ * Read messages.ts next for the protocol, then session.ts for the requester's side and responder.ts for the other side.
+ * initial-sync.ts and recovery.ts decide when a node has caught up after a start or after a loss of records.
  */
 import { always, sometimes } from '../assertions.ts';
 import type { Beacon } from '../inputs-effects.ts';
@@ -39,13 +45,22 @@ export interface ReconcilerModules {
   readonly rng: () => number;
   readonly replica: Replica;
   readonly exchanges: Exchanges;
-  readonly reach: { lungFor(id: NodeId): LungName | null; isAssisted(id: NodeId): boolean };
+  readonly reach: {
+    /** Returns the lung over which the peer can be reached, or null if it cannot be reached. */
+    lungFor(id: NodeId): LungName | null;
+    /** Whether records travel to and from this peer over HTTP instead of by gossip. */
+    isAssisted(id: NodeId): boolean;
+  };
+  /** Whether this node monitors the member closely. In a large cluster, only some members are neighbours. */
   readonly isNeighbour: (id: NodeId) => boolean;
-  /** false in a large cluster, which collects tombstones by age */
+  /**
+   * Whether all members are linked with each other. If so, a tombstone (the record of a delete) is garbage-collected
+   * only when every member has it. A larger cluster collects tombstones by age.
+   */
   readonly isFullMesh: () => boolean;
-  /** the usual round trip, 0 if none was measured */
+  /** Returns the usual round-trip time to the peer, or 0 if none has been measured. */
   readonly rttMs: (id: NodeId, lung: LungName) => number;
-  /** records that were refused, for example for lack of room */
+  /** The records that this node has refused for now, for example for lack of space (see ../upkeep/refusals.ts). */
   readonly refusals: {
     readonly dots: VersionVector;
     readonly lacksSpace: boolean;
@@ -54,11 +69,11 @@ export interface ReconcilerModules {
     isCleared(id: NodeId): boolean;
   };
   readonly recovery: { readonly hasMemberList: boolean; needsRecordsFrom(id: NodeId): boolean };
-  /** others may lack what a session taught us */
+  /** Announces the records that a session has fetched to the other members, which may lack them too. */
   readonly announce: (records: readonly SignedRecord[], from: NodeId) => void;
-  /** this member's root has differed from ours for so long, in ms */
-  readonly onDifferentRoot: (unlikeMs: number) => void;
-  /** whether this author's records may reach us only because we poll */
+  /** Called while a peer's root differs from this node's root. The duration is Infinity if a session is urgent. */
+  readonly onDifferentRoot: (durationMs: number) => void;
+  /** Whether this author's records may reach this node only when this node polls for them over HTTP. */
   readonly dependsOnPolls: (author: NodeId) => boolean;
 }
 
@@ -66,20 +81,26 @@ const NO_DOTS = new VersionVector();
 
 type ReconcilerOptions = SyncOptions & { readonly session: SessionOptions };
 
-/** Starts, continues and ends this node's sessions of anti-entropy. */
+/** Whether a due session includes a full comparison of the Merkle tries. An empty object means that it does not. */
+type SessionPlan = Pick<SessionStart, 'full'>;
+
+/** Starts, continues and ends the anti-entropy sessions in which this node is the requester. */
 export class Reconciler {
-  readonly #modules: ReconcilerModules;
+  readonly #dependencies: ReconcilerModules;
   readonly #options: ReconcilerOptions;
   readonly #peers = new Map<NodeId, PeerSyncState>();
   readonly #sessions = new Map<NodeId, Session>();
-  readonly #donors: DonorSelector;
+  readonly #donorSelector: DonorSelector;
   readonly pruner: SupersededPruner;
 
-  constructor(modules: ReconcilerModules, options: ReconcilerOptions) {
-    this.#modules = modules;
+  constructor(dependencies: ReconcilerModules, options: ReconcilerOptions) {
+    this.#dependencies = dependencies;
     this.#options = options;
-    this.pruner = new SupersededPruner(modules.replica);
-    this.#donors = new DonorSelector({ ...modules, sessions: () => this.#sessions.values() }, options);
+    this.pruner = new SupersededPruner(dependencies.replica);
+    this.#donorSelector = new DonorSelector(
+      { ...dependencies, sessions: () => this.#sessions.values() },
+      options,
+    );
   }
 
   get peers(): Iterable<PeerSyncState> {
@@ -87,7 +108,7 @@ export class Reconciler {
   }
 
   meet(id: NodeId): void {
-    this.#peers.set(id, newPeerSyncState(id, this.#modules.step, this.#options));
+    this.#peers.set(id, newPeerSyncState(id, this.#dependencies.step, this.#options));
   }
 
   forget(id: NodeId): void {
@@ -95,68 +116,82 @@ export class Reconciler {
     for (const lung of ['p2p', 'http'] as const) this.giveUp(id, lung, 'forgotten');
   }
 
-  /** What our heartbeat says of our state to this member. */
+  /**
+   * Returns the summary of this node's state for a heartbeat to this peer. The version vector is omitted if it is too
+   * long, or if the peer has the same root.
+   */
   beaconFor(id: NodeId): Pick<Beacon, 'root' | 'records' | 'vector'> {
-    const { replica } = this.#modules;
+    const { replica } = this.#dependencies;
     const { vector } = replica;
     const root = replica.root();
-    const isSmall = this.#modules.isFullMesh() && this.#peers.size < BEACON_WRITERS_MAX;
-    const authorsMax = isSmall ? BEACON_AUTHORS_MAX : BEACON_WRITERS_MAX;
-    const fits = vector.authorCount <= authorsMax && vector.size <= BEACON_RANGES_MAX;
-    const isTold = fits && this.#peers.get(id)?.root !== root;
-    return { root, records: replica.recordCount(), vector: isTold ? vector.clone() : null };
+
+    const isSmallCluster = this.#dependencies.isFullMesh() && this.#peers.size < BEACON_WRITERS_MAX;
+    const maxAuthors = isSmallCluster ? BEACON_AUTHORS_MAX : BEACON_WRITERS_MAX;
+    const isVectorShortEnough = vector.authorCount <= maxAuthors && vector.size <= BEACON_RANGES_MAX;
+    const shouldSendVector = isVectorShortEnough && this.#peers.get(id)?.root !== root;
+
+    return { root, records: replica.recordCount(), vector: shouldSendVector ? vector.clone() : null };
   }
 
-  /** Whether none of our own sessions is running. */
+  /** True if none of the sessions that this node has started is running. */
   get isIdle(): boolean {
     return this.#sessions.size === 0;
   }
 
-  /** What a member last said of its state. */
+  /** Returns what is known about the peer's state, for status reports. */
   reportOf(id: NodeId): Pick<PeerReport, 'root' | 'isHealing' | 'stableSerial'> {
-    const told = this.#peers.get(id);
+    const peer = this.#peers.get(id);
     return {
-      root: told?.root ?? null,
-      isHealing: told?.isHealing ?? null,
+      root: peer?.root ?? null,
+      isHealing: peer?.isHealing ?? null,
       stableSerial: this.stableSerialOf(id),
     };
   }
 
-  /** See `ReadView.hasWrites`. Only the author may say that a record was replaced before it was sent. */
-  hasWrites(author: NodeId, from: number, to: number): boolean {
-    const { replica, refusals } = this.#modules;
+  /**
+   * Whether this node has the author's writes in this inclusive range of sequence numbers, or the writes that replaced
+   * them. Only the author itself is trusted to report that a record was replaced before it was sent.
+   */
+  hasWrites(author: NodeId, firstSequence: number, lastSequence: number): boolean {
+    const { replica, refusals } = this.#dependencies;
     const peer = this.#peers.get(author);
-    const first = Math.max(from, (peer?.equalSequence ?? 0) + 1);
-    const unseen = VersionVector.ofRange(author, first, to).without(replica.vector);
-    if (unseen.size === 0) return true;
-    // Refused records count as pulled.
-    return refusals.dots.size === 0 && peer?.exchanged.hasPulled(unseen) === true;
+    const firstUncertainSequence = Math.max(firstSequence, (peer?.equalSequence ?? 0) + 1);
+    const unseenDots = VersionVector.ofRange(author, firstUncertainSequence, lastSequence).without(
+      replica.vector,
+    );
+    if (unseenDots.size === 0) return true;
+
+    // Refused records count as pulled although this node lacks them, so `hasPulled` is reliable only without refusals.
+    return refusals.dots.size === 0 && peer?.exchanged.hasPulled(unseenDots) === true;
   }
 
-  /** The serial up to which this member has everything stored here. */
+  /** Returns the serial number (a position in the local store) up to which the peer has all of this node's records. */
   stableSerialOf(id: NodeId): number {
     return this.#peers.get(id)?.stability.serial ?? 0;
   }
 
-  /** Whether a member may lack this record, by its root and by what it last said it has seen. */
+  /** Whether any peer may lack the record with this dot, according to the peer's last root and version vector. */
   isLacked(dot: Dot): boolean {
-    const root = this.#modules.replica.root();
-    for (const peer of this.#peers.values())
-      if (peer.root !== root && peer.exchanged.seen?.has(dot) !== true) return true;
+    const localRoot = this.#dependencies.replica.root();
+    for (const peer of this.#peers.values()) {
+      if (peer.root !== localRoot && peer.exchanged.seen?.has(dot) !== true) return true;
+    }
     return false;
   }
 
-  /** Dots of records that our session with this member is sending now. */
+  /** Returns the dots of the records that this node's session with the peer is sending right now. */
   onTheirWayTo(id: NodeId): VersionVector {
-    return this.#sessions.get(id)?.onTheirWay(this.#modules.replica) ?? NO_DOTS;
+    return this.#sessions.get(id)?.onTheirWay(this.#dependencies.replica) ?? NO_DOTS;
   }
 
   onBeacon(id: NodeId, { root, records, vector, isHealing }: Beacon): void {
+    const { step, replica } = this.#dependencies;
     const peer = this.#peers.get(id);
     if (peer === undefined) return;
+
     peer.isHealing = isHealing ?? false;
-    peer.beaconAt = this.#modules.step.now;
-    peer.massCollection.onRecordCount(records, this.#modules.replica, this.#modules.step.now);
+    peer.beaconAt = step.now;
+    peer.massCollection.onRecordCount(records, replica, step.now);
     if (vector !== null) {
       peer.exchanged.onVector(vector, root);
       this.checkOwnSequence(id, vector);
@@ -164,104 +199,140 @@ export class Reconciler {
     this.onRoot(id, root);
   }
 
+  /** Call this whenever a peer reports its Merkle root, whether in a beacon, a request or a response. */
   onRoot(id: NodeId, root: Digest): void {
     const peer = this.#peers.get(id);
     if (peer === undefined) return;
+
     peer.root = root;
-    const { replica } = this.#modules;
-    if (root !== replica.root()) return this.#onDifferentRoot(peer);
-    this.#endShortage();
-    if (peer.equalSerial < replica.lastSerial) peer.exchanged.onEqualRoots(replica.vector, root);
+    if (root === this.#dependencies.replica.root()) this.#onEqualRoots(peer, root);
+    else this.#updateStabilityFromVectors(peer);
+  }
+
+  #onEqualRoots(peer: PeerSyncState, root: Digest): void {
+    const { replica } = this.#dependencies;
+    this.#endSpaceShortageIfResolved();
+
+    const hasStoredNewRecords = peer.equalSerial < replica.lastSerial;
+    if (hasStoredNewRecords) peer.exchanged.onEqualRoots(replica.vector, root);
     peer.equalSerial = replica.lastSerial;
-    peer.equalSequence = replica.vector.last(id);
+    peer.equalSequence = replica.vector.last(peer.id);
     peer.stability.onEqualRoots(replica.lastSerial);
     peer.full.onEqualRoots();
+
     peer.isUrgent = false;
     peer.unlikeSince = null;
     peer.catchUp = null;
     peer.backoffMs = this.#options.sessionBackoffMinMs;
   }
 
-  #onDifferentRoot({ id, unlikeSince, stability, exchanged }: PeerSyncState): void {
-    const { step, replica, refusals, isNeighbour, isFullMesh } = this.#modules;
-    const hasWaited = unlikeSince !== null && step.now - unlikeSince >= EQUAL_ROOTS_WAIT_MS;
-    if (isNeighbour(id) ? !hasWaited : !isFullMesh()) return;
-    // Refused records count as pulled until `retryAll`, and one of them may conflict with a tombstone.
+  /** While the roots differ, uses the version vectors to determine which of this node's records the peer has. */
+  #updateStabilityFromVectors({ id, unlikeSince, stability, exchanged }: PeerSyncState): void {
+    const { step, replica, refusals, isNeighbour, isFullMesh } = this.#dependencies;
+
+    // A neighbour first gets time to reach an equal root. Other members matter only in a full mesh.
+    const hasWaitedForEqualRoots = unlikeSince !== null && step.now - unlikeSince >= EQUAL_ROOTS_WAIT_MS;
+    const shouldUseVectors = isNeighbour(id) ? hasWaitedForEqualRoots : isFullMesh();
+    if (!shouldUseVectors) return;
+
+    // Refused records count as pulled until `retryRefusedRecords` is called, and one of them may conflict with a
+    // tombstone that would otherwise be collected.
     if (refusals.dots.size > 0) return;
-    if (exchanged.forgetAssumed()) this.#sessions.get(id)?.markWantedAgain();
+
+    const hadAssumedDots = exchanged.forgetAssumed();
+    if (hadAssumedDots) this.#sessions.get(id)?.markWantedAgain();
     stability.onDifferentRoots(replica, exchanged, step.now);
   }
 
-  /** Forgets the records refused for lack of space once no reachable neighbour has them. Any one may be full too. */
-  #endShortage(): void {
-    const { reach, replica, refusals, isNeighbour } = this.#modules;
+  /**
+   * Forgets the records that were refused for lack of space, once no reachable neighbour has such records. All
+   * neighbours have to be checked, because any single neighbour may be out of space too.
+   */
+  #endSpaceShortageIfResolved(): void {
+    const { reach, replica, refusals, isNeighbour } = this.#dependencies;
     if (!refusals.lacksSpace) return;
+
     for (const { id, root } of this.#peers.values()) {
-      const mayHaveMore = root !== replica.root() && !refusals.isCleared(id);
-      if (mayHaveMore && isNeighbour(id) && reach.lungFor(id) !== null) return;
+      const mayHaveRefusedRecords = root !== replica.root() && !refusals.isCleared(id);
+      if (mayHaveRefusedRecords && isNeighbour(id) && reach.lungFor(id) !== null) return;
     }
+
     refusals.forgetNoSpace();
     this.retryAll();
   }
 
-  /** A peer may have seen writes of ours that we do not remember: then our store is a restored backup. */
-  checkOwnSequence(id: NodeId, vector: VersionVector): void {
-    const { replica, self, step } = this.#modules;
-    const sequence = vector.last(self);
-    if (replica.observeOwnSequence(sequence, step.wallMs))
-      step.emit({ type: 'restored', sequence, peer: id });
+  /**
+   * Emits `restored` if the peer has seen writes by this node that this node does not remember, which means that the
+   * local store has been restored from a backup.
+   */
+  checkOwnSequence(id: NodeId, peerVector: VersionVector): void {
+    const { replica, self, step } = this.#dependencies;
+    const sequence = peerVector.last(self);
+    const wasRestored = replica.observeOwnSequence(sequence, step.wallMs);
+    if (wasRestored) step.emit({ type: 'restored', sequence, peer: id });
   }
 
   /**
-   * Notes that the member is reconciling with us. We begin a session only if it has more records than it pushes.
+   * Records that the peer is running a session with this node. This node then starts its own session only if it lacks
+   * more records than the peer would push.
    *
-   * @param question null while its records are being verified
+   * @param request The peer's request, or null while the records in the request are still being verified.
    */
-  onRequest(id: NodeId, question: SyncRequest | null = null): void {
+  onRequest(id: NodeId, request: SyncRequest | null = null): void {
     const peer = this.#peers.get(id);
     if (peer === undefined) return;
-    peer.askedAt = this.#modules.step.now;
-    if (question?.type !== 'delta') return;
-    const lacking = peer.exchanged.outstanding(question.vector, this.#modules.replica.vector);
-    peer.isAhead = lacking.count > this.#options.fetchMin;
+
+    peer.askedAt = this.#dependencies.step.now;
+    if (request?.type !== 'delta') return;
+
+    const missingDots = peer.exchanged.outstanding(request.vector, this.#dependencies.replica.vector);
+    peer.isAhead = missingDots.count > this.#options.fetchMin;
     if (!peer.isAhead) return;
+
     peer.isUrgent = true;
     this.consider(id);
   }
 
-  /** The next difference between our roots is repaired at once. */
+  /** Makes a session with this peer due as soon as the roots differ, without the usual delay. */
   hurry(id: NodeId): void {
     const peer = this.#peers.get(id);
     if (peer !== undefined) peer.isUrgent = true;
   }
 
-  /** The member lacks a tombstone that version vectors do not show. It must arrive before it is collected again. */
+  /**
+   * Call this when the peer lacks a tombstone although the version vectors show no difference. The comparison has to
+   * deliver the tombstone before this node collects it again.
+   */
   compareSoon(id: NodeId): void {
     const peer = this.#peers.get(id);
     if (peer === undefined) return;
-    const { now } = this.#modules.step;
+
+    const { now } = this.#dependencies.step;
     peer.full.request(now);
     peer.backoffMs = this.#options.sessionBackoffMinMs;
     peer.notBefore = Math.min(peer.notBefore, now + peer.backoffMs);
   }
 
   /**
-   * The health of this member changed: earlier failures no longer count, so the backoff is reset.
+   * Resets the backoff. Call this when the health of a link to the peer changes, because earlier failures then no
+   * longer matter.
    *
-   * @param isBack it was out of reach, and may have restarted with another state
+   * @param wasUnreachable True if the peer was unreachable before, and so may have restarted with another state.
    */
-  startOver(id: NodeId, isBack: boolean): void {
+  startOver(id: NodeId, wasUnreachable: boolean): void {
     const peer = this.#peers.get(id);
     if (peer === undefined) return;
+
+    const { now } = this.#dependencies.step;
     peer.isUrgent = true;
     peer.dueSince = null;
     peer.catchUp = null;
     peer.backoffMs = this.#options.sessionBackoffMinMs;
-    peer.notBefore = this.#modules.step.now;
-    if (isBack) peer.full.startOver(peer.notBefore);
+    peer.notBefore = now;
+    if (wasUnreachable) peer.full.startOver(now);
   }
 
-  /** Records that were refused may be accepted now, so all members are asked again. */
+  /** Makes the next sessions request previously refused records from all peers, because they may be accepted now. */
   retryAll(): void {
     for (const session of this.#sessions.values()) session.markWantedAgain();
     for (const peer of this.#peers.values()) {
@@ -271,170 +342,218 @@ export class Reconciler {
     }
   }
 
-  /** Begins a session with this member where one is due. */
   consider(id: NodeId): void {
+    const { step, replica, reach, recovery, onDifferentRoot } = this.#dependencies;
     const peer = this.#peers.get(id);
-    const { recovery } = this.#modules;
     if (peer === undefined || !recovery.hasMemberList) return;
-    const { step, replica, reach, exchanges, isNeighbour, isFullMesh, onDifferentRoot } = this.#modules;
-    const isAwaited = replica.tombstoneCount > 0 && isFullMesh() && peer.stability.isOverdue(step.now);
-    // The root of a member that is not a neighbour is stale, and its own neighbours repair what it lacks.
-    const isPartner = isNeighbour(id) || isAwaited || recovery.needsRecordsFrom(id);
-    if (!isPartner || peer.root === null || peer.root === replica.root()) {
+
+    const peerRoot = peer.root;
+    if (!this.#isSyncPartner(peer) || peerRoot === null || peerRoot === replica.root()) {
       peer.unlikeSince = null;
       return;
     }
     peer.unlikeSince ??= step.now;
     onDifferentRoot(peer.isUrgent ? Infinity : step.now - peer.unlikeSince);
+
     const lung = reach.lungFor(id);
-    const due = lung === null ? null : this.#due(peer, peer.unlikeSince);
-    const task = due === null ? null : this.#taskWith(peer);
-    if (lung === null || task === null) {
+    const plan = lung === null ? null : this.#planSessionIfDue(peer, peer.unlikeSince);
+    const task = plan === null ? null : this.#chooseTask(peer);
+    if (lung === null || plan === null || task === null) {
       peer.dueSince = null;
       return;
     }
-    if (this.#yields(peer, task, lung)) return;
-    peer.dueSince = null;
-    peer.isUrgent = false;
-    peer.isAhead = false;
-    peer.isUnfinished = true;
-    const { exchanged, stuck, root: remote } = peer;
-    const local = replica.root();
-    const isStuck = stuck !== null && stuck.local === local && stuck.remote === remote;
-    const limits = exchanges.limitsFor(id, lung);
-    const share = this.#donors.shareOf(peer, task, this.#peers.size === 1);
-    const isMassCollecting = (): boolean => peer.massCollection.isUnderWay(replica, step.now);
-    const roots = { local, remote };
-    const conditions = { isStuck, isMassCollecting, ...due };
-    const session = new Session(
-      { peer: id, lung, at: step.now, roots, exchanged, limits, share, ...conditions },
-      this.#options.session,
-    );
-    always(!this.#sessions.has(id), 'a node has one session with a member at a time');
-    always(this.#sessions.size < this.#options.sessionsMax, 'the number of sessions is limited');
-    sometimes(this.#sessions.size > 0, 'a node has sessions with several members at once');
-    this.#sessions.set(id, session);
-    // A routine comparison is no sign that anything is missing.
-    if (due?.full !== 'at_once') step.emit({ type: 'divergence', peer: id, lung, local, remote });
-    this.#continue(session);
+
+    if (this.#checkShouldWaitForPeer(peer, task, lung)) return;
+    this.#startSession(peer, peerRoot, lung, task, plan);
   }
 
-  /** The answer to a session's question; its records are merged already. */
-  onReply(session: Session, reply: SyncReply): void {
-    const { replica, step } = this.#modules;
+  /** Processes the response to a session's request. The caller must already have merged the records in it. */
+  onReply(session: Session, response: SyncReply): void {
+    const { replica, step } = this.#dependencies;
     session.heardAt = step.now;
-    if (reply.type === 'transferred' && this.#needsEqualRoots(session.start))
-      for (const record of reply.records) if (replica.evidence.revive(record)) session.mustTellRoot = true;
+
+    if (response.type === 'transferred' && this.#shouldReviveTombstones(session.start)) {
+      for (const record of response.records) {
+        const wasRevived = replica.evidence.revive(record);
+        if (wasRevived) session.mustTellRoot = true;
+      }
+    }
+
     // mutation point: session-response
-    const wrong = session.onReply(reply, replica);
-    if (wrong === null) this.#continue(session);
-    else this.#end(session, wrong);
+    const problem = session.onReply(response, replica);
+    if (problem === null) this.#continueSession(session);
+    else this.#endSession(session, problem);
   }
 
-  /** @param isTooLarge the question was refused for its size: smaller ones may pass at once */
-  fail(session: Session, reason: string, isTooLarge: boolean): void {
-    if (session.isAhead) return session.forgetAhead();
-    this.#end(session, reason);
+  /**
+   * Ends the session, unless the failed request was only a prefetch of the next page.
+   *
+   * @param wasTooLarge True if the request was refused for its size. A new session with smaller requests may then start
+   *   at once.
+   */
+  fail(session: Session, reason: string, wasTooLarge: boolean): void {
+    if (session.isAhead) {
+      session.forgetAhead();
+      return;
+    }
+
+    this.#endSession(session, reason);
     const peer = this.#peers.get(session.start.peer);
-    if (!isTooLarge || peer === undefined) return;
+    if (!wasTooLarge || peer === undefined) return;
+
     peer.isUrgent = true;
-    peer.notBefore = this.#modules.step.now;
+    peer.notBefore = this.#dependencies.step.now;
   }
 
-  /** Ends a session over a lung that is in doubt, which would delay the one over the other lung. */
+  /**
+   * Ends the session with this peer if it uses the given lung. A session over a failing lung would delay a new session
+   * over the other lung.
+   */
   giveUp(id: NodeId, lung: LungName, reason: string): void {
     const session = this.#sessions.get(id);
     if (session === undefined || session.start.lung !== lung) return;
-    this.#end(session, reason);
+    this.#endSession(session, reason);
   }
 
   /**
-   * A member whose requests do not reach us cannot learn that we have collected its tombstones. So we take them back:
-   * equal roots then let both sides collect.
+   * Whether this node runs sessions with the peer at all. It normally does so only with neighbours, because the known
+   * root of any other member is stale, and that member's own neighbours send it what it lacks.
    */
-  #needsEqualRoots({ peer: id, at, isStuck }: SessionStart): boolean {
-    const peer = this.#peers.get(id);
-    const unaskedSince = Math.max(peer?.unlikeSince ?? at, peer?.askedAt ?? -Infinity);
-    return isStuck && at - unaskedSince >= UNASKED_MS;
+  #isSyncPartner(peer: PeerSyncState): boolean {
+    const { step, replica, recovery, isNeighbour, isFullMesh } = this.#dependencies;
+    const isBlockingCollection =
+      replica.tombstoneCount > 0 && isFullMesh() && peer.stability.isOverdue(step.now);
+    return isNeighbour(peer.id) || isBlockingCollection || recovery.needsRecordsFrom(peer.id);
   }
 
-  /** @returns null if no session is due */
-  #due(peer: PeerSyncState, unlikeSince: number): Pick<SessionStart, 'full'> | null {
-    const { step, replica, refusals } = this.#modules;
-    const { now } = step;
+  /**
+   * Whether this node should restore collected tombstones that the peer sends. A peer whose requests do not reach this
+   * node cannot find out that this node has collected them. Restoring them makes the roots equal, after which both
+   * nodes can collect them.
+   */
+  #shouldReviveTombstones(start: SessionStart): boolean {
+    const peer = this.#peers.get(start.peer);
+    const noRequestSince = Math.max(peer?.unlikeSince ?? start.at, peer?.askedAt ?? -Infinity);
+    return start.isStuck && start.at - noRequestSince >= UNASKED_MS;
+  }
+
+  /** Returns what the next session with the peer has to do, or null if no session is due or none may start now. */
+  #planSessionIfDue(peer: PeerSyncState, unlikeSince: number): SessionPlan | null {
+    const { step, replica, isNeighbour } = this.#dependencies;
     const { polledDeliveryMs, sessionsMax } = this.#options;
-    // Comparing a long vector in every tick would take milliseconds, and no session may begin yet.
-    if (now < peer.notBefore && replica.vector.size > BEACON_RANGES_MAX) return null;
+    const { now } = step;
+
+    // This early return avoids comparing long vectors, which would take milliseconds in every tick.
+    const isBackingOff = now < peer.notBefore;
+    if (isBackingOff && replica.vector.size > BEACON_RANGES_MAX) return null;
+
     const deliveryMs = step.scaledMs(this.#options.deliveryMs);
-    const coming = (): VersionVector => this.#donors.elsewhere(peer);
-    const isCarried = peer.progress.carries(
+    const isGossipKeepingUp = peer.progress.carries(
       { now, unlikeSince, beaconAt: peer.beaconAt, deliveryMs },
       replica.vector,
       peer.exchanged,
-      coming,
+      () => this.#donorSelector.elsewhere(peer),
     );
-    // A member that is no neighbour gets a single session, when it holds back tombstones.
-    const isSingle = !this.#modules.isNeighbour(peer.id);
-    const mustFetch = this.#mustFetch(peer);
-    const needsDelta = !isCarried || mustFetch || peer.isUrgent || isSingle;
-    // Without the member's vector, or without room for its records, only comparisons show what it has.
-    const isFrequent = peer.exchanged.seen === null || refusals.lacksSpace || this.#isSuccessor(peer.id);
-    const isFull =
-      (isSingle || peer.full.isDue(now, unlikeSince, isFrequent)) &&
-      !peer.massCollection.isUnderWay(replica, now);
-    if (!needsDelta && (!isFull || peer.progress.mayBeBehind)) return null;
-    const waitMs = peer.isUrgent ? 0 : mustFetch ? step.scaledMs(polledDeliveryMs) : deliveryMs;
-    if (now - unlikeSince < waitMs || now < peer.notBefore) return null;
+
+    // A member that is not a neighbour gets only an occasional session, such as when it blocks the collection of
+    // tombstones. That one session has to do everything.
+    const isOneOffSession = !isNeighbour(peer.id);
+    const mustFetch = this.#hasRecordsThatNobodyPushes(peer);
+    const needsDelta = !isGossipKeepingUp || mustFetch || peer.isUrgent || isOneOffSession;
+
+    const isComparedFrequently = this.#needsFrequentComparisons(peer);
+    const isComparisonDue = isOneOffSession || peer.full.isDue(now, unlikeSince, isComparedFrequently);
+    const needsComparison = isComparisonDue && !peer.massCollection.isUnderWay(replica, now);
+
+    const canRunComparisonAlone = needsComparison && !peer.progress.mayBeBehind;
+    if (!needsDelta && !canRunComparisonAlone) return null;
+
+    const usualDelayMs = mustFetch ? step.scaledMs(polledDeliveryMs) : deliveryMs;
+    const delayMs = peer.isUrgent ? 0 : usualDelayMs;
+    if (now - unlikeSince < delayMs || isBackingOff) return null;
     if (this.#sessions.has(peer.id) || this.#sessions.size >= sessionsMax) return null;
-    return isFull ? { full: needsDelta ? 'after_delta' : 'at_once' } : {};
+
+    if (!needsComparison) return {};
+    return { full: needsDelta ? 'after_delta' : 'at_once' };
   }
 
-  /** Whether the member has records that probably nobody pushes to us. Without its vector, its own ones may be such. */
-  #mustFetch({ id, exchanged }: PeerSyncState): boolean {
-    const { reach, replica, dependsOnPolls } = this.#modules;
+  /** Whether the peer has records that probably reach this node only if this node fetches them. */
+  #hasRecordsThatNobodyPushes({ id, exchanged }: PeerSyncState): boolean {
+    const { reach, replica, dependsOnPolls } = this.#dependencies;
     if (!reach.isAssisted(id)) return false;
-    return (exchanged.lackingHere(replica.vector)?.authors() ?? [id]).some(dependsOnPolls);
-  }
 
-  /** Whether no neighbour within reach lies between this node and `to`, on a ring in the order of the ids. */
-  #isSuccessor(to: NodeId): boolean {
-    const { self, reach, isNeighbour } = this.#modules;
-    const isBefore = (id: NodeId): boolean => (self < to ? self < id && id < to : self < id || id < to);
-    return ![...this.#peers.keys()].some((id) => isBefore(id) && isNeighbour(id) && reach.lungFor(id));
-  }
-
-  /** @returns null while the member reconciles with us, unless we lack more than it would send */
-  #taskWith(peer: PeerSyncState): Task | null {
-    const known = this.#donors.taskWith(peer);
-    const task = known === 'either' && peer.isAhead ? 'fetch' : known;
-    const isAsking =
-      peer.askedAt !== null && this.#modules.step.now - peer.askedAt < this.#options.askedHoldMs;
-    return task !== 'fetch' && isAsking ? null : task;
-  }
-
-  /** Whether to go on waiting for the member, which may begin the session, or fetch our records elsewhere. */
-  #yields(peer: PeerSyncState, task: Task, lung: LungName): boolean {
-    const { step, replica } = this.#modules;
-    // The member does not know of the difference for which we have requested a comparison.
-    const isOurs = peer.full.isRequested(peer.unlikeSince ?? step.now);
-    // A member that cannot ask has no way to replace a slow donor.
-    const canAsk = lung === 'p2p' || step.now - (peer.askedAt ?? -Infinity) < UNASKED_MS;
-    if (task === 'either' || isOurs || !canAsk) peer.catchUp = null;
-    if (task === 'leave' && isOurs) return false;
-    if (task === 'leave' && canAsk) peer.catchUp ??= new CatchUp(peer.exchanged.lackingThere(replica.vector));
-    peer.dueSince ??= step.now;
-    // With no change of health, the member has seen the difference for as long as we have, and has not asked.
-    const hasHadItsTurn = task === 'leave' && !canAsk && !peer.isUrgent;
-    if (step.now - peer.dueSince < this.#yieldMs(peer.id, hasHadItsTurn ? 'either' : task)) return true;
-    peer.dueSince = step.now;
-    return task === 'leave' && peer.catchUp?.hasAdvanced(peer.exchanged) === true;
+    // Without the peer's version vector, the missing records are assumed to be the peer's own writes.
+    const authorsOfMissingRecords = exchanged.lackingHere(replica.vector)?.authors() ?? [id];
+    return authorsOfMissingRecords.some(dependsOnPolls);
   }
 
   /**
-   * How long to wait for the member to begin the session. A session moves a small difference both ways, so only the
-   * member with the smaller id needs to begin. A large difference is fetched by the member that lacks the records.
+   * The successor is always compared frequently (see full-comparison.ts). The same applies if only comparisons can show
+   * what the peer has, because its version vector is unknown or this node has no space for its records.
    */
-  #yieldMs(id: NodeId, task: Task): number {
+  #needsFrequentComparisons(peer: PeerSyncState): boolean {
+    return (
+      peer.exchanged.seen === null || this.#dependencies.refusals.lacksSpace || this.#isSuccessor(peer.id)
+    );
+  }
+
+  /** Whether no reachable neighbour lies between this node and the candidate, on a ring that is sorted by id. */
+  #isSuccessor(candidate: NodeId): boolean {
+    const { self, reach, isNeighbour } = this.#dependencies;
+    const wrapsAround = candidate <= self;
+    for (const id of this.#peers.keys()) {
+      const isBetween = wrapsAround ? self < id || id < candidate : self < id && id < candidate;
+      if (isBetween && isNeighbour(id) && reach.lungFor(id) !== null) return false;
+    }
+    return true;
+  }
+
+  /** Returns null while the peer is running its own session, unless this node lacks more than the peer would push. */
+  #chooseTask(peer: PeerSyncState): Task | null {
+    const suggestedTask = this.#donorSelector.taskWith(peer);
+    const task = suggestedTask === 'either' && peer.isAhead ? 'fetch' : suggestedTask;
+    if (task === 'fetch') return task;
+
+    const { now } = this.#dependencies.step;
+    const isPeerRunningSession = peer.askedAt !== null && now - peer.askedAt < this.#options.askedHoldMs;
+    return isPeerRunningSession ? null : task;
+  }
+
+  /**
+   * Checks whether to postpone a due session, because the peer may start a session itself or is fetching the records
+   * from another node. Also updates the state that tracks this wait.
+   */
+  #checkShouldWaitForPeer(peer: PeerSyncState, task: Task, lung: LungName): boolean {
+    const { step, replica } = this.#dependencies;
+    const isPeerFarBehind = task === 'leave';
+    // The peer does not know of a difference for which this node has requested a comparison.
+    const hasRequestedComparison = peer.full.isRequested(peer.unlikeSince ?? step.now);
+    // A peer that cannot send requests has no means to replace a slow source of records, so it is not monitored.
+    const canPeerSendRequests = lung === 'p2p' || step.now - (peer.askedAt ?? -Infinity) < UNASKED_MS;
+
+    if (task === 'either' || hasRequestedComparison || !canPeerSendRequests) peer.catchUp = null;
+    if (isPeerFarBehind && hasRequestedComparison) return false;
+    if (isPeerFarBehind && canPeerSendRequests)
+      peer.catchUp ??= new CatchUp(peer.exchanged.lackingThere(replica.vector));
+
+    // Unless a link has just changed, which makes the session urgent, the peer has seen the difference for as long as
+    // this node has. If the peer has still sent no request, it gets only the short wait.
+    const hasPeerMissedItsTurn = isPeerFarBehind && !canPeerSendRequests && !peer.isUrgent;
+    const waitMs = this.#getWaitForPeerMs(peer.id, hasPeerMissedItsTurn ? 'either' : task);
+    peer.dueSince ??= step.now;
+    if (step.now - peer.dueSince < waitMs) return true;
+
+    // The wait is over, but starts again if the peer is catching up.
+    peer.dueSince = step.now;
+    return isPeerFarBehind && peer.catchUp?.hasAdvanced(peer.exchanged) === true;
+  }
+
+  /**
+   * Returns how long to wait for the peer to start the session. A session repairs a small difference in both
+   * directions, so only the node with the smaller id needs to start one. A large difference is fetched by the node that
+   * lacks the records.
+   */
+  #getWaitForPeerMs(id: NodeId, task: Task): number {
     const { yieldMs, yieldFetchMs } = this.#options;
     switch (task) {
       case 'fetch':
@@ -443,86 +562,172 @@ export class Reconciler {
       case 'wait':
         return yieldFetchMs;
       case 'either':
-        return this.#modules.self > id ? yieldMs : 0;
+        return this.#dependencies.self > id ? yieldMs : 0;
     }
   }
 
-  #continue(session: Session): void {
-    const { step, replica, exchanges } = this.#modules;
-    const message = session.isAsking ? null : session.next(replica);
-    const { peer, lung } = session.start;
-    for (const { strategy, reason } of session.drainSteps())
-      step.emit({ type: 'strategy', peer, lung, strategy, reason });
-    if (message !== null) return exchanges.ask(peer, lung, message, { kind: 'session', session });
-    if (!session.isAsking) this.#end(session, null);
+  #startSession(peer: PeerSyncState, peerRoot: Digest, lung: LungName, task: Task, plan: SessionPlan): void {
+    const { step, replica, exchanges } = this.#dependencies;
+    const { id, stuck } = peer;
+    peer.dueSince = null;
+    peer.isUrgent = false;
+    peer.isAhead = false;
+    peer.isUnfinished = true;
+
+    const localRoot = replica.root();
+    const isOnlyPeer = this.#peers.size === 1;
+    const start: SessionStart = {
+      peer: id,
+      lung,
+      at: step.now,
+      roots: { local: localRoot, remote: peerRoot },
+      exchanged: peer.exchanged,
+      limits: exchanges.limitsFor(id, lung),
+      share: this.#donorSelector.shareOf(peer, task, isOnlyPeer),
+      isStuck: stuck !== null && stuck.local === localRoot && stuck.remote === peerRoot,
+      isMassCollecting: () => peer.massCollection.isUnderWay(replica, step.now),
+      ...plan,
+    };
+    const session = new Session(start, this.#options.session);
+
+    always(!this.#sessions.has(id), 'a node has one session with a member at a time');
+    always(this.#sessions.size < this.#options.sessionsMax, 'the number of sessions is limited');
+    sometimes(this.#sessions.size > 0, 'a node has sessions with several members at once');
+    this.#sessions.set(id, session);
+
+    // A routine comparison is no sign that any record is missing, so it is not reported as a divergence.
+    const isRoutineComparison = plan.full === 'at_once';
+    if (!isRoutineComparison)
+      step.emit({ type: 'divergence', peer: id, lung, local: localRoot, remote: peerRoot });
+    this.#continueSession(session);
   }
 
-  #end(session: Session, failure: string | null): void {
-    const { step, replica, exchanges } = this.#modules;
-    const { peer: id, lung, at, roots } = session.start;
+  /** Sends the session's next request, or ends the session if it has nothing to send and awaits no response. */
+  #continueSession(session: Session): void {
+    const { step, replica, exchanges } = this.#dependencies;
+    const { peer, lung } = session.start;
+
+    const request = session.isAsking ? null : session.next(replica);
+    for (const { strategy, reason } of session.drainSteps())
+      step.emit({ type: 'strategy', peer, lung, strategy, reason });
+
+    if (request !== null) exchanges.ask(peer, lung, request, { kind: 'session', session });
+    else if (!session.isAsking) this.#endSession(session, null);
+  }
+
+  /** @param failure A code for why the session has failed, or null if it has ended normally. */
+  #endSession(session: Session, failure: string | null): void {
+    const { replica, exchanges } = this.#dependencies;
+    const { peer: id, roots: rootsAtStart } = session.start;
     always(this.#sessions.get(id) === session, 'a session ends once');
     sometimes(
       failure !== null && session.strategy === 'snapshot',
       'a snapshot is interrupted, and must be resumed',
     );
+
     this.#sessions.delete(id);
     exchanges.abandon(session);
-    if (failure === null && !session.transfers.hasRefused) this.#pruneReplaced(session);
-    const [local, remote] = [replica.root(), session.peerRoot];
-    const isEqual = remote === local;
-    // Records that were carried may have been known: only a changed root says that the session helped.
-    const hasMoved = local !== roots.local || remote !== roots.remote || session.hasLeft(replica);
-    this.#modules.announce(session.learnt, id);
+    if (failure === null && !session.transfers.hasRefused) this.#pruneReplacedRecords(session);
+
+    const localRoot = replica.root();
+    // The transferred records may all have been known already, so only a changed root shows that the session helped.
+    const hasAnyRootChanged = localRoot !== rootsAtStart.local || session.peerRoot !== rootsAtStart.remote;
+    const result: SessionResult = {
+      failure,
+      localRoot,
+      areRootsEqual: session.peerRoot === localRoot,
+      hasMadeProgress: hasAnyRootChanged || session.hasLeft(replica),
+    };
+
+    this.#dependencies.announce(session.learnt, id);
     const peer = this.#peers.get(id);
-    if (peer !== undefined) {
-      if (failure === null && session.strategy === 'descent') this.#compared(peer, session);
-      peer.isUnfinished = failure !== null;
-      peer.stability.onSessionEnd(step.now);
-      // What this session has pushed is no sign of another donor.
-      if (!session.isLeftToPeer) peer.catchUp = null;
-      // If the session left records to other sessions, check again soon: those may fail.
-      this.#backOff(peer, isEqual || (failure === null && session.hasLeft(replica)));
-      const isWaiting = session.start.isMassCollecting?.() === true;
-      peer.stuck = hasMoved || isWaiting || isEqual || remote === null ? null : { local, remote };
-    }
+    if (peer !== undefined) this.#updatePeerAfterSession(peer, session, result);
+    this.#emitSessionResult(session, result);
+  }
+
+  #updatePeerAfterSession(peer: PeerSyncState, session: Session, result: SessionResult): void {
+    const { step, replica } = this.#dependencies;
+    const { failure, localRoot, areRootsEqual, hasMadeProgress } = result;
+
+    if (failure === null && session.strategy === 'descent') this.#onComparisonFinished(peer, session);
+    peer.isUnfinished = failure !== null;
+    peer.stability.onSessionEnd(step.now);
+
+    // The monitor would mistake the records that this session has pushed for records from another node.
+    if (!session.isLeftToPeer) peer.catchUp = null;
+
+    // If the session has left records to other sessions, the next check has to come soon, because they may fail.
+    const shouldResetBackoff = areRootsEqual || (failure === null && session.hasLeft(replica));
+    this.#scheduleNextSession(peer, shouldResetBackoff);
+
+    const isMassCollecting = session.start.isMassCollecting?.() === true;
+    const { peerRoot } = session;
+    const isStuck = !hasMadeProgress && !isMassCollecting && !areRootsEqual;
+    peer.stuck = isStuck && peerRoot !== null ? { local: localRoot, remote: peerRoot } : null;
+  }
+
+  #emitSessionResult(session: Session, result: SessionResult): void {
+    const { step } = this.#dependencies;
+    const { start } = session;
+    const { failure, areRootsEqual } = result;
+    const wasAlreadyInSync = areRootsEqual && session.pulled + session.pushed === 0;
+    const reasonWithoutFailure = areRootsEqual ? 'roots_equal' : 'state_moved';
+
     step.emit({
       type: 'reconciliation',
-      peer: id,
-      lung,
-      strategy: isEqual && session.pulled + session.pushed === 0 ? 'equal' : session.strategy,
+      peer: start.peer,
+      lung: start.lung,
+      strategy: wasAlreadyInSync ? 'equal' : session.strategy,
       pulled: session.pulled,
       pushed: session.pushed,
       roundTrips: session.roundTrips,
-      tookMs: Math.round(step.now - at),
-      outcome: isEqual ? 'equal' : failure === null ? 'unlike' : 'failed',
-      reason: failure ?? (isEqual ? 'roots_equal' : 'state_moved'),
+      tookMs: Math.round(step.now - start.at),
+      outcome: getOutcomeLabel(result),
+      reason: failure ?? reasonWithoutFailure,
     });
   }
 
-  /** The session has ended with a descent. */
-  #compared(
-    { id, full, stability }: PeerSyncState,
-    { start, transfers, comparison, isCutShort }: Session,
-  ): void {
-    full.onFinished(start.at);
-    stability.onComparison(comparison);
-    if (!transfers.hasRefused && !isCutShort) this.#modules.refusals.markCleared(id);
-    this.#endShortage();
+  /** Records that a session has ended with a descent, which compares the two Merkle tries. */
+  #onComparisonFinished(peer: PeerSyncState, session: Session): void {
+    peer.full.onFinished(session.start.at);
+    peer.stability.onComparison(session.comparison);
+
+    const hasAllRecordsOfPeer = !session.transfers.hasRefused && !session.isCutShort;
+    if (hasAllRecordsOfPeer) this.#dependencies.refusals.markCleared(peer.id);
+    this.#endSpaceShortageIfResolved();
   }
 
-  /** @param isFinished the session did what it could */
-  #backOff(peer: PeerSyncState, isFinished: boolean): void {
+  /** Starts the pause before the next session, and resets or doubles the length of the pause after that. */
+  #scheduleNextSession(peer: PeerSyncState, shouldResetBackoff: boolean): void {
     const { sessionBackoffMinMs, sessionBackoffMaxMs } = this.#options;
-    const { step, rng } = this.#modules;
+    const { step, rng } = this.#dependencies;
     peer.notBefore = step.now + jitter(step.scaledMs(peer.backoffMs), SESSION_JITTER, rng);
-    peer.backoffMs = isFinished ? sessionBackoffMinMs : Math.min(peer.backoffMs * 2, sessionBackoffMaxMs);
+    peer.backoffMs = shouldResetBackoff
+      ? sessionBackoffMinMs
+      : Math.min(peer.backoffMs * 2, sessionBackoffMaxMs);
   }
 
-  /** Drops the records that the peer has replaced, if there is signed proof. */
-  #pruneReplaced({ start, transfers }: Session): void {
-    const disputed = this.pruner.concede(transfers.absent);
-    // The proof may be among the records that did not arrive.
-    if (!transfers.hasGaps && transfers.missed.size === 0)
-      this.#peers.get(start.peer)?.disputes.record(start.peer, disputed);
+  /** Removes the records that the peer reports as replaced if a signed record proves it, and disputes the others. */
+  #pruneReplacedRecords({ start, transfers }: Session): void {
+    const disputedRecords = this.pruner.concede(transfers.absent);
+
+    // If some records did not arrive, the proof may be among them, so nothing counts as disputed.
+    const hasReceivedEverything = !transfers.hasGaps && transfers.missed.size === 0;
+    if (hasReceivedEverything) this.#peers.get(start.peer)?.disputes.record(start.peer, disputedRecords);
   }
+}
+
+interface SessionResult {
+  /** A code for why the session has failed, or null if it has ended normally. */
+  readonly failure: string | null;
+  readonly localRoot: Digest;
+  readonly areRootsEqual: boolean;
+  /** True if either root has changed, or if the session has left records to other sessions. */
+  readonly hasMadeProgress: boolean;
+}
+
+/** Returns the `outcome` field of the `reconciliation` event, in which `unlike` means that the roots still differ. */
+function getOutcomeLabel({ areRootsEqual, failure }: SessionResult): 'equal' | 'unlike' | 'failed' {
+  if (areRootsEqual) return 'equal';
+  return failure === null ? 'unlike' : 'failed';
 }

@@ -1,17 +1,20 @@
 /**
- * The rule for a node that has lost records (ADR 90). Such a node has forgotten promises that others rely on, so it
- * regains its rights in two stages:
+ * Decides when a node that has lost records may take part in the cluster again (ADR 90). Such a node has forgotten
+ * writes that it acknowledged and that other members rely on, so it regains its rights in two stages:
  *
- * 1. Until the node has the member list, it trusts no member: it takes only certificates from peers, and admits nobody.
- *    The node skips this stage if a current copy of its list has survived the loss.
- * 2. Until the node has caught up with enough members, it does not count for a quorum: it acknowledges no write, and it
- *    refuses conditional writes and writes that wait for other members.
+ * 1. Until the node has the member list, it trusts no peer. It accepts only certificates (the signed records that admit
+ *    or revoke members), and admits no other node. The node skips this stage if a current copy of its list has survived
+ *    the loss.
+ * 2. Until the node has fetched the records of enough members, it does not count for a quorum. It acknowledges no
+ *    write, and it refuses conditional writes and writes that wait for other members.
  *
- * Members are enough if they include another member of every majority that this node can have been part of. Members
- * that have lost records themselves prove nothing. But when the node has the records of all members, nothing more can
- * be recovered, so nodes that recover together do not wait for each other.
+ * A set of members is enough if it overlaps every majority that this node can have been part of. Only intact members
+ * count, which means members that have lost no records themselves, or have recovered them. However, once the node has
+ * the records of all members, nothing more can be recovered, and the stage ends. Nodes that recover at the same time
+ * therefore do not wait for each other.
  *
- * A new node under an operator goes through the first stage only, because it has been part of no quorum.
+ * In a cluster with an operator (the holder of the key that admits members), a new node goes through the first stage
+ * only, because it has never been part of a quorum.
  *
  * @see Liskov and Cowling, "Viewstamped Replication Revisited", 2012, section 4.3
  */
@@ -30,84 +33,88 @@ import type { PeerSyncState } from './peer-state.ts';
 export interface RecoveryModules extends CertificateFetcherModules {
   readonly roster: {
     readonly isMember: boolean;
-    /** The operator has signed a list, and this node is not on it. */
+    /** True if the operator has signed a member list that does not include this node. */
     readonly isUnadmitted: boolean;
-    /** How many nodes were revoked or forgotten, as far as this node knows. */
+    /** How many nodes have been revoked or removed from the member list, as far as this node knows. */
     readonly removedCount: number;
-    /** The member was revoked or forgotten, or has left. */
+    /** Whether the member has been revoked or removed from the member list, or has left. */
     isRemoved(id: NodeId): boolean;
-    /** Keeps out every node that is not on the operator's list, if the roster does not do so yet. */
+    /** Makes the roster reject every node that is not on the operator's list, if it does not do so already. */
     enforceList(): void;
   };
-  /** The other members that count for `w=` now. */
+  /** Returns the other members that currently count for quorums. */
   readonly getCountingMembers: () => readonly NodeId[];
-  /** The member has been silent for longer than the absence time. */
+  /** Whether the member has been offline for so long that it no longer counts for quorums. */
   readonly isAbsent: (id: NodeId) => boolean;
+  /** Whether a message from the peer has arrived recently. */
   readonly isHeard: (id: NodeId) => boolean;
   readonly peers: () => Iterable<PeerSyncState>;
-  /** The dots of records that this node has refused for now. */
+  /** The dots (author and sequence number) of the records that this node has refused for now. */
   readonly refusals: { readonly dots: VersionVector };
   readonly isInitialSyncDone: () => boolean;
-  /** Makes contact with a member of a large cluster that is not a neighbour. Does nothing for other members. */
+  /**
+   * Contacts a member of a large cluster with which this node has no permanent link. Does nothing for other members.
+   */
   readonly invite: (id: NodeId) => void;
 }
 
-/** What a peer's heartbeats say, and how far this node is with that peer's records. */
-interface Source {
+/** What a peer's heartbeats report, and how far this node is with fetching that peer's records. */
+interface SourcePeer {
   readonly isIntact: boolean;
   readonly progress: FetchProgress;
 }
 
-/** The members that can end a stage, and how many intact members among them are enough. */
-interface Requirement {
+/** The members whose data can end a stage, and how many intact members among them are enough. */
+interface StageRequirement {
   readonly members: readonly NodeId[];
   readonly needed: number;
-  /** There are probably more members than those that are named. */
+  /** True if the cluster probably has more members than `members` lists. */
   readonly isIncomplete?: boolean;
 }
 
-/** The members whose certificates or records this node has. */
+/** The members whose certificates or records this node has received. */
 type Contributions = ReadonlyMap<NodeId, { readonly isIntact: boolean }>;
 
-/** An invitation lasts for a few seconds, so it is renewed at this interval. */
+/** A contact with an invited member lasts for only a few seconds, so invitations are repeated at this interval. */
 const INVITE_INTERVAL_MS = 1_000;
 
 /**
- * Returns how many other members intersect every majority that includes this node: 1 in a cluster of 2, 2 in a cluster
- * of 3 or 4, and 3 in a cluster of 5 or 6.
+ * Returns how many other members are needed to overlap every majority that includes this node. The result is 1 in a
+ * cluster of 2, 2 in a cluster of 3 or 4, and 3 in a cluster of 5 or 6.
  */
-export function computeRecoveryQuorum(otherMembers: number): number {
-  const othersInMajority = Math.floor((otherMembers + 1) / 2);
-  return Math.min(otherMembers, otherMembers - othersInMajority + 1);
+export function computeRecoveryQuorum(otherMemberCount: number): number {
+  const othersInMajority = Math.floor((otherMemberCount + 1) / 2);
+  return Math.min(otherMemberCount, otherMemberCount - othersInMajority + 1);
 }
 
 /** Whether only a node that counts for a quorum may accept this write. */
-export function needsQuorumMember({
-  precondition,
-  acks,
-  shutdown,
-}: Pick<WriteRequest, 'precondition' | 'acks' | 'shutdown'>): boolean {
+export function needsQuorumMember(write: Pick<WriteRequest, 'precondition' | 'acks' | 'shutdown'>): boolean {
+  const { precondition, acks, shutdown } = write;
   if (precondition !== null) return true;
+
   // A shutdown notice waits for members only so that it reaches them before the process ends.
   if (acks === null || shutdown !== undefined) return false;
-  return acks.need !== 1 || acks.withSignatures === true;
+
+  const waitsForOtherMembers = acks.need !== 1;
+  return waitsForOtherMembers || acks.withSignatures === true;
 }
 
 /** Decides whether this node trusts its peers, and whether it counts for a quorum. */
 export class Recovery {
-  readonly #modules: RecoveryModules;
-  readonly #certificates: CertificateFetcher;
-  readonly #sources = new Map<NodeId, Source>();
-  readonly #fetched = new Map<NodeId, Pick<Source, 'isIntact'>>();
-  /** Null if the node has lost nothing, or has recovered. */
+  readonly #dependencies: RecoveryModules;
+  readonly #certificateFetcher: CertificateFetcher;
+  readonly #sources = new Map<NodeId, SourcePeer>();
+  /** The members whose records this node has fetched in the second stage. */
+  readonly #fetchedMembers = new Map<NodeId, Pick<SourcePeer, 'isIntact'>>();
+  /** What the node knows about its former quorums, or null if it has lost nothing or has recovered. */
   #plan: RecoveryPlan | null = null;
   #hasMemberList = true;
   #startedAtMs = 0;
-  #invitedAt = -Infinity;
+  #lastInvitedAt = -Infinity;
 
-  constructor(modules: RecoveryModules) {
-    this.#modules = modules;
-    this.#certificates = new CertificateFetcher(modules);
+  constructor(dependencies: RecoveryModules) {
+    this.#dependencies = dependencies;
+    this.#certificateFetcher = new CertificateFetcher(dependencies);
   }
 
   /** Whether this node may take records from peers, and admit peers. */
@@ -120,124 +127,138 @@ export class Recovery {
     return this.#plan === null;
   }
 
-  get #isActive(): boolean {
+  get #isRecovering(): boolean {
     return !this.#hasMemberList || !this.countsForQuorum;
   }
 
   get #hasOperator(): boolean {
-    return this.#modules.authority !== this.#modules.self;
+    return this.#dependencies.authority !== this.#dependencies.self;
   }
 
   /**
-   * @param plan null if the node has lost no records
-   * @param savedCertificates the copy of the member list that was kept outside the store
+   * Sets the initial stage. Call this once, when the node starts.
+   *
+   * @param plan What the node knows about its former quorums, or null if it has lost no records.
+   * @param savedCertificates The copy of the member list that was kept outside the store.
    */
   start(plan: RecoveryPlan | null, savedCertificates: readonly VerifiedRecord[]): void {
-    const { step, self, merge } = this.#modules;
+    const { step, self, merge } = this.#dependencies;
     this.#startedAtMs = step.wallMs;
     this.#plan = plan;
 
+    // The certificates come from the local disk. The sender and the transport only label the events about refusals.
     // mutation point: saved-certificates
-    const refused = merge(savedCertificates, self, 'http');
-    if (plan !== null) this.#hasMemberList = plan.isMemberListCurrent && refused === 0;
+    const refusedCount = merge(savedCertificates, self, 'http');
+    if (plan !== null) this.#hasMemberList = plan.isMemberListCurrent && refusedCount === 0;
   }
 
   /**
-   * Call it at the start, both before and after the roster has read the store.
+   * Puts a new node into the first stage if the cluster has an operator. Call this twice when the node starts, before
+   * and after the roster has read the member list from the store.
    *
-   * @param isJoining the node has never caught up
+   * @param isJoining True if the node has never caught up with the cluster.
    */
   checkForNewcomer(isJoining: boolean): void {
-    const isNewcomer = isJoining || this.#modules.roster.isUnadmitted;
+    const isNewcomer = isJoining || this.#dependencies.roster.isUnadmitted;
     // mutation point: newcomer-member-list
     if (this.#hasOperator && isNewcomer) this.#hasMemberList = false;
   }
 
   onBeacon(id: NodeId, { records, isHealing = false, isCatchingUp = false }: Beacon): void {
-    if (!this.#isActive) return;
+    if (!this.#isRecovering) return;
 
-    // A recovering node reports that it is catching up.
+    // A peer that is recovering reports that it is catching up, so it does not count as intact.
     const isIntact = !isHealing && !isCatchingUp;
     if (this.#sources.get(id)?.isIntact === isIntact) return;
-    this.#sources.set(id, { isIntact, progress: new FetchProgress(this.#modules.replica, records) });
+    this.#sources.set(id, { isIntact, progress: new FetchProgress(this.#dependencies.replica, records) });
   }
 
   onRequest(id: NodeId, request: SyncRequest): void {
-    if (!this.#hasMemberList && !this.#sources.has(id)) this.#certificates.onRequest(id, request);
+    const hasSentNoBeacon = !this.#sources.has(id);
+    if (!this.#hasMemberList && hasSentNoBeacon) this.#certificateFetcher.onRequest(id, request);
   }
 
   /**
-   * Takes the certificates from records that a peer sends during the first stage. A node of release 2.0 leaves the
-   * records that it is pushing out of its responses, so a fetch alone could miss a revocation.
+   * Merges the certificates among the records that a peer sends during the first stage. Fetching certificates is not
+   * enough, because a node of release 2.0 omits the records that it is pushing from its responses, so a fetch could
+   * miss a revocation.
    */
   onUntrustedRecords(id: NodeId, lung: LungName, records: readonly VerifiedRecord[]): void {
-    this.#certificates.mergeCertificates(id, lung, records);
+    this.#certificateFetcher.mergeCertificates(id, lung, records);
   }
 
-  /** @param response null if the request for certificates failed */
+  /** Processes the response to a request for certificates. `response` is null if the request failed. */
   onCertificates(id: NodeId, lung: LungName, response: SyncReply<VerifiedRecord> | null): void {
-    this.#certificates.onResponse(id, lung, response);
+    this.#certificateFetcher.onResponse(id, lung, response);
   }
 
-  /** Whether a peer's request may be a fetch of certificates. The response to such a request must leave nothing out. */
+  /** Whether a peer's request may be a fetch of certificates. The response to such a request must omit no record. */
   mayBeCertificateFetch(id: NodeId, request: SyncRequest): boolean {
-    const authority = this.#hasOperator ? this.#modules.authority : id;
+    const authority = this.#hasOperator ? this.#dependencies.authority : id;
     return request.type === 'delta' && request.after?.author === authority;
   }
 
   forget(id: NodeId): void {
     this.#sources.delete(id);
-    this.#certificates.forget(id);
+    this.#certificateFetcher.forget(id);
   }
 
   /**
-   * Returns what to tell a writer about its records. A recovering node stores the records but reports them as refused,
-   * because writers of all versions then request the acknowledgement again later, and do not suspect the node.
+   * Returns the outcome to report to a node that has sent new records. A recovering node stores the records but reports
+   * them as refused. Senders of all versions then request the acknowledgement again later, and do not suspect that this
+   * node has failed.
    */
   withholdAcknowledgement(outcome: Offered, recordCount: number): Offered {
     return this.countsForQuorum ? outcome : { refused: recordCount, covered: [] };
   }
 
-  /** Whether the second stage still needs a session with this member. */
+  /** Whether the second stage still needs to fetch the records of this member. */
   needsRecordsFrom(id: NodeId): boolean {
     const source = this.#sources.get(id);
     if (this.#plan === null || source === undefined) return false;
 
-    const fetched = this.#fetched.get(id);
-    return fetched === undefined || (source.isIntact && !fetched.isIntact);
+    const earlierFetch = this.#fetchedMembers.get(id);
+    if (earlierFetch === undefined) return true;
+
+    // The records are fetched again if the member has become intact since the earlier fetch.
+    return source.isIntact && !earlierFetch.isIntact;
   }
 
-  /** Call it at the end of each step, after the roster has applied new certificates. */
+  /** Advances the recovery. Call this after each input to the core, once the roster has applied new certificates. */
   update(): void {
     if (!this.#hasMemberList) this.#recoverMemberList();
     if (this.#hasMemberList && this.#plan !== null) this.#recoverRecords(this.#plan);
   }
 
-  /** Returns null if the node is under no restriction. */
+  /** Returns the current stage and its progress, or null if the node is under no restriction. */
   report(): RecoveryReport | null {
     if (!this.#hasMemberList) {
-      const progress = describeProgress(this.#getListRequirement(), this.#getListContributions());
+      const progress = describeProgress(this.#getMemberListRequirement(), this.#getMemberListContributions());
       return { stage: 'member_list', ...progress };
     }
     if (this.#plan === null) return null;
-    return { stage: 'records', ...describeProgress(this.#getRecordsRequirement(this.#plan), this.#fetched) };
+
+    const progress = describeProgress(this.#getRecordsRequirement(this.#plan), this.#fetchedMembers);
+    return { stage: 'records', ...progress };
   }
 
   #recoverMemberList(): void {
-    const { step, roster, peers, isHeard } = this.#modules;
+    const { step, roster, peers, isHeard } = this.#dependencies;
     for (const { id, root, beaconAt } of peers()) {
       if (root === null) continue;
       const source = this.#sources.get(id);
-      if (source === undefined) this.#certificates.checkCaller(id, root);
-      else if (isHeard(id)) this.#certificates.refresh(id, { root, beaconAt, isIntact: source.isIntact });
+      if (source === undefined) this.#certificateFetcher.checkCaller(id, root);
+      else if (isHeard(id))
+        this.#certificateFetcher.refresh(id, { root, beaconAt, isIntact: source.isIntact });
     }
 
-    const requirement = this.#getListRequirement();
-    const contributions = this.#getListContributions();
-    this.#inviteMissing(requirement, contributions);
+    const requirement = this.#getMemberListRequirement();
+    const contributions = this.#getMemberListContributions();
+    this.#inviteMissingMembers(requirement, contributions);
 
     // A list that lacks this node is older than the node's admission, and may lack revocations too.
     if (this.#hasOperator && !roster.isMember) return;
+    // A node that has the addresses of peers must get a list from at least one peer, even if it knows no members.
     const expectsPeers = requirement.members.length === 0 && step.seeds > 0;
     if (expectsPeers && contributions.size === 0) return;
     if (!isSatisfied(requirement, contributions)) return;
@@ -248,145 +269,174 @@ export class Recovery {
   }
 
   #recoverRecords(plan: RecoveryPlan): void {
-    const { step, peers, isInitialSyncDone } = this.#modules;
-    for (const peer of peers()) this.#checkProgress(peer);
+    const { step, peers, isInitialSyncDone } = this.#dependencies;
+    for (const peer of peers()) this.#updateFetchProgress(peer);
 
     const requirement = this.#getRecordsRequirement(plan);
-    this.#inviteMissing(requirement, this.#fetched);
-    if (!isInitialSyncDone() || !isSatisfied(requirement, this.#fetched)) return;
+    this.#inviteMissingMembers(requirement, this.#fetchedMembers);
+    if (!isInitialSyncDone() || !isSatisfied(requirement, this.#fetchedMembers)) return;
 
     sometimes(true, 'a node that has lost records counts for a quorum again');
-    const members = requirement.members.filter((id) => this.#fetched.has(id));
+    const members = requirement.members.filter((id) => this.#fetchedMembers.has(id));
     step.emit({ type: 'recovered', members: members.length });
     this.#plan = null;
     this.#sources.clear();
-    this.#fetched.clear();
+    this.#fetchedMembers.clear();
   }
 
-  #checkProgress(peer: PeerSyncState): void {
-    const { replica, refusals } = this.#modules;
-    if (this.#fetched.get(peer.id)?.isIntact === true) return;
+  #updateFetchProgress(peer: PeerSyncState): void {
+    const { replica, refusals } = this.#dependencies;
+    if (this.#fetchedMembers.get(peer.id)?.isIntact === true) return;
 
     const source = this.#sources.get(peer.id);
     if (source === undefined) {
-      // A member that can only dial out sends no heartbeats, so only its root is known.
-      if (peer.root === replica.root()) this.#fetched.set(peer.id, { isIntact: false });
+      // A member that can only make outgoing connections sends no heartbeats, so only its Merkle root is known.
+      if (peer.root === replica.root()) this.#fetchedMembers.set(peer.id, { isIntact: false });
       return;
     }
     if (!this.needsRecordsFrom(peer.id)) return;
 
-    // A session counts a refused record as fetched, but this node does not have the record.
-    const vector = source.progress.findFetchedVector(peer);
-    if (vector?.intersection(refusals.dots).size === 0) this.#fetched.set(peer.id, source);
+    // A session counts a refused record as fetched although this node lacks it, so refusals are checked separately.
+    const fetchedVector = source.progress.findFetchedVector(peer);
+    const hasAllRecords = fetchedVector !== null && fetchedVector.intersection(refusals.dots).size === 0;
+    if (hasAllRecords) this.#fetchedMembers.set(peer.id, source);
   }
 
-  #getListRequirement(): Requirement {
+  #getMemberListRequirement(): StageRequirement {
     const requirement =
       this.#plan === null ? this.#getNewcomerRequirement() : this.#getLossRequirement(this.#plan);
 
-    // A list that names no other member can come from any peer, so it is never enough for a node that knows of others.
+    // Any peer could present a list that names no other member. Such a list is therefore never enough for a node that
+    // has the addresses of other nodes.
     const isUnconfirmable =
-      this.#hasOperator && requirement.members.length === 0 && this.#modules.step.seeds > 0;
-    return isUnconfirmable
-      ? { members: [], needed: Math.max(1, requirement.needed), isIncomplete: true }
-      : requirement;
+      this.#hasOperator && requirement.members.length === 0 && this.#dependencies.step.seeds > 0;
+    if (!isUnconfirmable) return requirement;
+
+    return { members: [], needed: Math.max(1, requirement.needed), isIncomplete: true };
   }
 
-  #getLossRequirement(plan: RecoveryPlan): Requirement {
-    if (plan.formerMembers.length === 0) return this.#estimateListRequirement();
+  #getLossRequirement(plan: RecoveryPlan): StageRequirement {
+    if (plan.formerMembers.length === 0) return this.#estimateMemberListRequirement();
 
     const members = this.#getFormerMembers(plan).filter((id) => this.#canContribute(id));
     return { members, needed: computeRecoveryQuorum(members.length) };
   }
 
-  #getNewcomerRequirement(): Requirement {
-    const { step, roster } = this.#modules;
+  #getNewcomerRequirement(): StageRequirement {
+    const { step, roster } = this.#dependencies;
     const members = this.#getFormerMembers(null).filter((id) => this.#canContribute(id));
     if (members.some((id) => this.#hasSuppliedCurrentList(id))) return { members, needed: 1 };
 
     // A single peer may be a revoked member that presents only its own admission and that of this node.
-    if (members.length === 1 && step.seeds - roster.removedCount > 1)
-      return { members, needed: 2, isIncomplete: true };
+    const expectedPeerCount = step.seeds - roster.removedCount;
+    if (members.length === 1 && expectedPeerCount > 1) return { members, needed: 2, isIncomplete: true };
 
-    // A newcomer has forgotten nothing, so it only has to form a majority together with its sources.
+    // A new node has forgotten nothing, so it only has to form a majority together with the members that it fetches
+    // from.
     return { members, needed: Math.floor((members.length + 1) / 2) };
   }
 
   /**
-   * A member that has brought an admission from after this node's start also knows all revocations from before the
-   * start. A member that was admitted since then is not revoked. Any other member may be, and may not know it.
+   * Whether this member's list is enough by itself. That requires that this node was admitted after its start, and one
+   * of two further conditions:
+   *
+   * - The member was the first to deliver that admission. It then also knows all revocations from before the start.
+   * - The member was itself admitted after the start. It has then not been revoked.
+   *
+   * Any other member may have been revoked without knowing it.
    */
   #hasSuppliedCurrentList(id: NodeId): boolean {
-    if (!this.#certificates.completed.has(id)) return false;
-    const admission = this.#findRecentAdmission(this.#modules.self);
+    if (!this.#certificateFetcher.completed.has(id)) return false;
+
+    const admission = this.#findRecentAdmission(this.#dependencies.self);
     if (admission === undefined) return false;
-    return this.#certificates.isFirstSender(id, admission) || this.#findRecentAdmission(id) !== undefined;
+
+    return (
+      this.#certificateFetcher.isFirstSender(id, admission) || this.#findRecentAdmission(id) !== undefined
+    );
   }
 
+  /** Finds a certificate about the given node that was signed after this node's start. */
   #findRecentAdmission(id: NodeId): SignedRecord | undefined {
-    const { replica, getCertificateKey } = this.#modules;
-    return replica.live(getCertificateKey(id)).find(({ stamp }) => stamp.wallMs >= this.#startedAtMs);
+    const { replica, getCertificateKey } = this.#dependencies;
+    const certificates = replica.live(getCertificateKey(id));
+    return certificates.find(({ stamp }) => stamp.wallMs >= this.#startedAtMs);
   }
 
   /**
-   * If no copy names the former members, the configured addresses are the best estimate of the cluster's size. Without
-   * an operator, this node's own certificates name only the members that it admitted itself. An operator's certificates
-   * name all members, but a single peer may be a revoked member that presents only a part of them.
+   * Estimates the requirement if no record of the former members has survived. The number of configured peer addresses
+   * is then the best estimate of the cluster's size.
+   *
+   * Without an operator, this node's own certificates name only the members that it admitted itself, so the full
+   * estimate is used. An operator's certificates name all members. However, a single peer may be a revoked member that
+   * presents only some of them, so up to two peers are still expected.
    */
-  #estimateListRequirement(): Requirement {
-    const { step, roster, getCountingMembers } = this.#modules;
-    const unlistedPeers = this.#hasOperator ? [] : this.#certificates.completed.keys();
+  #estimateMemberListRequirement(): StageRequirement {
+    const { step, roster, getCountingMembers } = this.#dependencies;
+    const unlistedPeers = this.#hasOperator ? [] : this.#certificateFetcher.completed.keys();
     const candidates = new Set([...getCountingMembers(), ...unlistedPeers]);
     const members = [...candidates].filter((id) => this.#canContribute(id));
-    const expectedPeers = step.seeds - roster.removedCount;
-    const sizeMin = this.#hasOperator ? Math.min(expectedPeers, 2) : expectedPeers;
-    const size = Math.max(members.length, sizeMin);
-    return { members, needed: computeRecoveryQuorum(size), isIncomplete: members.length < size };
+
+    const expectedPeerCount = step.seeds - roster.removedCount;
+    const minPeerCount = this.#hasOperator ? Math.min(expectedPeerCount, 2) : expectedPeerCount;
+    const peerCount = Math.max(members.length, minPeerCount);
+    return { members, needed: computeRecoveryQuorum(peerCount), isIncomplete: members.length < peerCount };
   }
 
-  #getListContributions(): Contributions {
-    const { completed } = this.#certificates;
+  #getMemberListContributions(): Contributions {
+    const { completed } = this.#certificateFetcher;
     if (this.#plan !== null) return completed;
 
-    // When a whole cluster starts for the first time, all nodes are still catching up.
+    // For a new node, every peer counts as intact. Otherwise a whole cluster could not start for the first time,
+    // because all of its nodes would still be catching up.
     return new Map(Array.from(completed.keys(), (id) => [id, { isIntact: true }]));
   }
 
   /** A member that was removed after the loss does not lower the quorum, because earlier majorities included it. */
-  #getRecordsRequirement(plan: RecoveryPlan): Requirement {
+  #getRecordsRequirement(plan: RecoveryPlan): StageRequirement {
     const formerMembers = this.#getFormerMembers(plan);
     const members = formerMembers.filter((id) => this.#canContribute(id));
-    return { members, needed: Math.min(members.length, computeRecoveryQuorum(formerMembers.length)) };
+    const requiredCount = Math.min(members.length, computeRecoveryQuorum(formerMembers.length));
+    return { members, needed: requiredCount };
   }
 
-  /** Members that joined after the loss were in no quorum with this node. Only a current list tells them apart. */
+  /**
+   * Lists the members that may have formed a quorum with this node. Members that joined after the loss cannot have done
+   * so, but they can be excluded only if a current member list has survived.
+   */
   #getFormerMembers(plan: RecoveryPlan | null): readonly NodeId[] {
     if (plan?.isMemberListCurrent === true) return plan.formerMembers;
-    return [...new Set([...(plan?.formerMembers ?? []), ...this.#modules.getCountingMembers()])];
+
+    const knownFormerMembers = plan?.formerMembers ?? [];
+    const candidates = new Set([...knownFormerMembers, ...this.#dependencies.getCountingMembers()]);
+    return [...candidates];
   }
 
   #canContribute(id: NodeId): boolean {
-    const { roster, isAbsent } = this.#modules;
+    const { roster, isAbsent } = this.#dependencies;
     return !roster.isRemoved(id) && !isAbsent(id);
   }
 
-  #inviteMissing({ members }: Requirement, contributions: Contributions): void {
-    const { step, invite } = this.#modules;
-    if (step.now - this.#invitedAt < INVITE_INTERVAL_MS) return;
+  #inviteMissingMembers({ members }: StageRequirement, contributions: Contributions): void {
+    const { step, invite } = this.#dependencies;
+    if (step.now - this.#lastInvitedAt < INVITE_INTERVAL_MS) return;
 
-    this.#invitedAt = step.now;
-    for (const id of members) if (contributions.get(id)?.isIntact !== true) invite(id);
+    this.#lastInvitedAt = step.now;
+    for (const id of members) {
+      if (contributions.get(id)?.isIntact !== true) invite(id);
+    }
   }
 }
 
-function isSatisfied(requirement: Requirement, contributions: Contributions): boolean {
+/** Whether enough intact members have contributed, or else all members. */
+function isSatisfied(requirement: StageRequirement, contributions: Contributions): boolean {
   const { members, isIncomplete = false } = requirement;
   const hasAllMembers = !isIncomplete && members.every((id) => contributions.has(id));
   return hasAllMembers || describeProgress(requirement, contributions).received >= requirement.needed;
 }
 
 function describeProgress(
-  { members, needed }: Requirement,
+  { members, needed }: StageRequirement,
   contributions: Contributions,
 ): Omit<RecoveryReport, 'stage'> {
   const awaited = members.filter((id) => contributions.get(id)?.isIntact !== true);

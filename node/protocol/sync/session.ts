@@ -1,14 +1,18 @@
 /**
- * The asker's half of anti-entropy: tries the strategies, cheapest first, until both roots are equal or it is clear
- * why not. One session with one peer over one lung; the state may change meanwhile.
+ * One session of anti-entropy, seen from the requester. A session repairs the difference between this node and one
+ * peer, over one lung (one of the node's two transports, libp2p or HTTP). reconciler.ts starts the sessions and sends
+ * their requests. The states of both nodes may change while a session runs.
  *
- *     delta ──▶ what the version vectors say, both ways, page by page (a snapshot, where that is most of the state)
- *       │ nothing moved, roots still differ: vectors do not explain it
- *     descent ▶ the Merkle tries, then a transfer
+ * The session tries two strategies, and stops as soon as the Merkle roots of the two nodes are equal:
  *
- * Under steady writes the delta always moves something, so a full comparison descends regardless.
+ * 1. The delta (delta.ts) exchanges the records that the version vectors show to be missing. A version vector is the
+ *    set of dots that a node has seen, and a dot identifies a write by its author and sequence number. A delta that
+ *    fetches most of the state is reported as a snapshot.
+ * 2. The descent (descent.ts) compares the two Merkle tries, and transfers.ts then exchanges the differing records. The
+ *    descent runs if the delta has changed nothing but the roots still differ.
  *
- * A session may end with roots that differ: the caller compares them.
+ * While clients keep writing, the delta always changes something. The reconciler therefore schedules full comparisons,
+ * in which the descent runs regardless. A session may end with different roots, so the caller has to compare them.
  */
 import { always, sometimes } from '../assertions.ts';
 import type { LungName, SyncStrategy } from '../events.ts';
@@ -25,60 +29,70 @@ import type { SyncReply, SyncRequest } from './messages.ts';
 import type { Comparison } from './stability.ts';
 import { Transfers } from './transfers.ts';
 
-/** What is known of the peer before the first question. */
+/** The conditions under which a session starts. */
 export interface SessionStart {
   readonly peer: NodeId;
   readonly lung: LungName;
-  /** ms, monotonic */
+  /** When the session started, in milliseconds on the monotonic clock. */
   readonly at: number;
-  /** both roots at that moment; the peer's as it last said */
+  /** This node's Merkle root at that time, and the root that the peer had last reported. */
   readonly roots: { readonly local: Digest; readonly remote: Digest };
   readonly exchanged: Exchanged;
   readonly limits: TransferLimits;
   readonly share: Share;
-  /** the last session moved nothing between the same two roots */
+  /** True if the previous session ended with the same two roots, and made no progress. */
   readonly isStuck: boolean;
-  /** A full comparison is due (full-comparison.ts). It skips the delta if gossip is bringing those records. */
+  /**
+   * Present if a full comparison is due (see full-comparison.ts). `at_once` skips the delta, because gossip is
+   * delivering the records that the delta would fetch.
+   */
   readonly full?: 'at_once' | 'after_delta';
-  /** Whether either side is collecting many tombstones now (mass-collection.ts). Default: never. */
+  /** Returns whether either node is garbage-collecting many tombstones (see mass-collection.ts). Default: never. */
   readonly isMassCollecting?: () => boolean;
 }
 
 const NO_DOTS = new VersionVector();
 
-/** A strategy taken, and why. */
-interface Step {
+/** A strategy that the session has chosen, with a code for the reason. */
+interface StrategyChoice {
   readonly strategy: SyncStrategy;
   readonly reason: string;
 }
 
-/** One run of anti-entropy. Send what `next` returns, and pass the reply to `onReply`. */
+/**
+ * One run of anti-entropy. Send each request that `createNextRequest` returns, and pass its response to `onResponse`.
+ */
 export class Session {
   readonly start: SessionStart;
   readonly transfers: Transfers;
   readonly throughput: ThroughputWindow;
-  /** the records that were new here, if they are few */
+  /** The records that were new to this node. The list is empty if there were too many to announce to other members. */
   readonly learnt: SignedRecord[] = [];
   readonly #options: SessionOptions;
   readonly #delta: Delta;
+  /** Null until the session switches to the descent. */
   #descent: Descent | null = null;
-  #step: Step = { strategy: 'equal', reason: 'roots_equal' };
-  readonly #steps: Step[] = [];
-  /** questions under way: one, and one asked ahead */
-  #asked = 0;
-  /** records of the page under way that were merged already */
-  #arrived = 0;
-  #learnt = 0;
-  /** our last serial when the session began */
-  #serial = 0;
-  /** set when a descent has ended, and its transfers have left nothing out */
+  /** The strategy is `equal` until the session has chosen its first strategy. */
+  #currentChoice: StrategyChoice = { strategy: 'equal', reason: 'roots_equal' };
+  readonly #unreportedChoices: StrategyChoice[] = [];
+  /** At most two requests are pending: the current request, and a prefetch of the next page. */
+  #pendingRequestCount = 0;
+  /** How many records were merged early, while the rest of their response was still being verified. */
+  #earlyRecordCount = 0;
+  #newRecordCount = 0;
+  /** The last serial number (position in the local store) when the session began. */
+  #serialAtStart = 0;
+  /** The result of the descent, or null unless a descent has finished without skipping any record. */
   comparison: Comparison | null = null;
-  /** the peer cannot ask us, so one more question must show it that the roots have become equal */
+  /**
+   * True if one more request must show the peer that the roots have become equal, because the peer cannot send requests
+   * to this node.
+   */
   mustTellRoot = false;
   roundTrips = 0;
-  /** when part of an answer last arrived, ms monotonic; null: nothing yet */
+  /** When a response or a part of a response last arrived, on the monotonic clock, or null if none has arrived. */
   heardAt: number | null = null;
-  /** the peer's root as of its last reply */
+  /** The Merkle root in the peer's last response, or null before the first response. */
   peerRoot: Digest | null = null;
 
   constructor(start: SessionStart, options: SessionOptions) {
@@ -89,184 +103,229 @@ export class Session {
     this.throughput = new ThroughputWindow(start.share.vector);
   }
 
-  /** The last strategy taken. */
+  /** The strategy that the session has chosen most recently. */
   get strategy(): SyncStrategy {
-    return this.#step.strategy;
+    return this.#currentChoice.strategy;
   }
 
   get isAsking(): boolean {
-    return this.#asked > 0;
+    return this.#pendingRequestCount > 0;
   }
 
-  /** A second answer is awaited besides the one being processed. */
+  /** True if the next page has been requested while the current response is still being processed. */
   get isAhead(): boolean {
-    return this.#asked > 1;
+    return this.#pendingRequestCount > 1;
   }
 
-  /** Dots of records that the question under way carries, so that nobody sends them twice. */
+  /** Returns the dots of the records in the pending request, so that this node does not send them a second time. */
   onTheirWay(replica: Replica): VersionVector {
     return this.#delta.onTheirWay(replica);
   }
 
-  /** Dots that the peer is bringing; null while we do not know what it has. */
+  /** The dots that the peer is expected to deliver, or null if the peer's version vector is not known yet. */
   get coming(): VersionVector | null {
     return this.#descent === null ? this.#delta.coming : NO_DOTS;
   }
 
-  /** Whether this session left records to other sessions, so that the roots may still differ. */
+  /** Whether this session has left some records to other sessions, so that the roots may still differ. */
   hasLeft(replica: Replica): boolean {
     return this.#delta.hasLeft(replica);
   }
 
-  /** The peer lacks many records, and this session did not push them. */
+  /** True if the peer lacks too many records for this session to push, and is expected to fetch them itself. */
   get isLeftToPeer(): boolean {
     return this.#delta.isLeftToPeer;
   }
 
-  /** The session reached a limit, so the peer may have records that it has not listed. */
+  /** True if the session has reached a limit, so that the peer may have records that it has not listed. */
   get isCutShort(): boolean {
     return this.roundTrips >= this.#options.roundTripsMax || this.#descent?.isCutShort === true;
   }
 
-  /** Records that came. */
+  /** How many records the session has received. */
   get pulled(): number {
     return this.#delta.pulled + this.transfers.pulled;
   }
 
-  /** Records that were sent. */
+  /** How many records the session has delivered to the peer. */
   get pushed(): number {
     return this.#delta.pushed + this.transfers.pushed;
   }
 
-  /** A record was refused here. It may have replaced one that the peer no longer lists, so nothing is dropped. */
+  /**
+   * Call this when this node refuses one of the peer's records. The refused record may replace a local record that the
+   * peer no longer lists, so no local record is removed at the end of this session.
+   */
   markGap(): void {
     this.transfers.hasGaps = true;
     this.transfers.hasRefused = true;
     this.#delta.hasGaps = true;
   }
 
-  /** Records that this session leaves out are wanted again, so they must not count as pulled when it ends. */
+  /**
+   * Call this when records that this session did not request are needed after all. The session then does not mark their
+   * dots as exchanged.
+   */
   markWantedAgain(): void {
     this.#delta.hasGaps = true;
   }
 
-  /** Notes records that were new here. @param now ms, monotonic */
+  /**
+   * Call this with the received records that were new to this node.
+   *
+   * @param now Milliseconds on the monotonic clock.
+   */
   learn(records: readonly SignedRecord[], now: number): void {
     this.throughput.add(records, now);
-    this.#learnt += records.length;
-    if (this.#learnt <= LEARNT_MAX) this.learnt.push(...records);
+
+    this.#newRecordCount += records.length;
+    if (this.#newRecordCount <= LEARNT_MAX) this.learnt.push(...records);
     else this.learnt.length = 0;
   }
 
-  /** This many records of a page were merged before `onReply` gets the rest. */
-  countArrived(count: number): void {
-    this.#arrived += count;
-    this.#delta.countArrived(count);
+  /** Counts records that were merged before `onResponse` gets the rest of their response. */
+  countArrived(recordCount: number): void {
+    this.#earlyRecordCount += recordCount;
+    this.#delta.countArrived(recordCount);
   }
 
-  /** Strategies taken since the last call. */
-  drainSteps(): readonly Step[] {
-    return this.#steps.splice(0);
+  /** Returns the strategies that the session has chosen since the previous call. */
+  drainSteps(): readonly StrategyChoice[] {
+    return this.#unreportedChoices.splice(0);
   }
 
-  /** @returns the next question, or null when nothing is left to ask */
+  /** Returns the next request, or null if the session has nothing more to send. */
   next(replica: Replica): SyncRequest | null {
     if (this.roundTrips >= this.#options.roundTripsMax) return null;
+
     if (this.peerRoot === replica.root()) {
       if (!this.mustTellRoot) return null;
+
+      // Every request contains this node's root, so the first request of a descent is enough to inform the peer.
       this.mustTellRoot = false;
-      this.#descend('telling_root');
+      this.#startDescent('telling_root');
     }
-    const request = this.#nextRequest(replica);
-    if (request !== null) this.#asked += 1;
+
+    const request = this.#createStrategyRequest(replica);
+    if (request !== null) this.#pendingRequestCount += 1;
     return request;
   }
 
   /**
-   * Asks for the next page while the current one is being verified.
+   * Creates the request for the next page of the delta while the current page is still being verified.
    *
-   * @param after where the current page ends
-   * @returns null if such a request is already pending, or if a different request must come next
+   * @param after The dot at which the current page ends.
+   * @returns Null if such a request is already pending, or if a different request must come next.
    */
   nextAhead(after: Dot, replica: Replica): SyncRequest | null {
-    const isPaging = this.#asked === 1 && this.#descent === null;
-    if (!isPaging || this.roundTrips + 2 > this.#options.roundTripsMax) return null;
+    const canPrefetch = this.#pendingRequestCount === 1 && this.#descent === null;
+    // The pending request and the prefetch each take one round trip.
+    const wouldExceedLimit = this.roundTrips + 2 > this.#options.roundTripsMax;
+    if (!canPrefetch || wouldExceedLimit) return null;
+
     const request = this.#delta.nextAhead(after, replica);
-    if (request !== null) this.#asked += 1;
+    if (request !== null) this.#pendingRequestCount += 1;
     return request;
   }
 
-  /** The request for the next page failed. It is repeated after the current page. */
+  /** Forgets a failed prefetch. The page is requested again once the current page has been processed. */
   forgetAhead(): void {
     always(this.isAhead, 'only a request that was sent ahead is forgotten');
-    this.#asked -= 1;
+    this.#pendingRequestCount -= 1;
   }
 
   /**
-   * Takes the reply to the last question. Records in it must have been merged by the caller.
-   * @returns why the session must end, or null to go on with `next`
+   * Processes the response to the oldest pending request. The caller must already have merged its records.
+   *
+   * @returns A code for why the session must end, or null if the caller should continue with `createNextRequest`.
    */
-  onReply(reply: SyncReply, replica: Replica): string | null {
-    if (this.#asked === 0) return 'unasked_reply';
-    this.#asked -= 1;
+  onReply(response: SyncReply, replica: Replica): string | null {
+    if (this.#pendingRequestCount === 0) return 'unasked_reply';
+    this.#pendingRequestCount -= 1;
     this.roundTrips += 1;
-    always(this.#asked <= 1, 'a session asks at most one page ahead');
+    always(this.#pendingRequestCount <= 1, 'a session asks at most one page ahead');
     always(this.roundTrips <= this.#options.roundTripsMax, 'a session has a limited number of round trips');
-    if (reply.type === 'refused') return `refused_${reply.reason}`;
-    this.peerRoot = reply.root;
-    if (this.transfers.isAsking) return this.transfers.onReply(reply);
-    if (this.#descent !== null) return this.#descent.onReply(reply, replica);
-    if (reply.type === 'missing' && this.#step.strategy === 'delta') {
-      const came = reply.records.length + this.#arrived;
-      const lacking = came + reply.left;
-      const own = replica.recordCount() - came;
-      if (lacking > Math.max(this.#options.snapshotMin, own)) this.#choose('snapshot', 'far_behind');
-    }
-    return this.#delta.onReply(reply);
+
+    if (response.type === 'refused') return `refused_${response.reason}`;
+    this.peerRoot = response.root;
+
+    if (this.transfers.isAsking) return this.transfers.onReply(response);
+    if (this.#descent !== null) return this.#descent.onReply(response, replica);
+
+    if (response.type === 'missing' && this.strategy === 'delta') this.#detectSnapshot(response, replica);
+    return this.#delta.onReply(response);
   }
 
-  #nextRequest(replica: Replica): SyncRequest | null {
-    if (this.#step.strategy === 'equal') this.#begin(replica);
+  /** Reports the delta as a snapshot if it fetches most of the state. The exchange itself stays the same. */
+  #detectSnapshot(response: SyncReply & { type: 'missing' }, replica: Replica): void {
+    const receivedCount = response.records.length + this.#earlyRecordCount;
+    const totalMissingCount = receivedCount + response.left;
+    const previousRecordCount = replica.recordCount() - receivedCount;
+    if (totalMissingCount > Math.max(this.#options.snapshotMin, previousRecordCount))
+      this.#setStrategy('snapshot', 'far_behind');
+  }
+
+  #createStrategyRequest(replica: Replica): SyncRequest | null {
+    if (this.strategy === 'equal') this.#chooseFirstStrategy(replica);
+
     if (this.#descent === null) {
-      const question = this.#delta.next(replica);
-      if (question !== null) return question;
-      if (this.start.isMassCollecting?.() === true) return null;
-      // If the peer states no vector, a delta pushes nothing, and does not show what the peer has (stability.ts).
-      const isFull = this.start.full !== undefined || this.start.exchanged.seen === null;
-      if (this.#delta.isExhausted(replica)) this.#descend('vectors_do_not_explain');
-      else if (isFull && !this.hasLeft(replica)) this.#descend('full_comparison');
-      // Records moved and the roots still differ: most likely both sides wrote meanwhile.
-      else return null;
+      const deltaRequest = this.#delta.next(replica);
+      if (deltaRequest !== null) return deltaRequest;
+
+      const descentReason = this.#findReasonForDescent(replica);
+      if (descentReason === null) return null;
+      this.#startDescent(descentReason);
     }
-    const question = this.#descent?.next(replica) ?? this.transfers.next(replica);
+
+    // The records are transferred once the descent has compared all subtrees.
+    const request = this.#descent?.next(replica) ?? this.transfers.next(replica);
     const { hasGaps, missed } = this.transfers;
-    if (question === null && !hasGaps) this.comparison = { serial: this.#serial, missed };
-    return question;
+    if (request === null && !hasGaps) this.comparison = { serial: this.#serialAtStart, missed };
+    return request;
   }
 
-  #begin(replica: Replica): void {
-    this.#serial = replica.lastSerial;
-    if (this.#delta.isComplete(replica) && this.start.isMassCollecting?.() !== true)
-      this.#descend('vectors_settled');
-    else if (this.#delta.isTooLong(replica)) this.#descend('vector_too_long');
-    else if (this.start.full === 'at_once') this.#descend('full_comparison');
-    else this.#choose('delta', 'roots_unlike');
+  #chooseFirstStrategy(replica: Replica): void {
+    this.#serialAtStart = replica.lastSerial;
+
+    if (this.#delta.isComplete(replica) && !this.#isMassCollecting()) this.#startDescent('vectors_settled');
+    else if (this.#delta.isTooLong(replica)) this.#startDescent('vector_too_long');
+    else if (this.start.full === 'at_once') this.#startDescent('full_comparison');
+    else this.#setStrategy('delta', 'roots_unlike');
   }
 
-  #descend(reason: string): void {
-    this.#choose('descent', reason);
-    const fitting = Math.ceil(this.start.limits.pull / SUBTREE_BYTES);
-    this.#descent = new Descent(this.transfers, Math.min(this.#options.subtreesMax, fitting));
+  /** Returns a code for why a descent should follow the finished delta, or null if the session should end. */
+  #findReasonForDescent(replica: Replica): string | null {
+    if (this.#isMassCollecting()) return null;
+    if (this.#delta.isExhausted(replica)) return 'vectors_do_not_explain';
+
+    // If the peer reports no version vector, the delta has pushed nothing, and has not shown which records the peer has
+    // (see stability.ts).
+    const needsFullComparison = this.start.full !== undefined || this.start.exchanged.seen === null;
+    if (needsFullComparison && !this.hasLeft(replica)) return 'full_comparison';
+
+    // The delta has made progress. The roots most likely still differ because both nodes have accepted new writes.
+    return null;
   }
 
-  #choose(strategy: SyncStrategy, reason: string): void {
-    this.#step = { strategy, reason };
+  #isMassCollecting(): boolean {
+    return this.start.isMassCollecting?.() === true;
+  }
+
+  #startDescent(reason: string): void {
+    this.#setStrategy('descent', reason);
+
+    const subtreesThatFitResponse = Math.ceil(this.start.limits.pull / SUBTREE_BYTES);
+    this.#descent = new Descent(this.transfers, Math.min(this.#options.subtreesMax, subtreesThatFitResponse));
+  }
+
+  #setStrategy(strategy: SyncStrategy, reason: string): void {
+    this.#currentChoice = { strategy, reason };
     sometimes(strategy === 'snapshot', 'a node fetches a snapshot');
     sometimes(
       reason === 'vectors_do_not_explain',
       'a descent of the tries finds what version vectors do not show',
     );
     sometimes(reason === 'full_comparison', 'a routine comparison descends the tries');
-    this.#steps.push(this.#step);
+    this.#unreportedChoices.push(this.#currentChoice);
   }
 }

@@ -1,12 +1,18 @@
 /**
- * Finds the serial up to which a member has everything stored here. Tombstones are collected up to it (ADR 36).
+ * Determines the stable serial for one peer. A serial number is a record's position in the local store, and the peer
+ * has every record up to the stable serial. Tombstones (the records of deletes) may be garbage-collected up to the
+ * lowest stable serial of all members (ADR 36).
  *
- * Equal roots show it at once. Under steady writes the roots are never equal, and version vectors show it in two steps.
- * First the member has seen all that this node had at some serial. Then this node has seen all that the member had by
- * then. Without the second step, a value that lost against a tombstone could arrive after the collection, and win.
+ * Equal Merkle roots show at once that the peer has everything. While clients keep writing, the roots are never equal,
+ * and version vectors (the sets of writes that the nodes have seen) are used instead, in two steps:
  *
- * A vector with many holes is too long to send. Three full comparisons in a row then show the same. The first two are
- * the two steps. The third shows that the records which the second missed were replaced, not withheld.
+ * 1. The peer has seen everything that this node had at some serial.
+ * 2. This node has seen everything that the peer had by then. Without this step, a value that has lost a conflict
+ *    against a tombstone could arrive after the tombstone's collection, and would then win.
+ *
+ * A vector with many gaps is too long to send. Three consecutive full comparisons of the Merkle tries then serve the
+ * same purpose. The first two comparisons are the two steps. The third shows that the records which the peer did not
+ * deliver in the second had been replaced, rather than withheld.
  *
  * @see Baquero, Almeida, Shoker, "Pure Operation-Based Replicated Data Types", 2017: causal stability
  */
@@ -17,80 +23,110 @@ import type { VersionVector } from '../state/version-vector.ts';
 import type { Exchanged } from './delta.ts';
 import { STABILITY_OVERDUE_MS } from './options.ts';
 
-interface Mark {
+/** A serial that becomes stable once both steps are complete. */
+interface Checkpoint {
   readonly serial: number;
-  /** what this node had seen at that serial */
-  readonly own: VersionVector;
-  /** what the member had seen once it had `own`; null: it lacks some of that */
-  theirs: VersionVector | null;
-  /** since when it waits without a session, ms monotonic */
-  since: number;
+  /** This node's version vector at that serial. */
+  readonly localVector: VersionVector;
+  /** The peer's version vector when the first step was completed, or null before that. */
+  peerVector: VersionVector | null;
+  /** When the checkpoint was taken or the last session ended, in milliseconds on the monotonic clock. */
+  waitingSince: number;
 }
 
-/** A full comparison in which neither side refused a record. */
+/** The result of a full comparison in which neither node has refused a record. */
 export interface Comparison {
-  /** our last serial when it began */
+  /** This node's last serial when the comparison began. */
   readonly serial: number;
-  /** records that the member listed but did not send */
+  /** The records that the peer listed but did not send. */
   readonly missed: ReadonlySet<RecordId>;
 }
 
-/** Tracks how much of our store one member certainly has. */
+interface ConsecutiveComparison extends Comparison {
+  /** The serial of the preceding comparison in the same series, or 0 if this comparison is the first. */
+  readonly previousSerial: number;
+}
+
+/** Tracks how much of the local store one peer certainly has. */
 export class Stability {
-  #serial = 0;
-  #mark: Mark | null = null;
-  /** the last comparison, and the serial of the one before it (0: none) */
-  #compared: (Comparison & { readonly serialBefore: number }) | null = null;
+  #stableSerial = 0;
+  #checkpoint: Checkpoint | null = null;
+  #lastComparison: ConsecutiveComparison | null = null;
 
-  /** 0: nothing is known */
+  /** The serial up to which the peer has all records, or 0 if nothing is known. */
   get serial(): number {
-    return this.#serial;
+    return this.#stableSerial;
   }
 
-  /** Whether heartbeats are not enough: only a session covers holes, or brings a long vector. */
+  /**
+   * Whether the checkpoint has waited for so long that a session is needed. Heartbeats are not enough if a vector has
+   * gaps, or is too long for a heartbeat.
+   */
   isOverdue(now: number): boolean {
-    return this.#mark !== null && now - this.#mark.since >= STABILITY_OVERDUE_MS;
+    return this.#checkpoint !== null && now - this.#checkpoint.waitingSince >= STABILITY_OVERDUE_MS;
   }
 
-  /** A session with the member has ended, so the wait begins again. */
+  /** Restarts the wait that `isOverdue` measures. */
   onSessionEnd(now: number): void {
-    if (this.#mark !== null) this.#mark.since = now;
+    if (this.#checkpoint !== null) this.#checkpoint.waitingSince = now;
   }
 
-  /** @param comparison null: it left something out */
+  /** @param comparison The result, or null if the comparison has skipped records, which ends the series. */
   onComparison(comparison: Comparison | null): void {
-    const last = this.#compared;
-    const follows =
-      last !== null && comparison !== null && ![...last.missed].some((id) => comparison.missed.has(id));
-    if (follows) this.#serial = Math.max(this.#serial, last.serialBefore);
-    this.#compared = comparison && { ...comparison, serialBefore: follows ? last.serial : 0 };
+    if (comparison === null) {
+      this.#lastComparison = null;
+      return;
+    }
+
+    const previous = this.#lastComparison;
+    // A record that the peer has listed twice without sending it was withheld rather than replaced.
+    const continuesSeries =
+      previous !== null && ![...previous.missed].some((id) => comparison.missed.has(id));
+
+    // The third comparison of a series makes the serial of the first one stable.
+    if (continuesSeries) this.#stableSerial = Math.max(this.#stableSerial, previous.previousSerial);
+    this.#lastComparison = { ...comparison, previousSerial: continuesSeries ? previous.serial : 0 };
   }
 
-  /** The member has our root. */
   onEqualRoots(lastSerial: number): void {
-    always(lastSerial >= this.#serial, 'no member is taken to have more than is stored here');
-    this.#serial = lastSerial;
-    this.#compared = null;
-    this.#mark = null;
+    always(lastSerial >= this.#stableSerial, 'no member is taken to have more than is stored here');
+    this.#stableSerial = lastSerial;
+    this.#lastComparison = null;
+    this.#checkpoint = null;
   }
 
-  /** The member has another root. */
+  /** Takes a checkpoint if there is none, and checks whether the version vectors complete both steps. */
   onDifferentRoots(
     replica: Pick<Replica, 'lastSerial' | 'vector' | 'liveDots'>,
-    exchanged: Exchanged,
+    exchangedDots: Exchanged,
     now: number,
   ): void {
     const { lastSerial, vector } = replica;
-    const mark = (this.#mark ??= { serial: lastSerial, own: vector.clone(), theirs: null, since: now });
-    if (exchanged.seen === null || exchanged.lackingThere(mark.own).count > 0) return;
-    // `pushed` may date from before a restore, so it only counts for records that were replaced.
-    const [lacked] = replica.liveDots(mark.own.without(exchanged.seen), null);
-    if (lacked !== undefined) return;
-    // A member that crashed or was restored may have lost records, and those never arrive.
-    if (mark.theirs?.isWithin(exchanged.seen) !== true) mark.theirs = exchanged.seen.clone();
-    if (exchanged.outstanding(mark.theirs, vector).size > 0) return;
+    this.#checkpoint ??= {
+      serial: lastSerial,
+      localVector: vector.clone(),
+      peerVector: null,
+      waitingSince: now,
+    };
+    const checkpoint = this.#checkpoint;
+
+    // Step 1: the peer must have everything that this node had at the checkpoint.
+    const peerVector = exchangedDots.seen;
+    if (peerVector === null || exchangedDots.lackingThere(checkpoint.localVector).count > 0) return;
+
+    // The check above trusts earlier pushes, but the peer may have restored a backup since then. So every record that
+    // has not been replaced must also be in the peer's own vector.
+    const [firstUnseenLiveDot] = replica.liveDots(checkpoint.localVector.without(peerVector), null);
+    if (firstUnseenLiveDot !== undefined) return;
+
+    // Step 2: this node must have everything that the peer had by then. If the peer's vector has shrunk, the peer has
+    // lost records in a crash or a restore. Those records will never arrive, so the step starts again.
+    if (checkpoint.peerVector === null || !checkpoint.peerVector.isWithin(peerVector))
+      checkpoint.peerVector = peerVector.clone();
+    if (exchangedDots.outstanding(checkpoint.peerVector, vector).size > 0) return;
+
     sometimes(true, 'tombstones become stable although the roots differ');
-    this.#serial = Math.max(this.#serial, mark.serial);
-    this.#mark = null;
+    this.#stableSerial = Math.max(this.#stableSerial, checkpoint.serial);
+    this.#checkpoint = null;
   }
 }

@@ -1,44 +1,59 @@
 /**
- * Drops the records that a member has replaced, if there is signed proof (ADR 36).
+ * Removes the local records that a peer reports as replaced at the end of an anti-entropy session. A value is removed
+ * only if a signed record proves that it was replaced (ADR 36, see ../state/evidence.ts).
  *
- * After a mass delete, one session may find that the member has collected all tombstones. They go in several steps,
- * because each takes about 4 KiB of memory until its step is durable.
+ * After a mass delete, one session may find that the peer has garbage-collected all tombstones (the records of
+ * deletes). The pruner removes them in batches, because each removal takes about 4 KiB of memory until it has been
+ * written to disk.
  */
 import type { RecordId } from '../ids.ts';
 import type { Replica } from '../state/replica.ts';
 import type { Disputed } from './disputes.ts';
 import { PRUNED_MAX } from './options.ts';
 
-/** Removes superseded records after a descent, a limited number per step. */
+/** Removes superseded records, with a limit on the number of tombstones per call. */
 export class SupersededPruner {
   readonly #replica: Replica;
-  /** tombstones that wait for a later step */
-  readonly #waiting = new Set<RecordId>();
+  readonly #queuedTombstones = new Set<RecordId>();
 
   constructor(replica: Replica) {
     this.#replica = replica;
   }
 
-  /** @returns the records that stay for lack of proof */
+  /**
+   * Removes the given records. Tombstones beyond the limit are queued for `pruneNextBatch`.
+   *
+   * @returns The records that are kept because there is no proof that they were replaced.
+   */
   concede(ids: Iterable<RecordId>): readonly Disputed[] {
-    const disputed: Disputed[] = [];
-    let tombstones = 0;
+    const disputedRecords: Disputed[] = [];
+    let tombstoneCount = 0;
     for (const id of ids) {
       const record = this.#replica.record(id);
       if (record === null) continue;
-      if (record.value === null && ++tombstones > PRUNED_MAX) this.#waiting.add(id);
-      else if (!this.#replica.evidence.concede(id)) disputed.push({ id, key: record.key });
+
+      const isTombstone = record.value === null;
+      if (isTombstone) tombstoneCount += 1;
+      if (isTombstone && tombstoneCount > PRUNED_MAX) {
+        this.#queuedTombstones.add(id);
+        continue;
+      }
+
+      const wasRemoved = this.#replica.evidence.concede(id);
+      if (!wasRemoved) disputedRecords.push({ id, key: record.key });
     }
-    return disputed;
+    return disputedRecords;
   }
 
-  /** Drops the next tombstones that wait. @returns whether more are waiting */
+  /** Removes the next batch of queued tombstones. Returns whether more tombstones are queued. */
   resume(): boolean {
-    let left = PRUNED_MAX;
-    for (const id of this.#waiting) {
-      if (left-- === 0) return true;
-      this.#waiting.delete(id);
+    let processedCount = 0;
+    for (const id of this.#queuedTombstones) {
+      if (processedCount === PRUNED_MAX) return true;
+
+      this.#queuedTombstones.delete(id);
       this.#replica.evidence.concede(id);
+      processedCount += 1;
     }
     return false;
   }

@@ -1,45 +1,52 @@
 /**
- * Measures how fast a session brings large records. Few of them arrive per second, so `DonorSelector` judges progress
- * by their bytes. Only recent ones count, so that a fast start does not excuse a later stall.
+ * Measures how fast an anti-entropy session receives large records. Only a few such records arrive per second, so
+ * `DonorSelector` measures their progress in bytes rather than in records. Only recent records count, so that a fast
+ * start does not hide a later stall.
  */
 import type { Dot, SignedRecord } from '../state/record.ts';
 import { VersionVector } from '../state/version-vector.ts';
 import { THROUGHPUT_WINDOW_MS, LARGE_RECORD_BYTES } from './options.ts';
 
-/** A sliding window over the bytes that one session received. */
-export class ThroughputWindow {
-  readonly #had: VersionVector;
-  /** A member can sign any number of records with one dot, so each dot counts once. */
-  readonly #counted = new VersionVector();
-  #recent: { readonly at: number; readonly dot: Dot; readonly bytes: number }[] = [];
+interface Arrival {
+  readonly arrivedAt: number;
+  /** The record's author and sequence number. */
+  readonly dot: Dot;
+  readonly sizeBytes: number;
+}
 
-  /** @param had what we had seen when the session began */
-  constructor(had: VersionVector) {
-    this.#had = had;
+/** A sliding window over the bytes that one session has received. Times are milliseconds on the monotonic clock. */
+export class ThroughputWindow {
+  readonly #initialVector: VersionVector;
+  /** Each dot counts only once, because a malicious peer can sign any number of records with the same dot. */
+  readonly #countedDots = new VersionVector();
+  #recentArrivals: Arrival[] = [];
+
+  /** @param initialVector The dots that this node had seen when the session began. Their records do not count. */
+  constructor(initialVector: VersionVector) {
+    this.#initialVector = initialVector;
   }
 
-  /**
-   * @param records verified, and new here
-   * @param now ms, monotonic
-   */
+  /** Adds records that have been verified and were new to this node. */
   add(records: readonly SignedRecord[], now: number): void {
-    this.#recent = this.#recent.filter(({ at }) => now - at <= THROUGHPUT_WINDOW_MS);
+    this.#recentArrivals = this.#recentArrivals.filter(
+      ({ arrivedAt }) => now - arrivedAt <= THROUGHPUT_WINDOW_MS,
+    );
+
     for (const { dot, bytes } of records) {
-      if (bytes.length < LARGE_RECORD_BYTES || this.#had.has(dot) || this.#counted.has(dot)) continue;
-      this.#counted.add(dot);
-      this.#recent.push({ at: now, dot, bytes: bytes.length });
+      if (bytes.length < LARGE_RECORD_BYTES) continue;
+      if (this.#initialVector.has(dot) || this.#countedDots.has(dot)) continue;
+
+      this.#countedDots.add(dot);
+      this.#recentArrivals.push({ arrivedAt: now, dot, sizeBytes: bytes.length });
     }
   }
 
-  /**
-   * The rate over the last `THROUGHPUT_WINDOW_MS`.
-   *
-   * @param seen only records with these dots count
-   */
-  bytesPerMs(seen: VersionVector, now: number): number {
-    let sum = 0;
-    for (const { at, dot, bytes } of this.#recent)
-      if (now - at <= THROUGHPUT_WINDOW_MS && seen.has(dot)) sum += bytes;
-    return sum / THROUGHPUT_WINDOW_MS;
+  /** Computes the rate over the last `THROUGHPUT_WINDOW_MS`, counting only the records in `relevantDots`. */
+  bytesPerMs(relevantDots: VersionVector, now: number): number {
+    let totalBytes = 0;
+    for (const { arrivedAt, dot, sizeBytes } of this.#recentArrivals) {
+      if (now - arrivedAt <= THROUGHPUT_WINDOW_MS && relevantDots.has(dot)) totalBytes += sizeBytes;
+    }
+    return totalBytes / THROUGHPUT_WINDOW_MS;
   }
 }

@@ -1,6 +1,7 @@
 /**
- * What may go in an exchange with one member over one lung, right now. A session checks before each request, because
- * sizes change and records become acceptable while it runs.
+ * The limits on what an anti-entropy session may exchange with one peer over one transport. exchanges.ts provides the
+ * limits. A session reads them again before each request, because page sizes change and refused records become
+ * acceptable while the session runs.
  */
 import type { RecordId } from '../ids.ts';
 import type { SignedRecord } from '../state/record.ts';
@@ -8,24 +9,25 @@ import { VersionVector } from '../state/version-vector.ts';
 import { PULL_BYTES_MAX, PUSH_BYTES_MAX } from './messages.ts';
 
 export interface TransferLimits {
-  /** bytes of records to ask for */
+  /** How many bytes of records to request in one message. */
   readonly pull: number;
-  /** bytes of records to send, one record at least */
+  /** How many bytes of records to send in one message. A message may always contain at least one record. */
   readonly push: number;
-  /** whether this record of ours may be sent: it would arrive, and be accepted */
+  /** Whether a local record may be sent, which requires that it would arrive and that the peer would accept it. */
   readonly mayPush: (record: SignedRecord) => boolean;
-  /** dots of records that would be refused here */
+  /** The dots (author and sequence number) of the records that this node would refuse. */
   readonly unwanted: VersionVector;
+  /** Whether this node would refuse the record with this id. */
   readonly isUnwanted: (id: RecordId) => boolean;
 }
 
-/** Records that are refused here for now: asking for them would be a waste. */
+/** The records that this node refuses for now, so that requesting them would be wasteful. */
 export interface Unwanted {
   readonly dots: VersionVector;
   has(id: RecordId): boolean;
 }
 
-/** No limits beyond those of a lung. */
+/** No limits except the maximum size of a message. */
 export const NO_TRANSFER_LIMITS: TransferLimits = {
   pull: PULL_BYTES_MAX,
   push: PUSH_BYTES_MAX,

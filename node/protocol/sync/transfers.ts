@@ -1,9 +1,11 @@
 /**
- * Moves the records that a descent found on one side only: asks for the peer's and pushes ours, as many at a time as
- * the limits allow.
+ * Exchanges the records that a comparison of the Merkle tries (descent.ts) has found on only one of two nodes. It pulls
+ * the peer's records and pushes this node's records, as many per request as the limits allow. Each anti-entropy session
+ * (session.ts) has one instance.
  *
- * The peer may answer that it had already replaced a record of ours (`covered`), by one that it lists or by a tombstone
- * that was collected. If the record still lives here when the session ends, the caller decides whether to drop it.
+ * The peer may respond that a pushed record has already been replaced, either by a record that the peer lists or by a
+ * tombstone (the record of a delete) that it has garbage-collected. If this node still has the record when the session
+ * ends, the reconciler decides whether to remove it.
  */
 import type { RecordId } from '../ids.ts';
 import { ListBytes } from '../record-list.ts';
@@ -16,31 +18,42 @@ import { SHARED_LINE_MIN, type TransferOptions } from './options.ts';
 import type { SyncReply, SyncRequest } from './messages.ts';
 import { needsSpace, PushRejections } from './push-rejections.ts';
 
-/** The records that a session still has to fetch and to push. */
+/** The request that is waiting for its response. The response removes the request's ids from the queues. */
+interface PendingTransfer {
+  /** How many ids from the front of the pull queue were requested. */
+  readonly pullCount: number;
+  /** How many ids from the front of the push queue were sent or skipped. */
+  readonly pushCount: number;
+  readonly pushedRecords: readonly SignedRecord[];
+}
+
+/** A request asks for at most this many times as many records as the previous response covered. */
+const MAX_PULL_GROWTH_FACTOR = 2;
+
+/** The records that a session still has to pull and to push. */
 export class Transfers {
   readonly #options: TransferOptions;
   readonly #limits: TransferLimits;
-  /** Sizes do not grow during a session: they would grow until a request fails, and the lists would be lost. */
-  readonly #first: Pick<TransferLimits, 'pull' | 'push'>;
-  #want: RecordId[] = [];
-  #push: RecordId[] = [];
+  /**
+   * Messages never exceed the sizes that applied when the session began. Otherwise they would grow until a request
+   * fails, which would end the session and discard its queues.
+   */
+  readonly #initialLimits: Pick<TransferLimits, 'pull' | 'push'>;
+  #pullQueue: RecordId[] = [];
+  #pushQueue: RecordId[] = [];
   readonly #rejections = new PushRejections();
-  readonly #listed = new Set<RecordId>();
-  /** what the transfer under way asks for; its reply removes that from the lists */
-  #asking: {
-    readonly want: number;
-    readonly push: number;
-    readonly records: readonly SignedRecord[];
-  } | null = null;
-  /** the last reply: how many wanted records it answered, and their bytes */
-  #last = { answered: 0, bytes: 0 };
-  /** a record was left out, or refused on either side */
+  /** All ids that have ever been in either queue. */
+  readonly #everQueuedIds = new Set<RecordId>();
+  #pendingTransfer: PendingTransfer | null = null;
+  /** How many requested ids the last response covered, and the total size of its records. */
+  #lastResponse = { idCount: 0, bytes: 0 };
+  /** True if either node has withheld or refused a record. */
   hasGaps = false;
-  /** records that the peer listed but did not send: it has replaced them since, or cannot read them */
+  /** The records that the peer listed but did not send, because it has replaced them since or cannot read them. */
   readonly missed = new Set<RecordId>();
-  /** the peer has a record that is refused here */
+  /** True if the peer has a record that this node refuses. */
   hasRefused = false;
-  /** live here, seen by the peer and replaced there */
+  /** The pushed records that the peer has reported as already replaced. */
   readonly absent: RecordId[] = [];
   pulled = 0;
   pushed = 0;
@@ -48,112 +61,171 @@ export class Transfers {
   constructor(options: TransferOptions, limits: TransferLimits) {
     this.#options = options;
     this.#limits = limits;
-    this.#first = { pull: limits.pull, push: limits.push };
+    this.#initialLimits = { pull: limits.pull, push: limits.push };
   }
 
-  /** The peer lists a record that we do not have. */
+  /** Queues a record that only the peer has, unless the record has been queued before. */
   listTheirs(id: RecordId): void {
-    if (this.#isNew(id)) this.#want.push(id);
+    this.#enqueueOnce(this.#pullQueue, id);
   }
 
-  /** The peer does not list a record that we have. */
+  /** Queues a record that only this node has, unless the record has been queued before. */
   listOurs(id: RecordId): void {
-    if (this.#isNew(id)) this.#push.push(id);
+    this.#enqueueOnce(this.#pushQueue, id);
   }
 
-  /** A transfer is under way. */
   get isAsking(): boolean {
-    return this.#asking !== null;
+    return this.#pendingTransfer !== null;
   }
 
-  get #isEmpty(): boolean {
-    return this.#want.length + this.#push.length === 0;
+  get #areQueuesEmpty(): boolean {
+    return this.#pullQueue.length + this.#pushQueue.length === 0;
   }
 
-  /** @returns null when nothing is left to ask for or to send */
+  /** Returns the next request, or null if nothing remains to be pulled or pushed. */
   next(replica: Replica): (SyncRequest & { type: 'transfer' }) | null {
-    this.#dropArrived(replica);
-    this.#dropUnwanted();
-    if (this.#isEmpty) return null;
-    const wantMax = Math.min(this.#options.wantMax, this.#fitting());
-    const want = this.#want.slice(0, wantMax);
-    const bytesMax = Math.min(this.#options.pushBytesMax, this.#limits.push, this.#first.push);
-    const { taken: records, answered: push } = fitRecords(this.#toPush(replica), bytesMax);
-    if (this.hasGaps && records.length === 0 && push === this.#push.length) this.#push = [];
-    if (this.#isEmpty) return null;
-    this.#asking = { want: want.length, push, records };
-    return { type: 'transfer', root: replica.root(), want, records };
+    this.#dequeueReceivedRecords(replica);
+    this.#dequeueUnwantedRecords();
+    if (this.#areQueuesEmpty) return null;
+
+    const maxIdCount = Math.min(this.#options.wantMax, this.#estimateRecordsPerResponse());
+    const requestedIds = this.#pullQueue.slice(0, maxIdCount);
+
+    const maxBytes = Math.min(this.#options.pushBytesMax, this.#limits.push, this.#initialLimits.push);
+    const selection = fitRecords(this.#readPushCandidates(replica), maxBytes);
+    const records = selection.taken;
+
+    // If none of the queued records may be sent, the queue is cleared, so that no empty request is sent.
+    const hasSkippedWholeQueue = records.length === 0 && selection.answered === this.#pushQueue.length;
+    if (this.hasGaps && hasSkippedWholeQueue) this.#pushQueue = [];
+    if (this.#areQueuesEmpty) return null;
+
+    this.#pendingTransfer = {
+      pullCount: requestedIds.length,
+      pushCount: selection.answered,
+      pushedRecords: records,
+    };
+    return { type: 'transfer', root: replica.root(), want: requestedIds, records };
   }
 
-  /** @returns what is wrong with the reply; null when nothing is */
-  onReply(reply: SyncReply): string | null {
-    const asking = this.#asking;
-    this.#asking = null;
-    if (asking === null || reply.type !== 'transferred') return 'wrong_reply_type';
-    const { answered, records, covered } = reply;
-    if (answered > asking.want || records.length > answered) return 'wrong_answered_count';
-    if (asking.want > 0 && answered === 0) return 'no_progress';
-    const coveredPositions = new Set(covered);
-    const replaced = asking.records.filter((_record, position) => coveredPositions.has(position));
-    if (replaced.length !== covered.length) return 'wrong_covered_position';
+  /** Processes a response. Returns a code for what is wrong with the response, or null if the response is valid. */
+  onReply(response: SyncReply): string | null {
+    const transfer = this.#pendingTransfer;
+    this.#pendingTransfer = null;
+    if (transfer === null || response.type !== 'transferred') return 'wrong_reply_type';
 
-    for (const id of this.#want.splice(0, answered)) this.missed.add(id);
-    for (const { id } of records) this.missed.delete(id);
-    this.#push.splice(0, asking.push);
-    const list = new ListBytes();
-    this.#last = { answered, bytes: records.reduce((sum, record) => sum + list.add(record), 0) };
-    this.pulled += records.length;
-    this.pushed += asking.records.length - replaced.length;
-    if (reply.refused > 0) this.hasGaps = true;
-    // The reply does not say which records were refused.
-    const values = asking.records.filter(needsSpace);
-    if (reply.refused >= values.length) this.#rejections.record(values);
-    for (const { id } of replaced) this.absent.push(id);
+    const lookedUpCount = response.answered;
+    if (lookedUpCount > transfer.pullCount || response.records.length > lookedUpCount)
+      return 'wrong_answered_count';
+    if (transfer.pullCount > 0 && lookedUpCount === 0) return 'no_progress';
+
+    const replacedPositions = new Set(response.covered);
+    const replacedRecords = transfer.pushedRecords.filter((_record, position) =>
+      replacedPositions.has(position),
+    );
+    if (replacedRecords.length !== response.covered.length) return 'wrong_covered_position';
+
+    this.#recordPullOutcome(lookedUpCount, response.records);
+    this.#recordPushOutcome(transfer, replacedRecords, response.refused);
     return null;
   }
 
+  #recordPullOutcome(lookedUpCount: number, receivedRecords: readonly SignedRecord[]): void {
+    const lookedUpIds = this.#pullQueue.splice(0, lookedUpCount);
+    for (const id of lookedUpIds) this.missed.add(id);
+    for (const { id } of receivedRecords) this.missed.delete(id);
+
+    const sizeCounter = new ListBytes();
+    const receivedBytes = receivedRecords.reduce((total, record) => total + sizeCounter.add(record), 0);
+    this.#lastResponse = { idCount: lookedUpCount, bytes: receivedBytes };
+    this.pulled += receivedRecords.length;
+  }
+
+  #recordPushOutcome(
+    transfer: PendingTransfer,
+    replacedRecords: readonly SignedRecord[],
+    refusedCount: number,
+  ): void {
+    this.#pushQueue.splice(0, transfer.pushCount);
+    this.pushed += transfer.pushedRecords.length - replacedRecords.length;
+    if (refusedCount > 0) this.hasGaps = true;
+
+    // The response does not identify the refused records. The records that need space therefore count as refused only
+    // if there are enough refusals for all of them.
+    const recordsNeedingSpace = transfer.pushedRecords.filter(needsSpace);
+    if (refusedCount >= recordsNeedingSpace.length) this.#rejections.record(recordsNeedingSpace);
+
+    for (const { id } of replacedRecords) this.absent.push(id);
+  }
+
   /**
-   * How many records fit into a reply. Their sizes are unknown, so if replies must be short, the first request assumes
-   * the maximum size. The count then doubles while the replies have room, unless long messages were cut off.
+   * Estimates how many records to request so that the response stays within the page size. The sizes of the records are
+   * unknown, so the first request assumes the largest possible size. The count then doubles while the responses have
+   * room.
    */
-  #fitting(): number {
-    const pull = Math.min(this.#limits.pull, this.#first.pull);
-    if (pull >= NO_TRANSFER_LIMITS.pull) return Infinity;
-    const { answered, bytes } = this.#last;
-    const likely = pull < SHARED_LINE_MIN ? 0 : answered * Math.min(2, pull / bytes);
-    return Math.floor(Math.max(1, pull / RECORD_LIMITS.valueBytesMax, likely));
+  #estimateRecordsPerResponse(): number {
+    const maxBytes = Math.min(this.#limits.pull, this.#initialLimits.pull);
+    // The responder applies the default limit itself.
+    if (maxBytes >= NO_TRANSFER_LIMITS.pull) return Infinity;
+
+    const worstCaseCount = Math.max(1, maxBytes / RECORD_LIMITS.valueBytesMax);
+    // The page size is this small only after messages have been cut off, so a larger count would be too risky.
+    if (maxBytes < SHARED_LINE_MIN) return Math.floor(worstCaseCount);
+
+    const growthFactor = Math.min(MAX_PULL_GROWTH_FACTOR, maxBytes / this.#lastResponse.bytes);
+    const extrapolatedCount = this.#lastResponse.idCount * growthFactor;
+    return Math.floor(Math.max(worstCaseCount, extrapolatedCount));
   }
 
-  /** Gossip or another session may have brought records since they were listed. */
-  #dropArrived(replica: Replica): void {
+  /**
+   * Removes the records that gossip or another session has delivered since they were queued. Only the ids that could be
+   * part of the next request are checked.
+   */
+  #dequeueReceivedRecords(replica: Replica): void {
     const { wantMax } = this.#options;
-    this.#want = this.#want.filter((id, i) => i >= wantMax || replica.record(id, 'stub') === null);
+    this.#pullQueue = this.#pullQueue.filter(
+      (id, index) => index >= wantMax || replica.record(id, 'stub') === null,
+    );
   }
 
-  /** Leaves records that would be refused here to another session. */
-  #dropUnwanted(): void {
+  /** Removes the records that this node would refuse. A later session requests them. */
+  #dequeueUnwantedRecords(): void {
     const { isUnwanted } = this.#limits;
-    if (!this.#want.some(isUnwanted)) return;
-    this.#want = this.#want.filter((id) => !isUnwanted(id));
+    if (!this.#pullQueue.some(isUnwanted)) return;
+
+    this.#pullQueue = this.#pullQueue.filter((id) => !isUnwanted(id));
     this.hasRefused = true;
     this.hasGaps = true;
   }
 
-  /** Reads one record at a time. Null stands for one that is gone, would not arrive, or would not be taken. */
-  *#toPush(replica: Replica): Generator<SignedRecord | null, void, undefined> {
-    for (const id of this.#push) {
+  /** Reads the queued records one at a time. Yields null for a record that no longer exists or may not be sent. */
+  *#readPushCandidates(replica: Replica): Generator<SignedRecord | null, void, undefined> {
+    for (const id of this.#pushQueue) {
+      // A stub is a record whose value, if it is large, has not been read from the disk.
       const stub = replica.record(id, 'stub');
-      const wanted = stub === null || this.#rejections.excludes(stub) ? null : stub;
-      const record = wanted === null || isWhole(wanted) ? wanted : replica.record(id);
-      const isSent = record !== null && this.#limits.mayPush(record);
-      if (stub !== null && !isSent) this.hasGaps = true;
-      yield isSent ? record : null;
+      if (stub === null) {
+        yield null;
+        continue;
+      }
+
+      const record = this.#loadIfSendable(stub, replica);
+      if (record === null) this.hasGaps = true;
+      yield record;
     }
   }
 
-  #isNew(id: RecordId): boolean {
-    if (this.#listed.has(id)) return false;
-    this.#listed.add(id);
-    return true;
+  /** Returns the complete record, or null if it is unreadable, would not arrive, or would not be accepted. */
+  #loadIfSendable(stub: SignedRecord, replica: Replica): SignedRecord | null {
+    if (this.#rejections.excludes(stub)) return null;
+
+    const record = isWhole(stub) ? stub : replica.record(stub.id);
+    return record !== null && this.#limits.mayPush(record) ? record : null;
+  }
+
+  #enqueueOnce(queue: RecordId[], id: RecordId): void {
+    if (this.#everQueuedIds.has(id)) return;
+
+    this.#everQueuedIds.add(id);
+    queue.push(id);
   }
 }

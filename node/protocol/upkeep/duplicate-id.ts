@@ -1,35 +1,41 @@
 /**
- * Two live processes with one identity would use one sequence twice. The younger one stops writing until it is
- * restarted; what it wrote before stays and remains visible.
+ * Protects against a duplicate identity, which means two running processes with the same node key. Such processes would
+ * sign different records with the same sequence number. The younger process therefore stops accepting writes until it
+ * is restarted. The records that it has already written remain visible.
  */
 import type { Input } from '../inputs-effects.ts';
 import type { NodeId } from '../ids.ts';
 import type { Step } from '../step.ts';
 
-/** Stops this node's writes if an older process has its identity. */
+/** Stops this node's writes if an older process has the same identity. */
 export class DuplicateIdGuard {
   readonly #step: Step;
   readonly #self: NodeId;
-  #retirement: string | null = null;
+  #writeStopReason: string | null = null;
 
   constructor(step: Step, self: NodeId) {
     this.#step = step;
     this.#self = self;
   }
 
-  /** Why this node has stopped accepting writes; null: it accepts them. */
+  /** Why this node has stopped accepting writes, or null if it still accepts them. */
   get retirement(): string | null {
-    return this.#retirement;
+    return this.#writeStopReason;
   }
 
+  /**
+   * Handles the discovery of a second process with the identity of some member, which may be this node. Inputs and
+   * events call such a process a `twin`.
+   */
   meet({ peer, instance, sinceMs, isOlder }: Input & { readonly type: 'twin' }): void {
-    const isOurs = peer === this.#self;
+    const isOwnIdentity = peer === this.#self;
     // mutation point: twin-stops
-    const stops = isOurs && isOlder;
-    this.#step.emit({ type: 'twin', peer, instance, sinceMs, isOurs, stops });
-    if (stops)
-      this.#retirement ??=
-        `another live process, instance ${instance}, has had this node's identity since ` +
-        `${new Date(sinceMs).toISOString()}, longer than this one`;
+    const mustStop = isOwnIdentity && isOlder;
+    this.#step.emit({ type: 'twin', peer, instance, sinceMs, isOurs: isOwnIdentity, stops: mustStop });
+    if (!mustStop) return;
+
+    this.#writeStopReason ??=
+      `another live process, instance ${instance}, has had this node's identity since ` +
+      `${new Date(sinceMs).toISOString()}, longer than this one`;
   }
 }

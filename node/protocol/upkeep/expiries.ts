@@ -1,9 +1,11 @@
 /**
- * Removes expired records (ADR 59). One node writes a tombstone that replaces exactly that record, and it spreads like
- * any other. So no root depends on a clock.
+ * Removes values whose time-to-live (TTL) has passed (ADR 59). One node writes a tombstone (the record of a delete)
+ * that replaces exactly the expired record. The tombstone is replicated like any other write, so the replicated state
+ * never depends on a node's clock.
  *
- * The author does it on time. The other members wait one turn each, in the order of their names, and mostly find that
- * it is done. If it is not, they choose at random, so that they share a backlog and do not all expire the same records.
+ * The author of a value expires it on time. The other members take turns in the order of their ids, and usually find
+ * that the value is already gone. If values are still overdue, each member picks among them at random, so that the
+ * members share the backlog instead of all expiring the same values.
  */
 import { always, sometimes } from '../assertions.ts';
 import type { NodeId } from '../ids.ts';
@@ -18,66 +20,95 @@ export interface ExpiriesModules {
   readonly self: NodeId;
   readonly rng: () => number;
   readonly replica: Pick<Replica, 'deadlines' | 'expire'>;
-  /** the median of the members' clocks, ms since the epoch; null: members count, but none has reported its clock */
+  /**
+   * Returns the median of the members' clocks in milliseconds since the epoch. Returns null if there are other members,
+   * but none of them has reported its clock yet.
+   */
   readonly agreedMs: () => number | null;
-  /** the members that this node hears */
+  /** Returns the other members that are online. */
   readonly heard: () => readonly NodeId[];
-  /** this node takes writes, and the others accept its records */
+  /** Whether this node accepts writes, and the other members accept its records. */
   readonly mayWrite: () => boolean;
 }
 
-/** Turns TTLs into deadlines, and writes the tombstones when they pass. */
+/** Converts TTLs to expiry times, and writes the tombstones when those times have passed. */
 export class Expiries {
-  readonly #modules: ExpiriesModules;
-  /** since when this node can expire records, ms monotonic; null: it cannot, or none have a deadline */
-  #ableSince: number | null = null;
+  readonly #dependencies: ExpiriesModules;
+  /**
+   * Since when this node has been able to expire values, on the monotonic clock. Null if it is unable to, or if no
+   * value has a TTL.
+   */
+  #activeSince: number | null = null;
 
-  constructor(modules: ExpiriesModules) {
-    this.#modules = modules;
+  constructor(dependencies: ExpiriesModules) {
+    this.#dependencies = dependencies;
   }
 
-  /** Sets the expiry time of each entry with a TTL. A clock that is behind does not shorten the TTL. */
+  /** Returns the entries of a write with each TTL replaced by an expiry time. */
   dated(entries: readonly WriteEntry[]): readonly WriteEntry[] {
     if (entries.every(({ ttlMs }) => ttlMs === undefined)) return entries;
-    const { step, agreedMs } = this.#modules;
+
+    // The later of the two times is used, so that a local clock that is behind does not shorten the TTL.
+    const { step, agreedMs } = this.#dependencies;
     const nowMs = Math.ceil(Math.max(step.wallMs, agreedMs() ?? 0));
-    return entries.map(({ ttlMs, ...entry }) =>
-      entry.value === null || ttlMs === undefined ? entry : { ...entry, expiresAt: nowMs + ttlMs },
-    );
+
+    return entries.map(({ ttlMs, ...entry }) => {
+      if (entry.value === null || ttlMs === undefined) return entry;
+      return { ...entry, expiresAt: nowMs + ttlMs };
+    });
   }
 
-  /** Why values outlive their time-to-live now; null: they do not, or none has one. */
+  /** Why this node currently does not expire values. Null if it does, or if no value has a TTL. */
   get suspension(): string | null {
-    const { step, replica, agreedMs, mayWrite, heard } = this.#modules;
-    if (replica.deadlines.own.count + replica.deadlines.others.count === 0) return null;
+    const { step, agreedMs, mayWrite, heard } = this.#dependencies;
+    if (!this.#hasValuesWithTtl()) return null;
     if (!mayWrite()) return 'this node cannot write';
-    const agreed = agreedMs();
-    if (agreed === null) return 'no member has confirmed the clock since the start';
-    const isUnconfirmed = step.wallMs - agreed > CLOCK_JUMP_MS && heard().length === 0;
-    return isUnconfirmed ? 'the clock is ahead of what the members last confirmed' : null;
+
+    const clusterTimeMs = agreedMs();
+    if (clusterTimeMs === null) return 'no member has confirmed the clock since the start';
+
+    const isAheadAndAlone = step.wallMs - clusterTimeMs > CLOCK_JUMP_MS && heard().length === 0;
+    return isAheadAndAlone ? 'the clock is ahead of what the members last confirmed' : null;
   }
 
-  /** @returns own tombstones, to be spread as writes */
+  /**
+   * Writes tombstones for a limited number of expired values. Call this in every tick.
+   *
+   * @returns The new tombstones, which the caller must replicate like other writes.
+   */
   end(): readonly SignedRecord[] {
-    const { step, replica, rng, agreedMs, mayWrite } = this.#modules;
-    const { own, others } = replica.deadlines;
-    const agreed = own.count + others.count > 0 && mayWrite() ? agreedMs() : null;
-    this.#ableSince = agreed === null ? null : (this.#ableSince ?? step.now);
-    if (agreed === null) return [];
-    // A clock that is ahead expires nothing early.
+    const { step, replica, rng, agreedMs, mayWrite } = this.#dependencies;
+    const clusterTimeMs = this.#hasValuesWithTtl() && mayWrite() ? agreedMs() : null;
+    if (clusterTimeMs === null) {
+      this.#activeSince = null;
+      return [];
+    }
+    this.#activeSince ??= step.now;
+
+    // The earlier of the two times is used, so that a local clock that is ahead does not expire values early.
     // mutation point: time-of-expiry
-    const nowMs = Math.min(step.wallMs, agreed);
-    const waitMs = this.#turn() * EXPIRY_TURN_MS;
-    // After a start much may be overdue, and all members would expire all of it at once.
-    const othersMs = step.now - (this.#ableSince ?? 0) < waitMs ? -Infinity : nowMs - waitMs;
+    const nowMs = Math.min(step.wallMs, clusterTimeMs);
+
+    // This node also waits for its turn after it becomes active. After a start, many values may be overdue, and all
+    // members would otherwise expire all of them at once.
+    const turnDelayMs = this.#computeTurn() * EXPIRY_TURN_MS;
+    const hasJustBecomeActive = step.now - this.#activeSince < turnDelayMs;
+    const cutoffForOtherAuthorsMs = hasJustBecomeActive ? -Infinity : nowMs - turnDelayMs;
+
+    const { deadlines } = replica;
     const tombstones: SignedRecord[] = [];
-    for (let left = EXPIRED_MAX; left > 0; left--) {
-      const due = own.popDue(nowMs) ?? others.popAnyDue(othersMs, rng);
-      if (due === null) break;
-      always(due.atMs <= step.wallMs && due.atMs <= agreed, 'no value expires before its time');
-      const tombstone = replica.expire(due, step.wallMs);
+    for (let attempt = 0; attempt < EXPIRED_MAX; attempt++) {
+      const deadline =
+        deadlines.own.popDue(nowMs) ?? deadlines.others.popAnyDue(cutoffForOtherAuthorsMs, rng);
+      if (deadline === null) break;
+      always(
+        deadline.atMs <= step.wallMs && deadline.atMs <= clusterTimeMs,
+        'no value expires before its time',
+      );
+
+      const tombstone = replica.expire(deadline, step.wallMs);
       sometimes(
-        tombstone !== null && tombstone.context.some(({ author }) => author !== this.#modules.self),
+        tombstone !== null && tombstone.context.some(({ author }) => author !== this.#dependencies.self),
         'a node expires the value of another member',
       );
       if (tombstone !== null) tombstones.push(tombstone);
@@ -85,9 +116,15 @@ export class Expiries {
     return tombstones;
   }
 
-  /** This node's turn, counted from 1. */
-  #turn(): number {
-    const { self, heard } = this.#modules;
-    return Math.min(EXPIRY_TURNS_MAX, 1 + heard().filter((id) => id < self).length);
+  #hasValuesWithTtl(): boolean {
+    const { deadlines } = this.#dependencies.replica;
+    return deadlines.own.count + deadlines.others.count > 0;
+  }
+
+  /** Returns this node's position, counted from 1, among the online members sorted by id. */
+  #computeTurn(): number {
+    const { self, heard } = this.#dependencies;
+    const earlierMembers = heard().filter((id) => id < self);
+    return Math.min(EXPIRY_TURNS_MAX, 1 + earlierMembers.length);
   }
 }

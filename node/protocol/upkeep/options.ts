@@ -1,60 +1,78 @@
 /**
- * All options of this module: what may come in, and the pace of clocks, tombstones, expiries, the scrub and repairs.
+ * The options and tuning constants of this folder, which contains the node's housekeeping. Each heading below names the
+ * file that uses and explains the values under it. "An estimate" marks a value that was not derived from a measurement.
  */
 
-/** Delays and batch sizes of the background work, such as judging the clock and collecting tombstones. Times are ms. */
+/**
+ * The delays and batch sizes of the background work: checking the clock (own-clock.ts), garbage-collecting tombstones,
+ * which are the records of deletes (tombstones.ts), and scanning the store for damage (scrub.ts).
+ */
 export interface UpkeepOptions {
-  /** A peer's reported time counts for this long. Default 30000 ms. */
+  /** How long a peer's report of its clock remains valid. Default 30000 ms. */
   readonly clockFreshMs: number;
   /**
-   * If stamps are ahead of our clock and no peer confirms the clock, it is trusted after this long. Default 30000 ms:
-   * running peers have reported their clocks by then, and a node that is alone takes writes within a minute.
+   * If the timestamps of the records are ahead of the local clock and no peer confirms that clock, the node trusts the
+   * clock after this long. Default 30000 ms. Running peers have reported their clocks by then, and a node that is alone
+   * accepts writes within a minute.
    */
   readonly unprovenMs: number;
   /**
-   * Delay between a clock correction and rewriting our own records. Default 5000 ms: a session takes under a second,
-   * and its backoff up to four.
+   * How long the node waits after a clock correction before it rewrites its own records that have future timestamps.
+   * Default 5000 ms, because an anti-entropy session takes less than a second, and may be delayed by up to four
+   * seconds.
    */
   readonly restampAfterMs: number;
-  /** Own records rewritten in one tick. Default 1000, a guess: about 100 ms, plus 2 µs per live record. */
+  /**
+   * How many of its own records the node rewrites in one tick. Default 1000, an estimate. This takes about 100 ms, plus
+   * 2 µs for each record in the store.
+   */
   readonly restampMax: number;
   /**
-   * A tombstone that every member has is collected when its stamp is older than this. Default 10000 ms: members do it
-   * at about the same time.
+   * A tombstone that every member has is collected once its timestamp is this old. Default 10000 ms, so that all
+   * members collect the tombstone at about the same time.
    */
   readonly collectAfterMs: number;
   /**
-   * Length of a collection round. In its first half, a node collects the tombstones that every member had by the middle
-   * of the previous round. Default 4000 ms: every heartbeat and every long poll arrives within half of that.
+   * The length of a collection round. In the first half of a round, a node collects the tombstones that every member
+   * had by the middle of the previous round. Default 4000 ms, because every heartbeat and every long poll arrives
+   * within half of that time.
    */
   readonly collectEveryMs: number;
   /**
-   * In a large cluster nobody sees all roots. There a tombstone is collected when it is this old, provided that no
-   * member has been down for `wholeMs`; else when it is older than the grace time. Default one hour, a guess.
+   * In a large cluster, no node knows the state of all members, so a tombstone is collected once it is this old. That
+   * requires that no member has been down for `minAllOnlineMs`. Otherwise a tombstone is kept for the grace period
+   * (`graceMs`). Default one hour, an estimate.
    */
   readonly collectUnseenAfterMs: number;
-  /** Default 60000 ms: a member that returns has caught up by then. */
+  /**
+   * How long all members of a large cluster must have been online before `largeClusterCollectAfterMs` applies. Default
+   * 60000 ms, by which time a returning member has caught up.
+   */
   readonly wholeMs: number;
-  /** Tombstones collected in one step. Default 500, about 20 ms. Lowering it makes a busy member fall behind. */
+  /**
+   * How many tombstones are collected in one batch. Default 500, which takes about 20 ms. Lowering it makes a busy node
+   * fall behind.
+   */
   readonly collectMax: number;
   /**
-   * Pause after a step that collected `collectMax` tombstones. Default 5 ms, a guess. Raising it leaves more time for
-   * requests, and lowers the rate of deletes that a node keeps up with.
+   * The pause after a full batch of tombstones. Default 5 ms, an estimate. Raising it leaves more time for requests,
+   * but lowers the rate of deletes that a node can sustain.
    */
   readonly collectPauseMs: number;
   /**
-   * The scrub reads large values at this rate. Default 256 KiB/s, a guess: 21 GiB a day. Raising it finds damage
-   * sooner, and costs reads from disk on the node's thread. 0 turns the scrub off.
+   * The rate at which the scrub reads large values. Default 256 KiB/s (21 GiB per day), an estimate. Raising it finds
+   * damage sooner, but causes more disk reads on the node's main thread. 0 turns the scrub off.
    */
   readonly scrubBytesPerSecond: number;
   /**
-   * The most that it reads in one tick, plus the values of one key. Default 128 KiB, or 32 values: what the rate allows
-   * between two ticks of a resting node. Raising it delays heartbeats on a slow disk.
+   * How much the scrub reads in one tick at most, apart from finishing the values of the last key. Default 128 KiB, or
+   * 32 values, which is what the rate allows between two ticks of an idle node. Raising it delays heartbeats on a slow
+   * disk.
    */
   readonly scrubTickBytesMax: number;
   /**
-   * Pause between two passes of the scrub. Default 60000 ms, a guess. It must be far longer than a flush takes, or a
-   * new value counts as damaged.
+   * The pause between two passes of the scrub. Default 60000 ms, an estimate. The pause must be far longer than a flush
+   * to disk, or a value that has not been flushed yet counts as damaged.
    */
   readonly scrubPauseMs: number;
 }
@@ -77,62 +95,81 @@ export const UPKEEP_DEFAULTS: UpkeepOptions = {
 
 // ── own-clock.ts ─────────────────────────────────────────────────────────────────────────────────────────────────────
 
-/** The wall clock has jumped when it has moved this far against the monotonic one. A guess: NTP's steps are smaller. */
+/**
+ * The wall clock counts as having jumped if it has moved this far relative to the monotonic clock. An estimate. The
+ * adjustments that NTP makes are smaller.
+ */
 export const CLOCK_JUMP_MS = 5_000;
 /**
- * Reports that arrive this soon after a jump may have waited in a socket while the machine slept. A guess. Raising it
- * lets a node whose clock was set wrong accept writes for longer.
+ * A clock report that arrives this soon after a jump may be outdated, because it may have waited in a socket while the
+ * machine was asleep. An estimate. Raising it lets a node whose clock was set incorrectly accept writes for longer.
  */
 export const JUMP_BACKLOG_MS = 1_000;
 
 // ── record-filter.ts ─────────────────────────────────────────────────────────────────────────────────────────────────
 
 /**
- * The most authors that a node tracks. Default 16,384: four times the members that it remembers. An author takes some
- * 300 bytes.
+ * How many authors of records a node tracks. The value is four times the number of members that a node remembers. Each
+ * author takes about 300 bytes.
  */
 export const AUTHORS_MAX = 16_384;
 
 // ── refusals.ts ──────────────────────────────────────────────────────────────────────────────────────────────────────
 
-/** Records remembered, about 20 MB. Beyond it they are refused each time they come. */
+/**
+ * How many refused records are remembered, which takes about 20 MB. Further records are requested and refused again in
+ * every anti-entropy session.
+ */
 export const REFUSED_MAX = 100_000;
-/** Authors of such records, as far as they are remembered: a liar can invent any number. */
+/** How many authors of refused records are remembered. A malicious member can invent any number of authors. */
 export const REFUSED_AUTHORS_MAX = 4_096;
 /**
- * While tombstones wait, records that were refused for their stamp or key are requested again this often. A guess.
- * Raising it delays the collection. Lowering it makes a member with a wrong clock send its records more often.
+ * While tombstones are waiting to be collected, records that were refused for their timestamp or key are requested
+ * again at this interval. An estimate. Raising it delays the collection. Lowering it makes a member with a wrong clock
+ * send its records more often.
  */
 export const REFUSED_RETRY_MS = 60_000;
 
 // ── sibling-limiter.ts ───────────────────────────────────────────────────────────────────────────────────────────────
 
-/** Longest wait, ms. Default 500: gossip takes some 20. Raising it makes a crowded key refuse siblings for longer. */
+/**
+ * The longest random delay before a node resolves a conflict with too many records. Gossip takes about 20 ms, so most
+ * nodes receive another node's resolution first. Raising it makes the key refuse further concurrent records for longer.
+ */
 export const RESOLVE_WAIT_MAX_MS = 500;
-/** The most crowded keys tracked at once. Others are noted when their next sibling comes. */
+/**
+ * How many keys with too many concurrent records are tracked at once. A key that does not fit is tracked when its next
+ * concurrent record arrives.
+ */
 export const CROWDED_KEYS_MAX = 10_000;
-/** Resolved in one tick: about 10 ms. */
+/** How many conflicts are resolved in one tick. This takes about 10 ms. */
 export const RESOLVED_MAX = 100;
 
 // ── repair.ts ────────────────────────────────────────────────────────────────────────────────────────────────────────
 
-/** Records asked for at once: 2 MiB at most. */
+/** How many records one repair request asks for. They take at most 2 MiB. */
 export const REPAIR_WANTED_MAX = 32;
-/** Pause after every member was asked in vain. A guess: the members that have the records may be away for long. */
+/**
+ * The pause after no member could supply the records. An estimate. The members that have the records may be offline for
+ * a long time.
+ */
 export const REPAIR_PAUSE_MS = 5_000;
 
 // ── scrub.ts ─────────────────────────────────────────────────────────────────────────────────────────────────────────
 
 /** A value counts as at least this many bytes, because the disk reads whole pages. */
 export const SCRUB_VALUE_BYTES_MIN = 4_096;
-/** A look at a key counts as this many bytes, so that a tick passes at most 1,024 keys with small values. */
+/** Visiting a key counts as reading this many bytes, so that one tick visits at most 1,024 keys with small values. */
 export const SCRUB_KEY_BYTES = 128;
 
 // ── expiries.ts ──────────────────────────────────────────────────────────────────────────────────────────────────────
 
-/** Default 1000 ms: two ticks of a resting node. Raising it keeps the keys of a dead author for longer. */
+/**
+ * The length of one member's turn to expire the values of other authors, which is two ticks of an idle node. Raising it
+ * keeps the expired values of an offline author for longer.
+ */
 export const EXPIRY_TURN_MS = 1_000;
-/** Nobody waits for more turns, however many members a liar invents. A guess. */
+/** No node waits for more turns than this, however many members a malicious member invents. An estimate. */
 export const EXPIRY_TURNS_MAX = 16;
-/** Records expired in one tick: 25 ms, measured on a busy machine. Raising it delays heartbeats. */
+/** How many values are expired in one tick. This took 25 ms on a busy machine. Raising it delays heartbeats. */
 export const EXPIRED_MAX = 200;

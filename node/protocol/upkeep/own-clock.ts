@@ -1,17 +1,20 @@
 /**
- * May this node stamp writes? Its clock must agree with its peers' (`judgeClock`), and its stamps must not be far ahead
- * of its clock.
+ * Decides whether this node's clock is good enough to timestamp writes. The protocol core refuses writes while it is
+ * not. The clock must agree with the clocks of the peers (see `evaluateClock`), and the timestamps that the node issues
+ * must not be far ahead of the clock.
  *
- * Stamps are ahead if clocks once ran ahead and were then corrected. The node does not refuse writes until the clock
- * catches up: new stamps follow the clock again. It rewrites its own records with such stamps, so that newcomers accept
- * them. It does so only after peers have confirmed the clock, and after a delay in which sessions can bring records
- * that replace them.
+ * Timestamps come from a hybrid logical clock, which normally never goes back. They are therefore ahead if the clocks
+ * once ran ahead and were then corrected. Instead of refusing writes until the wall clock has caught up, the node
+ * resets its logical clock. It also rewrites its own records that have future timestamps, so that new members accept
+ * them. The rewrite happens only after peers have confirmed the clock, and after a delay in which newer records for the
+ * same keys can arrive.
  *
- * In a tie, half of the known clocks are far ahead of ours. `judgeClock` then lets this node write, but our clock may
- * be the wrong one. So a tie confirms nothing: stamps that are ahead count as right, and no time-to-live is dated.
+ * In a tie, exactly half of the known clocks are far ahead of this node's clock. The node may then still write, but its
+ * clock may be the wrong one. So a tie confirms nothing: the node keeps its future timestamps, and refuses writes that
+ * have a time-to-live.
  *
- * A jump of the wall clock may be a mistake, a correction or the end of a sleep, and the node cannot tell which. So
- * reports from before a jump may confirm the clock, but never condemn it.
+ * A jump of the wall clock may be a mistake, a correction or the end of a sleep, and the node cannot distinguish these.
+ * Reports that peers sent before a jump can therefore confirm the clock, but never count against it.
  */
 import type { NodeId } from '../ids.ts';
 import type { ClockReport } from '../read-view.ts';
@@ -24,163 +27,233 @@ import { CLOCK_JUMP_MS, JUMP_BACKLOG_MS, type UpkeepOptions } from './options.ts
 export interface OwnClockModules {
   readonly step: Step;
   readonly replica: Replica;
-  /** other members were met, though they may be silent */
+  /** Whether this node has met other members, even if they are offline now. */
   readonly hasMembers: () => boolean;
-  /** its clock counts in the verdict on ours */
+  /** Whether this peer's clock counts when the local clock is evaluated. */
   readonly mayJudge: (id: NodeId) => boolean;
-  /** this node takes no more writes */
+  /** Whether this node accepts no writes, for a reason other than its clock. */
   readonly isRetired: () => boolean;
 }
 
-/** Compares this node's clock with those of its peers, and repairs stamps from the future. */
+/** A reading of a wall clock, in a form that stays valid as time passes. */
+interface ClockReading {
+  /** The wall clock minus the local monotonic clock. Adding the current monotonic time gives the current wall time. */
+  readonly monotonicOffsetMs: number;
+  readonly observedAt: number;
+}
+
+/**
+ * Compares this node's clock with the clocks of its peers, and repairs future timestamps. Points in time are
+ * milliseconds on the monotonic clock unless stated otherwise.
+ */
 export class OwnClock {
-  readonly #modules: OwnClockModules;
+  readonly #dependencies: OwnClockModules;
   readonly #options: UpkeepOptions;
-  readonly #aheadMaxMs: number;
-  /** Each peer's wall clock minus our monotonic one, and when it was reported, ms monotonic. */
-  readonly #peers = new Map<NodeId, { readonly leadMs: number; readonly at: number }>();
+  readonly #maxSkewMs: number;
+  readonly #peerClocks = new Map<NodeId, ClockReading>();
   #verdict: ClockVerdict = { isSane: true, offsetMs: 0 };
-  /** our wall clock minus our monotonic one since the last jump, and when that was last seen; null: never */
-  #own: { readonly leadMs: number; readonly at: number } | null = null;
-  /** reports that arrived earlier may have been sent before the last jump, ms monotonic */
-  #currentFrom = -Infinity;
-  /** the last median of the clocks minus our monotonic one; null: there was none since the start */
-  #agreedLeadMs: number | null = null;
-  /** since when stamps have been ahead of a clock that no peer confirms, ms monotonic */
-  #leadSince: number | null = null;
-  /** when own records with stamps from the future are rewritten, ms monotonic; null: there are none */
-  #restampAt: number | null = null;
+  /** The local wall clock's offset as of its last jump, and the time of the last check. Null before the first check. */
+  #localClock: ClockReading | null = null;
+  /** Reports that arrived before this time may have been sent before the last jump. */
+  #reportsReliableSince = -Infinity;
+  /** The last median of all clocks minus the local monotonic clock, or null if no median has been computed yet. */
+  #clusterTimeOffsetMs: number | null = null;
+  /** Since when the timestamps have been ahead of a clock that no peer confirms, or null if they are not ahead. */
+  #timestampsAheadSince: number | null = null;
+  /** When this node rewrites its own records that have future timestamps, or null if there are none. */
+  #rewriteDueAt: number | null = null;
   #isTied = false;
 
-  /** @param aheadMaxMs a stamp further ahead of a clock is refused */
-  constructor(modules: OwnClockModules, options: UpkeepOptions, aheadMaxMs: number) {
-    this.#modules = modules;
+  /** @param maxSkewMs How far clocks may differ. A node refuses a timestamp that is further ahead of its clock. */
+  constructor(dependencies: OwnClockModules, options: UpkeepOptions, maxSkewMs: number) {
+    this.#dependencies = dependencies;
     this.#options = options;
-    this.#aheadMaxMs = aheadMaxMs;
+    this.#maxSkewMs = maxSkewMs;
   }
 
   forget(id: NodeId): void {
-    this.#peers.delete(id);
+    this.#peerClocks.delete(id);
   }
 
-  /** A peer reported its clock. */
-  onReport(id: NodeId, wallMs: number): void {
-    const { now } = this.#modules.step;
+  /** Stores the time that a peer has reported, in milliseconds since the epoch. */
+  onReport(id: NodeId, peerWallMs: number): void {
+    const { now } = this.#dependencies.step;
     this.#detectJump();
-    this.#peers.set(id, { leadMs: wallMs - now, at: now });
+    this.#peerClocks.set(id, { monotonicOffsetMs: peerWallMs - now, observedAt: now });
   }
 
-  /** Whether this peer would take the record, going by its clock; true if it never reported its clock. */
+  /** Whether the peer would accept the record's timestamp. Returns true if the peer has never reported its clock. */
   isTakenBy(id: NodeId, { stamp }: SignedRecord): boolean {
-    const clock = this.#peers.get(id);
-    const peerMs = clock === undefined ? Infinity : clock.leadMs + this.#modules.step.now;
-    return !isTooFarAhead(stamp, peerMs, this.#aheadMaxMs);
+    const peerClock = this.#peerClocks.get(id);
+    const peerWallMs =
+      peerClock === undefined ? Infinity : peerClock.monotonicOffsetMs + this.#dependencies.step.now;
+    return !isTooFarAhead(stamp, peerWallMs, this.#maxSkewMs);
   }
 
-  /** Whether this peer's clock agrees with ours; null: it never reported its clock. */
+  /** Whether the peer's clock agrees with the local clock, or null if the peer has never reported its clock. */
   isSharedBy(id: NodeId): boolean | null {
-    const clock = this.#peers.get(id);
-    const { now, wallMs } = this.#modules.step;
-    return clock === undefined ? null : Math.abs(clock.leadMs + now - wallMs) <= this.#aheadMaxMs;
+    const peerClock = this.#peerClocks.get(id);
+    if (peerClock === undefined) return null;
+    return Math.abs(this.#computeOffsetFromLocalMs(peerClock)) <= this.#maxSkewMs;
   }
 
+  /** Returns the result of the comparison with the peers, unless the only problem is that the timestamps are ahead. */
   report(): ClockReport {
-    const leadMs = this.#stampLeadMs();
-    if (!this.#verdict.isSane || leadMs <= this.#aheadMaxMs) return { ...this.#verdict, against: 'peers' };
-    return { isSane: false, offsetMs: -leadMs, against: 'stamps' };
+    const timestampLeadMs = this.#getTimestampLeadMs();
+    if (!this.#verdict.isSane || timestampLeadMs <= this.#maxSkewMs)
+      return { ...this.#verdict, against: 'peers' };
+    return { isSane: false, offsetMs: -timestampLeadMs, against: 'stamps' };
   }
 
-  /** @returns own records that were rewritten, to be spread as writes */
+  /**
+   * Evaluates the local clock against the recent reports of the peers, and repairs future timestamps.
+   *
+   * @returns The records that this node has rewritten, which the caller must replicate like other writes.
+   */
   judge(): readonly SignedRecord[] {
-    const { step, hasMembers, mayJudge } = this.#modules;
+    const { step, hasMembers } = this.#dependencies;
     this.#detectJump();
-    const [offsets, current]: [number[], number[]] = [[], []];
-    for (const [id, { leadMs, at }] of this.#peers) {
-      if (step.now - at >= this.#options.clockFreshMs) continue;
-      // mutation point: clock-votes
-      if (!mayJudge(id)) continue;
-      offsets.push(leadMs + step.now - step.wallMs);
-      if (at >= this.#currentFrom) current.push(leadMs + step.now - step.wallMs);
-    }
-    const isConfirmed = judgeClock(offsets, this.#aheadMaxMs).isSane;
-    const votes = isConfirmed ? offsets : current;
-    const clocksAhead = votes.filter((offsetMs) => offsetMs > this.#aheadMaxMs).length;
-    this.#isTied = 2 * clocksAhead === votes.length + 1;
 
-    // While no peer reports its clock, the last verdict stands.
-    if (votes.length === 0 && hasMembers()) return this.#follow(false);
-    this.#setVerdict(judgeClock(votes, this.#aheadMaxMs));
-    this.#agreedLeadMs = step.wallMs - this.#verdict.offsetMs - step.now;
-    return this.#follow(isConfirmed);
+    // Reports from before a jump count only if they help to confirm the clock.
+    const { allOffsetsMs, offsetsSinceJumpMs } = this.#collectPeerOffsets();
+    const isConfirmed = judgeClock(allOffsetsMs, this.#maxSkewMs).isSane;
+    const peerOffsetsMs = isConfirmed ? allOffsetsMs : offsetsSinceJumpMs;
+
+    const aheadCount = peerOffsetsMs.filter((offsetMs) => offsetMs > this.#maxSkewMs).length;
+    const clockCountIncludingLocal = peerOffsetsMs.length + 1;
+    this.#isTied = 2 * aheadCount === clockCountIncludingLocal;
+
+    // While no peer reports its clock, the last verdict stays in force.
+    if (peerOffsetsMs.length === 0 && hasMembers()) return this.#repairTimestamps(false);
+
+    this.#setVerdict(judgeClock(peerOffsetsMs, this.#maxSkewMs));
+    const medianWallMs = step.wallMs - this.#verdict.offsetMs;
+    this.#clusterTimeOffsetMs = medianWallMs - step.now;
+    return this.#repairTimestamps(isConfirmed);
   }
 
-  /** Whether exactly half of the known clocks, ours included, are far ahead of ours. */
+  /** Whether exactly half of the known clocks, including the local clock, are far ahead of the local clock. */
   get isTied(): boolean {
     return this.#isTied;
   }
 
   /**
-   * The median of all clocks, ms since the epoch. While no peer reports its clock, the last median advances with the
-   * monotonic clock, so a jump of our wall clock has no effect.
+   * Returns the median of all clocks, in milliseconds since the epoch. While no peer reports its clock, the last median
+   * advances with the monotonic clock, so a jump of the local wall clock has no effect.
    *
-   * @returns null: there are members, but none has reported its clock since the start
+   * @returns Null if there are other members, but none of them has reported its clock since this node started.
    */
   agreedMs(): number | null {
-    return this.#agreedLeadMs === null ? null : this.#agreedLeadMs + this.#modules.step.now;
+    if (this.#clusterTimeOffsetMs === null) return null;
+    return this.#clusterTimeOffsetMs + this.#dependencies.step.now;
   }
 
-  /** Judges again before a write if our clock may have been set since the last tick. */
+  /** Call this before a write. It calls `evaluate` if the local clock may have been set since the last tick. */
   judgeIfSet(): readonly SignedRecord[] {
-    return this.#isTied || this.#stampLeadMs() > this.#aheadMaxMs ? this.judge() : [];
+    const mayHaveChanged = this.#isTied || this.#getTimestampLeadMs() > this.#maxSkewMs;
+    return mayHaveChanged ? this.judge() : [];
   }
 
-  /** A long pause counts as a jump too: the monotonic clock goes on while a process is frozen. */
+  /** Returns how far each peer's clock is ahead of the local clock, for the peers that have reported recently. */
+  #collectPeerOffsets(): { allOffsetsMs: number[]; offsetsSinceJumpMs: number[] } {
+    const { step, mayJudge } = this.#dependencies;
+    const allOffsetsMs: number[] = [];
+    const offsetsSinceJumpMs: number[] = [];
+    for (const [id, peerClock] of this.#peerClocks) {
+      if (step.now - peerClock.observedAt >= this.#options.clockFreshMs) continue;
+      // mutation point: clock-votes
+      if (!mayJudge(id)) continue;
+
+      const offsetMs = this.#computeOffsetFromLocalMs(peerClock);
+      allOffsetsMs.push(offsetMs);
+      if (peerClock.observedAt >= this.#reportsReliableSince) offsetsSinceJumpMs.push(offsetMs);
+    }
+    return { allOffsetsMs, offsetsSinceJumpMs };
+  }
+
+  #computeOffsetFromLocalMs(peerClock: ClockReading): number {
+    const { now, wallMs } = this.#dependencies.step;
+    const peerWallMs = peerClock.monotonicOffsetMs + now;
+    return peerWallMs - wallMs;
+  }
+
+  /** Resets the verdict if the local wall clock has jumped since the last check. */
   #detectJump(): void {
-    const { now, wallMs } = this.#modules.step;
-    const { leadMs, at } = this.#own ?? { leadMs: wallMs - now, at: now };
-    const hasJumped =
-      Math.abs(wallMs - now - leadMs) > CLOCK_JUMP_MS || now - at > this.#options.clockFreshMs;
-    this.#own = { leadMs: hasJumped ? wallMs - now : leadMs, at: now };
-    if (!hasJumped) return;
-    this.#currentFrom = now + JUMP_BACKLOG_MS;
+    const { now, wallMs } = this.#dependencies.step;
+    const currentOffsetMs = wallMs - now;
+    const previous = this.#localClock ?? { monotonicOffsetMs: currentOffsetMs, observedAt: now };
+
+    const hasOffsetChanged = Math.abs(currentOffsetMs - previous.monotonicOffsetMs) > CLOCK_JUMP_MS;
+    // A long pause counts as a jump too. It does not change the offset, because the monotonic clock keeps running while
+    // a process is frozen.
+    const hasPausedLong = now - previous.observedAt > this.#options.clockFreshMs;
+    if (!hasOffsetChanged && !hasPausedLong) {
+      this.#localClock = { monotonicOffsetMs: previous.monotonicOffsetMs, observedAt: now };
+      return;
+    }
+
+    this.#localClock = { monotonicOffsetMs: currentOffsetMs, observedAt: now };
+    this.#reportsReliableSince = now + JUMP_BACKLOG_MS;
     this.#setVerdict({ isSane: true, offsetMs: 0 });
   }
 
   #setVerdict(verdict: ClockVerdict): void {
-    if (verdict.isSane !== this.#verdict.isSane) this.#modules.step.emit({ type: 'clock', ...verdict });
+    if (verdict.isSane !== this.#verdict.isSane) this.#dependencies.step.emit({ type: 'clock', ...verdict });
     this.#verdict = verdict;
   }
 
-  /** Brings stamps back in line with the clock, see above. @param isProven peers confirm the clock */
-  #follow(isProven: boolean): readonly SignedRecord[] {
-    const { step, replica, isRetired } = this.#modules;
-    const { unprovenMs, restampAfterMs, restampMax } = this.#options;
+  /**
+   * Brings future timestamps back in line with the wall clock, as the comment at the top of this file describes.
+   *
+   * @param isClockConfirmed True if the peers confirm the local clock.
+   * @returns The records that have been rewritten.
+   */
+  #repairTimestamps(isClockConfirmed: boolean): readonly SignedRecord[] {
+    const { step, replica, isRetired } = this.#dependencies;
     if (!this.#verdict.isSane || this.#isTied || isRetired()) return [];
-    const leadMs = this.#stampLeadMs();
-    if (leadMs <= this.#aheadMaxMs) this.#leadSince = null;
-    else if (isProven || step.now - (this.#leadSince ??= step.now) >= unprovenMs) {
-      const own = replica.resetClock(step.wallMs);
-      step.emit({ type: 'stamps', leadMs, own });
-      this.#leadSince = null;
-      if (own > 0) this.#restampAt = step.now + restampAfterMs;
-    }
-    if (this.#restampAt === null || !isProven || step.now < this.#restampAt) return [];
-    const anew = replica.restamp(step.wallMs, restampMax);
-    if (anew.length === 0) this.#restampAt = null;
-    return anew;
+
+    this.#resetLogicalClockIfAhead(isClockConfirmed);
+
+    const isRewriteDue = this.#rewriteDueAt !== null && step.now >= this.#rewriteDueAt;
+    if (!isRewriteDue || !isClockConfirmed) return [];
+
+    const rewrittenRecords = replica.restamp(step.wallMs, this.#options.restampMax);
+    if (rewrittenRecords.length === 0) this.#rewriteDueAt = null;
+    return rewrittenRecords;
   }
 
-  /** How far our stamps are ahead of our clock. */
-  #stampLeadMs(): number {
-    return this.#modules.replica.clockMs - this.#modules.step.wallMs;
+  #resetLogicalClockIfAhead(isClockConfirmed: boolean): void {
+    const { step, replica } = this.#dependencies;
+    const { unprovenMs, restampAfterMs } = this.#options;
+    const leadMs = this.#getTimestampLeadMs();
+    if (leadMs <= this.#maxSkewMs) {
+      this.#timestampsAheadSince = null;
+      return;
+    }
+
+    if (!isClockConfirmed) {
+      this.#timestampsAheadSince ??= step.now;
+      if (step.now - this.#timestampsAheadSince < unprovenMs) return;
+    }
+
+    const ownFutureRecordCount = replica.resetClock(step.wallMs);
+    step.emit({ type: 'stamps', leadMs, own: ownFutureRecordCount });
+    this.#timestampsAheadSince = null;
+    if (ownFutureRecordCount > 0) this.#rewriteDueAt = step.now + restampAfterMs;
+  }
+
+  /** Returns how far the logical clock, which issues the timestamps, is ahead of the wall clock. */
+  #getTimestampLeadMs(): number {
+    const { step, replica } = this.#dependencies;
+    return replica.clockMs - step.wallMs;
   }
 }
 
-/** For a client: why a node refuses a time-to-live in a tie. */
+/** The message for a client whose write with a time-to-live is refused because of a tie. */
 export const TIED_CLOCKS =
   "half of the members' clocks are ahead of this node's, so a time-to-live could end too early";
 
-/** For an operator: what is wrong with the clock. */
+/** Describes for an operator what is wrong with the clock. */
 export function describeClock({ offsetMs, against }: ClockReport): string {
   const seconds = Math.round(Math.abs(offsetMs) / 1_000);
   const direction = offsetMs < 0 ? 'behind' : 'ahead of';
@@ -189,25 +262,32 @@ export function describeClock({ offsetMs, against }: ClockReport): string {
     : `this node's clock is ${seconds} s behind the stamps of its records, and the members have not confirmed it`;
 }
 
-/**
- * Judges our clock against the peers that reported theirs lately. The median of all clocks, ours included, counts as
- * the true time. Of two middle values the lower one counts, so that the node that is ahead is at fault: a fast clock
- * can win every write of a key, a slow one cannot.
- *
- * @see Lamport, Melliar-Smith 1985: with fewer than half of the clocks bad the median is between good ones
- */
+/** The result of comparing the local clock with the median of all clocks. */
 export interface ClockVerdict {
+  /** True if the local clock is close enough to the median. */
   readonly isSane: boolean;
-  /** ours minus the median, ms */
+  /** The local clock minus the median. */
   readonly offsetMs: number;
 }
 
 /**
- * @param peerOffsetsMs each peer's clock minus ours
- * @param limitMs a clock further from the median than this is bad
+ * Compares the local clock with the clocks of the peers. The median of all clocks, including the local clock, counts as
+ * the true time. If fewer than half of the clocks are wrong, the median lies between two correct clocks.
+ *
+ * With an even number of clocks, the lower of the two middle values is used, so that the node that is ahead counts as
+ * wrong. A fast clock does more harm than a slow one, because its writes win every conflict.
+ *
+ * @param peerOffsetsMs Each peer's clock minus the local clock.
+ * @param maxSkewMs How far the local clock may be from the median.
+ * @see Lamport and Melliar-Smith, 1985
  */
-export function judgeClock(peerOffsetsMs: readonly number[], limitMs: number): ClockVerdict {
-  const clocks = [0, ...peerOffsetsMs].toSorted((a, b) => a - b);
-  const median = clocks[Math.floor((clocks.length - 1) / 2)] ?? 0;
-  return { isSane: Math.abs(median) <= limitMs, offsetMs: median === 0 ? 0 : -median };
+export function judgeClock(peerOffsetsMs: readonly number[], maxSkewMs: number): ClockVerdict {
+  // The local clock has the offset 0.
+  const sortedOffsetsMs = [0, ...peerOffsetsMs].toSorted((a, b) => a - b);
+  const lowerMiddleIndex = Math.floor((sortedOffsetsMs.length - 1) / 2);
+  const medianMs = sortedOffsetsMs[lowerMiddleIndex] ?? 0;
+
+  // The special case avoids a result of -0.
+  const offsetMs = medianMs === 0 ? 0 : -medianMs;
+  return { isSane: Math.abs(medianMs) <= maxSkewMs, offsetMs };
 }

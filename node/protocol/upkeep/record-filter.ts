@@ -1,4 +1,11 @@
-/** Handles incoming records. Each is merged, or refused for now and remembered, so that it is not requested again. */
+/**
+ * Processes the records that arrive from other nodes. Each record is either merged into the local state, or refused for
+ * now. Refused records are remembered (see refusals.ts), so that this node does not request them again at once.
+ *
+ * This folder contains the node's housekeeping. Its other files check the clock (own-clock.ts), expire values
+ * (expiries.ts), garbage-collect the records of deletes (tombstones.ts), resolve oversized conflicts
+ * (sibling-limiter.ts), and find and repair damaged values (scrub.ts and repair.ts).
+ */
 import { sometimes } from '../assertions.ts';
 import type { LungName } from '../events.ts';
 import type { NodeId } from '../ids.ts';
@@ -12,134 +19,194 @@ import { AUTHORS_MAX, REFUSED_RETRY_MS } from './options.ts';
 import type { Refusals } from './refusals.ts';
 
 export interface Merged {
-  /** records that have just become live here */
+  /** The records that have just become part of the local state. */
   readonly fresh: readonly SignedRecord[];
-  /** how many were refused for now */
+  /** How many records were refused for now. */
   readonly refused: number;
-  /** positions of those that had been replaced here before, ascending */
+  /** The positions, in ascending order, of the records that newer records had already replaced. */
   readonly covered: readonly number[];
 }
 
-/** What other modules know, or must be told. */
 export interface RecordFilterModules {
-  /** this member was heard lately */
+  /** Whether this node is in contact with the given node, or counts it as a member. */
   readonly isMet: (id: NodeId) => boolean;
-  /** this member sent a deleted value, so it needs a tombstone that was already collected here */
+  /**
+   * Called when a peer has sent a deleted value, which shows that the peer lacks the tombstone (the record of the
+   * delete) that this node had already garbage-collected.
+   */
   readonly lacksTombstone: (id: NodeId) => void;
 }
 
-/** Merges the records that members send, and remembers those that it refuses. */
+/** Every new record of a conflict is reported up to this many records. After that, only each doubling is reported. */
+const MAX_ALWAYS_REPORTED_CONFLICT_SIZE = 4;
+
+/** Merges the records that peers send, and remembers the records that it refuses. */
 export class RecordFilter {
   readonly #step: Step;
   readonly #replica: Replica;
   readonly #refusals: Refusals;
   readonly siblingLimiter: SiblingLimiter;
-  readonly #modules: RecordFilterModules;
-  /** since when there have been both tombstones and refused records; ms, monotonic */
-  #blockedSince: number | null = null;
+  readonly #dependencies: RecordFilterModules;
+  /**
+   * Since when refused records have been blocking the collection of tombstones, in milliseconds on the monotonic clock.
+   * Null if they are not blocking it.
+   */
+  #collectionBlockedSince: number | null = null;
 
   constructor(
     step: Step,
     replica: Replica,
     refusals: Refusals,
     siblingLimiter: SiblingLimiter,
-    modules: RecordFilterModules,
+    dependencies: RecordFilterModules,
   ) {
-    this.#modules = modules;
+    this.#dependencies = dependencies;
     this.#step = step;
     this.siblingLimiter = siblingLimiter;
     this.#replica = replica;
     this.#refusals = refusals;
   }
 
-  merge(records: readonly VerifiedRecord[], from: NodeId, lung: LungName): Merged {
-    const fresh: SignedRecord[] = [];
-    const covered: number[] = [];
-    let refused = 0;
+  /**
+   * Merges or refuses each record, and emits an event the first time that a record is refused.
+   *
+   * @param lung The transport over which the records arrived, which the events include.
+   */
+  merge(records: readonly VerifiedRecord[], sender: NodeId, lung: LungName): Merged {
+    const newRecords: SignedRecord[] = [];
+    const replacedPositions: number[] = [];
+    let refusedCount = 0;
+
     // mutation point: admit-each
     for (const [position, record] of records.entries()) {
-      if (!isInPlace(record)) {
-        refused += 1;
-        if (this.#refusals.addOutOfPlace(record)) this.#report(from, lung, 'reserved_key');
+      const isAuthorAllowedToWriteKey = isInPlace(record);
+      if (!isAuthorAllowedToWriteKey) {
+        refusedCount += 1;
+        const isNewRefusal = this.#refusals.addOutOfPlace(record);
+        if (isNewRefusal) this.#emitRefusal(sender, lung, 'reserved_key');
         continue;
       }
-      const outcome = this.#isOneTooMany(record.dot.author)
-        ? 'full'
-        : this.#replica.merge(record, this.#step.wallMs);
+
+      const exceedsAuthorLimit = this.#wouldExceedAuthorLimit(record.dot.author);
+      const outcome = exceedsAuthorLimit ? 'full' : this.#replica.merge(record, this.#step.wallMs);
       sometimes(outcome === 'ahead', 'a record from the future is refused');
       sometimes(outcome === 'full', 'a record is refused for lack of room');
       sometimes(outcome === 'crowded', 'a record is refused because its key has too many siblings');
+
       switch (outcome) {
         case 'fresh':
-          fresh.push(record);
-          this.#trackSiblings(record.key);
+          newRecords.push(record);
+          this.#checkForConflict(record.key);
           break;
-        case 'ahead':
-          refused += 1;
-          if (this.#refusals.add(record)) this.#report(from, lung, 'stamp_too_far_ahead');
+        case 'ahead': {
+          refusedCount += 1;
+          const isNewRefusal = this.#refusals.add(record);
+          if (isNewRefusal) this.#emitRefusal(sender, lung, 'stamp_too_far_ahead');
           break;
+        }
         case 'full':
         case 'crowded':
-          refused += 1;
-          // The key may have been crowded since before the start.
-          if (outcome === 'crowded')
-            this.siblingLimiter.track(record.key, this.#replica.live(record.key, 'stub').length);
-          if (this.#refusals.addNoSpace(record))
-            this.#report(from, lung, outcome === 'full' ? 'state_full' : 'too_many_siblings');
+          refusedCount += 1;
+          this.#refuseForLackOfSpace(record, outcome, sender, lung);
           break;
         case 'covered':
-          covered.push(position);
+          replacedPositions.push(position);
           break;
         case 'known':
           break;
       }
     }
-    const revived = this.#replica.evidence.drainRevived();
-    if (revived.length > 0) this.#modules.lacksTombstone(from);
-    fresh.push(...revived);
-    return { fresh, refused, covered };
+
+    // Merging a deleted value restores its collected tombstone, because the sender still needs that tombstone.
+    const revivedTombstones = this.#replica.evidence.drainRevived();
+    if (revivedTombstones.length > 0) this.#dependencies.lacksTombstone(sender);
+    newRecords.push(...revivedTombstones);
+
+    return { fresh: newRecords, refused: refusedCount, covered: replacedPositions };
   }
 
-  /** @returns whether records that were refused may be taken now */
+  /**
+   * Forgets the refusals whose reason no longer applies. Call this in every tick.
+   *
+   * @returns Whether previously refused records should be requested again.
+   */
   mayAcceptMore(): boolean {
     const hasSpaceAgain = this.#refusals.lacksSpace && this.#replica.quotas.hasHeadroom();
     if (hasSpaceAgain) this.#refusals.forgetNoSpace();
-    const untilMs = this.#tryRetry() ? Number.MAX_SAFE_INTEGER : this.#step.wallMs;
-    return this.#refusals.expire(untilMs) || hasSpaceAgain;
+
+    // A retry passes a time far in the future, which expires all refusals except those for lack of space.
+    const expiryTimeMs = this.#advanceRetryTimer() ? Number.MAX_SAFE_INTEGER : this.#step.wallMs;
+    const hasExpiredRefusals = this.#refusals.expire(expiryTimeMs);
+    return hasExpiredRefusals || hasSpaceAgain;
   }
 
-  /** A refusal holds back the collection of tombstones. Only a new request shows whether its record still exists. */
-  #tryRetry(): boolean {
+  /**
+   * Returns true whenever refusals have blocked the collection of tombstones for another retry interval. Only a new
+   * request can show whether the refused records still exist.
+   */
+  #advanceRetryTimer(): boolean {
     const { now } = this.#step;
-    const isBlocked = this.#replica.tombstoneCount > 0 && this.#refusals.dots.size > 0;
-    const since = this.#blockedSince ?? now;
-    const isDue = isBlocked && now - since >= REFUSED_RETRY_MS;
-    this.#blockedSince = isBlocked && !isDue ? since : null;
-    return isDue;
+    const isCollectionBlocked = this.#replica.tombstoneCount > 0 && this.#refusals.dots.size > 0;
+    if (!isCollectionBlocked) {
+      this.#collectionBlockedSince = null;
+      return false;
+    }
+
+    this.#collectionBlockedSince ??= now;
+    const isRetryDue = now - this.#collectionBlockedSince >= REFUSED_RETRY_MS;
+    if (isRetryDue) this.#collectionBlockedSince = null;
+    return isRetryDue;
   }
 
-  /** Emits what was found in this step: authors that signed a sequence twice, and crowded keys. */
+  /**
+   * Emits the problems that merges have found since the last call: authors that have signed two records with the same
+   * sequence number, and keys with too many concurrent records.
+   */
   emitIncidents(): void {
     for (const incident of this.#replica.drainIncidents()) this.#step.emit(incident);
   }
 
-  /** An author is remembered forever, so the number of authors that this node never met is limited. */
-  #isOneTooMany(author: NodeId): boolean {
+  /** An author is remembered forever, so the number of authors is limited. Known nodes are exempt from the limit. */
+  #wouldExceedAuthorLimit(author: NodeId): boolean {
     const { vector } = this.#replica;
-    return vector.authorCount >= AUTHORS_MAX && vector.last(author) === 0 && !this.#modules.isMet(author);
+    if (vector.authorCount < AUTHORS_MAX) return false;
+
+    const isNewAuthor = vector.last(author) === 0;
+    return isNewAuthor && !this.#dependencies.isMet(author);
   }
 
-  /** A conflict is reported up to four records, and then each time their number doubles. */
-  #trackSiblings(key: string): void {
-    const live = this.#replica.live(key, 'stub');
-    if (live.length < 2) return;
-    const count = contenders(live).length;
-    if (count >= 2 && (count <= 4 || Number.isInteger(Math.log2(count))))
-      this.#step.emit({ type: 'conflict', key, siblings: count - 1 });
-    this.siblingLimiter.track(key, live.length);
+  /** @param cause `full` if the node has no space, or `crowded` if the key has too many concurrent records. */
+  #refuseForLackOfSpace(
+    record: SignedRecord,
+    cause: 'full' | 'crowded',
+    sender: NodeId,
+    lung: LungName,
+  ): void {
+    if (cause === 'crowded') {
+      // The limiter may not know the key yet, because the conflict may date from before this node's start.
+      const liveRecords = this.#replica.live(record.key, 'stub');
+      this.siblingLimiter.track(record.key, liveRecords.length);
+    }
+
+    const isNewRefusal = this.#refusals.addNoSpace(record);
+    if (isNewRefusal) this.#emitRefusal(sender, lung, cause === 'full' ? 'state_full' : 'too_many_siblings');
   }
 
-  #report(peer: NodeId, lung: LungName, reason: string): void {
+  /** If the key has several concurrent records, reports the conflict and informs the sibling limiter. */
+  #checkForConflict(key: string): void {
+    const liveRecords = this.#replica.live(key, 'stub');
+    if (liveRecords.length < 2) return;
+
+    const conflictSize = contenders(liveRecords).length;
+    const isPowerOfTwo = Number.isInteger(Math.log2(conflictSize));
+    const isReportedSize = conflictSize <= MAX_ALWAYS_REPORTED_CONFLICT_SIZE || isPowerOfTwo;
+    if (conflictSize >= 2 && isReportedSize)
+      this.#step.emit({ type: 'conflict', key, siblings: conflictSize - 1 });
+
+    this.siblingLimiter.track(key, liveRecords.length);
+  }
+
+  #emitRefusal(peer: NodeId, lung: LungName, reason: string): void {
     this.#step.emit({ type: 'refused', peer, lung, what: 'record', reason });
   }
 }

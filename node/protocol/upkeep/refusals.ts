@@ -1,126 +1,151 @@
 /**
- * Remembers records that were refused, because their stamps are too far ahead of our clock or because there is no room.
- * They are not requested again until they can be accepted. Otherwise a member with a wrong clock, or with more room,
- * would send the same megabytes in every session. Waiting tombstones cause an earlier request (`REFUSED_RETRY_MS`).
+ * Remembers the records that this node has refused, because their timestamps are too far ahead of its clock, because
+ * their author may not write their key, or because there is no space. record-filter.ts adds the records.
+ *
+ * Anti-entropy does not request these records again until they can be accepted. Otherwise a member with a wrong clock
+ * or with more space would send the same megabytes in every session. The records are requested earlier if they block
+ * the garbage collection of tombstones (see `REFUSAL_RETRY_INTERVAL_MS`).
+ *
+ * A dot is a record's author and sequence number, and a `VersionVector` is a set of dots.
  */
 import type { NodeId, RecordId } from '../ids.ts';
-import type { SignedRecord } from '../state/record.ts';
+import type { Dot, SignedRecord } from '../state/record.ts';
 import { VersionVector } from '../state/version-vector.ts';
 import { REFUSED_AUTHORS_MAX, REFUSED_MAX } from './options.ts';
 
-interface Refused {
-  readonly record: Pick<SignedRecord, 'dot'>;
-  /** wall clock, ms, from which it may be taken; Infinity: when there is room */
-  readonly from: number;
+interface Refusal {
+  readonly dot: Dot;
+  /** When the record becomes acceptable, in milliseconds since the epoch, or one of the two special values below. */
+  readonly acceptableAtMs: number;
 }
+
+/** The record never becomes acceptable, but a forced retry requests it again. */
+const ONLY_ON_FORCED_RETRY = Number.MAX_SAFE_INTEGER;
+/** The record becomes acceptable when there is space, and no passage of time expires its refusal. */
+const WHEN_SPACE_IS_FREE = Infinity;
 
 /** A bounded set of refused records, each with the condition on which it is requested again. */
 export class Refusals {
-  readonly #aheadMaxMs: number;
-  readonly #refused = new Map<RecordId, Refused>();
-  #dots = new VersionVector();
-  /** dots for which there was no room, including records that are not remembered */
-  #noSpace = new VersionVector();
-  /** members that have none of those records any more */
-  readonly #cleared = new Set<NodeId>();
-  /** when the first refused record becomes acceptable */
-  #nextFrom = Infinity;
+  readonly #maxSkewMs: number;
+  readonly #refusalsById = new Map<RecordId, Refusal>();
+  #refusedDots = new VersionVector();
+  /** The dots that were refused for lack of space, including those of records that did not fit into the map. */
+  #noSpaceDots = new VersionVector();
+  /** The peers that are known to have none of the records that were refused for lack of space. */
+  readonly #peersWithoutRefusedRecords = new Set<NodeId>();
+  /** The earliest time at which a refused record becomes acceptable. */
+  #nextAcceptableAtMs = Infinity;
 
-  /** @param aheadMaxMs how far a stamp may be ahead */
-  constructor(aheadMaxMs: number) {
-    this.#aheadMaxMs = aheadMaxMs;
+  /** @param maxSkewMs How far the timestamp of an acceptable record may be ahead of the local clock. */
+  constructor(maxSkewMs: number) {
+    this.#maxSkewMs = maxSkewMs;
   }
 
-  /** Dots of all records that are refused for now. */
+  /** The dots of all records that are currently refused. */
   get dots(): VersionVector {
-    return this.#dots;
+    return this.#refusedDots;
   }
 
   has(id: RecordId): boolean {
-    return this.#refused.has(id);
+    return this.#refusalsById.has(id);
   }
 
-  /** Notes a record whose stamp is too far ahead. @returns whether it is new */
+  /** Adds a record whose timestamp is too far ahead. Returns whether the refusal is new. */
   add(record: SignedRecord): boolean {
-    return this.#record(record, record.stamp.wallMs - this.#aheadMaxMs);
+    return this.#remember(record, record.stamp.wallMs - this.#maxSkewMs);
   }
 
-  /** Notes a record whose author may never write its key. @returns whether it is new */
+  /** Adds a record whose author is not allowed to write its key. Returns whether the refusal is new. */
   addOutOfPlace(record: SignedRecord): boolean {
-    return this.#record(record, Number.MAX_SAFE_INTEGER);
+    return this.#remember(record, ONLY_ON_FORCED_RETRY);
   }
 
-  /** Notes a record that there is no room for. @returns whether it is new */
+  /** Adds a record for which there is no space. Returns whether the refusal is new. */
   addNoSpace(record: SignedRecord): boolean {
-    this.#cleared.clear();
-    const isNew = !this.#noSpace.has(record.dot);
-    const { authorCount, size } = this.#noSpace;
-    const isAuthorKept = authorCount < REFUSED_AUTHORS_MAX || this.#noSpace.last(record.dot.author) > 0;
-    if (isAuthorKept && size < REFUSED_MAX) {
-      this.#noSpace.add(record.dot);
-      this.#dots.add(record.dot);
+    this.#peersWithoutRefusedRecords.clear();
+    const isNewRefusal = !this.#noSpaceDots.has(record.dot);
+
+    const { authorCount, size: rangeCount } = this.#noSpaceDots;
+    const canTrackAuthor = authorCount < REFUSED_AUTHORS_MAX || this.#noSpaceDots.last(record.dot.author) > 0;
+    if (canTrackAuthor && rangeCount < REFUSED_MAX) {
+      this.#noSpaceDots.add(record.dot);
+      this.#refusedDots.add(record.dot);
     }
-    this.#record(record, Infinity);
-    return isNew;
+
+    this.#remember(record, WHEN_SPACE_IS_FREE);
+    return isNewRefusal;
   }
 
-  /** Something is missing here because there was no room. */
+  /** True if this node lacks records because it had no space for them. */
   get lacksSpace(): boolean {
-    return this.#noSpace.count > 0;
+    return this.#noSpaceDots.count > 0;
   }
 
-  /** A full comparison found no refused record at this member. That holds until the next one is refused. */
+  /**
+   * Records that a comparison of all records has found no refused record on this peer. The mark lasts until the next
+   * record is refused for lack of space.
+   */
   markCleared(id: NodeId): void {
-    if (this.lacksSpace) this.#cleared.add(id);
+    if (this.lacksSpace) this.#peersWithoutRefusedRecords.add(id);
   }
 
   isCleared(id: NodeId): boolean {
-    return this.#cleared.has(id);
+    return this.#peersWithoutRefusedRecords.has(id);
   }
 
-  /** There is room again, or nothing is missing any more. */
+  /** Forgets the refusals for lack of space. Call this when there is space again, or no peer has those records. */
   forgetNoSpace(): void {
     if (!this.lacksSpace) return;
-    const freed = this.#noSpace;
-    this.#noSpace = new VersionVector();
-    this.#forget((from) => from === Infinity, freed);
+
+    const releasedDots = this.#noSpaceDots;
+    this.#noSpaceDots = new VersionVector();
+    this.#forgetMatching((acceptableAtMs) => acceptableAtMs === WHEN_SPACE_IS_FREE, releasedDots);
   }
 
-  #record({ id, dot }: SignedRecord, from: number): boolean {
-    if (this.#refused.has(id)) return false;
-    if (this.#refused.size >= REFUSED_MAX) return true;
-    this.#refused.set(id, { record: { dot }, from });
-    this.#dots.add(dot);
-    this.#nextFrom = Math.min(this.#nextFrom, from);
+  /** Remembers a refusal unless the map is full. Returns false if the record was already remembered. */
+  #remember({ id, dot }: SignedRecord, acceptableAtMs: number): boolean {
+    if (this.#refusalsById.has(id)) return false;
+    if (this.#refusalsById.size >= REFUSED_MAX) return true;
+
+    this.#refusalsById.set(id, { dot, acceptableAtMs });
+    this.#refusedDots.add(dot);
+    this.#nextAcceptableAtMs = Math.min(this.#nextAcceptableAtMs, acceptableAtMs);
     return true;
   }
 
-  /** @returns whether something may be taken now that could not before */
+  /** Forgets the refusals of the records that are acceptable at this time. Returns whether there were any. */
   expire(wallMs: number): boolean {
-    if (wallMs < this.#nextFrom) return false;
-    this.#forget((from) => wallMs >= from, new VersionVector());
+    if (wallMs < this.#nextAcceptableAtMs) return false;
+
+    this.#forgetMatching((acceptableAtMs) => wallMs >= acceptableAtMs, new VersionVector());
     return true;
   }
 
   /**
-   * Removes what is over, and rebuilds nothing. A liar can make one record due in every tick, and building a vector of
-   * `REFUSED_MAX` scattered dots takes seconds.
+   * Forgets the matching refusals. Their dots are subtracted from the vector, which is not rebuilt, because building a
+   * vector of `MAX_REFUSED_RECORDS` scattered dots takes seconds. A malicious member could cause that in every tick.
    *
-   * @param freed more dots to remove; the method adds to it
+   * @param releasedDots Further dots to release. This method adds the dots of the matching refusals to that vector.
    */
-  #forget(isOver: (from: number) => boolean, freed: VersionVector): void {
-    const over: Refused[] = [];
-    for (const [id, refused] of this.#refused)
-      if (isOver(refused.from) && this.#refused.delete(id)) over.push(refused);
-    // A vector grows fastest in ascending order.
-    for (const { record } of over.sort((a, b) => a.record.dot.sequence - b.record.dot.sequence))
-      freed.add(record.dot);
-    this.#dots = this.#dots.without(freed.without(this.#noSpace));
-    this.#nextFrom = Infinity;
-    for (const { record, from } of this.#refused.values()) {
-      // Two records may share a dot.
-      if (freed.has(record.dot)) this.#dots.add(record.dot);
-      this.#nextFrom = Math.min(this.#nextFrom, from);
+  #forgetMatching(shouldForget: (acceptableAtMs: number) => boolean, releasedDots: VersionVector): void {
+    const forgottenDots: Dot[] = [];
+    for (const [id, { dot, acceptableAtMs }] of this.#refusalsById) {
+      if (!shouldForget(acceptableAtMs)) continue;
+      this.#refusalsById.delete(id);
+      forgottenDots.push(dot);
+    }
+
+    // Adding dots to a vector is fastest in ascending order.
+    forgottenDots.sort((a, b) => a.sequence - b.sequence);
+    for (const dot of forgottenDots) releasedDots.add(dot);
+    const removableDots = releasedDots.without(this.#noSpaceDots);
+    this.#refusedDots = this.#refusedDots.without(removableDots);
+
+    this.#nextAcceptableAtMs = Infinity;
+    for (const { dot, acceptableAtMs } of this.#refusalsById.values()) {
+      // Two records may have the same dot, so a released dot may still belong to a remaining refusal.
+      if (releasedDots.has(dot)) this.#refusedDots.add(dot);
+      this.#nextAcceptableAtMs = Math.min(this.#nextAcceptableAtMs, acceptableAtMs);
     }
   }
 }

@@ -1,6 +1,9 @@
 /**
- * Asks members for records whose bytes the local store lost while the node was running. A session would not find them,
- * because roots and version vectors are equal.
+ * Requests records from other members if the local store has lost their bytes while the node was running. Readers and
+ * the background scan in scrub.ts find such damage.
+ *
+ * Anti-entropy would not repair these records. The node still knows their ids, so its state looks the same as the state
+ * of its peers.
  */
 import { sometimes } from '../assertions.ts';
 import type { LungName } from '../events.ts';
@@ -12,65 +15,82 @@ import { REPAIR_PAUSE_MS, REPAIR_WANTED_MAX } from './options.ts';
 
 export interface RepairModules {
   readonly step: Step;
+  /** Tracks the large records whose bytes are kept on disk, and which of them are lost. */
   readonly bodies: Pick<Bodies, 'lost' | 'lostCount' | 'unreachableCount'>;
   readonly scrub: { advance(): void };
-  /** `answered` is called when the member has answered, or will not. */
-  readonly exchanges: { fetch(peer: NodeId, lung: LungName, want: readonly RecordId[]): void };
+  /** Sends the requests. When a request has succeeded or failed, the core calls `Repair.onRequestFinished`. */
+  readonly exchanges: { fetch(peer: NodeId, lung: LungName, ids: readonly RecordId[]): void };
+  /** Finds the lung (transport) over which a peer can be reached. */
   readonly reach: { lungFor(id: NodeId): LungName | null };
   readonly ids: () => Iterable<NodeId>;
 }
 
-/** Fetches damaged values from one member after another. */
+/** Fetches damaged values in batches, from one peer after another. */
 export class Repair {
-  readonly #modules: RepairModules;
-  /** members that were asked without success */
-  readonly #asked = new Set<NodeId>();
-  /** how many were lost when a member was asked */
-  #lostBefore = 0;
-  /** the first lost record to ask for. Those before it were asked for in vain, and must not hold back the others */
-  #from = 0;
-  #isAsking = false;
-  #notBefore = 0;
+  readonly #dependencies: RepairModules;
+  /** The peers from which the current batch has been requested without success. */
+  readonly #triedPeers = new Set<NodeId>();
+  #lostCountBeforeRequest = 0;
+  /**
+   * Where the current batch starts in the list of lost records. No peer could supply the earlier records, and they must
+   * not block the repair of the others.
+   */
+  #batchStartIndex = 0;
+  #hasPendingRequest = false;
+  /** The end of the pause after a failed batch, in milliseconds on the monotonic clock. */
+  #pausedUntil = 0;
 
-  constructor(modules: RepairModules) {
-    this.#modules = modules;
+  constructor(dependencies: RepairModules) {
+    this.#dependencies = dependencies;
   }
 
+  /** How many values are lost, and how many lie behind a damaged page of the store and so cannot be repaired. */
   get damaged(): ReadView['damagedValues'] {
-    const { lostCount, unreachableCount } = this.#modules.bodies;
+    const { lostCount, unreachableCount } = this.#dependencies.bodies;
     return { lost: lostCount, unreachable: unreachableCount };
   }
 
-  /** Searches for damage, and asks for what is lost. */
+  /** Continues the search for damage, and requests lost records. */
   tick(): void {
-    this.#modules.scrub.advance();
-    this.#ask();
+    this.#dependencies.scrub.advance();
+    this.#requestFromNextPeer();
   }
 
-  /** Asks the next member, if records are lost and nobody is being asked. */
-  #ask(): void {
-    const { step, bodies, exchanges, reach, ids } = this.#modules;
-    if (this.#isAsking || step.now < this.#notBefore) return;
+  /** Requests the current batch from the next peer, if records are lost and no request is pending. */
+  #requestFromNextPeer(): void {
+    const { step, bodies, exchanges, reach, ids } = this.#dependencies;
+    if (this.#hasPendingRequest || step.now < this.#pausedUntil) return;
+
     const { lostCount } = bodies;
-    if (this.#from >= lostCount) this.#from = 0;
-    if (lostCount === 0) return this.#asked.clear();
+    if (this.#batchStartIndex >= lostCount) this.#batchStartIndex = 0;
+    if (lostCount === 0) {
+      this.#triedPeers.clear();
+      return;
+    }
+
     for (const id of ids()) {
       const lung = reach.lungFor(id);
-      if (lung === null || this.#asked.has(id)) continue;
-      this.#asked.add(id);
-      this.#isAsking = true;
+      if (lung === null || this.#triedPeers.has(id)) continue;
+
+      this.#triedPeers.add(id);
+      this.#hasPendingRequest = true;
       sometimes(true, 'a damaged value is requested from a member');
-      this.#lostBefore = lostCount;
-      return exchanges.fetch(id, lung, bodies.lost(this.#from, REPAIR_WANTED_MAX));
+      this.#lostCountBeforeRequest = lostCount;
+      exchanges.fetch(id, lung, bodies.lost(this.#batchStartIndex, REPAIR_WANTED_MAX));
+      return;
     }
-    this.#asked.clear();
-    this.#from += REPAIR_WANTED_MAX;
-    this.#notBefore = step.now + REPAIR_PAUSE_MS;
+
+    // No reachable peer has supplied this batch, so the next batch is tried after a pause.
+    this.#triedPeers.clear();
+    this.#batchStartIndex += REPAIR_WANTED_MAX;
+    this.#pausedUntil = step.now + REPAIR_PAUSE_MS;
   }
 
-  /** The member has answered, or will not. Records that it sent are merged already. */
+  /** Call this when the request has succeeded or failed, after merging any records in the response. */
   answered(): void {
-    this.#isAsking = false;
-    if (this.#modules.bodies.lostCount < this.#lostBefore) this.#asked.clear();
+    this.#hasPendingRequest = false;
+
+    const hasRepairedRecords = this.#dependencies.bodies.lostCount < this.#lostCountBeforeRequest;
+    if (hasRepairedRecords) this.#triedPeers.clear();
   }
 }

@@ -1,6 +1,7 @@
 /**
- * Reads all large values from the store, slowly and again and again, to find damage that no reader meets.
- * Otherwise every member could lose its copy unseen. What it finds is lost in `Bodies`, and `repair.ts` fetches it.
+ * The scrub slowly reads all large values from the store, over and over, in order to find damage in values that no
+ * client reads. Otherwise every member could lose its copy of such a value without noticing. `Bodies` marks each
+ * damaged value as lost, and repair.ts then fetches the value from another member.
  */
 import type { Bodies } from '../state/memory/bodies.ts';
 import type { Replica } from '../state/replica.ts';
@@ -9,7 +10,9 @@ import { SCRUB_KEY_BYTES, SCRUB_VALUE_BYTES_MIN, type UpkeepOptions } from './op
 
 export interface ScrubModules {
   readonly step: Step;
+  /** Iterates over the keys of the store and their large records. */
   readonly records: Replica['large'];
+  /** Checks the bytes of large records on disk, and tracks which of them are lost. */
   readonly bodies: Pick<Bodies, 'check' | 'lostCount' | 'drainFound'>;
 }
 
@@ -17,52 +20,65 @@ type ScrubOptions = Pick<UpkeepOptions, 'scrubBytesPerSecond' | 'scrubTickBytesM
 
 /** A rate-limited background check of the large values in the store. */
 export class Scrub {
-  readonly #modules: ScrubModules;
+  readonly #dependencies: ScrubModules;
   readonly #options: ScrubOptions;
-  #pass = 0;
-  /** where the pass goes on; see `largeFrom` */
-  #from = 0;
-  /** bytes that may be read; negative after a key that cost more than was left */
-  #credit = 0;
-  /** credit grows from this time on, which lies ahead during a pause; null: there was no tick with large values yet */
-  #creditAt: number | null = null;
+  #passNumber = 0;
+  /** The position in the store's keys at which the current pass continues. */
+  #cursor = 0;
+  /** How many bytes may be read now. The budget is negative after a key has cost more than remained. */
+  #budgetBytes = 0;
+  /**
+   * The monotonic time from which the budget grows, which is in the future during a pause. Null until the first tick in
+   * which the store has large values.
+   */
+  #budgetGrowsFrom: number | null = null;
 
-  constructor(modules: ScrubModules, options: ScrubOptions) {
-    this.#modules = modules;
+  constructor(dependencies: ScrubModules, options: ScrubOptions) {
+    this.#dependencies = dependencies;
     this.#options = options;
   }
 
-  /** Call it in each tick. It also reports the damage that readers have found since the last one. */
+  /** Checks the next values, and reports all damage that the scrub or readers have found. Call this in every tick. */
   advance(): void {
-    const { step, records, bodies } = this.#modules;
-    if (records.hasLarge) this.#read();
-    const values = bodies.drainFound();
-    if (values > 0) step.emit({ type: 'damaged', values, unrepaired: bodies.lostCount });
+    const { step, records, bodies } = this.#dependencies;
+    if (records.hasLarge) this.#checkNextValues();
+
+    const newlyDamagedCount = bodies.drainFound();
+    if (newlyDamagedCount > 0)
+      step.emit({ type: 'damaged', values: newlyDamagedCount, unrepaired: bodies.lostCount });
   }
 
-  #read(): void {
-    const { step, records, bodies } = this.#modules;
+  #checkNextValues(): void {
+    const { step, records, bodies } = this.#dependencies;
     const { scrubBytesPerSecond, scrubTickBytesMax } = this.#options;
-    const elapsedMs = step.now - (this.#creditAt ?? step.now);
-    if (elapsedMs < 0) return;
-    this.#creditAt = step.now;
-    this.#credit = Math.min(scrubTickBytesMax, this.#credit + (elapsedMs * scrubBytesPerSecond) / 1_000);
-    while (this.#credit > 0) {
-      const key = records.largeFrom(this.#from);
-      if (key === null) return this.#endPass();
-      this.#from = key.next;
-      this.#credit -= SCRUB_KEY_BYTES;
-      for (const { serial, id, bytes } of key.large) {
-        bodies.check(serial, id, this.#pass);
-        this.#credit -= Math.max(bytes, SCRUB_VALUE_BYTES_MIN);
+    const elapsedMs = step.now - (this.#budgetGrowsFrom ?? step.now);
+    const isPaused = elapsedMs < 0;
+    if (isPaused) return;
+
+    const earnedBytes = (elapsedMs * scrubBytesPerSecond) / 1_000;
+    this.#budgetBytes = Math.min(scrubTickBytesMax, this.#budgetBytes + earnedBytes);
+    this.#budgetGrowsFrom = step.now;
+
+    while (this.#budgetBytes > 0) {
+      const keyEntry = records.largeFrom(this.#cursor);
+      if (keyEntry === null) {
+        this.#endPass();
+        return;
+      }
+
+      this.#cursor = keyEntry.next;
+      this.#budgetBytes -= SCRUB_KEY_BYTES;
+      for (const { serial, id, bytes } of keyEntry.large) {
+        bodies.check(serial, id, this.#passNumber);
+        this.#budgetBytes -= Math.max(bytes, SCRUB_VALUE_BYTES_MIN);
       }
     }
   }
 
   #endPass(): void {
-    this.#pass += 1;
-    this.#from = 0;
-    this.#credit = 0;
-    this.#creditAt = this.#modules.step.now + this.#options.scrubPauseMs;
+    this.#passNumber += 1;
+    this.#cursor = 0;
+    this.#budgetBytes = 0;
+    this.#budgetGrowsFrom = this.#dependencies.step.now + this.#options.scrubPauseMs;
   }
 }

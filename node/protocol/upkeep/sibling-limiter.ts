@@ -1,10 +1,13 @@
 /**
- * Ends conflicts of too many siblings. Only a liar or a cluster split into dozens of parts creates them. Each merge
- * looks at all siblings of its key, so a few thousand would stall every node. One node writes the winner once more, in
- * place of all. That is a write like any other, so all nodes agree, whatever the order of arrival.
+ * Resolves conflicts that have too many siblings. If a key has several concurrent records, one of them wins, and the
+ * others are its siblings. Each merge examines all siblings of its key, so a few thousand siblings would stall every
+ * node. Only a malicious member, or a cluster that was split into dozens of parts, creates too many.
  *
- * Every node sees the conflict at about the same time. Each waits a random moment, and most find that another was
- * faster.
+ * To resolve such a conflict, one node writes the winning value again, in a record that replaces all the others. That
+ * record is an ordinary write, so all nodes agree on the result, whatever the order in which the records arrive.
+ *
+ * Every node sees the conflict at about the same time. Each node therefore waits for a random delay, after which most
+ * nodes find that another node has already resolved the conflict.
  */
 import { SIBLINGS_MAX } from '../state/merge.ts';
 import type { SignedRecord } from '../state/record.ts';
@@ -16,39 +19,48 @@ export interface SiblingLimiterModules {
   readonly step: Step;
   readonly replica: Pick<Replica, 'resolveConflict'>;
   readonly rng: () => number;
-  /** this node takes writes */
+  /** Whether this node currently accepts writes. */
   readonly mayWrite: () => boolean;
 }
 
-/** Rewrites the winner of keys with too many siblings, after a random delay. */
+/** Rewrites the winning value of each key with too many siblings, after a random delay. */
 export class SiblingLimiter {
-  readonly #modules: SiblingLimiterModules;
-  /** when each crowded key is resolved, ms monotonic */
-  readonly #dueAt = new Map<string, number>();
+  readonly #dependencies: SiblingLimiterModules;
+  /** When the conflict of each key is to be resolved, in milliseconds on the monotonic clock. */
+  readonly #dueTimeByKey = new Map<string, number>();
 
-  constructor(modules: SiblingLimiterModules) {
-    this.#modules = modules;
+  constructor(dependencies: SiblingLimiterModules) {
+    this.#dependencies = dependencies;
   }
 
-  /** @param live records of this key */
-  track(key: string, live: number): void {
-    if (live <= SIBLINGS_MAX || this.#dueAt.has(key) || this.#dueAt.size >= CROWDED_KEYS_MAX) return;
-    const { step, rng } = this.#modules;
-    this.#dueAt.set(key, step.now + rng() * RESOLVE_WAIT_MAX_MS);
+  /** Schedules the resolution of the key's conflict if the key has too many concurrent records. */
+  track(key: string, recordCount: number): void {
+    if (recordCount <= SIBLINGS_MAX) return;
+    if (this.#dueTimeByKey.has(key) || this.#dueTimeByKey.size >= CROWDED_KEYS_MAX) return;
+
+    const { step, rng } = this.#dependencies;
+    const delayMs = rng() * RESOLVE_WAIT_MAX_MS;
+    this.#dueTimeByKey.set(key, step.now + delayMs);
   }
 
-  /** @returns own records, to be spread as writes */
+  /**
+   * Resolves a limited number of the conflicts whose delay has passed. Call this in every tick.
+   *
+   * @returns The new records, which the caller must replicate like other writes.
+   */
   resolveDue(): readonly SignedRecord[] {
-    const { step, replica, mayWrite } = this.#modules;
-    const resolved: SignedRecord[] = [];
-    if (this.#dueAt.size === 0 || !mayWrite()) return resolved;
-    for (const [key, dueAt] of this.#dueAt) {
-      if (resolved.length >= RESOLVED_MAX) break;
+    const { step, replica, mayWrite } = this.#dependencies;
+    if (this.#dueTimeByKey.size === 0 || !mayWrite()) return [];
+
+    const newRecords: SignedRecord[] = [];
+    for (const [key, dueAt] of this.#dueTimeByKey) {
+      if (newRecords.length >= RESOLVED_MAX) break;
       if (step.now < dueAt) continue;
-      this.#dueAt.delete(key);
+
+      this.#dueTimeByKey.delete(key);
       const record = replica.resolveConflict(key, step.wallMs);
-      if (record !== null) resolved.push(record);
+      if (record !== null) newRecords.push(record);
     }
-    return resolved;
+    return newRecords;
   }
 }

@@ -1,13 +1,13 @@
 /**
- * Collects tombstones once every member has them, the silent ones included: a member that lacks one may still have the
- * old value.
+ * Garbage-collects tombstones, which are the records of deletes. A tombstone is collected only once every member has
+ * it, including the offline members, because a member that lacks the tombstone may still have the deleted value.
  *
- * All members collect at the same moments by the wall clock, and only what they knew to be safe half a round before.
- * Otherwise the first member to know would collect alone: its root differs, and it fetches the tombstone again from
- * those that still have it.
+ * The collection runs in rounds that follow the wall clock, so all members collect at the same moments. Each member
+ * collects only the tombstones that it knew to be safe half a round earlier. Otherwise the first member to know would
+ * collect alone. Its state would then differ, and it would fetch the tombstone again from the other members.
  *
- * A node of a large cluster sees the roots of its neighbours only. It collects by age, so that all do it at once
- * (ADR 67).
+ * In a large cluster, a node knows only the states of its neighbours (the few members that it is linked with). It
+ * therefore collects tombstones by their age, so that all members still collect them at the same time (ADR 67).
  */
 import type { NodeId } from '../ids.ts';
 import type { Replica } from '../state/replica.ts';
@@ -17,97 +17,139 @@ import type { UpkeepOptions } from './options.ts';
 export interface TombstonesModules {
   readonly step: Step;
   readonly replica: Replica;
-  /** members that hold back a collection: all that were heard within the grace time */
+  /** Lists the members that a collection has to wait for, which are all that were seen within the grace period. */
   readonly members: { graced(): Iterable<NodeId> };
-  /** the member has what was stored here at or before this serial */
+  /**
+   * Returns the serial number (a position in the local store) up to which the member has all of this node's records.
+   */
   readonly stableSerialOf: (id: NodeId) => number;
-  /** tombstones that a member has collected already; `resume` says whether more are waiting */
+  /** Removes a batch of the tombstones that a peer has already collected, and returns whether more are queued. */
   readonly pruner: { resume(): boolean };
-  /** `active` null: the cluster is small. `wholeMs`: for how long no member has been down */
-  readonly view: { readonly active: object | null; readonly wholeMs: number };
+  readonly view: {
+    /** This node's neighbours in a large cluster, or null in a small cluster. */
+    readonly active: object | null;
+    /** For how long no member has been down. */
+    readonly wholeMs: number;
+  };
 }
 
-type TombstonesOptions = UpkeepOptions & { readonly graceMs: number };
+/** `graceMs` is the grace period, for which tombstones are kept for an offline member. */
+type TombstoneCollectorOptions = UpkeepOptions & { readonly graceMs: number };
 
-/** Advice names at most this many members. */
-const NAMED_MAX = 5;
+/** The advice on how to free space names at most this many members. */
+const MAX_MEMBERS_IN_ADVICE = 5;
+const MS_PER_MINUTE = 60_000;
 
-/** The garbage collector of tombstones. It works in rounds that all members share. */
+/** Collects tombstones in rounds that are the same on all members. */
 export class TombstoneCollector {
-  readonly #modules: TombstonesModules;
-  readonly #options: TombstonesOptions;
-  /** the number of the half round by the wall clock, as of the last call */
-  #halves = 0;
-  /** every member had what was stored at or before this serial in the middle of the round */
-  #knownSerial = 0;
+  readonly #dependencies: TombstonesModules;
+  readonly #options: TombstoneCollectorOptions;
+  /** The number of half rounds since the epoch, as of the last call of `collect`. */
+  #lastHalfRoundIndex = 0;
+  /** The serial number up to which every member had all records, as of the middle of the previous round. */
+  #stableSerialAtMidRound = 0;
 
-  constructor(modules: TombstonesModules, options: TombstonesOptions) {
-    this.#modules = modules;
+  constructor(dependencies: TombstonesModules, options: TombstoneCollectorOptions) {
+    this.#dependencies = dependencies;
     this.#options = options;
   }
 
-  /** Called in every tick, and by its own timer while there is a backlog. */
+  /** Collects one batch. The core calls this in every tick, and on the `collect` timer while there is a backlog. */
   collect(): void {
-    const { step, replica, members, stableSerialOf, view, pruner } = this.#modules;
-    // A collected tombstone takes about 4 KiB of memory until its step is durable.
-    if (step.isStoreFailing) return;
-    if (pruner.resume()) step.setTimer('collect', this.#options.collectPauseMs);
-    if (replica.tombstoneCount === 0) return;
-    let stableSerial = replica.lastSerial;
-    const awaited = view.active === null ? members.graced() : [];
-    // mutation point: tombstones-wait-for-members
-    for (const member of awaited) stableSerial = Math.min(stableSerial, stableSerialOf(member));
+    const { step, replica, pruner } = this.#dependencies;
     const { collectEveryMs, collectMax, collectPauseMs } = this.#options;
-    const halves = Math.floor((2 * step.wallMs) / collectEveryMs);
-    const isFirstHalf = halves % 2 === 0;
-    if (!isFirstHalf && halves !== this.#halves) this.#knownSerial = stableSerial;
-    this.#halves = halves;
+
+    // Each collected tombstone takes about 4 KiB of memory until the change is on disk, so a failing store would let
+    // the memory fill up.
+    if (step.isStoreFailing) return;
+
+    const hasMoreToPrune = pruner.resume();
+    if (hasMoreToPrune) step.setTimer('collect', collectPauseMs);
+    if (replica.tombstoneCount === 0) return;
+
+    // The start of a round's second half determines what the first half of the next round may collect.
+    const stableSerial = this.#computeStableSerial();
+    const halfRoundIndex = Math.floor((2 * step.wallMs) / collectEveryMs);
+    const isFirstHalf = halfRoundIndex % 2 === 0;
+    const hasSecondHalfJustBegun = !isFirstHalf && halfRoundIndex !== this.#lastHalfRoundIndex;
+    if (hasSecondHalfJustBegun) this.#stableSerialAtMidRound = stableSerial;
+    this.#lastHalfRoundIndex = halfRoundIndex;
     if (!isFirstHalf) return;
-    const tombstones = replica.collect(
-      Math.min(stableSerial, this.#knownSerial),
-      this.#beforeMs(halves),
-      collectMax,
-    );
-    if (tombstones > 0) step.emit({ type: 'collected', tombstones });
-    if (tombstones >= collectMax) step.setTimer('collect', collectPauseMs);
+
+    const maxSerial = Math.min(stableSerial, this.#stableSerialAtMidRound);
+    const collectedCount = replica.collect(maxSerial, this.#computeCutoffMs(halfRoundIndex), collectMax);
+    if (collectedCount > 0) step.emit({ type: 'collected', tombstones: collectedCount });
+    if (collectedCount >= collectMax) step.setTimer('collect', collectPauseMs);
   }
 
-  /** The absent members that tombstones wait for. */
-  awaited(absent: readonly { readonly id: NodeId }[]): readonly NodeId[] {
-    const graced = new Set(this.#modules.members.graced());
-    return absent.map(({ id }) => id).filter((id) => graced.has(id));
-  }
-
-  /** Deletes alone may not help, so the advice names the members that tombstones wait for. */
-  howToFreeSpace(absent: readonly { readonly id: NodeId }[]): string {
-    const { replica, members, stableSerialOf, view } = this.#modules;
-    const away = this.awaited(absent);
-    const named = (ids: readonly NodeId[]): string => ids.slice(0, NAMED_MAX).join(' ');
-    const advice = `Delete keys to make room. Their tombstones (now ${replica.tombstoneCount}) take room`;
-    if (away.length > 0)
-      return (
-        `${advice} while a member is away. Start ${named(away)}, ` +
-        `or run \`aethel member forget ${named(away)}\` if it is gone for good.`
-      );
-    if (replica.tombstoneCount === 0) return 'Delete keys to make room.';
-    if (view.active !== null) return `${advice} for ${this.#options.collectUnseenAfterMs / 60_000} minutes.`;
-    const behind = [...members.graced()]
-      .filter((id) => stableSerialOf(id) < replica.lastSerial)
-      .sort((a, b) => stableSerialOf(a) - stableSerialOf(b));
-    return behind.length === 0
-      ? `${advice} for some seconds.`
-      : `${advice} until this node is in sync with ${named(behind)}. If that lasts, run \`aethel doctor\` there.`;
+  /** Returns the offline members that a collection has to wait for. */
+  awaited(offlineMembers: readonly { readonly id: NodeId }[]): readonly NodeId[] {
+    const membersInGracePeriod = new Set(this.#dependencies.members.graced());
+    return offlineMembers.map(({ id }) => id).filter((id) => membersInGracePeriod.has(id));
   }
 
   /**
-   * Tombstones with older stamps may go; ms since the epoch. Their age counts at the start of the round. Members tick
-   * at different moments, so with the current time each would end the round with other tombstones.
+   * Returns advice for an operator whose node is out of space. Deleting keys may not be enough, so the advice also
+   * names the members that block the collection of the tombstones.
    */
-  #beforeMs(halves: number): number {
-    const { view } = this.#modules;
-    const { collectAfterMs, collectEveryMs, collectUnseenAfterMs, wholeMs, graceMs } = this.#options;
-    const roundMs = (halves * collectEveryMs) / 2;
-    if (view.active === null) return roundMs - collectAfterMs;
-    return roundMs - (view.wholeMs >= wholeMs ? Math.min(collectUnseenAfterMs, graceMs) : graceMs);
+  howToFreeSpace(offlineMembers: readonly { readonly id: NodeId }[]): string {
+    const { replica, members, stableSerialOf, view } = this.#dependencies;
+    const advice = `Delete keys to make room. Their tombstones (now ${replica.tombstoneCount}) take room`;
+
+    const blockingMembers = this.awaited(offlineMembers);
+    if (blockingMembers.length > 0) {
+      const memberList = formatMemberList(blockingMembers);
+      return (
+        `${advice} while a member is away. Start ${memberList}, ` +
+        `or run \`aethel member forget ${memberList}\` if it is gone for good.`
+      );
+    }
+
+    if (replica.tombstoneCount === 0) return 'Delete keys to make room.';
+
+    const isLargeCluster = view.active !== null;
+    if (isLargeCluster) return `${advice} for ${this.#options.collectUnseenAfterMs / MS_PER_MINUTE} minutes.`;
+
+    const laggingMembers = [...members.graced()].filter((id) => stableSerialOf(id) < replica.lastSerial);
+    if (laggingMembers.length === 0) return `${advice} for some seconds.`;
+
+    laggingMembers.sort((a, b) => stableSerialOf(a) - stableSerialOf(b));
+    const memberList = formatMemberList(laggingMembers);
+    return `${advice} until this node is in sync with ${memberList}. If that lasts, run \`aethel doctor\` there.`;
   }
+
+  /** Returns the serial number up to which every member has all records. A large cluster waits for no member. */
+  #computeStableSerial(): number {
+    const { replica, members, stableSerialOf, view } = this.#dependencies;
+    const isLargeCluster = view.active !== null;
+    const awaitedMembers = isLargeCluster ? [] : members.graced();
+
+    let stableSerial = replica.lastSerial;
+    // mutation point: tombstones-wait-for-members
+    for (const id of awaitedMembers) stableSerial = Math.min(stableSerial, stableSerialOf(id));
+    return stableSerial;
+  }
+
+  /**
+   * Returns the timestamp, in milliseconds since the epoch, before which tombstones are old enough to be collected.
+   *
+   * The age is measured at the start of the round. Members tick at different moments, so with the current time each
+   * member would end the round with different tombstones.
+   */
+  #computeCutoffMs(halfRoundIndex: number): number {
+    const { view } = this.#dependencies;
+    const { collectAfterMs, collectEveryMs, collectUnseenAfterMs, wholeMs, graceMs } = this.#options;
+    const roundStartMs = (halfRoundIndex * collectEveryMs) / 2;
+
+    const isLargeCluster = view.active !== null;
+    if (!isLargeCluster) return roundStartMs - collectAfterMs;
+
+    const haveAllMembersCaughtUp = view.wholeMs >= wholeMs;
+    const minAgeMs = haveAllMembersCaughtUp ? Math.min(collectUnseenAfterMs, graceMs) : graceMs;
+    return roundStartMs - minAgeMs;
+  }
+}
+
+function formatMemberList(ids: readonly NodeId[]): string {
+  return ids.slice(0, MAX_MEMBERS_IN_ADVICE).join(' ');
 }

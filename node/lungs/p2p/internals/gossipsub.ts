@@ -1,18 +1,22 @@
 /**
- * All that the lung needs of gossipsub beyond its exported type. gossipsub.test.ts runs it against the real library.
+ * Wraps the private parts of gossipsub (libp2p's publish/subscribe protocol) that the node's P2P transport needs. The
+ * library's exported type omits these parts, so this is the only file that touches them. gossipsub.test.ts runs these
+ * functions against the real library.
+ *
+ * In gossipsub, the "mesh" of a topic is the set of peers to which a node forwards the messages of that topic.
  *
  * @see @libp2p/gossipsub, `gossipsub.ts`, `stream.ts`, `utils/time-cache.ts` and `score/message-deliveries.ts`
  */
 import type { GossipSub } from '@chainsafe/libp2p-gossipsub';
 
 /** Members of gossipsub's class that its exported type leaves out. */
-interface Internals {
+interface GossipsubInternals {
   getMeshPeers(topic: string): readonly string[];
-  /** With `accept`, the message is forwarded to the mesh before the call returns. */
+  /** Marks a message as valid. gossipsub forwards the message to the mesh before this call returns. */
   reportMessageValidationResult(id: string, from: string, result: 'accept'): void;
-  /** by topic */
+  /** The ids of the peers in the mesh, keyed by topic. */
   readonly mesh: Map<string, Set<string>>;
-  /** by peer */
+  /** The streams on which gossipsub sends, keyed by peer id. */
   readonly streamsOutbound: Map<string, OutboundStream>;
   readonly seenCache: { clear(): void };
   readonly publishedMessageIds: { clear(): void };
@@ -21,7 +25,7 @@ interface Internals {
 
 interface OutboundStream {
   readonly rawStream: { readonly writeBufferLength: number };
-  /** gossipsub counts a message as not sent if this throws */
+  /** Sends a length-prefixed message. If this method throws, gossipsub counts the message as not sent. */
   pushPrefixed(data: { readonly byteLength: number }): void;
 }
 
@@ -29,77 +33,93 @@ interface OutboundStream {
 export interface Received {
   readonly topic: string;
   readonly id: string;
-  /** the peer that sent it to this node */
+  /** The id of the peer that sent the message to this node. */
   readonly from: string;
 }
 
-/** Frames up to this size always pass: gossipsub does not repeat a GRAFT or a PRUNE. No record fits in one. */
-const CONTROL_BYTES_MAX = 160;
+/**
+ * Frames up to this size are sent even to a slow peer, because gossipsub does not repeat its control messages GRAFT and
+ * PRUNE. No data record fits in such a small frame.
+ */
+const MAX_CONTROL_MESSAGE_BYTES = 160;
 
-/** The ids of the peers to which gossipsub forwards. */
+/** Returns the ids of the peers to which gossipsub forwards the messages of a topic. */
 export function meshOf(gossip: GossipSub, topic: string): readonly string[] {
-  return internalsOf(gossip).getMeshPeers(topic);
-}
-
-/** gossipsub documents this call for its option `asyncValidation`. */
-export function forwardToMesh(gossip: GossipSub, { id, from }: Received): void {
-  internalsOf(gossip).reportMessageValidationResult(id, from, 'accept');
+  return getInternals(gossip).getMeshPeers(topic);
 }
 
 /**
- * Forwards a message to exactly these peers, as a large cluster needs (ADR 67). gossipsub forwards only to its mesh, so
- * they replace the mesh during the call.
+ * Forwards a message to the mesh by reporting it as valid. gossipsub documents this call for its option
+ * `asyncValidation`.
+ */
+export function forwardToMesh(gossip: GossipSub, { id, from }: Received): void {
+  getInternals(gossip).reportMessageValidationResult(id, from, 'accept');
+}
+
+/**
+ * Forwards a message to exactly the given peers, which a large cluster needs (see ADR 67). gossipsub can forward only
+ * to its mesh, so these peers replace the mesh for the duration of the call.
  */
 export function forwardTo(gossip: GossipSub, message: Received, peers: readonly string[]): void {
-  const { mesh: meshes } = internalsOf(gossip);
-  const mesh = meshes.get(message.topic);
-  if (peers.length === 0 || mesh === undefined) return;
-  meshes.set(message.topic, new Set(peers));
+  const { mesh: meshByTopic } = getInternals(gossip);
+  const originalMesh = meshByTopic.get(message.topic);
+  if (peers.length === 0 || originalMesh === undefined) return;
+
+  meshByTopic.set(message.topic, new Set(peers));
   try {
     forwardToMesh(gossip, message);
   } finally {
-    meshes.set(message.topic, mesh);
+    meshByTopic.set(message.topic, originalMesh);
   }
 }
 
 /**
- * Drops gossip for a peer that has not taken the earlier messages yet. Anti-entropy brings it those records. Call it
- * before libp2p starts.
+ * Makes gossipsub drop messages for a peer that has not yet read the earlier messages. The peer gets the dropped
+ * records later through anti-entropy, which compares the states of two nodes and repairs the difference. Call this
+ * function before libp2p starts.
  *
- * A stream carries one window of 256 KiB in a round trip, and clients can write more. gossipsub would queue all of it
- * and then close the stream, so a bulk load would cause a failover.
+ * A stream carries one window of 256 KiB per round trip, and clients can write faster than that. gossipsub would queue
+ * all of the excess and then close the stream, so a bulk load would cause a failover to the HTTP transport.
  */
-export function skipSlowPeers(gossip: GossipSub, backlogBytesMax: number): void {
-  const streams = internalsOf(gossip).streamsOutbound;
-  const set = streams.set.bind(streams);
+export function skipSlowPeers(gossip: GossipSub, maxBacklogBytes: number): void {
+  const streams = getInternals(gossip).streamsOutbound;
+  const registerStream = streams.set.bind(streams);
+
+  // gossipsub adds every new stream to this map, so overriding `set` lets us wrap each stream.
   streams.set = (peer, stream) => {
     const push = stream.pushPrefixed.bind(stream);
     stream.pushPrefixed = (data) => {
-      if (data.byteLength > CONTROL_BYTES_MAX && stream.rawStream.writeBufferLength > backlogBytesMax)
+      const isLargerThanControlMessage = data.byteLength > MAX_CONTROL_MESSAGE_BYTES;
+      if (isLargerThanControlMessage && stream.rawStream.writeBufferLength > maxBacklogBytes) {
         throw new Error('the peer reads too slowly');
+      }
       push(data);
     };
-    return set(peer, stream);
+    return registerStream(peer, stream);
   };
 }
 
 /**
- * gossipsub expires message ids by the wall clock, oldest first, and stops at the first that is still valid. After the
- * clock is set back, that id would keep all later ones until the clock has caught up. So the caches are emptied then.
- * A message may arrive twice as a result, which is harmless.
+ * Empties gossipsub's caches of message ids whenever the system clock is set back.
+ *
+ * gossipsub expires the ids by the wall clock, oldest first, and stops at the first id that is still valid. After the
+ * clock is set back, that id would block the expiry of all later ids until the clock has caught up. Emptying the caches
+ * may let a message arrive twice, which is harmless.
  */
 export function clearCachesWhenClockGoesBack(gossip: GossipSub): void {
-  const { seenCache, publishedMessageIds, score } = internalsOf(gossip);
-  // gossipsub reads the system's clock, not the node's.
-  let lastMs = Date.now();
+  const { seenCache, publishedMessageIds, score } = getInternals(gossip);
+
+  // gossipsub reads the system clock directly, so this check must use `Date.now` instead of the node's `Clock`.
+  let previousHeartbeatMs = Date.now();
   gossip.addEventListener('gossipsub:heartbeat', () => {
     const nowMs = Date.now();
-    if (nowMs < lastMs)
+    if (nowMs < previousHeartbeatMs) {
       for (const cache of [seenCache, publishedMessageIds, score.deliveryRecords]) cache.clear();
-    lastMs = nowMs;
+    }
+    previousHeartbeatMs = nowMs;
   });
 }
 
-function internalsOf(gossip: GossipSub): Internals {
-  return gossip as unknown as Internals;
+function getInternals(gossip: GossipSub): GossipsubInternals {
+  return gossip as unknown as GossipsubInternals;
 }

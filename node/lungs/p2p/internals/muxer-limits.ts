@@ -1,5 +1,7 @@
 /**
- * Bounds the memory and the work of yamux for one connection. Its windows protect us only from honest peers.
+ * Limits the memory and the processor time that one connection can consume in yamux, the multiplexer that carries many
+ * streams over one libp2p connection. yamux's own flow-control windows protect the node only from honest peers, so this
+ * file patches further limits into each muxer. libp2p/stack.ts installs them.
  *
  * @see @chainsafe/libp2p-yamux, `muxer.ts`; @libp2p/utils, `abstract-stream-muxer.ts`
  */
@@ -9,122 +11,171 @@ import { guardNegotiation, type MuxedStream } from './negotiation.ts';
 import { withFewerWindowUpdates } from './packet-cost.ts';
 import type { MakeMuxers, Muxer, SecuredConnection } from '../libp2p/types.ts';
 
-/** The receive window of a stream: yamux's initial one. yamux would grow it only after a ping, and we send none. */
+/**
+ * The receive window of a stream, which equals yamux's initial window. yamux would enlarge the window only after a
+ * ping, and this node sends no pings.
+ */
 export const WINDOW_BYTES = 262_144;
-/** Open streams of the peer; yamux resets further ones. It searches them for each frame. Nodes need under 100. */
-export const INBOUND_STREAMS_MAX = 256;
-const HEADER_BYTES = 12;
-/** The flag of a frame that opens a stream. A ping has it too, and counts the same. */
-const SYN = 1;
 
 /**
- * Frames that may wait for the socket. Streams keep their data while the socket is full, so these are mostly window
- * updates. An honest peer causes a few thousand at most, and has then used up its windows.
+ * The number of streams that a peer may have open. yamux resets any further stream. The limit matters because yamux
+ * searches the open streams for every frame. An honest node needs fewer than 100 streams.
  */
-const WAITING_FRAMES_MAX = 32_768;
+export const INBOUND_STREAMS_MAX = 256;
 
-/** Bytes that may wait for the socket: the full windows of 128 streams. A peer can grant larger windows than ours. */
-const WAITING_BYTES_MAX = 32 * 1_048_576;
+const FRAME_HEADER_BYTES = 12;
 
-/** Bytes that all streams together may hold without a reader: eight of the largest questions. */
-const UNREAD_BYTES_MAX = 32 * 1_048_576;
+/** The flag of a frame that opens a stream. A ping has the same flag, and so counts as much as a new stream. */
+const SYN_FLAG = 1;
 
-/** 20,000 frames a second. A guess: a commit causes only a few frames. Lowering it gives a flood more of the thread. */
-const FRAME_MS = 0.05;
-/** 500 streams a second. A guess: each exchange takes one, while gossip, beats and acknowledgements reuse theirs. */
-const STREAM_MS = 2;
-/** How far a peer may get ahead. */
-const BURST_MS = 2_000;
+/**
+ * The number of frames that may wait for the socket. Streams hold back their data while the socket is full, so the
+ * waiting frames are mostly window updates. An honest peer causes at most a few thousand of these updates before it has
+ * used up its windows.
+ */
+const MAX_WAITING_FRAMES = 32_768;
+
+/**
+ * The number of bytes that may wait for the socket, which equals the full windows of 128 streams. The windows alone are
+ * no limit, because a peer can grant larger windows than this node does.
+ */
+const MAX_WAITING_BYTES = 32 * 1_048_576;
+
+/** The number of unread bytes that all streams together may hold. It equals eight requests of the largest size. */
+const MAX_UNREAD_BYTES = 32 * 1_048_576;
+
+/**
+ * The time that `ReadThrottle` charges for one frame, which allows 20,000 frames per second. The rate is an estimate,
+ * based on the fact that sending a group of records takes only a few frames. A lower cost lets a flood of frames take
+ * more of the main thread.
+ */
+const FRAME_COST_MS = 0.05;
+
+/**
+ * The time that `ReadThrottle` charges for one new stream, which allows 500 streams per second. The rate is an
+ * estimate: each request opens a stream, while gossip, heartbeats and acknowledgements reuse their streams.
+ */
+const STREAM_COST_MS = 2;
+
+/** A peer may send a burst that is worth this much time before `ReadThrottle` slows the peer down. */
+const MAX_BURST_MS = 2_000;
 
 /** The private members of yamux's muxer that the limits need. */
-interface Yamux extends Muxer {
+interface YamuxMuxer extends Muxer {
   readonly decoder: { readonly buffer: { readonly byteLength: number } };
-  /** handles one packet; an error closes the connection */
+  /** Handles one packet. If this method throws, the connection is closed. */
   onData(packet: unknown): void;
   handleFrame(frame: { readonly header: { readonly flag: number } }): void;
   onCreateStream(options: unknown): MuxedStream;
   onRemoteStream(stream: MuxedStream): void;
 }
 
-/** Wraps yamux's factory. A peer that exceeds a bound loses its connection; one that exceeds a rate is slowed down. */
-export function withLimits(make: MakeMuxers, clock: Clock): MakeMuxers {
+/**
+ * Wraps yamux's factory so that every new muxer enforces the limits. A peer that exceeds a size limit loses its
+ * connection, and a peer that exceeds a rate limit is slowed down.
+ */
+export function withLimits(createFactory: MakeMuxers, clock: Clock): MakeMuxers {
   return (components) => {
-    const muxers = make(components);
-    const create = muxers.createStreamMuxer.bind(muxers);
-    muxers.createStreamMuxer = (connection) => {
-      limitBacklog(connection);
-      const muxer = create(connection) as Yamux;
-      limitBuffers(muxer);
+    const factory = createFactory(components);
+    const createMuxer = factory.createStreamMuxer.bind(factory);
+
+    factory.createStreamMuxer = (connection) => {
+      limitSendBacklog(connection);
+      const muxer = createMuxer(connection) as YamuxMuxer;
+      limitReceiveBuffers(muxer);
       limitRates(muxer, new ReadThrottle(connection, clock));
       guardStreams(muxer, () => components.registrar.getProtocols());
       return muxer;
     };
-    return muxers;
+
+    return factory;
   };
 }
 
 /**
- * yamux answers pings, data and new streams even while the socket is full. Those frames wait in Noise's buffer. Noise
- * passes all of them on as one chunk whenever the socket has taken a chunk, so lower layers hold only a few chunks.
+ * Aborts the connection when too many frames or bytes are waiting to be sent.
+ *
+ * yamux responds to pings, data and new streams even while the socket is full. Those responses wait in the buffer of
+ * Noise, the encryption layer. Whenever the socket has taken a chunk, Noise passes its whole buffer on as one new
+ * chunk. The lower layers therefore hold only a few chunks.
  */
-function limitBacklog(connection: SecuredConnection): void {
+function limitSendBacklog(connection: SecuredConnection): void {
   const send = connection.send.bind(connection);
   let waitingFrames = 0;
-  let isOverfull = false;
+  let isOverLimit = false;
+
   connection.send = (frame) => {
-    if (isOverfull) return false;
+    if (isOverLimit) return false;
+
     const waitingBytes = connection.writeBufferLength;
     waitingFrames = waitingBytes === 0 ? 1 : waitingFrames + 1;
-    isOverfull = waitingFrames > WAITING_FRAMES_MAX || waitingBytes + frame.byteLength > WAITING_BYTES_MAX;
-    if (!isOverfull) return send(frame);
-    // yamux does not expect its streams to close while it sends.
+    isOverLimit = waitingFrames > MAX_WAITING_FRAMES || waitingBytes + frame.byteLength > MAX_WAITING_BYTES;
+    if (!isOverLimit) return send(frame);
+
+    // The abort is deferred, because yamux does not expect its streams to close while it is sending.
     queueMicrotask(() => connection.abort(new Error('the peer does not read')));
     return false;
   };
 }
 
 /**
- * yamux compares a frame with the window only when all of it has arrived, which may be 4 GiB. It also renews the window
- * of a stream that nobody reads, until that stream holds 4 MiB.
+ * Closes the connection when a frame is too large, or when the streams hold too much unread data.
+ *
+ * yamux compares a frame with the window only after the whole frame has arrived, which may be 4 GiB. yamux also keeps
+ * renewing the window of a stream that nobody reads, until that stream holds 4 MiB.
  */
-function limitBuffers(muxer: Yamux): void {
+function limitReceiveBuffers(muxer: YamuxMuxer): void {
   const onData = muxer.onData.bind(muxer);
   muxer.onData = (packet) => {
     onData(packet);
-    if (muxer.decoder.buffer.byteLength > HEADER_BYTES + WINDOW_BYTES)
+
+    if (muxer.decoder.buffer.byteLength > FRAME_HEADER_BYTES + WINDOW_BYTES) {
       throw new FrameError('a frame is larger than the window');
+    }
+
     const unreadBytes = muxer.streams.reduce((sum, stream) => sum + stream.readBufferLength, 0);
-    if (unreadBytes > UNREAD_BYTES_MAX) throw new FrameError('too much data is unread');
+    if (unreadBytes > MAX_UNREAD_BYTES) throw new FrameError('too much data is unread');
   };
 }
 
-function limitRates(muxer: Yamux, throttle: ReadThrottle): void {
-  const handle = muxer.handleFrame.bind(muxer);
+/** Charges every incoming frame to the throttle. */
+function limitRates(muxer: YamuxMuxer, throttle: ReadThrottle): void {
+  const handleFrame = muxer.handleFrame.bind(muxer);
   muxer.handleFrame = (frame) => {
-    throttle.charge((frame.header.flag & SYN) === 0 ? FRAME_MS : STREAM_MS);
-    handle(frame);
+    const opensStream = (frame.header.flag & SYN_FLAG) !== 0;
+    throttle.charge(opensStream ? STREAM_COST_MS : FRAME_COST_MS);
+    handleFrame(frame);
   };
 }
 
-function guardStreams(muxer: Yamux, protocols: () => readonly string[]): void {
-  const create = muxer.onCreateStream.bind(muxer);
-  const accept = muxer.onRemoteStream.bind(muxer);
-  muxer.onCreateStream = (options) => guardNegotiation(withFewerWindowUpdates(create(options)), []);
-  muxer.onRemoteStream = (stream) => accept(guardNegotiation(withFewerWindowUpdates(stream), protocols()));
+/** Makes every new stream check its protocol negotiation and send fewer window updates. */
+function guardStreams(muxer: YamuxMuxer, listProtocols: () => readonly string[]): void {
+  const createOutboundStream = muxer.onCreateStream.bind(muxer);
+  const acceptInboundStream = muxer.onRemoteStream.bind(muxer);
+
+  muxer.onCreateStream = (options) => {
+    const stream = withFewerWindowUpdates(createOutboundStream(options));
+    return guardNegotiation(stream, []);
+  };
+  muxer.onRemoteStream = (stream) => {
+    const guardedStream = guardNegotiation(withFewerWindowUpdates(stream), listProtocols());
+    return acceptInboundStream(guardedStream);
+  };
 }
 
 /**
- * Limits the rate of yamux frames and new streams on one connection. libp2p handles them before the node sees a
- * message, so the shares of ADR 43 do not count them.
+ * Limits the rate of yamux frames and new streams on one connection. libp2p handles these before the node sees a
+ * message, so the node's fair scheduler (see ADR 43) does not account for their cost.
  *
- * Each frame and stream uses up some time. When the peer is too far ahead, the socket is not read until that time has
- * passed. Nothing is dropped or closed, because an honest backlog after a freeze looks like a flood.
+ * Each frame and each new stream is charged a fixed amount of time. When the charged time runs too far ahead of the
+ * clock, the throttle stops reading from the socket until the clock has caught up. The throttle never drops data or
+ * closes the connection, because the backlog of an honest peer after a frozen process looks like a flood.
  */
 class ReadThrottle {
   readonly #connection: SecuredConnection;
   readonly #clock: Clock;
-  /** monotonic ms up to which the peer has used its time */
-  #usedUntil = -Infinity;
+  /** The monotonic time, in ms, at which the clock catches up with the time that was charged so far. */
+  #chargedUntilMs = -Infinity;
   #isPaused = false;
   #cancelResume: (() => void) | null = null;
 
@@ -134,26 +185,33 @@ class ReadThrottle {
     connection.addEventListener('close', () => this.#cancelResume?.());
   }
 
-  charge(ms: number): void {
+  charge(costMs: number): void {
     const now = this.#clock.monotonicMs();
-    this.#usedUntil = Math.max(this.#usedUntil, now) + ms;
-    if (this.#isPaused || this.#usedUntil <= now + BURST_MS) return;
+    this.#chargedUntilMs = Math.max(this.#chargedUntilMs, now) + costMs;
+    if (this.#isPaused || this.#chargedUntilMs <= now + MAX_BURST_MS) return;
+
     this.#isPaused = true;
-    // The current chunk is handled first. libp2p would deliver its rest inside `resume`, and lose a pause made there.
+    // The pause is deferred until the current chunk has been handled. Otherwise libp2p would deliver the rest of the
+    // chunk inside `resume`, and would ignore a pause that is requested during that delivery.
     queueMicrotask(() => this.#pause());
   }
 
   #pause(): void {
-    if (!this.#attempt('pause')) return;
-    const pauseMs = Math.max(0, this.#usedUntil - BURST_MS - this.#clock.monotonicMs());
+    if (!this.#tryFlowControl('pause')) return;
+
+    const pauseMs = Math.max(0, this.#chargedUntilMs - MAX_BURST_MS - this.#clock.monotonicMs());
     this.#cancelResume = this.#clock.after(Math.ceil(pauseMs), () => {
       this.#isPaused = false;
-      this.#attempt('resume');
+      this.#tryFlowControl('resume');
     });
   }
 
-  /** @returns false when any layer of the connection is closing; libp2p then throws */
-  #attempt(action: 'pause' | 'resume'): boolean {
+  /**
+   * Pauses or resumes reading from the connection.
+   *
+   * @returns false if libp2p throws, which it does while any layer of the connection is closing
+   */
+  #tryFlowControl(action: 'pause' | 'resume'): boolean {
     try {
       this.#connection[action]();
       return true;

@@ -1,72 +1,104 @@
 /**
- * Keeps endless length prefixes away from libp2p. Its `lpStream` reads a varint byte by byte, and applies its limits
- * only when the varint ends. It does not yield meanwhile, and closing the stream does not stop it. So the bytes must be
- * refused before it gets them. It reads varints in three places:
+ * Protects libp2p from a peer that sends an endless length prefix while the two sides negotiate a protocol.
  *
- *   the choice of encryption   greeting.ts allows only one text
- *   the choice of a muxer      `requireEarlyMuxer` makes it unnecessary
- *   the start of a stream      `guardNegotiation` checks the choice of its protocol, and the answer to identify
+ * libp2p's `lpStream` reads a length prefix (a varint) byte by byte, and applies its size limits only when the varint
+ * ends. It does not yield to the event loop meanwhile, and closing the stream does not stop it. Such bytes must
+ * therefore be refused before `lpStream` receives them. libp2p reads varints in three places:
+ *
+ * - When it negotiates the encryption. Here private-network/greeting.ts allows only one fixed text.
+ * - When it negotiates the stream multiplexer (muxer). `requireEarlyMuxer` makes this negotiation unnecessary.
+ * - At the start of each stream. `guardNegotiation` checks the negotiation of the stream's protocol, and the response
+ *   of libp2p's identify protocol.
  *
  * @see @libp2p/utils, `stream-utils.ts`; https://github.com/multiformats/multistream-select
  */
 import { FrameError } from '../../../errors.ts';
 import type { Stream } from '../libp2p/types.ts';
 
-/** A member sends two to choose a protocol, and identify reads ten more at most. */
-const MESSAGES_MAX = 12;
-const IDENTIFY = '/ipfs/id/';
-/** The bit of a varint's byte that announces a further byte. */
-const MORE = 0x80;
+/** An honest peer sends two messages to choose a protocol: the multistream-select header and the protocol's name. */
+const PROTOCOL_CHOICE_MESSAGES = 2;
 
+/** After the two messages that choose the protocol, identify reads at most ten more messages. */
+const MAX_NEGOTIATION_MESSAGES = 12;
+
+const IDENTIFY_PROTOCOL_PREFIX = '/ipfs/id/';
+
+/** This bit is set in every byte of a varint except the last. The lower seven bits hold a digit in base 128. */
+const CONTINUATION_BIT = 0x80;
+const VARINT_BASE = 128;
+
+/** A stream, including the private method through which the muxer delivers data to it. */
 export interface MuxedStream extends Stream {
-  /** takes the data of one frame; an error closes the connection */
+  /** Receives the data of one frame. If this method throws, the connection is closed. */
   onData(data: { subarray(): Uint8Array }): void;
 }
 
-/** Refuses a peer that named no muxer in the Noise handshake. @throws FrameError */
+/**
+ * Refuses a peer that did not choose a muxer during the encryption (Noise) handshake.
+ *
+ * @throws FrameError if the handshake named no muxer
+ */
 export function requireEarlyMuxer({ streamMuxer }: { readonly streamMuxer?: unknown }): void {
   if (streamMuxer === undefined) throw new FrameError('the handshake names no muxer');
 }
 
 /**
- * Checks the messages that libp2p will read from a new stream, and then removes itself.
+ * Checks the negotiation messages on a new stream before libp2p reads them. The check removes itself from the stream
+ * after the last of these messages.
  *
- * An outbound stream must propose only one protocol. The answer to a second proposal would not be checked.
+ * An outbound stream must propose only one protocol, because the response to a second proposal would not be checked.
  *
- * @param protocols those that the peer may choose for an inbound stream
+ * @param protocols the protocols that the peer may choose for an inbound stream
  */
 export function guardNegotiation(stream: MuxedStream, protocols: readonly string[]): MuxedStream {
   const deliver = stream.onData.bind(stream);
-  let unread: Buffer = Buffer.alloc(0);
-  let count = 0;
-  const isLast = (text: string): boolean =>
-    stream.direction === 'inbound'
-      ? protocols.some((protocol) => text === `${protocol}\n`)
-      : count === 2 && !text.includes(IDENTIFY);
+  let unparsedBytes: Buffer = Buffer.alloc(0);
+  let messageCount = 0;
+
+  const isLastMessage = (text: string): boolean => {
+    if (stream.direction === 'inbound') return protocols.some((protocol) => text === `${protocol}\n`);
+    // The response of identify is length-prefixed too, so an identify stream stays guarded.
+    return messageCount === PROTOCOL_CHOICE_MESSAGES && !text.includes(IDENTIFY_PROTOCOL_PREFIX);
+  };
+
   stream.onData = (data) => {
-    unread = Buffer.concat([unread, data.subarray()]);
-    for (let message = firstOf(unread); message !== null; message = firstOf(unread)) {
-      count += 1;
-      if (count > MESSAGES_MAX) throw new FrameError('a negotiation does not end');
-      unread = message.rest;
-      if (isLast(message.text)) {
+    unparsedBytes = Buffer.concat([unparsedBytes, data.subarray()]);
+
+    let message = parseFirstMessage(unparsedBytes);
+    while (message !== null) {
+      messageCount += 1;
+      if (messageCount > MAX_NEGOTIATION_MESSAGES) throw new FrameError('a negotiation does not end');
+
+      unparsedBytes = message.rest;
+      if (isLastMessage(message.text)) {
         stream.onData = deliver;
         break;
       }
+      message = parseFirstMessage(unparsedBytes);
     }
+
     deliver(data);
   };
   return stream;
 }
 
 /**
- * @returns the first message; null while it is incomplete
- * @throws FrameError when its length takes more than two bytes. libp2p accepts no message above 8 KiB here
+ * Parses the first length-prefixed message in `bytes`.
+ *
+ * @returns the message and the bytes after it, or null if the message is still incomplete
+ * @throws FrameError if the length prefix is longer than two bytes. Two bytes are enough, because libp2p accepts no
+ *   message above 8 KiB here.
  */
-function firstOf(bytes: Buffer): { readonly text: string; readonly rest: Buffer } | null {
-  const [low = 0, high = 0] = bytes;
-  if (low >= MORE && high >= MORE) throw new FrameError('a length prefix is too long');
-  const [start, length] = low < MORE ? [1, low] : [2, low - MORE + high * MORE];
-  const end = start + length;
-  return bytes.length < end ? null : { text: bytes.toString('utf8', start, end), rest: bytes.subarray(end) };
+function parseFirstMessage(bytes: Buffer): { readonly text: string; readonly rest: Buffer } | null {
+  const firstByte = bytes[0] ?? 0;
+  const secondByte = bytes[1] ?? 0;
+  const isTwoBytePrefix = firstByte >= CONTINUATION_BIT;
+  if (isTwoBytePrefix && secondByte >= CONTINUATION_BIT) throw new FrameError('a length prefix is too long');
+
+  const prefixBytes = isTwoBytePrefix ? 2 : 1;
+  const messageBytes = isTwoBytePrefix ? firstByte - CONTINUATION_BIT + secondByte * VARINT_BASE : firstByte;
+  const end = prefixBytes + messageBytes;
+  if (bytes.length < end) return null;
+
+  return { text: bytes.toString('utf8', prefixBytes, end), rest: bytes.subarray(end) };
 }

@@ -1,49 +1,69 @@
 /**
- * Two changes to yamux and Noise that guard nothing, but save processor time for each packet. Both need private
- * fields; packet-cost.test.ts fails when the libraries change them.
+ * Two optimisations that save processor time for each packet: one in yamux (libp2p's stream multiplexer) and one in
+ * Noise (libp2p's encryption). Both patch private fields of these libraries. packet-cost.test.ts fails when a new
+ * version of a library changes those fields.
  */
 
 /** The private members of a yamux stream that its window updates depend on. */
-interface Windowed {
+interface YamuxStreamInternals {
   readonly state: number;
+  /** The full size of the receive window, in bytes. */
   readonly recvWindow: number;
+  /** The number of bytes that are still free in the receive window. */
   readonly recvWindowCapacity: number;
   sendWindowUpdate(): void;
 }
 
-/** yamux's `StreamState.Established`. In earlier states, an update also opens or accepts the stream. */
-const ESTABLISHED = 3;
-/** An update is sent once less than this share of the window is left. HashiCorp's yamux waits for a half. */
-const LEFT_SHARE_MIN = 0.75;
+/**
+ * The value of yamux's `StreamState.Established`. In earlier states, a window update also opens or accepts the stream,
+ * so it must not be skipped.
+ */
+const ESTABLISHED_STATE = 3;
+
+/** An update is sent once less than this fraction of the window is free. HashiCorp's yamux uses one half. */
+const MIN_FREE_WINDOW_FRACTION = 0.75;
 
 /**
- * yamux answers every data frame, however small, with a window update, which doubles the number of packets.
+ * Patches a stream so that it sends a window update only after a quarter of its window has been used. By default, yamux
+ * sends an update for every data frame, however small, which doubles the number of packets.
  *
  * @see @chainsafe/libp2p-yamux, `stream.ts`: `handleData`
  */
 export function withFewerWindowUpdates<S extends object>(stream: S): S {
-  const windowed = stream as S & Windowed;
-  const send = windowed.sendWindowUpdate.bind(stream);
-  windowed.sendWindowUpdate = () => {
-    const { state, recvWindow, recvWindowCapacity } = windowed;
-    if (state !== ESTABLISHED || recvWindowCapacity < LEFT_SHARE_MIN * recvWindow) send();
+  const internals = stream as S & YamuxStreamInternals;
+  const sendWindowUpdate = internals.sendWindowUpdate.bind(stream);
+  internals.sendWindowUpdate = () => {
+    const { state, recvWindow, recvWindowCapacity } = internals;
+    const isWindowLow = recvWindowCapacity < MIN_FREE_WINDOW_FRACTION * recvWindow;
+    if (state !== ESTABLISHED_STATE || isWindowLow) sendWindowUpdate();
   };
   return stream;
 }
 
-interface Bytes {
+/** Noise puts the length in front of each packet, as a big-endian number of this many bytes. */
+const LENGTH_PREFIX_BYTES = 2;
+
+interface ByteList {
   readonly byteLength: number;
   get(index: number): number;
 }
 
 /**
- * After each packet, Noise looks for the length of the next one, which has rarely arrived. It then throws a RangeError
- * and catches it. Collecting that stack costs as much as writing to the socket.
+ * Patches a Noise connection so that it does not throw while it waits for the length of a packet.
+ *
+ * After each packet, Noise tries to read the length of the next packet, which usually has not arrived yet. Noise then
+ * throws a RangeError and catches it. Collecting the error's stack trace costs as much as a write to the socket.
  *
  * @see @chainsafe/libp2p-noise, `utils.ts`: `EncryptedMessageStream`
  */
 export function readLengthsWithoutThrowing(connection: object): void {
-  const { decoder } = connection as { readonly decoder: { lengthDecoder: (bytes: Bytes) => number } };
-  // With an incomplete length, any positive answer makes the decoder wait for more.
-  decoder.lengthDecoder = (bytes) => (bytes.byteLength < 2 ? 1 : 256 * bytes.get(0) + bytes.get(1));
+  const { decoder } = connection as { readonly decoder: { lengthDecoder: (bytes: ByteList) => number } };
+  decoder.lengthDecoder = (bytes) => {
+    // While the length is incomplete, any positive result makes the decoder wait for more bytes.
+    if (bytes.byteLength < LENGTH_PREFIX_BYTES) return 1;
+
+    const highByte = bytes.get(0);
+    const lowByte = bytes.get(1);
+    return 256 * highByte + lowByte;
+  };
 }

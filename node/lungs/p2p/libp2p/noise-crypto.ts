@@ -1,6 +1,9 @@
 /**
- * The primitives of Noise, from libsodium. Noise's defaults create a cipher object of node:crypto for each large
- * packet, and copy each small one into WebAssembly and back. Here a packet takes one call (ADR 72).
+ * Provides the cryptographic primitives for Noise, the protocol that encrypts libp2p connections. stack.ts passes them
+ * to libp2p in place of the defaults, which are slower.
+ *
+ * The default primitives create a `node:crypto` cipher object for each large packet, and copy each small packet into
+ * WebAssembly and back. Here a packet takes a single call to libsodium (see ADR 72).
  *
  * @see https://noiseprotocol.org/noise.html, sections 4 and 12
  */
@@ -9,50 +12,72 @@ import type { ICryptoInterface } from '@chainsafe/libp2p-noise';
 import sodium from 'sodium-native';
 
 const KEY_BYTES = 32;
+/** The size of the authentication tag at the end of each encrypted packet. */
 const TAG_BYTES = 16;
 
 export const noiseCrypto: ICryptoInterface = {
   hashSHA256: (data) => hash('sha256', data.subarray(), 'buffer'),
 
-  getHKDF(chainingKey, material) {
-    const keys = hkdfSync('sha256', material, chainingKey, '', 3 * KEY_BYTES);
-    const keyAt = (index: number): Uint8Array => new Uint8Array(keys, index * KEY_BYTES, KEY_BYTES);
-    return [keyAt(0), keyAt(1), keyAt(2)];
+  /** Derives the three keys that Noise expects from its key derivation function. */
+  getHKDF(chainingKey, keyMaterial) {
+    const derivedBytes = hkdfSync('sha256', keyMaterial, chainingKey, '', 3 * KEY_BYTES);
+    const getKey = (index: number): Uint8Array => new Uint8Array(derivedBytes, index * KEY_BYTES, KEY_BYTES);
+    return [getKey(0), getKey(1), getKey(2)];
   },
 
-  generateX25519KeyPair: () => keyPairOf(randomBytes(KEY_BYTES)),
-  generateX25519KeyPairFromSeed: keyPairOf,
+  generateX25519KeyPair: () => deriveKeyPair(randomBytes(KEY_BYTES)),
+  generateX25519KeyPairFromSeed: deriveKeyPair,
 
-  /** @throws for a public key of small order, or of another length */
+  /**
+   * Computes the shared secret of a Diffie-Hellman exchange.
+   *
+   * @throws if the public key has the wrong length, or is a weak key (a curve point of small order)
+   */
   generateX25519SharedKey(privateKey, publicKey) {
-    const shared = Buffer.alloc(KEY_BYTES);
-    sodium.crypto_scalarmult(shared, privateKey.subarray(), publicKey.subarray());
-    return shared;
+    const sharedSecret = Buffer.alloc(KEY_BYTES);
+    sodium.crypto_scalarmult(sharedSecret, privateKey.subarray(), publicKey.subarray());
+    return sharedSecret;
   },
 
-  chaCha20Poly1305Encrypt(plain, nonce, associated, key) {
-    const packet = Buffer.allocUnsafe(plain.byteLength + TAG_BYTES);
-    sodium.crypto_aead_chacha20poly1305_ietf_encrypt(packet, plain.subarray(), associated, null, nonce, key);
+  chaCha20Poly1305Encrypt(plaintext, nonce, associatedData, key) {
+    const packet = Buffer.allocUnsafe(plaintext.byteLength + TAG_BYTES);
+    sodium.crypto_aead_chacha20poly1305_ietf_encrypt(
+      packet,
+      plaintext.subarray(),
+      associatedData,
+      null,
+      nonce,
+      key,
+    );
     return packet;
   },
 
   /**
-   * @param plain where Noise wants the result; it may be the memory of `packet`
-   * @throws for a packet that was changed, or is shorter than its tag
+   * Verifies and decrypts a packet.
+   *
+   * @param plaintext the buffer that receives the result. It may share its memory with `packet`.
+   * @throws if the packet was changed, or is shorter than its authentication tag
    */
   chaCha20Poly1305Decrypt(
     packet,
     nonce,
-    associated,
+    associatedData,
     key,
-    plain = Buffer.alloc(packet.byteLength - TAG_BYTES),
+    plaintext = Buffer.alloc(packet.byteLength - TAG_BYTES),
   ) {
-    sodium.crypto_aead_chacha20poly1305_ietf_decrypt(plain, null, packet.subarray(), associated, nonce, key);
-    return plain;
+    sodium.crypto_aead_chacha20poly1305_ietf_decrypt(
+      plaintext,
+      null,
+      packet.subarray(),
+      associatedData,
+      nonce,
+      key,
+    );
+    return plaintext;
   },
 };
 
-function keyPairOf(privateKey: Uint8Array): { privateKey: Uint8Array; publicKey: Uint8Array } {
+function deriveKeyPair(privateKey: Uint8Array): { privateKey: Uint8Array; publicKey: Uint8Array } {
   const publicKey = Buffer.alloc(KEY_BYTES);
   sodium.crypto_scalarmult_base(publicKey, privateKey);
   return { privateKey, publicKey };

@@ -1,12 +1,19 @@
 /**
- * Assembles libp2p. Only this file imports its packages, and it does so when called, so that a process serves HTTP
+ * Assembles and starts libp2p for the node's P2P transport. The other files in this folder hold libp2p's types
+ * (types.ts), its errors (errors.ts) and small replacements for parts of it.
+ *
+ * The libp2p packages are imported only here, and only when `assembleStack` is called. This lets a process serve HTTP
  * before it has read libp2p's hundred files.
  *
- * Some parts of libp2p are switched off: its connection monitor (our beats notice failures sooner), its reconnecting
- * (our dialer is faster), its limit of five inbound connections per second and host (five nodes may share one address),
- * and idle timeouts and yamux's keep-alive (beats decide who is alive).
+ * These parts of libp2p are switched off:
+ * - The connection monitor, because the node's own heartbeats notice failures sooner.
+ * - Automatic reconnection, because the node's own dialer (peers/dialer.ts) is faster.
+ * - The limit of five inbound connections per second and host, because five nodes may share one address.
+ * - Idle timeouts and the keep-alive of the yamux multiplexer, because heartbeats decide which peers are alive.
  */
 import { hash } from 'node:crypto';
+import type { GossipsubOpts } from '@chainsafe/libp2p-gossipsub';
+import type { Libp2pOptions } from 'libp2p';
 import { MESSAGE_BYTES_MAX } from '../../../ports.ts';
 import type { Clock, Identity } from '../../../ports.ts';
 import { identityFromSeed } from '../../../protocol/state/signature.ts';
@@ -26,45 +33,72 @@ import { PrivateNetwork } from '../private-network/private-network.ts';
 import { messageOf } from '../streams/recipients.ts';
 import type { Gater, MakeEncrypter, MakeProtector, Stack } from './types.ts';
 
-/** Room for the protobuf around one message. Our RPCs never carry two. */
-const RPC_BYTES_MAX = MESSAGE_BYTES_MAX + 65_536;
+/**
+ * The size limit of a gossipsub RPC, which is one message plus room for the protobuf encoding around it. This node
+ * never puts two messages into one RPC.
+ */
+const MAX_RPC_BYTES = MESSAGE_BYTES_MAX + 65_536;
 
 /**
- * Receivers of a message this large tell their neighbours not to forward it to them. A guess: telling them costs more
- * than it saves for smaller messages, because few are forwarded at all.
+ * A node that receives a message of at least this size sends IDONTWANT to its neighbours, so that they do not forward
+ * the same message to it. The threshold is an estimate. For smaller messages the notification costs more than it saves,
+ * because few messages are forwarded at all.
  */
-const IDONTWANT_BYTES_MIN = 131_072;
+const MIN_IDONTWANT_BYTES = 131_072;
 
-/** SHA-256 */
+/** A message id is a SHA-256 hash. */
 const MESSAGE_ID_BYTES = 32;
 
-/** Longest time for which peers may be pruned from the mesh: one second, the minimum of gossipsub's wire format. */
+/**
+ * How long a peer that was pruned from gossipsub's mesh (the peers to which it forwards) must stay out. One second is
+ * the shortest time that gossipsub's wire format can express.
+ */
 const PRUNE_BACKOFF_MS = 1000;
 
-/** Factor by which a overloaded node may exceed its usual times. */
-const OVERLOADED_TIMES = 5;
+/** The factor by which an overloaded node may take longer than the usual timeouts. */
+const OVERLOAD_TIMEOUT_FACTOR = 5;
 
-/** Twice our own longest timeout (overload.ts), for the answer and for the handshake, and a margin. */
-const DIAL_LIMIT_MS = 40_000;
+/**
+ * libp2p's timeout for a dial. It covers the node's longest timeout (see overload.ts) twice, once for the first
+ * response and once for the handshake, plus a margin.
+ */
+const LIBP2P_DIAL_TIMEOUT_MS = 40_000;
 
-/** Connections that the system keeps until they are accepted. With Node's 511, further ones retry after a second. */
-const BACKLOG = 4_096;
+/**
+ * The number of connections that the operating system queues until the process accepts them. With Node's default of
+ * 511, any further connection has to retry after a second.
+ */
+const LISTEN_BACKLOG = 4_096;
 
-/** Progress event of a dial: the other machine has accepted the connection, and its process may answer. */
+const MAX_START_ERROR_LENGTH = 400;
+
+/** Matches a line that contains a system error code, such as EADDRINUSE, or the name of an error class. */
+const ERROR_CAUSE_PATTERN = /E[A-Z]{4,}|Error:/;
+
+/** A progress event of a dial. The remote machine has accepted the TCP connection, so its process may now respond. */
 export const ACCEPTED = 'aethel:accepted';
-/** Progress event of a dial: the greeting was wrong or did not come. Its detail is the error of `greeting`. */
+
+/**
+ * A progress event of a dial. The peer's greeting (the fixed bytes with which every member begins a connection) was
+ * wrong or did not arrive. The event's `detail` is the error from `waitForGreeting`.
+ */
 export const UNGREETED = 'aethel:ungreeted';
 
 export interface StackModules {
   readonly identity: Identity;
   readonly gater: Gater;
   readonly handshakes: HandshakeLimiter;
+  /** Called when a gossip message is rejected because it is malformed or too large. */
   readonly onRefusedMessage: (peer: string, reason: string) => void;
   readonly clock: Clock;
 }
 
-/** @returns libp2p, assembled but not started */
-export async function assembleStack(modules: StackModules, options: P2pOptions): Promise<Stack> {
+/**
+ * Loads libp2p and creates an instance that is configured but not started.
+ *
+ * @throws P2pStartError if a listen address, the node's identity or the cluster key is invalid
+ */
+export async function assembleStack(dependencies: StackModules, options: P2pOptions): Promise<Stack> {
   const [
     { createLibp2p },
     { gossipsub, StrictNoSign, TopicValidatorResult },
@@ -74,7 +108,7 @@ export async function assembleStack(modules: StackModules, options: P2pOptions):
     { identify },
     { privateKeyFromRaw },
     { peerIdFromPrivateKey },
-    { multiaddr },
+    { multiaddr: parseMultiaddr },
     { protect },
   ] = await Promise.all([
     import('libp2p'),
@@ -88,30 +122,41 @@ export async function assembleStack(modules: StackModules, options: P2pOptions):
     import('@multiformats/multiaddr'),
     import('../private-network/pnet.ts'),
   ]);
+
   for (const address of options.listen) {
     try {
-      multiaddr(address);
+      parseMultiaddr(address);
     } catch (error) {
       throw new P2pStartError('p2p_listen_failed', `${address}: ${reasonOf(error)}`, error);
     }
   }
-  const { seed } = modules.identity;
-  // libp2p would take 40 ms to derive the public key from the seed, with big integers. Ours takes microseconds.
+
+  const { seed } = dependencies.identity;
+  // libp2p would take 40 ms to derive the public key from the seed, because it computes with big integers.
+  // `identityFromSeed` takes microseconds.
   const privateKey = privateKeyFromRaw(Buffer.concat([seed, identityFromSeed(seed).publicKey]));
   const peerId = peerIdFromPrivateKey(privateKey).toString();
-  if (peerId !== modules.identity.id) {
-    throw new P2pStartError('p2p_bad_key', `the identity's seed makes ${peerId}, not ${modules.identity.id}`);
+  if (peerId !== dependencies.identity.id) {
+    throw new P2pStartError(
+      'p2p_bad_key',
+      `the identity's seed makes ${peerId}, not ${dependencies.identity.id}`,
+    );
   }
+
   // mutation point: noise-cipher
   const encrypter = noise({ crypto: noiseCrypto });
+
   const stack = (await createLibp2p({
     start: false,
     privateKey,
     addresses: { listen: [...options.listen] },
     transports: [
-      tcp({ inboundSocketInactivityTimeout: 0, outboundSocketInactivityTimeout: 0, backlog: BACKLOG }),
+      tcp({ inboundSocketInactivityTimeout: 0, outboundSocketInactivityTimeout: 0, backlog: LISTEN_BACKLOG }),
     ],
-    connectionProtector: watchedProtector(protectorOf(protect, modules, options), modules.handshakes),
+    connectionProtector: withConnectionHooks(
+      createProtectorProvider(protect, dependencies, options),
+      dependencies.handshakes,
+    ),
     connectionEncrypters: [withHandshakeHooks(encrypter)],
     streamMuxers: [
       withLimits(
@@ -120,158 +165,192 @@ export async function assembleStack(modules: StackModules, options: P2pOptions):
           maxInboundStreams: INBOUND_STREAMS_MAX,
           streamOptions: { maxStreamWindowSize: WINDOW_BYTES },
         }),
-        modules.clock,
+        dependencies.clock,
       ),
     ],
-    connectionGater: modules.gater,
+    connectionGater: dependencies.gater,
     connectionMonitor: { enabled: false },
-    connectionManager: {
-      maxConnections: options.connectionsMax,
-      // The handshake limiter limits pending connections and chooses which to close.
-      maxIncomingPendingConnections: Number.MAX_SAFE_INTEGER,
-      inboundConnectionThreshold: options.connectionsMax,
-      // libp2p's own limits cannot follow local health, and include the wait for a turn. So they are longer than ours,
-      // which apply first.
-      addressDialTimeout: DIAL_LIMIT_MS,
-      inboundUpgradeTimeout: OVERLOADED_TIMES * options.handshakeTimeoutMs,
-      outboundStreamProtocolNegotiationTimeout: OVERLOADED_TIMES * options.streamTimeoutMs,
-      inboundStreamProtocolNegotiationTimeout: OVERLOADED_TIMES * options.streamTimeoutMs,
-      reconnectRetries: 0,
-    },
+    connectionManager: createConnectionManagerOptions(options),
     services: {
-      identify: identify({ timeout: OVERLOADED_TIMES * options.handshakeTimeoutMs }),
-      gossip: gossipsub({
-        globalSignaturePolicy: StrictNoSign,
-        allowedTopics: [options.topic],
-        msgIdFn: (message) => hash('sha256', messageOf(message.data) ?? message.data, 'buffer'),
-        // gossipsub limits the number of ids in a control message, but not their length.
-        msgIdToStrFn: (id) => Buffer.from(id.subarray(0, MESSAGE_ID_BYTES)).toString('base64'),
-        // The author sends to every linked member; gossip.ts decides whether receivers forward.
-        floodPublish: true,
-        asyncValidation: true,
-        // encodes a message once for all recipients
-        batchPublish: true,
-        idontwantMinDataSize: IDONTWANT_BYTES_MIN,
-        allowPublishToZeroTopicPeers: true,
-        ignoreDuplicatePublishError: true,
-        fallbackToFloodsub: false,
-        heartbeatInterval: options.gossipHeartbeatMs,
-        pruneBackoff: PRUNE_BACKOFF_MS,
-        unsubcribeBackoff: PRUNE_BACKOFF_MS,
-        graftFloodThreshold: 0,
-        // Without IHAVE there is no IWANT, whose answer would put several messages into one RPC. An RPC above the limit
-        // ends gossip with that peer. Anti-entropy repairs what eager pushes miss.
-        Dlazy: 0,
-        gossipFactor: 0,
-        // in heartbeats. Without IWANT, no messages need to be kept
-        mcacheLength: 1,
-        mcacheGossip: 1,
-        // Members hold the cluster's key, so scores would only mute members that share an address or were just cut off.
-        scoreParams: { IPColocationFactorWeight: 0, behaviourPenaltyWeight: 0 },
-        tagMeshPeers: false,
-        maxInboundDataLength: RPC_BYTES_MAX,
-        // Only control messages get this far (`skipSlowPeers`).
-        maxOutboundBufferSize: options.gossipBufferBytesMax + 2 * RPC_BYTES_MAX,
-        decodeRpcLimits: {
-          maxSubscriptions: 16,
-          maxMessages: 16,
-          maxIhaveMessageIDs: 512,
-          maxIwantMessageIDs: 512,
-          maxIdontwantMessageIDs: 512,
-          maxControlMessages: 512,
-          maxPeerInfos: 16,
-        },
-      }),
+      identify: identify({ timeout: OVERLOAD_TIMEOUT_FACTOR * options.handshakeTimeoutMs }),
+      gossip: gossipsub({ globalSignaturePolicy: StrictNoSign, ...createGossipOptions(options) }),
     },
   })) as Stack;
-  // negotiation.ts needs a single proposal.
-  stack.services.gossip.protocols = ['/meshsub/1.2.0'];
-  stack.services.gossip.topicValidators.set(options.topic, (peer, message) => {
-    const bytes = messageOf(message.data)?.length ?? Infinity;
-    if (bytes <= MESSAGE_BYTES_MAX) return TopicValidatorResult.Accept;
-    modules.onRefusedMessage(peer.toString(), `gossip of ${message.data.length} bytes`);
+
+  const { gossip } = stack.services;
+  // The checks in internals/negotiation.ts require that an outbound stream proposes only one protocol.
+  gossip.protocols = ['/meshsub/1.2.0'];
+  gossip.topicValidators.set(options.topic, (peer, message) => {
+    const payload = messageOf(message.data);
+    if (payload !== null && payload.length <= MESSAGE_BYTES_MAX) return TopicValidatorResult.Accept;
+
+    dependencies.onRefusedMessage(peer.toString(), `gossip of ${message.data.length} bytes`);
     return TopicValidatorResult.Reject;
   });
-  skipSlowPeers(stack.services.gossip, options.gossipBufferBytesMax);
-  forgetPastPeers(stack, 2 * options.connectionsMax);
-  clearCachesWhenClockGoesBack(stack.services.gossip);
-  return Object.assign(stack, { multiaddr });
-}
 
-type Protector = ReturnType<MakeProtector>;
-type ProtectOptions = Parameters<Protector['protect']>[1] & {
-  readonly onProgress?: (event: CustomEvent) => void;
-};
+  skipSlowPeers(gossip, options.gossipBufferBytesMax);
+  forgetPastPeers(stack, 2 * options.connectionsMax);
+  clearCachesWhenClockGoesBack(gossip);
+  return Object.assign(stack, { multiaddr: parseMultiaddr });
+}
 
 /**
- * libp2p does not report when TCP is connected, and starts all inbound handshakes at once. The private network's
- * protector is the first to see a connection, so it handles both. It also checks the greeting.
+ * Starts libp2p. If the start fails, libp2p stops itself again.
+ *
+ * @throws P2pStartError if the start fails
  */
-function watchedProtector(make: MakeProtector, handshakes: HandshakeLimiter): MakeProtector {
-  return (components) => {
-    const protector = make(components);
-    return {
-      // the options contain the dialler's progress callback, although their type does not say so
-      protect: async (connection, options: ProtectOptions) => {
-        options?.onProgress?.(new CustomEvent(ACCEPTED));
-        const own = await protector.protect(connection, options);
-        const greeted = greeting(own, options?.signal);
-        if (connection.direction === 'inbound') {
-          await greeted;
-          await handshakes.enter(connection);
-        } else {
-          // The dialling side speaks first. If the answer is wrong, the aborted connection ends the dial.
-          greeted.catch((detail: unknown) => options?.onProgress?.(new CustomEvent(UNGREETED, { detail })));
-        }
-        return own;
-      },
-    };
-  };
-}
-
-function protectorOf(
-  protect: typeof Protect,
-  { clock }: StackModules,
-  { clusterKey, acceptedKey = null, network }: P2pOptions,
-): MakeProtector {
-  try {
-    const unchanging = { own: clusterKey, accepted: acceptedKey };
-    return (network ?? new PrivateNetwork(unchanging, clock, Math.random)).protector(protect);
-  } catch (error) {
-    throw new P2pStartError('p2p_bad_key', reasonOf(error), error);
-  }
-}
-
-/** Starts libp2p, and stops it again when that fails. */
 export async function startStack(stack: Stack): Promise<void> {
   try {
     await stack.start();
   } catch (error) {
     const code = isUnsupportedListenAddress(error) ? 'p2p_listen_failed' : 'p2p_start_failed';
-    throw new P2pStartError(code, causeOf(error), error);
+    throw new P2pStartError(code, describeStartError(error), error);
   }
 }
 
-/** libp2p's message lists each address with a stack. Only the lines that name the cause are kept. */
-function causeOf(error: unknown): string {
-  const text = error instanceof Error ? error.message : String(error);
-  const lines = text.split('\n').filter((line) => /E[A-Z]{4,}|Error:/.test(line));
-  return (lines.length > 0 ? lines : [text])
-    .map((line) => line.trim())
-    .join('; ')
-    .slice(0, 400);
+function createConnectionManagerOptions(
+  options: P2pOptions,
+): NonNullable<Libp2pOptions['connectionManager']> {
+  return {
+    maxConnections: options.connectionsMax,
+    // `HandshakeLimiter` limits the pending connections instead, and chooses which of them to close.
+    maxIncomingPendingConnections: Number.MAX_SAFE_INTEGER,
+    inboundConnectionThreshold: options.connectionsMax,
+    // libp2p's timeouts cannot grow when the node is overloaded, and they include the time that a handshake waits in
+    // the limiter. They are therefore longer than the node's own timeouts, which expire first.
+    addressDialTimeout: LIBP2P_DIAL_TIMEOUT_MS,
+    inboundUpgradeTimeout: OVERLOAD_TIMEOUT_FACTOR * options.handshakeTimeoutMs,
+    outboundStreamProtocolNegotiationTimeout: OVERLOAD_TIMEOUT_FACTOR * options.streamTimeoutMs,
+    inboundStreamProtocolNegotiationTimeout: OVERLOAD_TIMEOUT_FACTOR * options.streamTimeoutMs,
+    reconnectRetries: 0,
+  };
 }
 
-function withHandshakeHooks(make: MakeEncrypter): MakeEncrypter {
+function createGossipOptions(options: P2pOptions): Partial<GossipsubOpts> {
+  return {
+    allowedTopics: [options.topic],
+    msgIdFn: (message) => hash('sha256', messageOf(message.data) ?? message.data, 'buffer'),
+    // Ids are truncated, because gossipsub limits the number of ids in a control message but not their length.
+    msgIdToStrFn: (id) => Buffer.from(id.subarray(0, MESSAGE_ID_BYTES)).toString('base64'),
+    // The author of a message sends it to every connected member. streams/gossip.ts decides whether a receiver
+    // forwards the message.
+    floodPublish: true,
+    asyncValidation: true,
+    // This option encodes a message once for all recipients.
+    batchPublish: true,
+    idontwantMinDataSize: MIN_IDONTWANT_BYTES,
+    allowPublishToZeroTopicPeers: true,
+    ignoreDuplicatePublishError: true,
+    fallbackToFloodsub: false,
+    heartbeatInterval: options.gossipHeartbeatMs,
+    pruneBackoff: PRUNE_BACKOFF_MS,
+    unsubcribeBackoff: PRUNE_BACKOFF_MS,
+    graftFloodThreshold: 0,
+    // These two options stop gossipsub from announcing messages (IHAVE), so that peers never request them (IWANT). The
+    // response to IWANT would put several messages into one RPC, and an RPC above the size limit ends all gossip with
+    // that peer. Missed messages are recovered by anti-entropy, which compares the states of two nodes.
+    Dlazy: 0,
+    gossipFactor: 0,
+    // These two cache lengths are counted in gossipsub heartbeats. Without IWANT, no messages need to be kept.
+    mcacheLength: 1,
+    mcacheGossip: 1,
+    // Only members have the cluster key, so these penalties would only mute members that share an IP address or that
+    // were recently cut off from the network.
+    scoreParams: { IPColocationFactorWeight: 0, behaviourPenaltyWeight: 0 },
+    tagMeshPeers: false,
+    maxInboundDataLength: MAX_RPC_BYTES,
+    // Only control messages can reach this limit, because `dropGossipForSlowPeers` drops other messages earlier.
+    maxOutboundBufferSize: options.gossipBufferBytesMax + 2 * MAX_RPC_BYTES,
+    decodeRpcLimits: {
+      maxSubscriptions: 16,
+      maxMessages: 16,
+      maxIhaveMessageIDs: 512,
+      maxIwantMessageIDs: 512,
+      maxIdontwantMessageIDs: 512,
+      maxControlMessages: 512,
+      maxPeerInfos: 16,
+    },
+  };
+}
+
+type Protector = ReturnType<MakeProtector>;
+
+/** libp2p passes the dial's progress callback to the protector, although its own type for the options omits it. */
+type ProtectOptions = Parameters<Protector['protect']>[1] & {
+  readonly onProgress?: (event: CustomEvent) => void;
+};
+
+/**
+ * Adds three steps to the protector, which encrypts a socket with the cluster key and is the first component to see a
+ * new connection:
+ *
+ * - It reports that the TCP connection is established, which libp2p does not report.
+ * - It checks the peer's greeting (see private-network/greeting.ts).
+ * - It makes an inbound handshake wait for the limiter, because libp2p would start all inbound handshakes at once.
+ */
+function withConnectionHooks(
+  createProtector: MakeProtector,
+  handshakeLimiter: HandshakeLimiter,
+): MakeProtector {
   return (components) => {
-    const encrypter = make(components);
+    const protector = createProtector(components);
+    return {
+      protect: async (connection, options: ProtectOptions) => {
+        options?.onProgress?.(new CustomEvent(ACCEPTED));
+        const protectedConnection = await protector.protect(connection, options);
+        const greetingCheck = greeting(protectedConnection, options?.signal);
+
+        if (connection.direction === 'inbound') {
+          await greetingCheck;
+          await handshakeLimiter.enter(connection);
+        } else {
+          // The dialling side must send first, so it cannot wait for the greeting here. A wrong greeting aborts the
+          // connection, which ends the dial.
+          greetingCheck.catch((error: unknown) => {
+            options?.onProgress?.(new CustomEvent(UNGREETED, { detail: error }));
+          });
+        }
+        return protectedConnection;
+      },
+    };
+  };
+}
+
+/** Uses the private network from the options if there is one, and otherwise a new network whose keys never change. */
+function createProtectorProvider(
+  protect: typeof Protect,
+  { clock }: StackModules,
+  options: P2pOptions,
+): MakeProtector {
+  try {
+    const fixedKeys = { own: options.clusterKey, accepted: options.acceptedKey ?? null };
+    const network = options.network ?? new PrivateNetwork(fixedKeys, clock, Math.random);
+    return network.protector(protect);
+  } catch (error) {
+    throw new P2pStartError('p2p_bad_key', reasonOf(error), error);
+  }
+}
+
+/** Shortens libp2p's message, which lists each address with a stack trace, to the lines that name the cause. */
+function describeStartError(error: unknown): string {
+  const text = error instanceof Error ? error.message : String(error);
+  const causeLines = text.split('\n').filter((line) => ERROR_CAUSE_PATTERN.test(line));
+  const relevantLines = causeLines.length > 0 ? causeLines : [text];
+  const summary = relevantLines.map((line) => line.trim()).join('; ');
+  return summary.slice(0, MAX_START_ERROR_LENGTH);
+}
+
+/** Makes the encrypter require a muxer in every Noise handshake, and optimise every connection that it secures. */
+function withHandshakeHooks(createEncrypter: MakeEncrypter): MakeEncrypter {
+  return (components) => {
+    const encrypter = createEncrypter(components);
     for (const method of ['secureInbound', 'secureOutbound'] as const) {
-      const secure = encrypter[method].bind(encrypter);
+      const runHandshake = encrypter[method].bind(encrypter);
       encrypter[method] = async (connection, options) => {
-        const secured = await secure(connection, options);
-        requireEarlyMuxer(secured);
-        readLengthsWithoutThrowing(secured.connection);
-        return secured;
+        const handshakeResult = await runHandshake(connection, options);
+        requireEarlyMuxer(handshakeResult);
+        readLengthsWithoutThrowing(handshakeResult.connection);
+        return handshakeResult;
       };
     }
     return encrypter;

@@ -1,30 +1,45 @@
 /**
- * The few libp2p types that this folder uses, derived from its direct dependencies, so that no other file names a
- * transitive package. It contains only types, so importing it loads nothing of libp2p.
+ * Names the libp2p types that the P2P transport uses. The types are derived from our direct dependencies, so that no
+ * file has to import a transitive dependency. This file contains only types, so importing it does not load libp2p.
  */
 import type { GossipSub } from '@chainsafe/libp2p-gossipsub';
 import type { Identify } from '@libp2p/identify';
 import type { Multiaddr } from '@multiformats/multiaddr';
 import type { Libp2p, Libp2pOptions } from 'libp2p';
 
-/** libp2p with the services that stack.ts gives it. */
+/** A libp2p instance with the services that stack.ts configures. */
 export type Stack = Libp2p<{ identify: Identify; gossip: GossipSub }> & {
-  /** parses an address; it is loaded together with libp2p */
+  /** Parses a libp2p address (a multiaddr). The parser is attached here because it is loaded together with libp2p. */
   readonly multiaddr: (text: string) => Multiaddr;
 };
+
 export type Connection = Awaited<ReturnType<Stack['dial']>>;
 export type Stream = Awaited<ReturnType<Connection['newStream']>>;
 export type PeerId = Stack['peerId'];
+
+/** The function that libp2p calls to create its `ConnectionProtector`. */
 export type MakeProtector = NonNullable<Libp2pOptions['connectionProtector']>;
-/** factory for the encrypter of a connection between two nodes */
+
+/** The function that libp2p calls to create the component that encrypts connections with the Noise protocol. */
 export type MakeEncrypter = NonNullable<Libp2pOptions['connectionEncrypters']>[number];
+
+/** The function that libp2p calls to create its `MuxerFactory`. */
 export type MakeMuxers = NonNullable<Libp2pOptions['streamMuxers']>[number];
-/** carries the streams of one connection */
-export type Muxer = ReturnType<ReturnType<MakeMuxers>['createStreamMuxer']>;
-/** a connection after Noise and before multiplexing */
-export type SecuredConnection = Parameters<ReturnType<MakeMuxers>['createStreamMuxer']>[0];
+
+/** Creates a `Muxer` for each connection. */
+type MuxerFactory = ReturnType<MakeMuxers>;
+
+/** A stream multiplexer, which carries all streams of one connection. */
+export type Muxer = ReturnType<MuxerFactory['createStreamMuxer']>;
+
+/** A connection that Noise has encrypted, but that is not multiplexed yet. */
+export type SecuredConnection = Parameters<MuxerFactory['createStreamMuxer']>[0];
+
+/** The hooks that libp2p calls to decide whether a connection is allowed. */
 export type Gater = NonNullable<Libp2pOptions['connectionGater']>;
-/** encrypts a socket with the private network's key */
+
+/** Encrypts a socket with the key that all members of the cluster share. libp2p calls this a private network. */
 export type ConnectionProtector = ReturnType<MakeProtector>;
-/** a socket before encryption and multiplexing */
+
+/** A socket before encryption and multiplexing. */
 export type RawConnection = Parameters<NonNullable<Gater['denyInboundConnection']>>[0];

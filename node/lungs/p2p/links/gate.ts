@@ -1,18 +1,21 @@
 /**
- * Admits one connection per peer.
+ * Decides which libp2p connections to admit, so that the node has at most one connection to each peer.
  *
- * Gossipsub keeps one stream per peer and direction, and forgets a peer when any of its streams breaks. So a second
- * connection, or a dead one beside a live one, silently ends gossip with that peer. libp2p asks this gate after each
- * handshake, when the peer is authenticated and no other part has seen the connection:
+ * Gossipsub, which broadcasts the node's records, keeps one stream per peer and direction, and forgets a peer when any
+ * of its streams breaks. A second connection, or a dead connection beside a live one, therefore silently ends gossip
+ * with that peer. libp2p consults this gate after each handshake, when the peer is authenticated but no other component
+ * has seen the new connection. The rules are:
  *
- *   there is no other                            → admit
- *   the other is new, and nothing came over it   → both sides dialled at once: keep the one dialled by the smaller id
- *   the other is older, and we dialled this one  → the address belongs to a connected member: refuse
- *   the other is older, and the peer dialled     → members dial only when they have no connection, so the peer has lost
- *                                                  the other: replace it, unless something was heard just now
- *                                                  or during this handshake
+ * - If there is no existing connection to the peer, the new connection is admitted.
+ * - If the existing connection is recent and has carried nothing, both sides have dialled at the same time. The
+ *   connection that was dialled by the node with the smaller id is kept.
+ * - Otherwise, if this node dialled the new connection, it has only found another address of a connected peer. The new
+ *   connection is refused.
+ * - Otherwise the peer dialled. Members of the cluster dial only when they have no connection, so the peer must have
+ *   lost the existing connection. The new connection replaces it, unless data arrived from the peer very recently or
+ *   during the new handshake.
  *
- * The gate also reports peers that fail the handshake: strangers without the cluster's key.
+ * The gate also reports peers that fail the handshake, such as nodes that do not have the cluster key.
  */
 import type { Clock } from '../../../ports.ts';
 import { isNodeId } from '../../../protocol/ids.ts';
@@ -21,112 +24,146 @@ import { isHandshakeFailure, reasonOf } from '../libp2p/errors.ts';
 import type { Gater, PeerId, RawConnection } from '../libp2p/types.ts';
 
 export interface GateModules {
+  /** The id of this node. */
   readonly own: NodeId;
   readonly clock: Clock;
-  /** monotonic ms when anything from this peer was last heard; null: never */
+  /** Returns the monotonic time, in ms, at which data last arrived from the peer, or null if none has arrived. */
   readonly lastHeardMs: (peer: NodeId) => number | null;
-  /** we dialled this address and reached a member that is already connected */
+  /** Called when this node dialled an address and reached a peer that is already connected. */
   readonly onOccupied: (address: string, peer: NodeId) => void;
-  /** an inbound connection was accepted */
-  readonly onAccepted: (raw: RawConnection) => void;
-  /** the handshake of an inbound connection has ended */
-  readonly onHandshakeEnded: (raw: RawConnection) => void;
-  /** whether the operator has revoked this peer or never admitted it; absent: there are no outsiders */
+  /** Called when an inbound TCP connection has been accepted, before its handshake. */
+  readonly onAccepted: (connection: RawConnection) => void;
+  /** Called when the handshake of an inbound connection has ended. */
+  readonly onHandshakeEnded: (connection: RawConnection) => void;
+  /**
+   * Returns whether the cluster's operator has revoked the peer or never admitted it. If this function is omitted,
+   * every peer counts as a member.
+   */
   readonly isOutsider?: (peer: NodeId) => boolean;
-  /** an inbound connection failed in its handshake */
+  /** Called when the handshake of an inbound connection fails, or when the peer turns out not to be a member. */
   readonly onHandshakeFailure: (address: string, reason: string) => void;
 }
 
 export interface GateOptions {
+  /** If a second connection arrives within this time of the first, the two sides may have dialled simultaneously. */
   readonly raceMs: number;
+  /** A connection counts as alive if data has arrived from its peer within this time. */
   readonly aliveMs: number;
-  /** lengthens these times when this node is overloaded; default: unchanged */
+  /** Lengthens the two durations above while this node is overloaded. By default they stay unchanged. */
   readonly stretched?: (ms: number) => number;
 }
 
 type Direction = 'inbound' | 'outbound';
 
-interface Accepted {
-  readonly raw: RawConnection;
+interface AdmittedConnection {
+  readonly connection: RawConnection;
   readonly direction: Direction;
-  readonly sinceMs: number;
+  /** The monotonic time at which the gate admitted the connection. */
+  readonly admittedAtMs: number;
 }
 
-/** Pass its `hooks` to libp2p as the connection gater. */
+/** Admits one connection per peer. Pass the result of `createHooks` to libp2p as its connection gater. */
 export class Gate {
-  readonly #modules: GateModules;
+  readonly #dependencies: GateModules;
   readonly #options: GateOptions;
-  readonly #accepted = new Map<NodeId, Accepted>();
-  /** monotonic ms when each inbound connection was accepted */
-  readonly #acceptedMs = new WeakMap<RawConnection, number>();
+  readonly #admittedByPeer = new Map<NodeId, AdmittedConnection>();
+  /** The monotonic time at which each inbound TCP connection was accepted, which is when its handshake began. */
+  readonly #handshakeStartTimes = new WeakMap<RawConnection, number>();
 
-  constructor(modules: GateModules, options: GateOptions) {
-    this.#modules = modules;
+  constructor(dependencies: GateModules, options: GateOptions) {
+    this.#dependencies = dependencies;
     this.#options = options;
   }
 
   hooks(): Gater {
     return {
-      denyInboundConnection: (raw) => {
-        this.#acceptedMs.set(raw, this.#modules.clock.monotonicMs());
-        this.#watchHandshake(raw);
-        this.#modules.onAccepted(raw);
+      denyInboundConnection: (connection) => {
+        this.#handshakeStartTimes.set(connection, this.#dependencies.clock.monotonicMs());
+        this.#watchHandshake(connection);
+        this.#dependencies.onAccepted(connection);
         return false;
       },
-      denyInboundUpgradedConnection: (peer, raw) => {
-        this.#modules.onHandshakeEnded(raw);
-        return this.#denies(peer, 'inbound', raw);
+      denyInboundUpgradedConnection: (peer, connection) => {
+        this.#dependencies.onHandshakeEnded(connection);
+        return !this.#tryAdmit(peer, 'inbound', connection);
       },
-      denyOutboundUpgradedConnection: (peer, raw) => this.#denies(peer, 'outbound', raw),
+      denyOutboundUpgradedConnection: (peer, connection) => !this.#tryAdmit(peer, 'outbound', connection),
     };
   }
 
-  #denies(peerId: PeerId, direction: Direction, raw: RawConnection): boolean {
+  /** Applies the rules to a connection that has finished its handshake, and returns whether it was admitted. */
+  #tryAdmit(peerId: PeerId, direction: Direction, connection: RawConnection): boolean {
     const peer = peerId.toString();
-    if (!isNodeId(peer) || raw.status !== 'open') return true;
-    if (this.#modules.isOutsider?.(peer) === true) {
-      this.#modules.onHandshakeFailure(raw.remoteAddr.toString(), 'not_admitted');
-      return true;
+    if (!isNodeId(peer) || connection.status !== 'open') return false;
+    if (this.#dependencies.isOutsider?.(peer) === true) {
+      this.#dependencies.onHandshakeFailure(connection.remoteAddr.toString(), 'not_admitted');
+      return false;
     }
-    const current = this.#accepted.get(peer);
-    if (current !== undefined && current.raw.status === 'open') {
-      if (!this.#replaces(peer, current, direction, raw)) {
-        if (direction === 'outbound') this.#modules.onOccupied(raw.remoteAddr.toString(), peer);
-        return true;
+
+    const existing = this.#admittedByPeer.get(peer);
+    if (existing !== undefined && existing.connection.status === 'open') {
+      if (!this.#shouldReplace(peer, existing, direction, connection)) {
+        if (direction === 'outbound') this.#dependencies.onOccupied(connection.remoteAddr.toString(), peer);
+        return false;
       }
-      current.raw.abort(new Error('replaced by a newer connection of the same peer'));
+      existing.connection.abort(new Error('replaced by a newer connection of the same peer'));
     }
-    const taken: Accepted = { raw, direction, sinceMs: this.#modules.clock.monotonicMs() };
-    this.#accepted.set(peer, taken);
-    raw.addEventListener('close', () => {
-      if (this.#accepted.get(peer) === taken) this.#accepted.delete(peer);
+
+    const admitted: AdmittedConnection = {
+      connection,
+      direction,
+      admittedAtMs: this.#dependencies.clock.monotonicMs(),
+    };
+    this.#admittedByPeer.set(peer, admitted);
+    connection.addEventListener('close', () => {
+      if (this.#admittedByPeer.get(peer) === admitted) this.#admittedByPeer.delete(peer);
     });
-    return false;
+    return true;
   }
 
-  #replaces(peer: NodeId, current: Accepted, direction: Direction, raw: RawConnection): boolean {
-    const now = this.#modules.clock.monotonicMs();
+  /** Returns whether a new connection should replace the existing connection to the same peer. */
+  #shouldReplace(
+    peer: NodeId,
+    existing: AdmittedConnection,
+    newDirection: Direction,
+    newConnection: RawConnection,
+  ): boolean {
+    const now = this.#dependencies.clock.monotonicMs();
     const { raceMs, aliveMs, stretched = (ms) => ms } = this.#options;
-    const heardMs = this.#modules.lastHeardMs(peer);
-    // Replacing a connection that already carries traffic would look like flapping and delay the failback.
-    const hasCarried = heardMs !== null && heardMs >= current.sinceMs;
-    if (!hasCarried && now - current.sinceMs < stretched(raceMs)) {
-      if (current.direction === direction) return false;
-      const isOurs = direction === 'outbound';
-      const oursWins = this.#modules.own < peer;
-      return isOurs === oursWins;
+    const lastSeenAtMs = this.#dependencies.lastHeardMs(peer);
+
+    // A connection that already carries traffic is exempt from the rule for simultaneous dials. Replacing it would
+    // make the P2P transport look unstable, and so delay the node's return from HTTP to P2P.
+    const hasCarriedTraffic = lastSeenAtMs !== null && lastSeenAtMs >= existing.admittedAtMs;
+    const isSimultaneousDial = !hasCarriedTraffic && now - existing.admittedAtMs < stretched(raceMs);
+    if (isSimultaneousDial) {
+      if (existing.direction === newDirection) return false;
+
+      const hasSmallerId = this.#dependencies.own < peer;
+      const winningDirection: Direction = hasSmallerId ? 'outbound' : 'inbound';
+      return newDirection === winningDirection;
     }
-    if (direction === 'outbound') return false;
-    if (heardMs === null) return true;
-    // A peer that checks an address repeats a heartbeat as the handshake begins. The handshake may outlast `aliveMs`.
-    return now - heardMs > stretched(aliveMs) && heardMs <= (this.#acceptedMs.get(raw) ?? now);
+
+    if (newDirection === 'outbound') return false;
+    if (lastSeenAtMs === null) return true;
+
+    // A connected peer may dial merely to verify an address. It then repeats a heartbeat on the existing connection as
+    // the handshake begins. That heartbeat must count even if the handshake takes longer than `aliveMs`.
+    const wasSeenRecently = now - lastSeenAtMs <= stretched(aliveMs);
+    const handshakeStartedAtMs = this.#handshakeStartTimes.get(newConnection) ?? now;
+    const wasSeenDuringHandshake = lastSeenAtMs > handshakeStartedAtMs;
+    return !wasSeenRecently && !wasSeenDuringHandshake;
   }
 
-  /** Ignores peers that disconnect during the handshake, and dials of our own address. */
-  #watchHandshake(raw: RawConnection): void {
-    raw.addEventListener('close', (event) => {
-      if (isHandshakeFailure(event.error))
-        this.#modules.onHandshakeFailure(raw.remoteAddr.toString(), reasonOf(event.error));
+  /**
+   * Reports a failed handshake when the connection closes. Nothing is reported if the peer merely disconnects during
+   * the handshake, or if this node has dialled its own address.
+   */
+  #watchHandshake(connection: RawConnection): void {
+    connection.addEventListener('close', (event) => {
+      if (isHandshakeFailure(event.error)) {
+        this.#dependencies.onHandshakeFailure(connection.remoteAddr.toString(), reasonOf(event.error));
+      }
     });
   }
 }

@@ -1,46 +1,63 @@
 /**
- * Reports strangers and broken handshakes, at a limited rate per host, because a node with another cluster's key
- * redials for ever.
+ * Reports failed libp2p handshakes as `refused` events of the P2P transport. The reports are rate-limited per host,
+ * because a node that has the key of another cluster keeps redialling forever.
  */
 import type { Clock, LungEvent } from '../../../ports.ts';
 import { HANDSHAKE_FAILURE_EVERY_MS } from '../options.ts';
 import { hostOf } from '../peers/multiaddrs.ts';
 
-/** Hosts remembered. Beyond that all are forgotten, and may be reported again. */
-const HOSTS_MAX = 256;
-/** A member that stops may break off a running dial and the next one. A stranger breaks off every dial. */
-const BROKEN_DIALS_MIN = 3;
-/** Broken dials that are further apart than this do not add up, ms. A guess. */
-const BROKEN_APART_MS_MAX = 60_000;
+/** The size limit of each map below. A full map is cleared, so a host may then be reported again early. */
+const MAX_TRACKED_HOSTS = 256;
 
-/** Emits `refused` events. Addresses are multiaddrs. */
+/**
+ * The number of interrupted dials after which an address is reported. A member of the cluster that shuts down may
+ * interrupt a running dial and the next dial, whereas a node without the cluster key interrupts every dial.
+ */
+const MIN_INTERRUPTED_DIALS = 3;
+
+/** The count of interrupted dials starts again after a gap of this length. The value is an estimate. */
+const MAX_INTERRUPTION_GAP_MS = 60_000;
+
+/** Decides which handshake failures to report. All addresses are libp2p multiaddrs. */
 export class HandshakeFailures {
   readonly #clock: Clock;
   readonly #emit: (event: LungEvent) => void;
-  readonly #toldMs = new Map<string, number>();
-  readonly #brokenDials = new Map<string, { readonly count: number; readonly lastMs: number }>();
+  /** The monotonic time, in ms, at which each host was last reported. */
+  readonly #lastReportTimes = new Map<string, number>();
+  /** For each address, the number of recently interrupted dials and the monotonic time of the latest interruption. */
+  readonly #interruptedDials = new Map<string, { readonly count: number; readonly lastAtMs: number }>();
 
   constructor(clock: Clock, emit: (event: LungEvent) => void) {
     this.#clock = clock;
     this.#emit = emit;
   }
 
-  /** The other side closed the connection during the handshake. That is reported only if it happens repeatedly. */
+  /**
+   * Records that the other side closed a dialled connection during the handshake. The interruption is reported only if
+   * it happens repeatedly.
+   */
   brokeOff(address: string, reason: string): void {
     const now = this.#clock.monotonicMs();
-    const before = this.#brokenDials.get(address);
-    const count = before !== undefined && now - before.lastMs <= BROKEN_APART_MS_MAX ? before.count + 1 : 1;
-    if (this.#brokenDials.size >= HOSTS_MAX) this.#brokenDials.clear();
-    this.#brokenDials.set(address, { count, lastMs: now });
-    if (count >= BROKEN_DIALS_MIN) this.seen(address, reason);
+    const previous = this.#interruptedDials.get(address);
+    const isRepeated = previous !== undefined && now - previous.lastAtMs <= MAX_INTERRUPTION_GAP_MS;
+    const count = isRepeated ? previous.count + 1 : 1;
+
+    if (this.#interruptedDials.size >= MAX_TRACKED_HOSTS) this.#interruptedDials.clear();
+    this.#interruptedDials.set(address, { count, lastAtMs: now });
+
+    if (count >= MIN_INTERRUPTED_DIALS) this.seen(address, reason);
   }
 
+  /** Reports a failed handshake, unless the same host was reported recently. */
   seen(address: string, reason: string): void {
     const host = hostOf(address);
     const now = this.#clock.monotonicMs();
-    if (now - (this.#toldMs.get(host) ?? -Infinity) < HANDSHAKE_FAILURE_EVERY_MS) return;
-    if (this.#toldMs.size >= HOSTS_MAX) this.#toldMs.clear();
-    this.#toldMs.set(host, now);
+    const lastReportAtMs = this.#lastReportTimes.get(host) ?? -Infinity;
+    if (now - lastReportAtMs < HANDSHAKE_FAILURE_EVERY_MS) return;
+
+    if (this.#lastReportTimes.size >= MAX_TRACKED_HOSTS) this.#lastReportTimes.clear();
+    this.#lastReportTimes.set(host, now);
+
     this.#emit({
       type: 'refused',
       peer: null,

@@ -1,100 +1,131 @@
 /**
- * Limits how many inbound connections do their handshake at once. Twenty handshakes in one turn of the event loop would
- * delay heartbeats and HTTP, and all of them would finish too late. A waiting connection has already received the
- * private network's nonce, so its dialler knows to be patient.
+ * Limits how many inbound libp2p connections run their handshake at the same time. Twenty handshakes in one turn of the
+ * event loop would delay heartbeats and HTTP requests, and all twenty would finish too late.
  *
- * A turn ends with the handshake or after a time limit, so a stranger cannot block others for long. A connection gets
- * no turn until it has sent its `greeting`, because the dialler always sends first. When too many connections stay
- * silent, old ones are closed.
+ * A connection waits until one of a limited number of slots is free. By then this node has already sent its first bytes
+ * (the nonce of the outer encryption), so the dialling peer knows that this node is alive and keeps waiting.
+ *
+ * A slot is released when the handshake ends or after a timeout, so an unauthenticated client cannot block others for
+ * long. The dialling side always sends first, so a connection gets no slot until it has sent its greeting (see
+ * private-network/greeting.ts). A connection that has sent nothing yet is called silent. When there are too many silent
+ * connections, old ones are closed.
  */
 import type { Clock } from '../../../ports.ts';
 
 export interface HandshakeLimiterModules {
   readonly clock: Clock;
-  /** at least 1 */
+  /** Returns the number of handshakes that may run at the same time, which is at least 1. */
   readonly atOnce: () => number;
-  /** ms after which a turn ends without a handshake */
+  /** Returns the time after which a slot is released even though its handshake has not finished. */
   readonly turnMs: () => number;
-  /** limit on connections that have sent nothing yet */
+  /** The maximum number of connections that have sent nothing yet. */
   readonly silentMax: number;
 }
 
-/** An inbound connection, as far as this file needs it. The object itself is the key. */
+/** The part of an inbound connection that the limiter uses. The limiter tracks connections by object identity. */
 export interface InboundConnection {
   readonly status: string;
   addEventListener(type: 'close', listener: () => void): void;
   abort(error: Error): void;
 }
 
-/** Each inbound connection passes `accept`, `enter` and `leave`, in this order. */
+/** For each inbound connection, call `accept`, `acquireSlot` and `releaseSlot`, in this order. */
 export class HandshakeLimiter {
-  readonly #modules: HandshakeLimiterModules;
-  /** each admitted connection, with the function that cancels its time limit */
+  readonly #dependencies: HandshakeLimiterModules;
+  /** Maps each connection that holds a slot to the function that cancels the slot's timeout. */
   readonly #running = new Map<InboundConnection, () => void>();
+  /** Maps each connection that waits for a slot to the function that ends its wait. */
   readonly #waiting = new Map<InboundConnection, () => void>();
-  /** connections that have sent nothing yet, by host, oldest first */
-  readonly #silent = new Map<string, Set<InboundConnection>>();
+  /** The connections that have sent nothing yet, grouped by host, with the oldest connection first. */
+  readonly #silentByHost = new Map<string, Set<InboundConnection>>();
   #silentCount = 0;
 
-  constructor(modules: HandshakeLimiterModules) {
-    this.#modules = modules;
+  constructor(dependencies: HandshakeLimiterModules) {
+    this.#dependencies = dependencies;
   }
 
   get underWay(): number {
     return this.#running.size;
   }
 
-  /** A connection was accepted. If too many are silent, the oldest one of the host with the most is closed. */
+  /** Registers a newly accepted connection as silent. At the limit, an older silent connection is closed first. */
   accept(connection: InboundConnection, host: string): void {
-    if (this.#silentCount >= this.#modules.silentMax) {
-      let most: ReadonlySet<InboundConnection> = new Set();
-      for (const ofHost of this.#silent.values()) if (ofHost.size > most.size) most = ofHost;
-      const [oldest] = most;
-      oldest?.abort(new Error('too many silent connections'));
-    }
-    const ofHost = this.#silent.get(host) ?? new Set();
-    this.#silent.set(host, ofHost.add(connection));
+    if (this.#silentCount >= this.#dependencies.silentMax) this.#evictSilentConnection();
+
+    const hostConnections = this.#silentByHost.get(host) ?? new Set();
+    hostConnections.add(connection);
+    this.#silentByHost.set(host, hostConnections);
     this.#silentCount += 1;
-    connection.addEventListener('close', () => this.#heard(connection));
+    connection.addEventListener('close', () => this.#removeFromSilent(connection));
   }
 
-  /** Call it when the connection has sent data. Resolves when its turn comes, or when it closes. */
+  /**
+   * Waits until the connection gets a slot for its handshake, or until the connection closes. Call this method once the
+   * connection has sent data.
+   */
   async enter(connection: InboundConnection): Promise<void> {
-    this.#heard(connection);
+    this.#removeFromSilent(connection);
     if (connection.status !== 'open') return;
     connection.addEventListener('close', () => this.leave(connection));
-    if (this.#running.size < this.#modules.atOnce()) return this.#begin(connection);
+
+    if (this.#running.size < this.#dependencies.atOnce()) {
+      this.#assignSlot(connection);
+      return;
+    }
     await new Promise<void>((resolve) => this.#waiting.set(connection, resolve));
   }
 
-  /** The handshake has succeeded or failed, or the connection closed. */
+  /**
+   * Releases the connection's slot, or ends its wait for a slot. Call this method when the handshake has succeeded or
+   * failed, or when the connection has closed.
+   */
   leave(connection: InboundConnection): void {
-    this.#waiting.get(connection)?.();
+    const endWait = this.#waiting.get(connection);
+    endWait?.();
     this.#waiting.delete(connection);
-    this.#running.get(connection)?.();
-    if (!this.#running.delete(connection)) return;
-    for (const [next, go] of this.#waiting) {
-      if (this.#running.size >= this.#modules.atOnce()) return;
-      this.#waiting.delete(next);
-      this.#begin(next);
-      go();
+
+    const cancelTimeout = this.#running.get(connection);
+    cancelTimeout?.();
+    const hadSlot = this.#running.delete(connection);
+    if (hadSlot) this.#assignFreeSlots();
+  }
+
+  /** Gives the free slots to the connections that have waited longest. */
+  #assignFreeSlots(): void {
+    for (const [connection, endWait] of this.#waiting) {
+      if (this.#running.size >= this.#dependencies.atOnce()) return;
+
+      this.#waiting.delete(connection);
+      this.#assignSlot(connection);
+      endWait();
     }
   }
 
-  #heard(connection: InboundConnection): void {
-    for (const [host, ofHost] of this.#silent) {
-      if (!ofHost.delete(connection)) continue;
+  #assignSlot(connection: InboundConnection): void {
+    const { clock, turnMs } = this.#dependencies;
+    const cancelTimeout = clock.after(turnMs(), () => this.leave(connection));
+    this.#running.set(connection, cancelTimeout);
+  }
+
+  /** Closes the oldest silent connection of the host that has the most silent connections. */
+  #evictSilentConnection(): void {
+    let largestGroup: ReadonlySet<InboundConnection> = new Set();
+    for (const hostConnections of this.#silentByHost.values()) {
+      if (hostConnections.size > largestGroup.size) largestGroup = hostConnections;
+    }
+
+    const [oldestConnection] = largestGroup;
+    oldestConnection?.abort(new Error('too many silent connections'));
+  }
+
+  #removeFromSilent(connection: InboundConnection): void {
+    for (const [host, hostConnections] of this.#silentByHost) {
+      const wasRemoved = hostConnections.delete(connection);
+      if (!wasRemoved) continue;
+
       this.#silentCount -= 1;
-      if (ofHost.size === 0) this.#silent.delete(host);
+      if (hostConnections.size === 0) this.#silentByHost.delete(host);
       return;
     }
-  }
-
-  #begin(connection: InboundConnection): void {
-    const { clock, turnMs } = this.#modules;
-    this.#running.set(
-      connection,
-      clock.after(turnMs(), () => this.leave(connection)),
-    );
   }
 }

@@ -1,4 +1,10 @@
-/** Records what was heard of each peer and when, and reports it as evidence at a limited rate. */
+/**
+ * Tracks when data last arrived from each peer over the P2P transport, and reports such signs of life as `peer-seen`
+ * events. The node's failure detector uses the events to decide which peers are alive.
+ *
+ * Events are emitted only for a peer that is linked, which means that it is connected and that gossip works in both
+ * directions (see links.ts).
+ */
 import type { Clock, LungEvent } from '../../../ports.ts';
 import type { Beacon } from '../../../protocol/inputs-effects.ts';
 import type { NodeId } from '../../../protocol/ids.ts';
@@ -7,57 +13,76 @@ import { HEARD_EVERY_MS } from '../options.ts';
 export interface LastSeenModules {
   readonly clock: Clock;
   readonly emit: (event: LungEvent) => void;
-  /** whether the peer is a link: connected, with gossip in both directions */
+  /** Returns whether the peer is connected and gossip works in both directions. */
   readonly isLink: (peer: NodeId) => boolean;
   readonly isConnected: (peer: NodeId) => boolean;
 }
 
-/** Emits `heard` events. It judges nobody: the core's failure detector does. */
+/** Emits a `peer-seen` event for every heartbeat, and at a limited rate for other traffic. */
 export class LastSeen {
-  readonly #modules: LastSeenModules;
-  readonly #heardMs = new Map<NodeId, number>();
-  /** when evidence other than a heartbeat was last reported */
-  readonly #toldMs = new Map<NodeId, number>();
-  /** the last heartbeat of each peer that already treats the connection as a link, while this node does not yet */
-  readonly #early = new Map<NodeId, LungEvent>();
+  readonly #dependencies: LastSeenModules;
+  /** The monotonic time, in ms, at which data last arrived from each peer. */
+  readonly #lastSeenTimes = new Map<NodeId, number>();
+  /** The monotonic time, in ms, at which traffic other than a heartbeat was last reported for each peer. */
+  readonly #lastReportTimes = new Map<NodeId, number>();
+  /**
+   * A peer may consider the link ready, and send heartbeats, before this node does. This map holds the event for the
+   * latest such heartbeat of each peer until the link is ready on this side too.
+   */
+  readonly #deferredHeartbeats = new Map<NodeId, LungEvent>();
 
-  constructor(modules: LastSeenModules) {
-    this.#modules = modules;
+  constructor(dependencies: LastSeenModules) {
+    this.#dependencies = dependencies;
   }
 
-  /** Monotonic ms; null: never, or not since its last connection. */
+  /**
+   * Returns the monotonic time at which data last arrived from the peer. Returns null if nothing has arrived, or if the
+   * peer has disconnected since.
+   */
   lastHeardMs(peer: NodeId): number | null {
-    return this.#heardMs.get(peer) ?? null;
+    return this.#lastSeenTimes.get(peer) ?? null;
   }
 
+  /**
+   * Records that a heartbeat has arrived from the peer.
+   *
+   * @param rttMs the round-trip time, or null if it is not known
+   * @param beacon the summary of its state that the peer sent with the heartbeat, if any
+   */
   heartbeat(peer: NodeId, rttMs: number | null, beacon: Beacon | null): void {
-    const { clock, emit, isLink, isConnected } = this.#modules;
-    this.#heardMs.set(peer, clock.monotonicMs());
-    const heard: LungEvent = { type: 'peer-seen', peer, rttMs, beacon };
-    if (isLink(peer)) emit(heard);
-    else if (isConnected(peer)) this.#early.set(peer, heard);
+    const { clock, emit, isLink, isConnected } = this.#dependencies;
+    this.#lastSeenTimes.set(peer, clock.monotonicMs());
+
+    const event: LungEvent = { type: 'peer-seen', peer, rttMs, beacon };
+    if (isLink(peer)) emit(event);
+    else if (isConnected(peer)) this.#deferredHeartbeats.set(peer, event);
   }
 
-  /** Anything but a heartbeat arrived from the peer, even part of a message. */
+  /** Records that data other than a heartbeat has arrived from the peer, even if it is only part of a message. */
   traffic(peer: NodeId): void {
-    const { clock, emit, isLink } = this.#modules;
+    const { clock, emit, isLink } = this.#dependencies;
     const now = clock.monotonicMs();
-    this.#heardMs.set(peer, now);
-    if (!isLink(peer) || now - (this.#toldMs.get(peer) ?? -Infinity) < HEARD_EVERY_MS) return;
-    this.#toldMs.set(peer, now);
+    this.#lastSeenTimes.set(peer, now);
+    if (!isLink(peer)) return;
+
+    const lastReportAtMs = this.#lastReportTimes.get(peer) ?? -Infinity;
+    if (now - lastReportAtMs < HEARD_EVERY_MS) return;
+
+    this.#lastReportTimes.set(peer, now);
     emit({ type: 'peer-seen', peer, rttMs: null, beacon: null });
   }
 
-  /** The peer became a link on this side. */
+  /** Emits the peer's deferred heartbeat, if there is one. Call this method when the peer has become linked. */
   linked(peer: NodeId): void {
-    const early = this.#early.get(peer);
-    this.#early.delete(peer);
-    if (early !== undefined) this.#modules.emit(early);
+    const deferredHeartbeat = this.#deferredHeartbeats.get(peer);
+    this.#deferredHeartbeats.delete(peer);
+    if (deferredHeartbeat !== undefined) this.#dependencies.emit(deferredHeartbeat);
   }
 
+  /** Removes everything that is stored about a peer that has disconnected. */
   forget(peer: NodeId): void {
-    this.#heardMs.delete(peer);
-    this.#toldMs.delete(peer);
-    this.#early.delete(peer);
+    this.#lastSeenTimes.delete(peer);
+    this.#lastReportTimes.delete(peer);
+    this.#deferredHeartbeats.delete(peer);
   }
 }

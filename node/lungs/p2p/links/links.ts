@@ -1,11 +1,21 @@
 /**
- * Decides when a connected peer counts as a link: it is subscribed to our topic, our gossip has a stream to it, and
- * large messages pass on that connection (mtu-probe.ts). A peer that takes too long for this, or loses its gossip
- * stream, gets a fresh connection, because gossipsub does not reopen a stream on an old one.
+ * Tracks the connected peers, and decides when a connection is ready to carry data. A ready connection is called a
+ * link. A peer is linked when all of the following are true:
  *
- * This happens when a peer has two connections for a moment. Gossipsub may have had its stream on the closed one, or it
- * learns that the old one ended after it knows the new one and forgets both. So the timeout is short at first. It grows
- * with each failed connection, because a starved machine is slow and not broken.
+ * - The peer is subscribed to the cluster's gossip topic.
+ * - Gossipsub, libp2p's broadcast protocol, has an outbound stream to the peer.
+ * - Large messages pass on that connection (see mtu-probe.ts).
+ *
+ * If a peer takes too long to get there, or loses its gossip stream, its connection is aborted so that a new connection
+ * is dialled. Gossipsub would not reopen a stream on the old connection.
+ *
+ * Gossip typically fails when a peer briefly has two connections. Gossipsub may have had its stream on the connection
+ * that closed. It may also learn of the closed connection after the new one, and then forget both. Waiting does not
+ * help in these cases, so the timeout is short at first. The timeout grows with each failed connection, because the
+ * peer's machine may merely be overloaded.
+ *
+ * The other files in this folder limit handshakes (handshake-limiter.ts), admit connections (connection-gate.ts) and
+ * record when peers were last seen (last-seen-tracker.ts).
  */
 import type { Clock } from '../../../ports.ts';
 import type { NodeId } from '../../../protocol/ids.ts';
@@ -19,254 +29,338 @@ export interface LinksModules {
   readonly clock: Clock;
   readonly onUp: (peer: NodeId, address: string) => void;
   readonly onDown: (peer: NodeId, reason: string) => void;
-  /** the last connection of a peer has closed, whether it was a link or not */
+  /** Called when the last connection to a peer has closed, whether or not the peer was linked. */
   readonly onGone: (peer: NodeId) => void;
-  /** resolves when large messages pass on this connection; rejects when it closes before */
+  /** Resolves when large messages have passed on the connection. Rejects if the connection closes first. */
   readonly probeMtu: (connection: Connection) => Promise<void>;
-  /** number of connections in a row on which small messages pass and large ones do not; 0: large ones pass again */
-  readonly onMtuFailures: (peer: NodeId, times: number) => void;
+  /**
+   * Called with the number of consecutive connections on which small messages passed but large messages did not. A
+   * count of 0 means that large messages pass again.
+   */
+  readonly onMtuFailures: (peer: NodeId, failureCount: number) => void;
+  /** Returns the factor by which this node lengthens its timeouts while it is overloaded. */
   readonly health: Health;
-  /** see `GateModules`. The operator may revoke a peer after it has connected but before it becomes a link */
+  /**
+   * Returns whether the cluster's operator has revoked the peer or never admitted it. The connection gate checks this
+   * too, but the operator may revoke a peer after it has connected and before it is linked.
+   */
   readonly isOutsider?: (peer: NodeId) => boolean;
 }
 
 export interface LinksOptions {
   readonly topic: string;
+  /** How long a peer may take to become linked at its first attempt. Each failure doubles the timeout. */
   readonly gossipTimeoutMinMs: number;
+  /** The upper limit for that doubling. */
   readonly gossipTimeoutMaxMs: number;
 }
 
-interface Member {
+interface ConnectedPeer {
   readonly connections: Set<Connection>;
-  readonly openedAt: number;
-  /** connections on which gossip works, and whether large messages were seen to pass there */
+  /** The monotonic time at which the first connection opened. */
+  readonly openedAtMs: number;
+  /** The state of the test for large messages, for each connection on which gossip works. */
   readonly mtuProbes: Map<Connection, 'asked' | 'passed'>;
-  /** monotonic ms at which the present wait began */
-  waitedSince: number;
-  /** shortest timeout of that wait, ms */
-  leastMs: number;
-  up: boolean;
+  /** The monotonic time at which the current wait, either for gossip or for the MTU probe, began. */
+  waitStartedAtMs: number;
+  /** The lower limit for the timeout of the current wait. */
+  minTimeoutMs: number;
+  isUp: boolean;
+  /** Why this node aborted the connections, or null if it has not aborted them. */
   downReason: string | null;
 }
 
-interface Failures {
-  /** connections in a row that did not become a link */
-  readonly unlinked: number;
-  /** those of them on which gossip worked and large messages did not pass */
+interface FailureCounts {
+  /** The number of consecutive connections that did not become a link. */
+  readonly linkFailures: number;
+  /** How many of those connections carried gossip, but did not pass large messages. */
   readonly mtuFailures: number;
 }
 
-/** Peers whose failures are remembered. A guess: twice the address book. A forgotten peer gets the shortest timeout. */
-const FAILED_PEERS_MAX = 1024;
-/** Interval for checking connections that are not links yet. No event announces that our own gossip stream opened. */
-const CHECK_MS = 25;
 /**
- * Multiple of the time that gossip took. A guess: that time includes handshakes, which take more than one round trip.
+ * The number of peers whose failures are remembered, chosen as twice the size of the address book. A forgotten peer
+ * starts again with the shortest timeout.
+ */
+const MAX_FAILED_PEERS = 1024;
+
+/**
+ * How often to check the peers that are not linked yet. Polling is necessary because no event announces that this
+ * node's outbound gossip stream has opened.
+ */
+const CHECK_INTERVAL_MS = 25;
+
+/**
+ * The MTU probe may take this many times as long as gossip took to start working. The factor is an estimate, based on
+ * the fact that the start of gossip includes handshakes, which take more than one round trip.
  */
 const MTU_TIMEOUT_FACTOR = 3;
-const GOSSIP_PROTOCOLS = '/meshsub/';
 
-/** The connected peers, and which of them are links. Start it before libp2p. */
+const GOSSIP_PROTOCOL_PREFIX = '/meshsub/';
+
+/** Tracks which peers are connected and which of them are linked. Call `start` before libp2p starts. */
 export class Links {
-  readonly #modules: LinksModules;
+  readonly #dependencies: LinksModules;
   readonly #options: LinksOptions;
-  readonly #members = new Map<NodeId, Member>();
-  /** the peer that failed longest ago comes first */
-  readonly #failures = new Map<NodeId, Failures>();
-  readonly #unlisten: (() => void)[] = [];
+  readonly #peers = new Map<NodeId, ConnectedPeer>();
+  /** The peer whose latest failure is the oldest comes first. */
+  readonly #failures = new Map<NodeId, FailureCounts>();
+  readonly #listenerRemovers: (() => void)[] = [];
   #cancelCheck: (() => void) | null = null;
 
-  constructor(modules: LinksModules, options: LinksOptions) {
-    this.#modules = modules;
+  constructor(dependencies: LinksModules, options: LinksOptions) {
+    this.#dependencies = dependencies;
     this.#options = options;
   }
 
   start(): void {
-    const { stack } = this.#modules;
+    const { stack } = this.#dependencies;
     const { gossip } = stack.services;
-    const onOpen = (event: CustomEvent<Connection>): void => this.#opened(event.detail);
-    const onClose = (event: CustomEvent<Connection>): void => this.#closed(event.detail);
-    const onGossip = (): void => this.#check();
+    const onOpen = (event: CustomEvent<Connection>): void => this.#handleConnectionOpen(event.detail);
+    const onClose = (event: CustomEvent<Connection>): void => this.#handleConnectionClose(event.detail);
+    const onGossipEvent = (): void => this.#checkPeers();
+
     stack.addEventListener('connection:open', onOpen);
     stack.addEventListener('connection:close', onClose);
-    gossip.addEventListener('subscription-change', onGossip);
-    gossip.addEventListener('gossipsub:heartbeat', onGossip);
-    this.#unlisten.push(() => {
+    gossip.addEventListener('subscription-change', onGossipEvent);
+    gossip.addEventListener('gossipsub:heartbeat', onGossipEvent);
+
+    this.#listenerRemovers.push(() => {
       stack.removeEventListener('connection:open', onOpen);
       stack.removeEventListener('connection:close', onClose);
-      gossip.removeEventListener('subscription-change', onGossip);
-      gossip.removeEventListener('gossipsub:heartbeat', onGossip);
+      gossip.removeEventListener('subscription-change', onGossipEvent);
+      gossip.removeEventListener('gossipsub:heartbeat', onGossipEvent);
     });
   }
 
-  /** No event is reported after this. */
+  /** Stops tracking peers. No callback is called after this method returns. */
   stop(): void {
-    for (const unlisten of this.#unlisten.splice(0)) unlisten();
+    for (const removeListeners of this.#listenerRemovers.splice(0)) removeListeners();
     this.#cancelCheck?.();
     this.#cancelCheck = null;
-    this.#members.clear();
+    this.#peers.clear();
   }
 
+  /** Returns whether the peer is linked. */
   isUp(peer: NodeId): boolean {
-    return this.#members.get(peer)?.up ?? false;
+    return this.#peers.get(peer)?.isUp ?? false;
   }
 
-  /** number of connected peers that are not links yet */
+  /** The number of peers that are connected but not linked yet. */
   get becoming(): number {
     let count = 0;
-    for (const { up } of this.#members.values()) if (!up) count += 1;
+    for (const { isUp } of this.#peers.values()) {
+      if (!isUp) count += 1;
+    }
     return count;
   }
 
+  /** The number of linked peers. */
   get upCount(): number {
-    return this.#members.size - this.becoming;
+    return this.#peers.size - this.becoming;
   }
 
   isConnected(peer: NodeId): boolean {
-    return this.#members.has(peer);
+    return this.#peers.has(peer);
   }
 
+  /** Returns an open connection to the peer, or null if there is none. */
   connectionTo(peer: NodeId): Connection | null {
-    for (const connection of this.#members.get(peer)?.connections ?? []) {
+    const connections = this.#peers.get(peer)?.connections ?? [];
+    for (const connection of connections) {
       if (connection.status === 'open') return connection;
     }
     return null;
   }
 
-  /** Closes all connections of this peer at once, without closing messages, which a dead path would swallow. */
+  /**
+   * Aborts all connections to the peer immediately. A graceful close would not finish if the network path is dead,
+   * because its messages would be lost.
+   */
   abort(peer: NodeId, reason: string): void {
-    const member = this.#members.get(peer);
-    if (member === undefined) return;
-    member.downReason ??= reason;
-    for (const connection of member.connections) connection.abort(new Error(reason));
+    const state = this.#peers.get(peer);
+    if (state === undefined) return;
+
+    state.downReason ??= reason;
+    for (const connection of state.connections) connection.abort(new Error(reason));
   }
 
-  #opened(connection: Connection): void {
+  #handleConnectionOpen(connection: Connection): void {
     const peer = connection.remotePeer.toString();
     if (!isNodeId(peer) || connection.status !== 'open') return;
-    const member = this.#members.get(peer);
-    if (member !== undefined) member.connections.add(connection);
-    else {
-      const openedAt = this.#modules.clock.monotonicMs();
-      this.#members.set(peer, {
+
+    const state = this.#peers.get(peer);
+    if (state === undefined) {
+      const now = this.#dependencies.clock.monotonicMs();
+      this.#peers.set(peer, {
         connections: new Set([connection]),
         mtuProbes: new Map(),
-        openedAt,
-        waitedSince: openedAt,
-        leastMs: 0,
-        up: false,
+        openedAtMs: now,
+        waitStartedAtMs: now,
+        minTimeoutMs: 0,
+        isUp: false,
         downReason: null,
       });
+    } else {
+      state.connections.add(connection);
     }
-    this.#check();
+
+    this.#checkPeers();
   }
 
-  #closed(connection: Connection): void {
+  #handleConnectionClose(connection: Connection): void {
     const peer = connection.remotePeer.toString();
     if (!isNodeId(peer)) return;
-    const member = this.#members.get(peer);
-    if (member === undefined || !member.connections.delete(connection)) return;
-    member.mtuProbes.delete(connection);
-    if (member.connections.size > 0) {
-      // Gossip must reopen its streams if they were on the closed connection.
-      member.waitedSince = this.#modules.clock.monotonicMs();
+    const state = this.#peers.get(peer);
+    if (state === undefined) return;
+
+    const wasTracked = state.connections.delete(connection);
+    if (!wasTracked) return;
+    state.mtuProbes.delete(connection);
+
+    if (state.connections.size > 0) {
+      // The wait starts again, because gossipsub must reopen its streams if they were on the closed connection.
+      state.waitStartedAtMs = this.#dependencies.clock.monotonicMs();
       return;
     }
-    this.#members.delete(peer);
-    if (member.up) this.#modules.onDown(peer, member.downReason ?? 'connection closed');
-    this.#modules.onGone(peer);
+
+    this.#peers.delete(peer);
+    if (state.isUp) this.#dependencies.onDown(peer, state.downReason ?? 'connection closed');
+    this.#dependencies.onGone(peer);
   }
 
-  #timeoutMs(peer: NodeId): number {
+  /** Returns how long the peer may take to become linked. The timeout doubles with each consecutive failure. */
+  #computeTimeoutMs(peer: NodeId): number {
     const { gossipTimeoutMinMs, gossipTimeoutMaxMs } = this.#options;
-    const ms = Math.min(gossipTimeoutMinMs * 2 ** this.#failuresOf(peer).unlinked, gossipTimeoutMaxMs);
-    return scaledMs(ms, this.#modules.health());
+    const { linkFailures } = this.#getFailureCounts(peer);
+    const timeoutMs = Math.min(gossipTimeoutMinMs * 2 ** linkFailures, gossipTimeoutMaxMs);
+    return scaledMs(timeoutMs, this.#dependencies.health());
   }
 
-  #failuresOf(peer: NodeId): Failures {
-    return this.#failures.get(peer) ?? { unlinked: 0, mtuFailures: 0 };
+  #getFailureCounts(peer: NodeId): FailureCounts {
+    return this.#failures.get(peer) ?? { linkFailures: 0, mtuFailures: 0 };
   }
 
-  /** Checks every connected peer, and again soon while one of them is not a link yet. */
-  #check(): void {
+  /** Checks every connected peer, and schedules another check if some peer is still waiting to become linked. */
+  #checkPeers(): void {
     this.#cancelCheck?.();
     this.#cancelCheck = null;
-    const { stack, clock } = this.#modules;
-    if (this.#members.size === 0) return;
-    const now = clock.monotonicMs();
-    const subscribers = new Set(
-      stack.services.gossip.getSubscribers(this.#options.topic).map((peer) => peer.toString()),
-    );
-    let waiting = false;
-    for (const [peer, member] of this.#members) {
-      const carrier = subscribers.has(peer) ? [...member.connections].find(carriesGossip) : undefined;
-      if (member.up) {
-        if (carrier === undefined) this.abort(peer, 'gossip stream lost');
-      } else if (this.#modules.isOutsider?.(peer) === true) {
-        this.abort(peer, 'not admitted');
-      } else if (carrier !== undefined && member.mtuProbes.get(carrier) === 'passed') {
-        this.#linked(peer, member, carrier);
-      } else if (carrier !== undefined && !member.mtuProbes.has(carrier)) {
-        this.#startMtuProbe(member, carrier);
-        waiting = true;
-      } else if (now > member.waitedSince + Math.max(this.#timeoutMs(peer), member.leastMs)) {
-        this.#giveUp(peer, carrier !== undefined);
-      } else {
-        waiting = true;
-      }
-    }
-    if (waiting) this.#cancelCheck = clock.after(CHECK_MS, () => this.#check());
-  }
+    if (this.#peers.size === 0) return;
 
-  #linked(peer: NodeId, member: Member, carrier: Connection): void {
-    member.up = true;
-    if (this.#failuresOf(peer).mtuFailures > 0) this.#modules.onMtuFailures(peer, 0);
-    this.#failures.delete(peer);
-    this.#modules.onUp(peer, carrier.remoteAddr.toString());
+    const { stack, clock } = this.#dependencies;
+    const now = clock.monotonicMs();
+    const subscribers = stack.services.gossip.getSubscribers(this.#options.topic);
+    const subscriberIds = new Set(subscribers.map((peer) => peer.toString()));
+
+    let isAnyPeerWaiting = false;
+    for (const [peer, state] of this.#peers) {
+      const gossipConnection = subscriberIds.has(peer)
+        ? [...state.connections].find(hasGossipStream)
+        : undefined;
+      if (state.isUp) {
+        if (gossipConnection === undefined) this.abort(peer, 'gossip stream lost');
+        continue;
+      }
+
+      const isWaiting = this.#checkUnlinkedPeer(peer, state, gossipConnection, now);
+      if (isWaiting) isAnyPeerWaiting = true;
+    }
+
+    if (isAnyPeerWaiting) this.#cancelCheck = clock.after(CHECK_INTERVAL_MS, () => this.#checkPeers());
   }
 
   /**
-   * Asks whether large messages pass. That takes two round trips, and gossip took several to come up. So the timeout is
-   * at least three times as long as gossip took, which gives a distant member enough time.
+   * Takes the next step for a peer that is connected but not linked.
+   *
+   * @param gossipConnection the connection on which gossip with the peer works, if there is one
+   * @returns true if the peer is still waiting, and false if it is now linked or has been disconnected
    */
-  #startMtuProbe(member: Member, carrier: Connection): void {
-    const now = this.#modules.clock.monotonicMs();
-    member.waitedSince = now;
-    member.leastMs = MTU_TIMEOUT_FACTOR * (now - member.openedAt);
-    member.mtuProbes.set(carrier, 'asked');
-    this.#modules.probeMtu(carrier).then(
-      () => {
-        if (!member.mtuProbes.has(carrier)) return;
-        member.mtuProbes.set(carrier, 'passed');
-        this.#check();
-      },
-      // Large messages did not pass, so the timeout will end this connection.
-      () => undefined,
-    );
+  #checkUnlinkedPeer(
+    peer: NodeId,
+    state: ConnectedPeer,
+    gossipConnection: Connection | undefined,
+    now: number,
+  ): boolean {
+    if (this.#dependencies.isOutsider?.(peer) === true) {
+      this.abort(peer, 'not admitted');
+      return false;
+    }
+
+    const isGossipWorking = gossipConnection !== undefined;
+    if (isGossipWorking && state.mtuProbes.get(gossipConnection) === 'passed') {
+      this.#markLinked(peer, state, gossipConnection);
+      return false;
+    }
+    if (isGossipWorking && !state.mtuProbes.has(gossipConnection)) {
+      this.#startMtuProbe(state, gossipConnection);
+      return true;
+    }
+
+    const timeoutMs = Math.max(this.#computeTimeoutMs(peer), state.minTimeoutMs);
+    if (now > state.waitStartedAtMs + timeoutMs) {
+      // If gossip works, the step that timed out must be the MTU probe.
+      const isMtuFailure = isGossipWorking;
+      this.#handleTimeout(peer, isMtuFailure);
+      return false;
+    }
+    return true;
   }
 
-  #giveUp(peer: NodeId, isMtuFailure: boolean): void {
-    const { unlinked, mtuFailures } = this.#failuresOf(peer);
+  #markLinked(peer: NodeId, state: ConnectedPeer, connection: Connection): void {
+    state.isUp = true;
+    if (this.#getFailureCounts(peer).mtuFailures > 0) this.#dependencies.onMtuFailures(peer, 0);
+    this.#failures.delete(peer);
+    this.#dependencies.onUp(peer, connection.remoteAddr.toString());
+  }
+
+  /**
+   * Starts the test of whether large messages pass. The probe takes two round trips, whereas gossip took several round
+   * trips to start. Allowing three times as long as gossip took therefore gives even a distant peer enough time.
+   */
+  #startMtuProbe(state: ConnectedPeer, connection: Connection): void {
+    const now = this.#dependencies.clock.monotonicMs();
+    state.waitStartedAtMs = now;
+    state.minTimeoutMs = MTU_TIMEOUT_FACTOR * (now - state.openedAtMs);
+    state.mtuProbes.set(connection, 'asked');
+
+    const onProbePassed = (): void => {
+      const hasConnectionClosed = !state.mtuProbes.has(connection);
+      if (hasConnectionClosed) return;
+
+      state.mtuProbes.set(connection, 'passed');
+      this.#checkPeers();
+    };
+    // A failed probe needs no handling, because the timeout will abort the connection.
+    this.#dependencies.probeMtu(connection).then(onProbePassed, () => undefined);
+  }
+
+  /** Counts a failure for a peer that did not become linked in time, and aborts its connections. */
+  #handleTimeout(peer: NodeId, isMtuFailure: boolean): void {
+    const { linkFailures, mtuFailures } = this.#getFailureCounts(peer);
+    // Deleting the peer before adding it moves it to the end of the map.
     this.#failures.delete(peer);
     this.#failures.set(peer, {
-      unlinked: unlinked + 1,
+      linkFailures: linkFailures + 1,
       mtuFailures: isMtuFailure ? mtuFailures + 1 : mtuFailures,
     });
-    const [oldest = peer] = this.#failures.keys();
-    if (this.#failures.size > FAILED_PEERS_MAX) this.#failures.delete(oldest);
-    if (isMtuFailure) this.#modules.onMtuFailures(peer, mtuFailures + 1);
+
+    if (this.#failures.size > MAX_FAILED_PEERS) {
+      const [oldestPeer] = this.#failures.keys();
+      if (oldestPeer !== undefined) this.#failures.delete(oldestPeer);
+    }
+
+    if (isMtuFailure) this.#dependencies.onMtuFailures(peer, mtuFailures + 1);
     this.abort(peer, isMtuFailure ? 'large messages do not pass' : 'gossip did not come up');
   }
 }
 
-function carriesGossip(connection: Connection): boolean {
-  return (
-    connection.status === 'open' &&
-    connection.streams.some(
-      (stream) =>
-        stream.direction === 'outbound' &&
-        stream.status === 'open' &&
-        stream.protocol.startsWith(GOSSIP_PROTOCOLS),
-    )
+/** Returns whether the connection is open and has an open outbound gossipsub stream. */
+function hasGossipStream(connection: Connection): boolean {
+  if (connection.status !== 'open') return false;
+
+  return connection.streams.some(
+    (stream) =>
+      stream.direction === 'outbound' &&
+      stream.status === 'open' &&
+      stream.protocol.startsWith(GOSSIP_PROTOCOL_PREFIX),
   );
 }

@@ -1,13 +1,14 @@
 /**
- * Tests whether a fresh connection carries data, by sending a message longer than any usual packet in each direction.
- * Small messages are not enough. Where the path drops packets above some size (an MTU hole), handshakes, subscriptions
- * and heartbeats pass, and the first large message blocks everything behind it. A link that depended on heartbeats
- * alone would come and go for ever.
+ * Tests whether a new connection can carry large messages. One side sends a message that is longer than any usual
+ * packet, and the other side responds with a message of the same length. links.ts uses a connection only after this
+ * probe has passed.
  *
- *   frame: PROBE_BYTES ──▶      ◀── frame: PROBE_BYTES
+ * Some network paths silently drop packets above a certain size (an MTU black hole). On such a path, handshakes,
+ * subscriptions and heartbeats all pass, but the first large message blocks everything behind it. If the node relied on
+ * heartbeats alone, it would keep accepting and then losing the connection forever.
  *
- * One test per connection is enough. Later losses also stall its heartbeats, so it is given up, and the next connection
- * is tested again.
+ * One probe per connection is enough. If large packets are lost later, the connection's heartbeats stall too. The node
+ * then closes the connection and probes the next one.
  */
 import type { Logger } from '../../../ports.ts';
 import type { NodeId } from '../../../protocol/ids.ts';
@@ -15,33 +16,40 @@ import { request, serve } from '../streams/request-response.ts';
 import type { Connection, Stack } from '../libp2p/types.ts';
 
 /**
- * More than a jumbo frame (9,000), and less than TCP sends before the first acknowledgement (ten segments of 1,460).
+ * The probe is larger than a jumbo frame (9,000 bytes), and smaller than what TCP sends before it waits for the first
+ * acknowledgement (ten segments of 1,460 bytes).
  */
 const PROBE_BYTES = 10_240;
+
 const PROTOCOL = { id: '/aethel/passage/1.0.0', requestBytesMax: PROBE_BYTES, responseBytesMax: PROBE_BYTES };
-/** Time limit of the answering side. The asker has its own. */
-const ANSWER_MS = 10_000;
-/** Connections in a row on which large messages fail before the log warns. The first may be a momentary loss. */
+
+/** The time limit of the responding side. The requesting side has its own timeout in links.ts. */
+const RESPONSE_TIMEOUT_MS = 10_000;
+
+/** The log warns after this many consecutive failures, because a single failure may be a momentary packet loss. */
 const FAILURES_BEFORE_WARNING = 2;
 
-/** Call it before libp2p starts. */
+/** Registers the handler that responds to the probes of other nodes. Call this function before libp2p starts. */
 export function answerMtuProbes(stack: Stack): Promise<void> {
-  return serve(stack, PROTOCOL, ANSWER_MS, (probe) => new Uint8Array(probe.length));
+  return serve(stack, PROTOCOL, RESPONSE_TIMEOUT_MS, (probe) => new Uint8Array(probe.length));
 }
 
-/** Resolves when large messages pass in both directions. Rejects when the connection closes before. */
+/** Resolves when a large message has passed in each direction. Rejects if the connection closes first. */
 export async function probeMtu(connection: Connection): Promise<void> {
-  await request(connection, PROTOCOL, new Uint8Array(PROBE_BYTES), new AbortController().signal);
+  const neverAbortedSignal = new AbortController().signal;
+  await request(connection, PROTOCOL, new Uint8Array(PROBE_BYTES), neverAbortedSignal);
 }
 
 /**
- * Warns once for each series of failures, and says when it has ended.
+ * Logs one warning for each series of failed probes, and one message when the series has ended.
  *
- * @param times connections in a row on which large messages did not pass; 0: they pass again
+ * @param failureCount the number of consecutive connections on which large messages did not pass, or 0 if they pass
+ *   again
  */
-export function logMtuFailures(logger: Logger, peer: NodeId, times: number): void {
+export function logMtuFailures(logger: Logger, peer: NodeId, failureCount: number): void {
   const fields = { tag: 'LATTICE_P2P', peer };
-  if (times === 0) logger.info('large messages pass again', fields);
-  if (times === FAILURES_BEFORE_WARNING)
+  if (failureCount === 0) logger.info('large messages pass again', fields);
+  if (failureCount === FAILURES_BEFORE_WARNING) {
     logger.warn('a member connects, but large messages do not pass: check the MTU on the way', fields);
+  }
 }

@@ -1,9 +1,10 @@
 /**
- * Which members the lung links with. In a small cluster it links with all of them. In a large one the core names its
- * active view (ADR 67), and only those members are dialled.
+ * Tracks the active view, which is the set of cluster members to which the P2P transport keeps links (connections that
+ * are ready to carry gossip). In a small cluster the view contains all members. In a large cluster the node's protocol
+ * logic chooses a subset (see ADR 67), and only those members are dialled.
  *
- * A node closes only the surplus connections that it dialled itself. So two nodes with different views never keep
- * opening and closing the same connection.
+ * A connection to a member outside the view is called surplus. A node closes only the surplus connections that it
+ * dialled itself, so two nodes with different views never keep opening and closing the same connection.
  */
 import type { Clock } from '../../../ports.ts';
 import { isNodeId, type NodeId } from '../../../protocol/ids.ts';
@@ -15,11 +16,13 @@ import type { Stack } from '../libp2p/types.ts';
 
 export interface ActiveViewModules {
   readonly clock: Clock;
+  /** Returns the factor by which this node lengthens its timeouts while it is overloaded. */
   readonly health: Health;
-  /** called when a member enters the view, so that its address can be looked up */
+  /** Called when a member enters the view, so that its address can be looked up. */
   readonly onWanted: (peer: NodeId) => void;
 }
 
+/** The components that exist only once the transport has started. */
 export interface ActiveViewParts {
   readonly stack: Pick<Stack, 'getConnections'>;
   readonly links: Pick<Links, 'abort' | 'isUp' | 'isConnected'>;
@@ -27,75 +30,119 @@ export interface ActiveViewParts {
   readonly dialer: Pick<Dialer, 'wake'>;
 }
 
-/** A connection is closed when two checks in a row find it surplus. By then its heartbeats have slowed down. */
-const CHECK_MS = 2_500;
-/** With fewer links to wanted members, a node closes none. Three random links per node keep a graph connected. */
-const LINKS_ENOUGH = 3;
-/** Checks between two dials of unknown addresses by a node that has enough links. A guess: once a minute. */
-const EXPLORE_EVERY = 24;
+/**
+ * The interval between checks of the connections. A connection is closed when two consecutive checks find it to be
+ * surplus. By then the heartbeats on that connection have slowed down.
+ */
+const CHECK_INTERVAL_MS = 2_500;
 
-/** Says which members are dialled, and closes links to others. Until `set` is called, all members are in it. */
+/**
+ * A node closes surplus connections only if it has at least this many links to members of its view. Three random links
+ * per node are enough to keep the cluster connected.
+ */
+const MIN_LINKS = 3;
+
+/**
+ * A node with enough links dials an unidentified address only once in this many checks. The value is an estimate, and
+ * amounts to once a minute.
+ */
+const CHECKS_PER_EXPLORATION = 24;
+
+/**
+ * Decides which members are dialled, and closes the connections to other members. Until `set` is called, the view
+ * contains all members.
+ */
 export class ActiveView {
-  readonly #modules: ActiveViewModules;
+  readonly #dependencies: ActiveViewModules;
+  /** The members in the view, or null if the view contains all members. */
   #view: ReadonlySet<NodeId> | null = null;
-  #parts: ActiveViewParts | null = null;
-  #surplus: ReadonlySet<NodeId> = new Set();
-  #checks = 0;
-  #cancel: (() => void) | null = null;
+  /** Null before `start` and after `stop`. */
+  #components: ActiveViewParts | null = null;
+  /** The peers whose connections were surplus at the previous check. */
+  #previousSurplusPeers: ReadonlySet<NodeId> = new Set();
+  #checkCount = 0;
+  #cancelCheck: (() => void) | null = null;
 
-  constructor(modules: ActiveViewModules) {
-    this.#modules = modules;
+  constructor(dependencies: ActiveViewModules) {
+    this.#dependencies = dependencies;
   }
 
-  /** @param peer null: whoever is at an address where nobody has answered yet */
+  /**
+   * Returns whether the peer is in the view.
+   *
+   * @param peer null stands for the unknown node at an address that has never responded. Such a node is in the view
+   *   only if the view contains all members.
+   */
   has(peer: NodeId | null): boolean {
-    return this.#view === null || (peer !== null && this.#view.has(peer));
+    if (this.#view === null) return true;
+    return peer !== null && this.#view.has(peer);
   }
 
-  /** @param peers null: everybody */
+  /**
+   * Replaces the view.
+   *
+   * @param peers the members of the new view, or null for all members
+   */
   set(peers: readonly NodeId[] | null): void {
-    const added = (peers ?? []).filter((peer) => this.#view?.has(peer) !== true);
-    this.#view = peers && new Set(peers);
-    for (const peer of added) this.#modules.onWanted(peer);
-    this.#parts?.dialer.wake();
-    this.#checkLater();
+    const addedPeers = (peers ?? []).filter((peer) => !this.#view?.has(peer));
+    this.#view = peers === null ? null : new Set(peers);
+
+    for (const peer of addedPeers) this.#dependencies.onWanted(peer);
+    this.#components?.dialer.wake();
+    this.#scheduleCheck();
   }
 
-  start(parts: ActiveViewParts): void {
-    this.#parts = parts;
-    this.#checkLater();
+  start(components: ActiveViewParts): void {
+    this.#components = components;
+    this.#scheduleCheck();
   }
 
   stop(): void {
-    this.#parts = null;
-    this.#cancel?.();
+    this.#components = null;
+    this.#cancelCheck?.();
   }
 
-  #checkLater(): void {
-    if (this.#cancel !== null || this.#parts === null || this.#view === null) return;
-    this.#cancel = this.#modules.clock.after(scaledMs(CHECK_MS, this.#modules.health()), () => {
-      this.#cancel = null;
-      if (this.#parts !== null && this.#view !== null) this.#check(this.#parts, [...this.#view]);
-      this.#checkLater();
+  /** Schedules the next check, unless one is already scheduled, the transport is stopped, or the view is unlimited. */
+  #scheduleCheck(): void {
+    if (this.#cancelCheck !== null || this.#components === null || this.#view === null) return;
+
+    const delayMs = scaledMs(CHECK_INTERVAL_MS, this.#dependencies.health());
+    this.#cancelCheck = this.#dependencies.clock.after(delayMs, () => {
+      this.#cancelCheck = null;
+      if (this.#components !== null && this.#view !== null)
+        this.#checkConnections(this.#components, [...this.#view]);
+      this.#scheduleCheck();
     });
   }
 
-  #check(parts: ActiveViewParts, view: readonly NodeId[]): void {
-    const { stack, links } = parts;
-    const hasEnough = view.filter((peer) => links.isUp(peer)).length >= Math.min(LINKS_ENOUGH, view.length);
-    const dialled = stack.getConnections().filter(({ direction }) => direction === 'outbound');
-    const peers = dialled.map(({ remotePeer }) => remotePeer.toString()).filter(isNodeId);
-    const surplus = hasEnough ? peers.filter((peer) => !this.has(peer)) : [];
-    for (const peer of surplus) if (this.#surplus.has(peer)) links.abort(peer, 'not in the view');
-    this.#surplus = new Set(surplus);
-    this.#checks += 1;
-    if (!hasEnough || this.#checks % EXPLORE_EVERY === 0) this.#explore(parts, view);
+  /** Closes surplus connections, and looks for members of the view that are not connected. */
+  #checkConnections(components: ActiveViewParts, view: readonly NodeId[]): void {
+    const { stack, links } = components;
+    const linkCount = view.filter((peer) => links.isUp(peer)).length;
+    const hasEnoughLinks = linkCount >= Math.min(MIN_LINKS, view.length);
+
+    const outboundConnections = stack.getConnections().filter(({ direction }) => direction === 'outbound');
+    const dialledPeers = outboundConnections.map(({ remotePeer }) => remotePeer.toString()).filter(isNodeId);
+    const surplusPeers = hasEnoughLinks ? dialledPeers.filter((peer) => !this.has(peer)) : [];
+    for (const peer of surplusPeers) {
+      if (this.#previousSurplusPeers.has(peer)) links.abort(peer, 'not in the view');
+    }
+    this.#previousSurplusPeers = new Set(surplusPeers);
+
+    this.#checkCount += 1;
+    const isExplorationDue = this.#checkCount % CHECKS_PER_EXPLORATION === 0;
+    if (!hasEnoughLinks || isExplorationDue) this.#exploreAddresses(components, view);
   }
 
-  /** Dials an unidentified address or a seed, in case HTTP has not supplied the address of a wanted member. */
-  #explore({ links, book, dialer }: ActiveViewParts, view: readonly NodeId[]): void {
-    const located = book.located();
-    if (view.every((peer) => located.has(peer) || links.isConnected(peer))) return;
+  /**
+   * If the address of some member of the view is unknown, dials one unidentified or configured address in search of
+   * that member. This is a fallback for addresses that the HTTP transport has not supplied.
+   */
+  #exploreAddresses({ links, book, dialer }: ActiveViewParts, view: readonly NodeId[]): void {
+    const peersWithAddress = book.located();
+    const areAllLocated = view.every((peer) => peersWithAddress.has(peer) || links.isConnected(peer));
+    if (areAllLocated) return;
+
     book.explore((peer) => links.isConnected(peer));
     dialer.wake();
   }

@@ -1,56 +1,67 @@
 /**
- * The address book: where members may be, who says so, and when to dial each address next. It is pure; its callers
- * provide time, random numbers and outcomes. All times are monotonic ms.
+ * The address book of the P2P transport. It stores the addresses at which members of the cluster may be found, who
+ * reported each address, and when to dial each address next. The address book does no I/O: its callers provide the
+ * time, random numbers and the outcome of each dial. All times are in ms on the monotonic clock. dialer.ts performs the
+ * dials, and active-view.ts decides which members are wanted, meaning that this node should be connected to them.
  *
- * An address does not identify a member. An unknown node, a member with a new identity or this node itself may answer
- * there. So each successful dial reports who answered, and the node's own addresses are dropped for good.
+ * An address does not identify a member. An unknown node, a member with a new identity or this node itself may respond
+ * there. Each successful dial therefore reports who responded, and this node's own addresses are dropped permanently.
  *
- * Members also claim who is at an address, and may lie. So a configured address is dialled in spite of claims, until a
- * member answers there. An address that was added without a member's id gets a few such checks each time. Checks that
- * nobody answers become rare, because a true claim on an address behind a firewall is never confirmed.
+ * A report about an address is called a claim, and whoever made the report is its source. A malicious member may
+ * falsely claim that an address belongs to a node that needs no dial, in order to hide the real node there. The address
+ * book therefore schedules verification dials, which ignore the claims:
  *
- * The address book keeps an address while it has a claim, and keeps only the latest claims of each member. So a liar
- * can evict its own earlier claims, but not those of others.
+ * - A configured address gets verification dials until a member responds there.
+ * - An address that is added without a member's id gets a few verification dials each time it is added.
+ * - Verification dials that get no response become rare, because a true claim about an address behind a firewall can
+ *   never be confirmed.
+ *
+ * An address is kept for as long as it has a claim, and only the latest claims of each source are kept. A malicious
+ * member can therefore evict its own earlier claims, but not the claims of other members.
  */
 import type { NodeId } from '../../../protocol/ids.ts';
 import { backedOffMs, headStartMs, scaledMs } from '../../overload.ts';
 import { parseAddress } from './multiaddrs.ts';
 
 /**
- * `configured` addresses (bootstrap) are kept for ever. `found` ones (added, or named by the peer itself) are forgotten
- * when nobody answers there. `told` ones (named by another peer) are forgotten after a few dials, and become `found`
- * when a member answers.
+ * How the address book learned of an address, which determines how long the address is kept:
+ *
+ * - `configured`: The address is in the node's bootstrap settings, and is kept forever.
+ * - `found`: The address was discovered by this node, or announced by the peer that listens there. It is forgotten
+ *   after nobody has responded there for a while.
+ * - `told`: The address was reported by a third peer. It is forgotten after a few failed dials, and becomes `found`
+ *   when a member responds there.
  */
 export type AddressOrigin = 'configured' | 'found' | 'told';
 
-/** A member that named an address or answered there; null: this node's settings or DNS. */
+/** The member that reported an address or responded there. Null stands for this node's settings or DNS. */
 type Source = NodeId | null;
 
-/** What the address book knows of one address. */
+/** What the address book knows about one address. */
 export interface Address {
-  /** multiaddr as dialled; ends in `/p2p/…` only when it was added that way */
+  /** The libp2p multiaddr to dial. It ends in `/p2p/<id>` only if the address was added in that form. */
   readonly text: string;
   readonly origin: AddressOrigin;
-  /** the member that last answered there, or that is claimed to be there */
+  /** The member that last responded at the address or is claimed to be there, or null if none is known. */
   readonly peer: NodeId | null;
 }
 
-/** An address to dial now. */
+/** An address that should be dialled now. */
 export interface DueAddress extends Address {
-  /** ms within which the dial must be answered */
+  /** The time within which the dial must get a response. */
   readonly timeoutMs: number;
-  /** the least ms to wait once the other machine has accepted the connection */
+  /** The minimum time to wait once the remote machine has accepted the TCP connection. */
   readonly backoffMs: number;
 }
 
-/** A dial that ran out of time. */
+/** Describes a dial that timed out. */
 export interface DialTimeout {
-  /** how long it waited after the other machine had accepted the connection; 0: that never happened */
+  /** How long the dial waited after the remote machine had accepted the TCP connection, or 0 if it never accepted. */
   readonly acceptedMs: number;
 }
 
+/** The part of the transport's options that the address book uses. ../options.ts documents each option. */
 export interface AddressBookOptions {
-  /** see options.ts */
   readonly dialTimeoutsMs: readonly [number, ...number[]];
   readonly redialMinMs: number;
   readonly redialMaxMs: number;
@@ -59,103 +70,140 @@ export interface AddressBookOptions {
   readonly addressesPerSourceMax: number;
 }
 
+/** The state of one endpoint. An endpoint is a multiaddr without the peer id at its end. */
 interface Entry {
   text: string;
   origin: AddressOrigin;
+  /** The member that last responded at the endpoint, or that is claimed to be there. */
   peer: NodeId | null;
-  /** the member that last answered there, or whose id is configured. Claims do not change it */
-  proven: NodeId | null;
-  /** dials left that ignore claims; infinite for a configured address */
-  checks: number;
-  /** when it was first claimed; null: never */
-  claimedAt: number | null;
-  /** earliest time of the next check, and the pause after that check */
-  checkAt: number;
-  checkDelayMs: number;
-  delayMs: number;
-  dueAt: number;
-  /** dials in a row that timed out */
-  timeouts: number;
-  /** see `DueAddress` */
-  backoffMs: number;
-  /** timeout that was enough for its last answer, ms; null: it never answered */
-  enoughMs: number | null;
+  /** The member that last responded at the endpoint, or whose id is configured. Claims do not change this field. */
+  confirmedPeer: NodeId | null;
+  /** The claims about the endpoint, at most one for each source. */
   readonly claims: Map<Source, Claim>;
-  /** when it became worth dialling: when it was added, or when its member was lost */
-  wantedAt: number;
-  /** until then this node waits for the member there to dial first */
-  yieldsUntil: number;
-  /** random position among addresses that are due at once, so that nodes do not all dial the same one */
-  readonly lot: number;
-  dialing: boolean;
-  /** allows one dial even though no wanted member is known to be there */
-  isExplored: boolean;
-  /** failed dials since a member answered there, or since it was added */
-  failures: number;
+  /** When a member was first claimed to be at the endpoint, or null if that has not happened. */
+  firstClaimedAt: number | null;
+
+  /** The number of verification dials that are left. It is infinite for a configured address. */
+  remainingVerifications: number;
+  /** The earliest time of the next verification dial. */
+  nextVerificationAt: number;
+  /** The pause after the next verification dial. */
+  verificationDelayMs: number;
+
+  /** The planned time of the next dial. */
+  dueAt: number;
+  /** The pause after the next dial. It grows with each failure. */
+  redialDelayMs: number;
+  /** When the endpoint became worth dialling, which is when it was added or when its member disconnected. */
+  wantedSince: number;
+  /** Until this time, this node waits for the member at the endpoint to dial first. */
+  yieldUntil: number;
+  /** A random number that orders endpoints that are due together, so that not all nodes dial the same endpoint. */
+  readonly tieBreaker: number;
+  isDialing: boolean;
+  /** Whether `allowExploratoryDial` has permitted one dial, although no wanted member is known to be there. */
+  isExplorationAllowed: boolean;
+
+  /** The number of failed dials since a member last responded at the endpoint, or since the endpoint was added. */
+  failureCount: number;
+  /** How many of those failed dials timed out. */
+  timeoutCount: number;
+  /** The minimum time to wait once the remote machine has accepted the TCP connection. */
+  backoffMs: number;
+  /** The dial timeout that was long enough for the last response, or null if the endpoint has never responded. */
+  sufficientTimeoutMs: number | null;
 }
 
-/** What one source says about an address. */
+/** What one source has reported about an endpoint. */
 interface Claim {
-  /** when the source last said it */
-  at: number;
-  /** the member that is said to be there; null: nobody was named, or a dial has refuted it */
+  /** When the source last made or repeated the claim. */
+  renewedAt: number;
+  /** The member that is claimed to be there. It is null if the source named nobody, or if a dial refuted the claim. */
   peer: NodeId | null;
-  /** dials that may still check this claim while the entry belongs to another member */
-  dials: number;
-  /** the source made it by announcing where it listens, and can withdraw it the same way */
+  /** The number of dials that may still test this claim while the entry is assigned to a different member. */
+  remainingDials: number;
+  /** Whether the source made the claim by announcing where it listens. A later announcement can then withdraw it. */
   isAnnounced: boolean;
 }
 
-const GROWTH = 1.5;
-/** The next answer may take 1.5 times as long as the last one. */
-const ANSWER_MARGIN = 1.5;
-/** Failed dials, about ten minutes of them, until an endpoint that once answered gets longer timeouts too. */
-const TIMEOUTS_TRUSTED = 600;
-/** One dial with each timeout except the longest. */
-const TOLD_DIALS_MAX = 3;
-const OWN_KEPT_MAX = 1024;
-/** Longest handshake on a busy machine after a heal. If the member cannot dial, its link is delayed by this long. */
-const YIELD_MS = 600;
-/**
- * A claim delays the dial that checks it by this long, once. Most claims are true, and a second handshake would compete
- * with the first ones of a starting cluster. A guess: longer than the time in which the gate may replace a new link.
- */
-const CLAIM_TRUSTED_MS = 3_000;
-/** Longest pause between two checks, and so the longest that a lie delays a dial. A guess. */
-const CHECK_DELAY_MS_MAX = 30_000;
+type ConnectionPredicate = (peer: NodeId) => boolean;
 
-/** All P2P addresses that this node knows, at most `addressesMax`. */
+/** Each failed dial multiplies the pause before the next dial by this factor. */
+const REDIAL_BACKOFF_FACTOR = 1.5;
+
+/** The next response of an endpoint may take this many times as long as its last response. */
+const RESPONSE_TIME_MARGIN = 1.5;
+
+/**
+ * After this many timeouts, which take about ten minutes, an endpoint that responded in the past is tried with the
+ * longer timeouts again.
+ */
+const MAX_TIMEOUTS_BEFORE_ESCALATION = 600;
+
+/** The number of dials that an unconfirmed report is worth. It allows one dial with each timeout except the longest. */
+const MAX_UNCONFIRMED_DIALS = 3;
+
+const MAX_OWN_ENDPOINTS = 1024;
+
+/**
+ * How long this node waits for a peer to dial first. It is the duration of the longest handshake on a busy machine
+ * after the network has recovered. If the peer is unable to dial, the connection is delayed by this long.
+ */
+const YIELD_MS = 600;
+
+/**
+ * The first claim about an endpoint delays the verification dial by this long. Most claims are true, and the extra
+ * handshake would compete with the first handshakes of a starting cluster. The value is an estimate, chosen to exceed
+ * the time during which the connection gate (links/connection-gate.ts) may replace a new connection.
+ */
+const CLAIM_GRACE_PERIOD_MS = 3_000;
+
+/**
+ * The longest pause between two verification dials, and so the longest time by which a false claim can delay a dial.
+ * The value is an estimate.
+ */
+const MAX_VERIFICATION_DELAY_MS = 30_000;
+
+/** Holds the P2P addresses that this node knows, up to the configured limit, and schedules their dials. */
 export class AddressBook {
-  readonly #own: NodeId;
-  readonly #rng: () => number;
+  readonly #ownId: NodeId;
+  readonly #random: () => number;
   readonly #options: AddressBookOptions;
-  readonly #goesSecond: (endpoint: string) => boolean;
+  readonly #shouldDialSecond: (endpoint: string) => boolean;
   readonly #isWanted: (peer: NodeId | null) => boolean;
-  /** by endpoint */
+  /** The entries are keyed by endpoint, in the order in which they were added. */
   readonly #entries = new Map<string, Entry>();
+  /** The endpoints at which a dial has reached this node itself. */
   readonly #ownEndpoints = new Set<string>();
 
   /**
-   * @param goesSecond whether the node at this endpoint should dial first when both are overloaded
-   * @param isWanted whether the addresses of this member are dialled; null: those where nobody has answered yet
+   * Creates an empty address book.
+   *
+   * @param random returns a random number in [0, 1)
+   * @param shouldDialSecond returns whether this node should let the node at the endpoint dial first
+   * @param isWanted returns whether the addresses of a member should be dialled. It is called with null for an address
+   *   whose member is unknown.
    */
   constructor(
-    own: NodeId,
-    rng: () => number,
+    ownId: NodeId,
+    random: () => number,
     options: AddressBookOptions,
-    goesSecond: (endpoint: string) => boolean = () => false,
+    shouldDialSecond: (endpoint: string) => boolean = () => false,
     isWanted: (peer: NodeId | null) => boolean = () => true,
   ) {
-    this.#own = own;
-    this.#rng = rng;
+    this.#ownId = ownId;
+    this.#random = random;
     this.#options = options;
-    this.#goesSecond = goesSecond;
+    this.#shouldDialSecond = shouldDialSecond;
     this.#isWanted = isWanted;
   }
 
   /**
-   * @param source who names the address
-   * @param peer the member that announces it as its own; only a dial confirms that
+   * Adds an address, or records another claim about an address that is already known.
+   *
+   * @param text the address, as a multiaddr
+   * @param source the member that reported the address, or null for this node's settings or DNS
+   * @param peer the member that announces the address as its own, if any. Only a dial can confirm the announcement.
    */
   add(
     text: string,
@@ -166,406 +214,615 @@ export class AddressBook {
   ): 'new' | 'known' | 'own' | 'full' | 'malformed' {
     const parsed = parseAddress(text);
     if (parsed === null) return 'malformed';
-    if (parsed.peer === this.#own || this.#ownEndpoints.has(parsed.endpoint)) return 'own';
-    const said = parsed.peer ?? peer;
-    const known = this.#entries.get(parsed.endpoint);
-    if (known !== undefined) {
-      const claim = this.#claim(known, source, said, now);
-      if (known.origin === 'told') known.origin = origin;
-      if (said !== null && said === known.peer) return 'known';
-      if (said === null && known.proven !== null) return 'known';
-      // Dialling a multiaddr with another member's id would fail.
-      if (known.origin !== 'configured') known.text = parsed.endpoint;
-      if (said === null) {
-        known.checks = Math.max(known.checks, TOLD_DIALS_MAX);
+    if (parsed.peer === this.#ownId || this.#ownEndpoints.has(parsed.endpoint)) return 'own';
+
+    const claimedPeer = parsed.peer ?? peer;
+    const existing = this.#entries.get(parsed.endpoint);
+    if (existing !== undefined) {
+      const claim = this.#recordClaim(existing, source, claimedPeer, now);
+      if (existing.origin === 'told') existing.origin = origin;
+
+      const isConsistent =
+        claimedPeer === null ? existing.confirmedPeer !== null : claimedPeer === existing.peer;
+      if (isConsistent) return 'known';
+
+      // The peer id is removed from the address, because a dial fails if a different member responds.
+      if (existing.origin !== 'configured') existing.text = parsed.endpoint;
+
+      if (claimedPeer === null) {
+        existing.remainingVerifications = Math.max(existing.remainingVerifications, MAX_UNCONFIRMED_DIALS);
         return 'known';
       }
-      // The address may have a new owner. No dial would reveal that while the previous one is unwanted or connected.
-      known.claimedAt ??= now;
-      if (known.peer === null || !this.#isWanted(known.peer)) known.peer = said;
-      else if (known.text === parsed.endpoint) claim.dials = TOLD_DIALS_MAX;
+
+      // The endpoint may have a new owner. No ordinary dial would reveal that, because the endpoint is not dialled
+      // while its previous owner is unwanted or connected.
+      existing.firstClaimedAt ??= now;
+      if (existing.peer === null || !this.#isWanted(existing.peer)) existing.peer = claimedPeer;
+      else if (existing.text === parsed.endpoint) claim.remainingDials = MAX_UNCONFIRMED_DIALS;
       return 'known';
     }
+
     const isFull = this.#entries.size >= this.#options.addressesMax;
-    if (isFull && !this.#evictFor(origin, source)) return 'full';
-    const isConfigured = origin === 'configured';
-    const entry: Entry = {
-      text,
-      origin,
-      peer: said,
-      proven: isConfigured ? said : null,
-      checks: isConfigured ? Infinity : said === null ? TOLD_DIALS_MAX : 0,
-      claimedAt: isConfigured || said === null ? null : now,
-      checkAt: now,
-      checkDelayMs: this.#options.redialMaxMs,
-      delayMs: this.#options.redialMinMs,
-      dueAt: now,
-      timeouts: 0,
-      backoffMs: 0,
-      enoughMs: null,
-      claims: new Map(),
-      wantedAt: now,
-      yieldsUntil: -Infinity,
-      lot: this.#rng(),
-      dialing: false,
-      isExplored: false,
-      failures: 0,
-    };
+    if (isFull) {
+      const hasMadeRoom = this.#tryEvictEntry(origin, source);
+      if (!hasMadeRoom) return 'full';
+    }
+
+    const entry = this.#createEntry(text, origin, claimedPeer, now);
     this.#entries.set(parsed.endpoint, entry);
-    this.#claim(entry, source, said, now);
+    this.#recordClaim(entry, source, claimedPeer, now);
     return 'new';
   }
 
   /**
-   * A peer says where it listens. That replaces what it said before, so it cannot fill the address book by
-   * reconnecting. A withdrawn endpoint stays if others have named it too, and goes to the other member that is said to
-   * be there.
+   * Records the endpoints on which a peer announces that it listens.
+   *
+   * The announcement replaces the peer's previous announcement, so a peer cannot fill the address book by reconnecting.
+   * A withdrawn endpoint is kept if other sources have reported it too. If a different member is claimed to be there,
+   * the endpoint is assigned to that member.
    */
   announced(peer: NodeId, endpoints: readonly string[], now: number): void {
     if (endpoints.length === 0) return;
+
     for (const [endpoint, entry] of this.#entries) {
       const isWithdrawn = entry.claims.get(peer)?.isAnnounced === true && !endpoints.includes(endpoint);
-      if (isWithdrawn && !entry.dialing) withdraw(entry, peer);
+      if (isWithdrawn && !entry.isDialing) withdrawClaim(entry, peer);
     }
-    this.#dropUnclaimed();
+    this.#dropUnclaimedEntries();
+
     for (const endpoint of endpoints) {
-      const isNew = this.#entries.get(endpoint)?.claims.has(peer) !== true;
+      const hadClaim = this.#entries.get(endpoint)?.claims.has(peer) ?? false;
+      // The peer is both the source of the claim and the member that is claimed to be at the endpoint.
       this.add(endpoint, 'found', now, peer, peer);
       const claim = this.#entries.get(endpoint)?.claims.get(peer);
-      if (isNew && claim !== undefined) claim.isAnnounced = true;
+      if (!hadClaim && claim !== undefined) claim.isAnnounced = true;
     }
   }
 
   /**
-   * Addresses to dial now, at most `max`, and never two of one peer at once. Peers for which `connected` holds are not
-   * dialled.
+   * Returns the addresses that should be dialled now, and marks them as being dialled. A peer never has two dials at
+   * the same time, and connected peers are not dialled.
    *
-   * @param untriedMax limit of running dials to endpoints where nobody has answered yet
+   * @param maxCount the maximum number of addresses to return
+   * @param healthMultiplier the factor by which this node lengthens its delays while it is overloaded
+   * @param maxUntriedDials the limit on concurrent dials to endpoints that have never responded
    */
   claimDue(
     now: number,
-    max: number,
-    connected: (peer: NodeId) => boolean,
-    multiplier = 1,
-    untriedMax = Infinity,
+    maxCount: number,
+    isConnected: ConnectionPredicate,
+    healthMultiplier = 1,
+    maxUntriedDials = Infinity,
   ): readonly DueAddress[] {
-    const busy = new Set<NodeId>();
-    let untried = 0;
+    const peersBeingDialled = new Set<NodeId>();
+    let untriedDialCount = 0;
     for (const entry of this.#entries.values()) {
-      if (!entry.dialing) continue;
-      const owner = ownerOf(entry);
-      if (owner !== null) busy.add(owner);
-      if (entry.enoughMs === null) untried += 1;
+      if (!entry.isDialing) continue;
+      const owner = getPresumedOwner(entry);
+      if (owner !== null) peersBeingDialled.add(owner);
+      if (hasNeverResponded(entry)) untriedDialCount += 1;
     }
-    const due = [...this.#entries.values()]
-      .filter((entry) => (this.#nextDialAt(entry, connected, multiplier) ?? Infinity) <= now)
-      .sort((a, b) => a.dueAt - b.dueAt || a.lot - b.lot);
-    const taken: DueAddress[] = [];
-    for (const entry of due) {
-      if (taken.length >= max) break;
-      const owner = ownerOf(entry);
-      if (owner !== null && busy.has(owner)) continue;
-      const isUntried = entry.enoughMs === null;
-      if (isUntried && untried >= untriedMax) continue;
-      if (isUntried) untried += 1;
-      if (owner !== null) busy.add(owner);
-      const isCheck = isPaced(entry) && !this.#isNeeded(entry, connected);
-      if (isCheck) {
-        entry.checkAt = now + this.#jittered(entry.checkDelayMs);
-        entry.checkDelayMs = Math.min(2 * entry.checkDelayMs, CHECK_DELAY_MS_MAX);
+
+    const dueAddresses: DueAddress[] = [];
+    for (const entry of this.#listDueEntries(now, isConnected, healthMultiplier)) {
+      if (dueAddresses.length >= maxCount) break;
+
+      const owner = getPresumedOwner(entry);
+      if (owner !== null && peersBeingDialled.has(owner)) continue;
+      if (hasNeverResponded(entry)) {
+        if (untriedDialCount >= maxUntriedDials) continue;
+        untriedDialCount += 1;
       }
-      entry.dialing = true;
-      entry.checks = Math.max(0, entry.checks - 1);
-      entry.isExplored = false;
-      for (const claim of entry.claims.values()) claim.dials = Math.max(0, claim.dials - 1);
-      entry.dueAt = now + this.#jittered(scaledMs(entry.delayMs, multiplier));
-      // Checks are too rare to try each timeout in turn.
-      const timeoutMs = isCheck ? Math.max(...this.#options.dialTimeoutsMs) : this.#timeoutMs(entry);
-      taken.push({
-        text: entry.text,
-        origin: entry.origin,
-        peer: entry.peer,
-        timeoutMs,
-        backoffMs: entry.backoffMs,
-      });
+
+      if (owner !== null) peersBeingDialled.add(owner);
+      dueAddresses.push(this.#beginDial(entry, now, isConnected, healthMultiplier));
     }
-    return taken;
+    return dueAddresses;
   }
 
-  /** @returns the earliest time at which an address will be due, null when there is nothing to dial */
-  nextDueAt(connected: (peer: NodeId) => boolean, multiplier = 1): number | null {
-    let next: number | null = null;
+  /** Returns the earliest time at which an address will be due, or null if there is nothing to dial. */
+  nextDueAt(isConnected: ConnectionPredicate, healthMultiplier = 1): number | null {
+    let earliest: number | null = null;
     for (const entry of this.#entries.values()) {
-      const dueAt = this.#nextDialAt(entry, connected, multiplier);
-      if (dueAt !== null && (next === null || dueAt < next)) next = dueAt;
+      const dueAt = this.#findNextDialTime(entry, isConnected, healthMultiplier);
+      if (dueAt === null) continue;
+      if (earliest === null || dueAt < earliest) earliest = dueAt;
     }
-    return next;
+    return earliest;
   }
 
   /**
-   * This member answered at this address.
-   * @param answeredMs how long its answer took; null when it was not measured
+   * Records that a member has responded at an address. This refutes all claims that another member is there.
+   *
+   * @param responseTimeMs how long the response took, or null if that was not measured
    */
-  proven(text: string, peer: NodeId, now: number, answeredMs: number | null): void {
-    const entry = this.#entryOf(text);
+  proven(text: string, peer: NodeId, now: number, responseTimeMs: number | null): void {
+    const entry = this.#findEntry(text);
     if (entry === undefined) return;
-    if (answeredMs !== null) entry.enoughMs = this.#enoughFor(answeredMs * ANSWER_MARGIN);
-    entry.peer = entry.proven = peer;
+
+    if (responseTimeMs !== null) {
+      entry.sufficientTimeoutMs = this.#roundUpToDialTimeout(responseTimeMs * RESPONSE_TIME_MARGIN);
+    }
+
+    entry.confirmedPeer = peer;
+    entry.peer = peer;
     for (const claim of entry.claims.values()) {
-      claim.dials = 0;
+      claim.remainingDials = 0;
       if (claim.peer !== peer) claim.peer = null;
     }
-    entry.dialing = false;
-    entry.timeouts = 0;
+
+    entry.isDialing = false;
+    entry.timeoutCount = 0;
     entry.backoffMs = 0;
-    entry.failures = 0;
+    entry.failureCount = 0;
     if (entry.origin === 'told') entry.origin = 'found';
-    this.#claim(entry, peer, peer, now);
-    entry.delayMs = this.#options.redialMinMs;
-    entry.dueAt = now + this.#jittered(entry.delayMs);
+    // The response counts as the member's own claim that it is at this address.
+    this.#recordClaim(entry, peer, peer, now);
+
+    entry.redialDelayMs = this.#options.redialMinMs;
+    entry.dueAt = now + this.#addJitter(entry.redialDelayMs);
   }
 
-  /** @param timeout null: it failed for another reason. Otherwise the endpoint may be distant, or its process slow */
+  /**
+   * Records that a dial has failed, and lengthens the pause between the following dials.
+   *
+   * @param timeout null if the dial failed for a reason other than a timeout. After a timeout, the next dial may wait
+   *   longer, because the endpoint may be distant or its process may be slow.
+   */
   failed(text: string, now: number, timeout: DialTimeout | null): void {
-    const entry = this.#entryOf(text);
+    const entry = this.#findEntry(text);
     if (entry === undefined) return;
-    entry.dialing = false;
-    entry.failures += 1;
-    if (entry.origin === 'told' && entry.failures >= TOLD_DIALS_MAX) {
+
+    entry.isDialing = false;
+    entry.failureCount += 1;
+    if (entry.origin === 'told' && entry.failureCount >= MAX_UNCONFIRMED_DIALS) {
       const endpoint = parseAddress(text)?.endpoint;
       if (endpoint !== undefined) this.#entries.delete(endpoint);
       return;
     }
-    if (timeout !== null) entry.timeouts += 1;
+
+    if (timeout !== null) entry.timeoutCount += 1;
     entry.backoffMs = backedOffMs(timeout?.acceptedMs ?? 0);
-    entry.delayMs = Math.min(entry.delayMs * GROWTH, this.#options.redialMaxMs);
+    entry.redialDelayMs = Math.min(entry.redialDelayMs * REDIAL_BACKOFF_FACTOR, this.#options.redialMaxMs);
     entry.dueAt = Math.max(entry.dueAt, now);
   }
 
-  /** The last dial was given up early and proves nothing. The next one is due at once. */
+  /** Records that a dial was abandoned early. Such a dial proves nothing, so the next dial is due immediately. */
   again(text: string, now: number): void {
-    const entry = this.#entryOf(text);
+    const entry = this.#findEntry(text);
     if (entry === undefined) return;
-    entry.dialing = false;
-    entry.dueAt = entry.checkAt = now;
+
+    entry.isDialing = false;
+    entry.nextVerificationAt = now;
+    entry.dueAt = now;
   }
 
-  /** The dial reached this node itself. */
+  /** Records that a dial has reached this node itself. The address is removed, and is refused if it is added again. */
   ownedByUs(text: string): void {
     const parsed = parseAddress(text);
     if (parsed === null) return;
+
     this.#entries.delete(parsed.endpoint);
-    if (this.#ownEndpoints.size < OWN_KEPT_MAX) this.#ownEndpoints.add(parsed.endpoint);
+    if (this.#ownEndpoints.size < MAX_OWN_ENDPOINTS) this.#ownEndpoints.add(parsed.endpoint);
   }
 
   /**
-   * The network may have healed. Tries the addresses of this peer (null: all addresses) within `redialMinMs`, or later
-   * when this node is overloaded.
+   * Brings the next dials forward, because the network may have recovered. The addresses become due within the shortest
+   * redial pause, or later if this node is overloaded.
+   *
+   * @param peer the member whose addresses to dial soon, or null for all addresses
    */
-  hurry(peer: NodeId | null, now: number, multiplier = 1): void {
+  hurry(peer: NodeId | null, now: number, healthMultiplier = 1): void {
     for (const entry of this.#entries.values()) {
-      if (peer !== null && entry.peer !== peer) continue;
-      // `forget` may not have run for a long time while the member was connected.
-      const own = peer === null ? undefined : entry.claims.get(peer);
-      if (own !== undefined) own.at = now;
-      if (peer !== null && ownerOf(entry) === peer) entry.wantedAt = now;
-      entry.checkAt = now;
-      entry.delayMs = this.#options.redialMinMs;
-      entry.dueAt = Math.min(entry.dueAt, now + this.#jittered(scaledMs(entry.delayMs, multiplier)) / 2);
+      if (peer !== null) {
+        if (entry.peer !== peer) continue;
+
+        // `expireClaims` renews the claims of a connected member, but it may not have run for a long time. Renew the
+        // claim here, so that it does not expire as soon as the member has disconnected.
+        const claimByPeer = entry.claims.get(peer);
+        if (claimByPeer !== undefined) claimByPeer.renewedAt = now;
+        if (getPresumedOwner(entry) === peer) entry.wantedSince = now;
+      }
+
+      entry.nextVerificationAt = now;
+      entry.redialDelayMs = this.#options.redialMinMs;
+      const shortDelayMs = this.#addJitter(scaledMs(entry.redialDelayMs, healthMultiplier)) / 2;
+      entry.dueAt = Math.min(entry.dueAt, now + shortDelayMs);
     }
   }
 
   /**
-   * This member and this node have both noticed that they can reach each other again. If both dialled now, they would
-   * pay for two handshakes and keep one. So the one that goes second waits.
+   * Delays the dials to a member for a moment, if that member is the one of the pair that should dial first.
+   *
+   * Call this method when both nodes have noticed that they can reach each other again. If both dialled now, they would
+   * pay for two handshakes and keep only one connection.
    */
   yieldTo(peer: NodeId, now: number): void {
-    for (const [endpoint, entry] of this.#entries)
-      if (ownerOf(entry) === peer && this.#goesSecond(endpoint)) entry.yieldsUntil = now + YIELD_MS;
-  }
-
-  /** What a connected member has said about itself stays. Hearsay about it expires. */
-  forget(now: number, connected: (peer: NodeId) => boolean): void {
-    for (const { peer, claims } of this.#entries.values()) {
-      for (const [source, claim] of claims) {
-        const isAboutItself = source === peer || source === claim.peer;
-        if (source !== null && isAboutItself && connected(source)) claim.at = now;
-        if (claim.at < now - this.#options.addressForgetMs) claims.delete(source);
-      }
+    for (const [endpoint, entry] of this.#entries) {
+      if (getPresumedOwner(entry) === peer && this.#shouldDialSecond(endpoint))
+        entry.yieldUntil = now + YIELD_MS;
     }
-    this.#dropUnclaimed();
   }
 
   /**
-   * Allows one dial of an address that is configured, or where nobody has answered: the one that failed least often.
+   * Removes old claims, and the addresses that are left without a claim. The claims that a connected member has made
+   * about itself are renewed instead. Claims that other members have made about that member expire as usual.
    */
-  explore(connected: (peer: NodeId) => boolean): void {
-    const unknown = [...this.#entries.values()].filter((entry) => {
-      const owner = ownerOf(entry);
-      return !entry.dialing && (owner === null || (entry.origin === 'configured' && !connected(owner)));
-    });
-    const [first] = unknown.toSorted((a, b) => a.failures - b.failures || a.lot - b.lot);
-    if (first !== undefined) first.isExplored = true;
+  forget(now: number, isConnected: ConnectionPredicate): void {
+    for (const entry of this.#entries.values()) {
+      for (const [source, claim] of entry.claims) {
+        const isAboutItself = source === entry.peer || source === claim.peer;
+        if (source !== null && isAboutItself && isConnected(source)) claim.renewedAt = now;
+
+        const isExpired = claim.renewedAt < now - this.#options.addressForgetMs;
+        if (isExpired) entry.claims.delete(source);
+      }
+    }
+    this.#dropUnclaimedEntries();
   }
 
-  /** Oldest first. */
+  /**
+   * Allows one dial to an address at which no wanted member is known to be. The candidates are the addresses whose
+   * member is unknown, and the configured addresses of disconnected members. The candidate with the fewest failures is
+   * chosen.
+   */
+  explore(isConnected: ConnectionPredicate): void {
+    const candidates = [...this.#entries.values()].filter((entry) => {
+      if (entry.isDialing) return false;
+
+      const owner = getPresumedOwner(entry);
+      if (owner === null) return true;
+      return entry.origin === 'configured' && !isConnected(owner);
+    });
+
+    const [bestCandidate] = candidates.toSorted(compareByFailureCount);
+    if (bestCandidate !== undefined) bestCandidate.isExplorationAllowed = true;
+  }
+
+  /** Returns all addresses, oldest first. */
   list(): readonly Address[] {
     return [...this.#entries.values()].map(({ text, origin, peer }) => ({ text, origin, peer }));
   }
 
-  /** Addresses that are said to be this member's. Latest first, because a member rarely returns to an earlier one. */
+  /**
+   * Returns the addresses that are assigned to a member. The newest address comes first, because a member rarely
+   * returns to an earlier address.
+   */
   addressesOf(peer: NodeId): readonly string[] {
-    return [...this.#entries.values()]
-      .flatMap((entry) => (entry.peer === peer ? [entry.text] : []))
-      .toReversed();
-  }
-
-  /** Endpoints where this member has answered, then those that only it has announced. Latest first. */
-  ownEndpointsOf(peer: NodeId): readonly string[] {
-    return [...this.#entries]
-      .filter(([, { claims }]) => claims.get(peer)?.peer === peer)
-      .toReversed()
-      .toSorted(([, a], [, b]) => Number(b.proven === peer) - Number(a.proven === peer))
-      .map(([endpoint]) => endpoint);
-  }
-
-  /** The members of which an address is known for sure: they answered there, or it is configured with their id. */
-  located(): ReadonlySet<NodeId> {
-    return new Set([...this.#entries.values()].flatMap(({ proven }) => proven ?? []));
-  }
-
-  /** Records or renews a claim, and drops the oldest ones of a member that has too many. */
-  #claim(entry: Entry, source: Source, peer: NodeId | null, now: number): Claim {
-    const claim = entry.claims.get(source) ?? { at: now, peer, dials: 0, isAnnounced: false };
-    claim.at = now;
-    claim.peer = peer ?? claim.peer;
-    entry.claims.set(source, claim);
-    if (source === null) return claim;
-    const claimed = [...this.#entries.values()].filter(({ claims }) => claims.has(source));
-    claimed.sort((a, b) => (a.claims.get(source)?.at ?? 0) - (b.claims.get(source)?.at ?? 0));
-    for (const { claims } of claimed.slice(0, -this.#options.addressesPerSourceMax)) claims.delete(source);
-    this.#dropUnclaimed();
-    return claim;
-  }
-
-  #dropUnclaimed(): void {
-    for (const [endpoint, { claims, origin, dialing }] of this.#entries)
-      if (claims.size === 0 && origin !== 'configured' && !dialing) this.#entries.delete(endpoint);
-  }
-
-  /** @returns null when it needs no dial */
-  #nextDialAt(entry: Entry, connected: (peer: NodeId) => boolean, multiplier: number): number | null {
-    const { dialing, proven, checks, claimedAt, checkAt } = entry;
-    if (dialing) return null;
-    if (this.#isNeeded(entry, connected)) return this.#dueAt(entry, multiplier);
-    if (checks === 0 || claimedAt === null || !this.#isMissed(entry, proven, connected)) return null;
-    const dueAt = Math.max(this.#dueAt(entry, multiplier), claimedAt + CLAIM_TRUSTED_MS);
-    return isPaced(entry) ? Math.max(dueAt, checkAt) : dueAt;
-  }
-
-  /** Whether a missing member is said to be there. */
-  #isNeeded(entry: Entry, connected: (peer: NodeId) => boolean): boolean {
-    if (this.#isMissed(entry, entry.peer, connected)) return true;
-    for (const { peer, dials } of entry.claims.values())
-      if (dials > 0 && peer !== null && this.#isWanted(peer) && !connected(peer)) return true;
-    return false;
-  }
-
-  #isMissed({ isExplored }: Entry, peer: NodeId | null, connected: (peer: NodeId) => boolean): boolean {
-    return !(peer !== null && connected(peer)) && (isExplored || this.#isWanted(peer));
+    const peerEntries = [...this.#entries.values()].filter((entry) => entry.peer === peer);
+    return peerEntries.map((entry) => entry.text).toReversed();
   }
 
   /**
-   * An endpoint that answered before keeps the timeout that was enough then, because a cut is more likely than a move.
-   * Other endpoints get each timeout in turn.
+   * Returns the endpoints that a member has vouched for itself. The endpoints at which it has responded come first,
+   * followed by those that it has only announced. Within each group, the newest endpoint comes first.
    */
-  #timeoutMs({ enoughMs, timeouts }: Entry): number {
-    if (enoughMs !== null && timeouts < TIMEOUTS_TRUSTED) return enoughMs;
+  ownEndpointsOf(peer: NodeId): readonly string[] {
+    const confirmedEndpoints: string[] = [];
+    const announcedEndpoints: string[] = [];
+    for (const [endpoint, entry] of this.#entries) {
+      const isClaimedByPeer = entry.claims.get(peer)?.peer === peer;
+      if (!isClaimedByPeer) continue;
+
+      if (entry.confirmedPeer === peer) confirmedEndpoints.push(endpoint);
+      else announcedEndpoints.push(endpoint);
+    }
+    return [...confirmedEndpoints.toReversed(), ...announcedEndpoints.toReversed()];
+  }
+
+  /** Returns the members that have a confirmed address, because they responded there or their id is configured. */
+  located(): ReadonlySet<NodeId> {
+    const peers = new Set<NodeId>();
+    for (const { confirmedPeer } of this.#entries.values()) {
+      if (confirmedPeer !== null) peers.add(confirmedPeer);
+    }
+    return peers;
+  }
+
+  #createEntry(text: string, origin: AddressOrigin, claimedPeer: NodeId | null, now: number): Entry {
+    const isConfigured = origin === 'configured';
+    const hasUnconfirmedPeer = !isConfigured && claimedPeer !== null;
+
+    let remainingVerifications = 0;
+    if (isConfigured) remainingVerifications = Infinity;
+    else if (claimedPeer === null) remainingVerifications = MAX_UNCONFIRMED_DIALS;
+
+    return {
+      text,
+      origin,
+      peer: claimedPeer,
+      confirmedPeer: isConfigured ? claimedPeer : null,
+      claims: new Map(),
+      firstClaimedAt: hasUnconfirmedPeer ? now : null,
+      remainingVerifications,
+      nextVerificationAt: now,
+      verificationDelayMs: this.#options.redialMaxMs,
+      dueAt: now,
+      redialDelayMs: this.#options.redialMinMs,
+      wantedSince: now,
+      yieldUntil: -Infinity,
+      tieBreaker: this.#random(),
+      isDialing: false,
+      isExplorationAllowed: false,
+      failureCount: 0,
+      timeoutCount: 0,
+      backoffMs: 0,
+      sufficientTimeoutMs: null,
+    };
+  }
+
+  /** Records or renews the claim of a source that `peer` is at the entry's endpoint. */
+  #recordClaim(entry: Entry, source: Source, peer: NodeId | null, now: number): Claim {
+    const claim = entry.claims.get(source) ?? { renewedAt: now, peer, remainingDials: 0, isAnnounced: false };
+    claim.renewedAt = now;
+    claim.peer = peer ?? claim.peer;
+    entry.claims.set(source, claim);
+
+    if (source !== null) this.#dropExcessClaims(source);
+    return claim;
+  }
+
+  /** Drops the oldest claims of a member that has made more claims than one source may have. */
+  #dropExcessClaims(source: NodeId): void {
+    const getRenewalTime = (entry: Entry): number => entry.claims.get(source)?.renewedAt ?? 0;
+    const claimedEntries = [...this.#entries.values()].filter((entry) => entry.claims.has(source));
+    claimedEntries.sort((a, b) => getRenewalTime(a) - getRenewalTime(b));
+
+    const excessEntries = claimedEntries.slice(0, -this.#options.addressesPerSourceMax);
+    for (const entry of excessEntries) entry.claims.delete(source);
+    this.#dropUnclaimedEntries();
+  }
+
+  #dropUnclaimedEntries(): void {
+    for (const [endpoint, entry] of this.#entries) {
+      if (entry.claims.size === 0 && isRemovable(entry)) this.#entries.delete(endpoint);
+    }
+  }
+
+  /** Returns the entries that are due now, with the most overdue entry first. */
+  #listDueEntries(now: number, isConnected: ConnectionPredicate, healthMultiplier: number): Entry[] {
+    const dueEntries = [...this.#entries.values()].filter((entry) => {
+      const dialTime = this.#findNextDialTime(entry, isConnected, healthMultiplier);
+      return dialTime !== null && dialTime <= now;
+    });
+    return dueEntries.sort(compareByDueTime);
+  }
+
+  /** Marks an entry as being dialled, schedules the dial after this one, and returns what the dialer needs. */
+  #beginDial(
+    entry: Entry,
+    now: number,
+    isConnected: ConnectionPredicate,
+    healthMultiplier: number,
+  ): DueAddress {
+    const isThrottledVerification =
+      hasThrottledVerifications(entry) && !this.#mayHostMissingPeer(entry, isConnected);
+    if (isThrottledVerification) {
+      entry.nextVerificationAt = now + this.#addJitter(entry.verificationDelayMs);
+      entry.verificationDelayMs = Math.min(2 * entry.verificationDelayMs, MAX_VERIFICATION_DELAY_MS);
+    }
+
+    entry.isDialing = true;
+    entry.isExplorationAllowed = false;
+    entry.remainingVerifications = Math.max(0, entry.remainingVerifications - 1);
+    for (const claim of entry.claims.values()) claim.remainingDials = Math.max(0, claim.remainingDials - 1);
+    entry.dueAt = now + this.#addJitter(scaledMs(entry.redialDelayMs, healthMultiplier));
+
+    // Throttled verification dials are too rare to try each timeout in turn, so they use the longest timeout.
+    const timeoutMs = isThrottledVerification
+      ? Math.max(...this.#options.dialTimeoutsMs)
+      : this.#chooseTimeoutMs(entry);
+    return {
+      text: entry.text,
+      origin: entry.origin,
+      peer: entry.peer,
+      timeoutMs,
+      backoffMs: entry.backoffMs,
+    };
+  }
+
+  /** Returns when the entry should be dialled next, or null if it needs no dial. */
+  #findNextDialTime(entry: Entry, isConnected: ConnectionPredicate, healthMultiplier: number): number | null {
+    if (entry.isDialing) return null;
+    if (this.#mayHostMissingPeer(entry, isConnected)) return this.#computeDueTime(entry, healthMultiplier);
+
+    // According to the claims, no dial is needed. The only remaining reason for a dial is to verify those claims.
+    if (entry.remainingVerifications === 0 || entry.firstClaimedAt === null) return null;
+    if (!this.#isPeerMissing(entry, entry.confirmedPeer, isConnected)) return null;
+
+    const gracePeriodEndsAt = entry.firstClaimedAt + CLAIM_GRACE_PERIOD_MS;
+    const dueAt = Math.max(this.#computeDueTime(entry, healthMultiplier), gracePeriodEndsAt);
+    return hasThrottledVerifications(entry) ? Math.max(dueAt, entry.nextVerificationAt) : dueAt;
+  }
+
+  /** Returns whether a member that is wanted but not connected is assigned to the entry, or claimed to be there. */
+  #mayHostMissingPeer(entry: Entry, isConnected: ConnectionPredicate): boolean {
+    if (this.#isPeerMissing(entry, entry.peer, isConnected)) return true;
+
+    for (const { peer, remainingDials } of entry.claims.values()) {
+      const isTestableClaim = remainingDials > 0 && peer !== null;
+      if (isTestableClaim && this.#isWanted(peer) && !isConnected(peer)) return true;
+    }
+    return false;
+  }
+
+  /**
+   * Returns whether a peer is wanted but not connected. Null stands for an unknown peer. While an exploratory dial to
+   * the entry is allowed, every peer counts as wanted.
+   */
+  #isPeerMissing(entry: Entry, peer: NodeId | null, isConnected: ConnectionPredicate): boolean {
+    if (peer !== null && isConnected(peer)) return false;
+    return entry.isExplorationAllowed || this.#isWanted(peer);
+  }
+
+  /**
+   * Chooses the timeout of the next dial. An endpoint that has responded before keeps the timeout that was sufficient
+   * then, because a network outage is more likely than a move to a more distant place. Other endpoints cycle through
+   * all configured timeouts.
+   */
+  #chooseTimeoutMs({ sufficientTimeoutMs, timeoutCount }: Entry): number {
+    if (sufficientTimeoutMs !== null && timeoutCount < MAX_TIMEOUTS_BEFORE_ESCALATION)
+      return sufficientTimeoutMs;
+
     const { dialTimeoutsMs } = this.#options;
-    return dialTimeoutsMs[timeouts % dialTimeoutsMs.length] ?? dialTimeoutsMs[0];
+    return dialTimeoutsMs[timeoutCount % dialTimeoutsMs.length] ?? dialTimeoutsMs[0];
   }
 
-  /** When both nodes of a pair are overloaded, one of them gets a head start. */
-  #dueAt({ text, dueAt: plannedAt, wantedAt, yieldsUntil }: Entry, multiplier: number): number {
-    const dueAt = Math.max(plannedAt, yieldsUntil);
-    const startMs = headStartMs(multiplier);
-    if (startMs === 0 || wantedAt + startMs <= dueAt) return dueAt;
-    return this.#goesSecond(parseAddress(text)?.endpoint ?? text) ? wantedAt + startMs : dueAt;
+  /**
+   * Returns the planned time of the entry's next dial. If this node is overloaded and is the one of the pair that
+   * should dial second, the time is postponed to give the other node a head start.
+   */
+  #computeDueTime(entry: Entry, healthMultiplier: number): number {
+    const dueAt = Math.max(entry.dueAt, entry.yieldUntil);
+    const peerHeadStartMs = headStartMs(healthMultiplier);
+    const headStartEndsAt = entry.wantedSince + peerHeadStartMs;
+    if (peerHeadStartMs === 0 || headStartEndsAt <= dueAt) return dueAt;
+
+    const endpoint = parseAddress(entry.text)?.endpoint ?? entry.text;
+    return this.#shouldDialSecond(endpoint) ? headStartEndsAt : dueAt;
   }
 
-  #enoughFor(ms: number): number {
-    const sorted = this.#options.dialTimeoutsMs.toSorted((a, b) => a - b);
-    return sorted.find((timeoutMs) => timeoutMs >= ms) ?? Math.max(...sorted);
+  /** Returns the shortest configured dial timeout that covers the duration, or the longest timeout if none does. */
+  #roundUpToDialTimeout(durationMs: number): number {
+    const sortedTimeoutsMs = this.#options.dialTimeoutsMs.toSorted((a, b) => a - b);
+    return sortedTimeoutsMs.find((timeoutMs) => timeoutMs >= durationMs) ?? Math.max(...sortedTimeoutsMs);
   }
 
-  #entryOf(text: string): Entry | undefined {
+  #findEntry(text: string): Entry | undefined {
     const parsed = parseAddress(text);
     return parsed === null ? undefined : this.#entries.get(parsed.endpoint);
   }
 
-  /** Half of the delay is random, so that two nodes do not keep dialling each other at the same moment. */
-  #jittered(delayMs: number): number {
-    return delayMs * (0.5 + 0.5 * this.#rng());
+  /**
+   * Returns a random time between half of the delay and the whole delay, so that two nodes do not keep dialling each
+   * other at the same moment.
+   */
+  #addJitter(delayMs: number): number {
+    return delayMs * (0.5 + 0.5 * this.#random());
   }
 
-  /** Drops the stalest address of the largest share. Hearsay gets room only if that makes the shares more equal. */
-  #evictFor(origin: AddressOrigin, source: Source): boolean {
-    const loose = [...this.#entries.values()].filter(
-      (entry) => entry.origin !== 'configured' && !entry.dialing,
-    );
-    const evicted = toEvict(loose, origin === 'told' ? source : undefined);
-    const endpoint = evicted && parseAddress(evicted.text)?.endpoint;
-    return endpoint !== undefined && this.#entries.delete(endpoint);
-  }
-}
+  /**
+   * Makes room for a new address by removing the stalest entry of the source that has the most entries. An address that
+   * a third peer has reported gets room only if that spreads the entries more evenly over the sources.
+   *
+   * @returns whether an entry was removed
+   */
+  #tryEvictEntry(newOrigin: AddressOrigin, newSource: Source): boolean {
+    const removableEntries = [...this.#entries.values()].filter(isRemovable);
+    const competingSource = newOrigin === 'told' ? newSource : undefined;
+    const entryToEvict = findEntryToEvict(removableEntries, competingSource);
+    if (entryToEvict === undefined) return false;
 
-/** The address goes to another member that is said to be there, preferably one that says so itself. */
-function withdraw(entry: Entry, peer: NodeId): void {
-  entry.claims.delete(peer);
-  if (entry.peer !== peer || entry.origin === 'configured') return;
-  if (entry.proven === peer) entry.proven = null;
-  const others = [...entry.claims].filter(([, claim]) => claim.peer !== null && claim.peer !== peer);
-  const next = others.find(([source, claim]) => source === claim.peer) ?? others.at(-1);
-  entry.peer = next?.[1].peer ?? peer;
+    const endpoint = parseAddress(entryToEvict.text)?.endpoint;
+    if (endpoint === undefined) return false;
+    return this.#entries.delete(endpoint);
+  }
 }
 
 /**
- * The stalest entry of the largest shares. An entry with several claims is in the share of the source that has the
- * fewest, so a liar with a large share cannot endanger it by repeating it.
- *
- * @param teller if given, there is none unless replacing it by an address of this source makes the shares more equal
+ * Removes a peer's claim from an entry. If the entry was assigned to that peer, it is reassigned to another member that
+ * is claimed to be there, preferably to a member that has made the claim about itself.
  */
-function toEvict(entries: readonly Entry[], teller?: Source): Entry | undefined {
-  const counts = new Map<Source, number>();
-  const countOf = (source: Source): number => counts.get(source) ?? 0;
-  for (const { claims } of entries)
-    for (const source of claims.keys()) counts.set(source, countOf(source) + 1);
-  const shares = Map.groupBy(entries, ({ claims }) => leastBy(claims.keys(), countOf) ?? null);
-  const most = Math.max(...[...shares.values()].map(({ length }) => length));
-  if (teller !== undefined && most <= (shares.get(teller)?.length ?? 0) + 1) return undefined;
-  const candidates = [...shares.values()].flatMap((share) => (share.length === most ? share : []));
-  return leastBy(candidates, ({ claims }) => Math.max(...[...claims.values()].map(({ at }) => at)));
-}
+function withdrawClaim(entry: Entry, peer: NodeId): void {
+  entry.claims.delete(peer);
+  if (entry.peer !== peer || entry.origin === 'configured') return;
+  if (entry.confirmedPeer === peer) entry.confirmedPeer = null;
 
-/** The first item with the lowest rank. */
-function leastBy<T>(items: Iterable<T>, rankOf: (item: T) => number): T | undefined {
-  let least: T | undefined;
-  let lowest = Infinity;
-  for (const item of items) {
-    const rank = rankOf(item);
-    if (rank >= lowest) continue;
-    least = item;
-    lowest = rank;
+  let lastClaimedPeer: NodeId | null = null;
+  for (const [source, claim] of entry.claims) {
+    if (claim.peer === null || claim.peer === peer) continue;
+
+    lastClaimedPeer = claim.peer;
+    const isAboutItself = source === claim.peer;
+    if (isAboutItself) break;
   }
-  return least;
+  entry.peer = lastClaimedPeer ?? peer;
 }
 
-/** The member whose other dials and whose head start this address waits for. */
-function ownerOf({ peer, proven, checks }: Entry): NodeId | null {
-  return checks > 0 ? proven : peer;
+/**
+ * Groups the entries by source, and returns the least recently claimed entry of the largest groups.
+ *
+ * @param competingSource the source of the new address, if it has to compete for room. In that case, an entry is
+ *   returned only if replacing it with the new address makes the groups more equal in size.
+ */
+function findEntryToEvict(entries: readonly Entry[], competingSource: Source | undefined): Entry | undefined {
+  const entriesBySource = groupBySource(entries);
+  const groups = [...entriesBySource.values()];
+  const largestGroupSize = Math.max(...groups.map((group) => group.length));
+
+  if (competingSource !== undefined) {
+    const currentSize = entriesBySource.get(competingSource)?.length ?? 0;
+    if (largestGroupSize <= currentSize + 1) return undefined;
+  }
+
+  const candidates = groups.filter((group) => group.length === largestGroupSize).flat();
+  return findMinBy(candidates, getLatestClaimTime);
 }
 
-/** Whether its checks become rare. Exploring is rare already, and a member that answered there must be found soon. */
-function isPaced({ proven, isExplored }: Entry): boolean {
-  return proven === null && !isExplored;
+/**
+ * Assigns each entry to one of its sources. An entry with several claims is assigned to the source that has made the
+ * fewest claims. A malicious member with many claims therefore cannot get an entry evicted by repeating its address.
+ */
+function groupBySource(entries: readonly Entry[]): Map<Source, Entry[]> {
+  const claimCounts = new Map<Source, number>();
+  const getClaimCount = (source: Source): number => claimCounts.get(source) ?? 0;
+  for (const entry of entries) {
+    for (const source of entry.claims.keys()) claimCounts.set(source, getClaimCount(source) + 1);
+  }
+
+  return Map.groupBy(entries, (entry) => findMinBy(entry.claims.keys(), getClaimCount) ?? null);
+}
+
+function getLatestClaimTime(entry: Entry): number {
+  const renewalTimes = [...entry.claims.values()].map((claim) => claim.renewedAt);
+  return Math.max(...renewalTimes);
+}
+
+/** Returns the first item with the lowest rank, or undefined if there are no items. */
+function findMinBy<T>(items: Iterable<T>, getRank: (item: T) => number): T | undefined {
+  let bestItem: T | undefined;
+  let lowestRank = Infinity;
+  for (const item of items) {
+    const rank = getRank(item);
+    if (rank >= lowestRank) continue;
+    bestItem = item;
+    lowestRank = rank;
+  }
+  return bestItem;
+}
+
+function compareByDueTime(a: Entry, b: Entry): number {
+  if (a.dueAt !== b.dueAt) return a.dueAt - b.dueAt;
+  return a.tieBreaker - b.tieBreaker;
+}
+
+function compareByFailureCount(a: Entry, b: Entry): number {
+  if (a.failureCount !== b.failureCount) return a.failureCount - b.failureCount;
+  return a.tieBreaker - b.tieBreaker;
+}
+
+/**
+ * Returns the member that the entry is assumed to belong to when dials are scheduled. A dial to the entry waits for
+ * that member's other dials and for its head start. While verification dials remain, claims are ignored, so only a
+ * confirmed member counts.
+ */
+function getPresumedOwner(entry: Entry): NodeId | null {
+  return entry.remainingVerifications > 0 ? entry.confirmedPeer : entry.peer;
+}
+
+function hasNeverResponded(entry: Entry): boolean {
+  return entry.sufficientTimeoutMs === null;
+}
+
+function isRemovable(entry: Entry): boolean {
+  return entry.origin !== 'configured' && !entry.isDialing;
+}
+
+/**
+ * Returns whether the pauses between the entry's verification dials keep growing. They do not grow if a member has
+ * responded there, because that member must be found again quickly. Exploratory dials are exempt too, because they are
+ * already rare.
+ */
+function hasThrottledVerifications(entry: Entry): boolean {
+  return entry.confirmedPeer === null && !entry.isExplorationAllowed;
 }

@@ -1,29 +1,47 @@
 /**
- * Decides which node of a pair dials first when both are overloaded. If both dialled at once, they would pay for two
- * handshakes and keep one. Each knows both addresses: it dials the other's and listens on its own. A hash of the two
- * decides, so that every node dials half of the others and waits for the other half.
+ * Decides which of two nodes dials first when both are overloaded. If both dialled at once, they would pay for two
+ * handshakes and keep only one connection. The address book uses this decision to delay its dials.
  *
- * Behind address translation or a name, the two nodes may see different addresses and disagree. Then both dial at once,
- * as they would without this rule, or both wait for the length of the head start.
+ * Each node knows both addresses, because it dials one and listens on the other. A hash of the two addresses decides,
+ * so every node dials half of the other nodes and waits for the other half.
+ *
+ * Behind address translation or a DNS name, the two nodes may see different addresses and disagree. Then either both
+ * dial at once, as they would without this rule, or both wait for a short time before they dial.
  */
 import { isLoopback } from './multiaddrs.ts';
 
+const FNV_OFFSET_BASIS = 0x811c_9dc5;
+const FNV_PRIME = 0x0100_0193;
+const MURMUR3_MULTIPLIER = 0x85eb_ca6b;
+
 /**
- * @param own endpoints at which this node listens
- * @returns whether the node at `endpoint` should dial this one first
+ * Returns whether this node should wait for the node at `remoteEndpoint` to dial first.
+ *
+ * @param ownEndpoints the addresses on which this node listens
  */
-export function goesSecond(own: readonly string[], endpoint: string): boolean {
-  const [here, ...others] = own.filter((each) => isLoopback(each) === isLoopback(endpoint));
-  if (here === undefined || others.length > 0 || here === endpoint) return false;
-  const [lesser, greater] = here < endpoint ? [here, endpoint] : [endpoint, here];
-  const isLessers = hashOf(`${lesser} ${greater}`) % 2 === 0;
-  return isLessers !== (here === lesser);
+export function goesSecond(ownEndpoints: readonly string[], remoteEndpoint: string): boolean {
+  const isRemoteLoopback = isLoopback(remoteEndpoint);
+  const candidates = ownEndpoints.filter((endpoint) => isLoopback(endpoint) === isRemoteLoopback);
+
+  // The rule applies only if it is clear which address of this node the other node would dial.
+  const [ownEndpoint] = candidates;
+  if (ownEndpoint === undefined || candidates.length > 1) return false;
+  if (ownEndpoint === remoteEndpoint) return false;
+
+  const isOwnSmaller = ownEndpoint < remoteEndpoint;
+  const smaller = isOwnSmaller ? ownEndpoint : remoteEndpoint;
+  const larger = isOwnSmaller ? remoteEndpoint : ownEndpoint;
+  const shouldSmallerDialFirst = computeHash(`${smaller} ${larger}`) % 2 === 0;
+  return shouldSmallerDialFirst ? !isOwnSmaller : isOwnSmaller;
 }
 
-/** FNV-1a, with a final step from murmur3 that spreads the last characters over all bits. */
-function hashOf(text: string): number {
-  let hash = 0x811c_9dc5;
-  for (let i = 0; i < text.length; i += 1) hash = Math.imul(hash ^ text.charCodeAt(i), 0x0100_0193);
-  hash = Math.imul(hash ^ (hash >>> 16), 0x85eb_ca6b);
+/** Computes FNV-1a, followed by a mixing step from MurmurHash3 that spreads the last characters over all bits. */
+function computeHash(text: string): number {
+  let hash = FNV_OFFSET_BASIS;
+  for (let i = 0; i < text.length; i += 1) {
+    hash = Math.imul(hash ^ text.charCodeAt(i), FNV_PRIME);
+  }
+
+  hash = Math.imul(hash ^ (hash >>> 16), MURMUR3_MULTIPLIER);
   return (hash ^ (hash >>> 13)) >>> 0;
 }

@@ -1,7 +1,11 @@
 /**
- * One dial. Its first timeout is short, so that a cut costs little and the next SYN goes out soon. Once the other
- * machine has accepted the connection, the dial waits longer with each failure. The handshake gets more time again,
- * because a process that answered is alive and only busy.
+ * Performs a single libp2p dial on behalf of the redial loop in dialer.ts. A dial has three phases, and each phase has
+ * its own timeout:
+ *
+ * 1. Until the remote machine accepts the TCP connection, the timeout is short. A network outage then costs little
+ *    time, and the next connection attempt starts soon.
+ * 2. Until the remote process responds, the timeout grows with each earlier failure.
+ * 3. The handshake gets even more time, because a process that has responded is alive and merely busy.
  */
 import type { Clock } from '../../../ports.ts';
 import { isNodeId } from '../../../protocol/ids.ts';
@@ -17,11 +21,12 @@ import type { Stack } from '../libp2p/types.ts';
 export interface DialModules {
   readonly stack: Stack;
   readonly clock: Clock;
-  /** aborts the dial */
+  /** Aborts the dial when the P2P transport stops. */
   readonly stop: AbortSignal;
-  /** the other process has answered, and the handshake begins */
+  /** Called when the remote process has responded and the handshake begins. */
   readonly onHandshake: (address: DueAddress) => void;
   readonly handshakeFailures: HandshakeFailures;
+  /** Returns the factor by which this node lengthens its timeouts while it is overloaded. */
   readonly health: Health;
 }
 
@@ -29,79 +34,100 @@ export interface DialOptions {
   readonly handshakeTimeoutMs: number;
 }
 
-/** libp2p reports this event once the private network's nonces are exchanged */
-const ANSWERED = 'upgrader:encrypt-outbound-connection';
+/**
+ * libp2p reports this progress event when it starts the handshake. At that point the two sides have exchanged the
+ * nonces of the outer encryption, so the remote process has responded.
+ */
+const HANDSHAKE_STARTED_EVENT = 'upgrader:encrypt-outbound-connection';
 
 /**
- * Never rejects.
- * @param accepted called when the other machine has accepted the connection, which from then on costs both nodes work
- * @param abandoned ends this dial only
+ * Dials an address once, and returns the outcome. The promise never rejects.
+ *
+ * @param onAccepted called when the remote machine has accepted the TCP connection. From then on, the dial costs both
+ *   nodes processor time.
+ * @param abandonSignal aborts only this dial
  */
 export async function dialOnce(
-  modules: DialModules,
+  dependencies: DialModules,
   options: DialOptions,
   address: DueAddress,
-  accepted: () => void,
-  abandoned: AbortSignal,
+  onAccepted: () => void,
+  abandonSignal: AbortSignal,
 ): Promise<DialOutcome> {
-  const { stack, clock, stop, onHandshake, handshakeFailures, health } = modules;
-  const abort = new AbortController();
-  const giveUp = (): void => abort.abort(new Error('dial timed out'));
+  const { stack, clock, stop, onHandshake, handshakeFailures, health } = dependencies;
+  const controller = new AbortController();
+  const abortDial = (): void => controller.abort(new Error('dial timed out'));
+
   const startedAt = clock.monotonicMs();
-  let answeredMs: number | null = null;
   let acceptedAt: number | null = null;
+  let answeredMs: number | null = null;
   let timeout: DialTimeout | null = null;
-  let ungreeted: unknown = null;
-  let cancel = (): void => undefined;
-  const limitTo = (ms: number): void => {
-    cancel();
-    cancel = afterScaledTimeout(clock, ms, health, () => {
+  // The greeting consists of the fixed bytes with which every member of the cluster begins a connection.
+  let greetingError: unknown = null;
+
+  let cancelTimeout = (): void => undefined;
+  const restartTimeout = (timeoutMs: number): void => {
+    cancelTimeout();
+    cancelTimeout = afterScaledTimeout(clock, timeoutMs, health, () => {
       timeout = { acceptedMs: acceptedAt === null ? 0 : clock.monotonicMs() - acceptedAt };
-      giveUp();
+      abortDial();
     });
   };
-  limitTo(address.timeoutMs);
-  stop.addEventListener('abort', giveUp);
-  abandoned.addEventListener('abort', giveUp);
+
+  const onProgress = (event: { readonly type: string; readonly detail: unknown }): void => {
+    switch (event.type) {
+      case ACCEPTED:
+        acceptedAt = clock.monotonicMs();
+        restartTimeout(Math.max(address.timeoutMs, address.backoffMs));
+        onAccepted();
+        break;
+      case UNGREETED:
+        if (!controller.signal.aborted) greetingError = event.detail;
+        break;
+      case HANDSHAKE_STARTED_EVENT:
+        answeredMs = clock.monotonicMs() - startedAt;
+        restartTimeout(Math.max(options.handshakeTimeoutMs, address.backoffMs));
+        onHandshake(address);
+        break;
+    }
+  };
+
+  restartTimeout(address.timeoutMs);
+  stop.addEventListener('abort', abortDial);
+  abandonSignal.addEventListener('abort', abortDial);
+
   try {
     const connection = await stack.dial(stack.multiaddr(address.text), {
-      signal: abort.signal,
-      onProgress: (event) => {
-        const type: string = event.type;
-        if (type === ACCEPTED) {
-          acceptedAt = clock.monotonicMs();
-          limitTo(Math.max(address.timeoutMs, address.backoffMs));
-          accepted();
-        }
-        if (type === UNGREETED && !abort.signal.aborted) ungreeted = event.detail;
-        if (type !== ANSWERED) return;
-        answeredMs = clock.monotonicMs() - startedAt;
-        limitTo(Math.max(options.handshakeTimeoutMs, address.backoffMs));
-        onHandshake(address);
-      },
+      signal: controller.signal,
+      onProgress,
     });
     const peer = connection.remotePeer.toString();
-    return isNodeId(peer)
-      ? { kind: 'member', peer, answeredMs }
-      : { kind: 'failed', reason: `${peer} is not an Ed25519 peer`, timeout };
+    if (isNodeId(peer)) return { kind: 'member', peer, answeredMs };
+    return { kind: 'failed', reason: `${peer} is not an Ed25519 peer`, timeout };
   } catch (error) {
-    const reason = ungreeted === null ? reasonOf(error) : whyUngreeted(ungreeted, error);
-    if (/dial self/i.test(reason)) return { kind: 'self' };
-    if (isHandshakeFailure(ungreeted)) handshakeFailures.seen(address.text, reason);
+    const reason = greetingError === null ? reasonOf(error) : describeGreetingFailure(greetingError, error);
+    const isOwnAddress = /dial self/i.test(reason);
+    if (isOwnAddress) return { kind: 'self' };
+
+    if (isHandshakeFailure(greetingError)) handshakeFailures.seen(address.text, reason);
     else if (isHandshakeFailure(error)) handshakeFailures.brokeOff(address.text, reason);
     return { kind: 'failed', reason, timeout };
   } finally {
-    cancel();
-    stop.removeEventListener('abort', giveUp);
-    abandoned.removeEventListener('abort', giveUp);
+    cancelTimeout();
+    stop.removeEventListener('abort', abortDial);
+    abandonSignal.removeEventListener('abort', abortDial);
   }
 }
 
 /**
- * libp2p reports only that the connection is closed. A member with another key closes it without a greeting (ADR 72),
- * but so does one that stops or has too many handshakes.
+ * Explains why the greeting failed, because libp2p reports only that the connection closed.
+ *
+ * A missing greeting is ambiguous. A node with a different cluster key closes the connection without a greeting (see
+ * ADR 72), but so does a member that is shutting down or has too many handshakes.
  */
-function whyUngreeted(ungreeted: unknown, error: unknown): string {
-  if (isHandshakeFailure(ungreeted)) return reasonOf(ungreeted);
-  return `the connection closed before its greeting, so it may have another cluster key (${reasonOf(error)})`;
+function describeGreetingFailure(greetingError: unknown, dialError: unknown): string {
+  if (isHandshakeFailure(greetingError)) return reasonOf(greetingError);
+
+  const cause = reasonOf(dialError);
+  return `the connection closed before its greeting, so it may have another cluster key (${cause})`;
 }

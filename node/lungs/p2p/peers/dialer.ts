@@ -1,6 +1,9 @@
 /**
- * The redial loop. libp2p's own reconnecting backs off for tens of seconds. After a cut this loop finds a peer again
- * within about a second, for as long as the node lives, with a limited number of dials at a time.
+ * The redial loop of the P2P transport. It dials the addresses that the address book reports as due, a limited number
+ * at a time, for as long as the node runs.
+ *
+ * This loop replaces libp2p's own reconnection, which backs off for tens of seconds. After a network outage, this loop
+ * reconnects to a peer within about a second.
  */
 import type { Clock, Logger } from '../../../ports.ts';
 import type { NodeId } from '../../../protocol/ids.ts';
@@ -9,11 +12,18 @@ import type { AddressBook, DialTimeout, DueAddress } from './address-book.ts';
 import { atOnce, scaledMs, untriedAtOnce } from '../../overload.ts';
 import type { Health } from '../../overload.ts';
 
-/** Who answered a dial. `answeredMs`: until its first bytes; null: not measured. */
+/** The result of one dial. */
 export type DialOutcome =
-  /** the member is connected now, or was already connected through another address */
-  | { readonly kind: 'member'; readonly peer: NodeId; readonly answeredMs: number | null }
+  /** A member of the cluster responded. It is now connected, or was already connected through another address. */
+  | {
+      readonly kind: 'member';
+      readonly peer: NodeId;
+      /** The time until the member's first bytes arrived, or null if that was not measured. */
+      readonly answeredMs: number | null;
+    }
+  /** The address belongs to this node itself. */
   | { readonly kind: 'self' }
+  /** The dial failed. `timeout` is null unless the dial timed out. */
   | { readonly kind: 'failed'; readonly reason: string; readonly timeout: DialTimeout | null };
 
 export interface DialerModules {
@@ -21,180 +31,236 @@ export interface DialerModules {
   readonly logger: Logger;
   readonly book: AddressBook;
   /**
-   * Dials once; never rejects. Calls `accepted` when the other machine has accepted the connection. Fails when
-   * `abandoned` is aborted.
+   * Dials an address once, and never rejects. It calls `onAccepted` when the remote machine has accepted the TCP
+   * connection, and returns a failed outcome when `abandonSignal` is aborted.
    */
-  readonly dial: (address: DueAddress, accepted: () => void, abandoned: AbortSignal) => Promise<DialOutcome>;
+  readonly dial: (
+    address: DueAddress,
+    onAccepted: () => void,
+    abandonSignal: AbortSignal,
+  ) => Promise<DialOutcome>;
   readonly connected: (peer: NodeId) => boolean;
-  /** number of connections, inbound or outbound, that are not links yet */
+  /** Returns the number of inbound and outbound connections that are still being set up. */
   readonly becoming: () => number;
-  /** number of links */
+  /** Returns the number of links, which are the connections that are fully set up. */
   readonly links: () => number;
+  /** Returns the factor by which this node lengthens its timeouts while it is overloaded. */
   readonly health: Health;
 }
 
-/** A dial that the other machine has not accepted yet. */
-interface SilentDial {
-  readonly startedAt: number;
+/** A dial whose TCP connection the remote machine has not accepted yet. */
+interface UnacceptedDial {
+  readonly startedAtMs: number;
   readonly abandon: () => void;
 }
 
-const TAG = 'LATTICE_P2P';
+const LOG_TAG = 'LATTICE_P2P';
 
-/** Dials what the address book says is due, and reports each outcome to it. */
+/**
+ * This is longer than a machine needs to accept a connection. After this time the remote machine is assumed to be
+ * absent, and the dial no longer counts as costly.
+ */
+const EXPECTED_ACCEPT_MS = 100;
+
+/** After this time the first packet of a dial is assumed to be lost. It exceeds a round trip across the globe. */
+const PACKET_LOST_AFTER_MS = 250;
+
+/** While the number of dials is restricted, the loop sleeps at least this long, unless a dial ends earlier. */
+const MIN_SLEEP_WHEN_BUSY_MS = 100;
+
+/** An address may be due and still have to wait for another dial to its peer. This pause prevents a busy loop. */
+const MIN_SLEEP_MS = 10;
+
+/** Dials the addresses that are due, and reports the outcome of each dial to the address book. */
 export class Dialer {
-  readonly #modules: DialerModules;
-  readonly #dialsMax: number;
-  #underWay = 0;
-  /** running dials that the other machine has accepted, or may accept at any moment. Only they cost processor time */
-  #costly = 0;
-  /** by address */
-  readonly #silent = new Map<string, SilentDial>();
-  /** addresses whose last dial was abandoned. Their next dial is not abandoned */
-  readonly #abandoned = new Set<string>();
-  /** for each running dial, whether it has reached a member that is already connected */
-  readonly #isOccupied = new Map<string, boolean>();
-  readonly #unreachable: UnreachableLog;
-  #running = false;
+  readonly #dependencies: DialerModules;
+  readonly #maxDials: number;
+  #runningDialCount = 0;
+  /**
+   * The number of running dials that the remote machine has accepted, or may accept at any moment. These dials are
+   * called costly, because only they use processor time.
+   */
+  #costlyDialCount = 0;
+  /** The unaccepted dials that may be abandoned when the network recovers, keyed by address. */
+  readonly #unacceptedDials = new Map<string, UnacceptedDial>();
+  /** The addresses whose last dial was abandoned. The next dial to such an address is never abandoned. */
+  readonly #abandonedAddresses = new Set<string>();
+  /** For the address of each running dial, whether the dial has reached a member that is already connected. */
+  readonly #hasReachedConnectedPeer = new Map<string, boolean>();
+  readonly #unreachableLog: UnreachableLog;
+  #isRunning = false;
   #cancelTimer: (() => void) | null = null;
 
-  constructor(modules: DialerModules, options: { readonly dialsMax: number }) {
-    this.#modules = modules;
-    this.#dialsMax = options.dialsMax;
-    this.#unreachable = new UnreachableLog(modules, TAG);
+  constructor(dependencies: DialerModules, options: { readonly dialsMax: number }) {
+    this.#dependencies = dependencies;
+    this.#maxDials = options.dialsMax;
+    this.#unreachableLog = new UnreachableLog(dependencies, LOG_TAG);
   }
 
   start(): void {
-    this.#running = true;
+    this.#isRunning = true;
     this.wake();
   }
 
   stop(): void {
-    this.#running = false;
+    this.#isRunning = false;
     this.#cancelTimer?.();
     this.#cancelTimer = null;
   }
 
   /**
-   * Call it when an address was added, a peer left or a dial ended. Dials what is due and sleeps until the next address
-   * is.
+   * Dials the addresses that are due, and then sleeps until the next address is due. Call this method when an address
+   * was added, a peer has disconnected or a dial has ended.
    */
   wake(): void {
     this.#cancelTimer?.();
     this.#cancelTimer = null;
-    if (!this.#running) return;
-    const { book, clock, connected, links } = this.#modules;
-    const multiplier = this.#modules.health();
+    if (!this.#isRunning) return;
+
+    const { book, clock, connected, links } = this.#dependencies;
+    const healthMultiplier = this.#dependencies.health();
     const now = clock.monotonicMs();
     book.forget(now, connected);
-    const untriedMax = untriedAtOnce(this.#dialsMax, links(), multiplier);
-    const due = book.claimDue(now, this.#free(multiplier), connected, multiplier, untriedMax);
-    for (const address of due) void this.#dial(address);
-    if (this.#underWay >= this.#dialsMax) return;
-    const next = book.nextDueAt(connected, multiplier);
-    const isFree = this.#free(multiplier) > 0 && untriedMax === this.#dialsMax;
-    const napMs = isFree ? SHORTEST_NAP_MS : scaledMs(FULL_NAP_MS, multiplier);
-    if (next !== null) this.#cancelTimer = clock.after(Math.max(napMs, next - now), () => this.wake());
+
+    // Addresses that have never responded get fewer dials once this node has enough links.
+    const maxUntriedDials = untriedAtOnce(this.#maxDials, links(), healthMultiplier);
+    const freeSlots = this.#countFreeSlots(healthMultiplier);
+    const dueAddresses = book.claimDue(now, freeSlots, connected, healthMultiplier, maxUntriedDials);
+    for (const address of dueAddresses) void this.#runDial(address);
+
+    // No timer is needed at the limit, because the next dial that ends wakes the loop.
+    if (this.#runningDialCount >= this.#maxDials) return;
+
+    const nextDueAtMs = book.nextDueAt(connected, healthMultiplier);
+    const canDialFreely = this.#countFreeSlots(healthMultiplier) > 0 && maxUntriedDials === this.#maxDials;
+    const minSleepMs = canDialFreely ? MIN_SLEEP_MS : scaledMs(MIN_SLEEP_WHEN_BUSY_MS, healthMultiplier);
+    if (nextDueAtMs === null) return;
+    this.#cancelTimer = clock.after(Math.max(minSleepMs, nextDueAtMs - now), () => this.wake());
   }
 
   /**
-   * The network has healed somewhere. The first packet of a dial that began during the cut is lost, and the kernel
-   * sends it again only after a second. So unanswered dials are restarted. An address never has two dials in a row
-   * abandoned; otherwise a peer that keeps reconnecting could stop this node from ever reaching a distant member.
+   * Restarts the dials that have not been accepted, because some part of the network has just recovered.
+   *
+   * The first packet of a dial that began during the outage is lost, and the kernel resends it only after a second. An
+   * address never has two consecutive dials abandoned. Otherwise a peer that keeps reconnecting could prevent this node
+   * from ever reaching a distant member.
    */
   healed(): void {
-    const { clock, health } = this.#modules;
+    const { clock, health } = this.#dependencies;
     const now = clock.monotonicMs();
-    for (const [address, dial] of this.#silent) {
-      const lostAt = dial.startedAt + scaledMs(LOST_MS, health());
-      clock.after(Math.max(0, lostAt - now), () => {
-        if (this.#silent.get(address) !== dial) return;
-        this.#silent.delete(address);
-        this.#abandoned.add(address);
+
+    for (const [address, dial] of this.#unacceptedDials) {
+      const abandonAtMs = dial.startedAtMs + scaledMs(PACKET_LOST_AFTER_MS, health());
+      clock.after(Math.max(0, abandonAtMs - now), () => {
+        const isStillUnaccepted = this.#unacceptedDials.get(address) === dial;
+        if (!isStillUnaccepted) return;
+
+        this.#unacceptedDials.delete(address);
+        this.#abandonedAddresses.add(address);
         dial.abandon();
       });
     }
+
     this.wake();
   }
 
-  /** A dial reached a member that is already connected. The gate refuses the connection, so that dial will fail. */
+  /**
+   * Records that a dial has reached a member that is already connected. The dial will fail, because the node keeps only
+   * one connection to each peer, but it has confirmed the address.
+   */
   occupied(address: string, peer: NodeId): void {
-    this.#modules.book.proven(address, peer, this.#modules.clock.monotonicMs(), null);
-    if (this.#isOccupied.has(address)) this.#isOccupied.set(address, true);
+    const { book, clock } = this.#dependencies;
+    book.proven(address, peer, clock.monotonicMs(), null);
+    if (this.#hasReachedConnectedPeer.has(address)) this.#hasReachedConnectedPeer.set(address, true);
   }
 
-  /** At least one dial is always allowed. Otherwise inbound connections could keep this node from ever dialling. */
-  #free(multiplier: number): number {
-    const busy = this.#costly + this.#modules.becoming();
-    const free = atOnce(this.#dialsMax, multiplier) - busy;
-    return Math.min(this.#dialsMax - this.#underWay, Math.max(free, this.#costly === 0 ? 1 : 0));
+  /** Returns how many more dials may start now. */
+  #countFreeSlots(healthMultiplier: number): number {
+    const setupsInProgress = this.#costlyDialCount + this.#dependencies.becoming();
+    const spareCapacity = atOnce(this.#maxDials, healthMultiplier) - setupsInProgress;
+
+    // One costly dial is always allowed. Otherwise inbound connections could prevent this node from ever dialling.
+    const guaranteedSlots = this.#costlyDialCount === 0 ? 1 : 0;
+    const slotsUnderLoad = Math.max(spareCapacity, guaranteedSlots);
+    return Math.min(this.#maxDials - this.#runningDialCount, slotsUnderLoad);
   }
 
-  async #dial(address: DueAddress): Promise<void> {
-    const { book, clock, logger, dial, health } = this.#modules;
-    this.#underWay += 1;
-    this.#costly += 1;
-    let cost = 1;
-    const setCost = (to: 0 | 1): void => {
-      this.#costly += to - cost;
-      cost = to;
+  async #runDial(address: DueAddress): Promise<void> {
+    const { clock, dial, health } = this.#dependencies;
+    this.#runningDialCount += 1;
+
+    // A dial starts as costly. It stops counting if it is not accepted soon, and counts again once it is accepted.
+    let isCostly = false;
+    const setCostly = (value: boolean): void => {
+      if (value === isCostly) return;
+      isCostly = value;
+      this.#costlyDialCount += isCostly ? 1 : -1;
     };
-    const cancel = clock.after(scaledMs(SILENT_MS, health()), () => {
-      setCost(0);
+    setCostly(true);
+    const cancelAcceptTimer = clock.after(scaledMs(EXPECTED_ACCEPT_MS, health()), () => {
+      setCostly(false);
       this.wake();
     });
-    const abandoned = new AbortController();
-    if (!this.#abandoned.delete(address.text))
-      this.#silent.set(address.text, {
-        startedAt: clock.monotonicMs(),
-        abandon: () => abandoned.abort(),
+
+    const abandonController = new AbortController();
+    const wasLastDialAbandoned = this.#abandonedAddresses.delete(address.text);
+    if (!wasLastDialAbandoned) {
+      this.#unacceptedDials.set(address.text, {
+        startedAtMs: clock.monotonicMs(),
+        abandon: () => abandonController.abort(),
       });
-    const accepted = (): void => {
-      this.#silent.delete(address.text);
-      cancel();
-      setCost(1);
+    }
+
+    const onAccepted = (): void => {
+      this.#unacceptedDials.delete(address.text);
+      cancelAcceptTimer();
+      setCostly(true);
     };
-    this.#isOccupied.set(address.text, false);
-    const outcome = await dial(address, accepted, abandoned.signal);
-    const isOccupied = this.#isOccupied.get(address.text) === true;
-    this.#isOccupied.delete(address.text);
-    this.#silent.delete(address.text);
-    cancel();
-    setCost(0);
-    this.#underWay -= 1;
+    this.#hasReachedConnectedPeer.set(address.text, false);
+    const outcome = await dial(address, onAccepted, abandonController.signal);
+
+    const hasReachedConnectedPeer = this.#hasReachedConnectedPeer.get(address.text) === true;
+    this.#hasReachedConnectedPeer.delete(address.text);
+    this.#unacceptedDials.delete(address.text);
+    cancelAcceptTimer();
+    setCostly(false);
+    this.#runningDialCount -= 1;
+
+    const wasAbandoned = abandonController.signal.aborted;
+    this.#recordOutcome(address, outcome, { wasAbandoned, hasReachedConnectedPeer });
+    this.wake();
+  }
+
+  /** Reports the outcome of a dial to the address book and to the log. */
+  #recordOutcome(
+    address: DueAddress,
+    outcome: DialOutcome,
+    circumstances: { readonly wasAbandoned: boolean; readonly hasReachedConnectedPeer: boolean },
+  ): void {
+    const { book, clock, logger } = this.#dependencies;
     const now = clock.monotonicMs();
+
     switch (outcome.kind) {
       case 'member':
         book.proven(address.text, outcome.peer, now, outcome.answeredMs);
-        this.#unreachable.answered(address.text);
+        this.#unreachableLog.answered(address.text);
         break;
       case 'self':
         book.ownedByUs(address.text);
         break;
       case 'failed':
-        if (abandoned.signal.aborted) {
+        if (circumstances.wasAbandoned) {
           book.again(address.text, now);
           break;
         }
+
         book.failed(address.text, now, outcome.timeout);
-        if (!this.#running) break;
-        logger.debug('dial failed', { tag: TAG, address: address.text, reason: outcome.reason });
-        if (isOccupied) this.#unreachable.answered(address.text);
-        else if (address.origin === 'configured') this.#unreachable.failed(address.text, outcome.reason);
+        if (!this.#isRunning) break;
+
+        logger.debug('dial failed', { tag: LOG_TAG, address: address.text, reason: outcome.reason });
+        if (circumstances.hasReachedConnectedPeer) this.#unreachableLog.answered(address.text);
+        else if (address.origin === 'configured') this.#unreachableLog.failed(address.text, outcome.reason);
         break;
     }
-    this.wake();
   }
 }
-
-/**
- * Longer than a machine needs to accept a connection. After it the other side is considered absent, and the dial no
- * longer counts as costly.
- */
-const SILENT_MS = 100;
-/** Longer than a round trip to the other side of the earth. */
-const LOST_MS = 250;
-/** Time until the next check whether more dials are allowed, unless a dial ends before. */
-const FULL_NAP_MS = 100;
-/** An address may be due and still wait for another dial of its peer. This pause avoids a busy loop. */
-const SHORTEST_NAP_MS = 10;

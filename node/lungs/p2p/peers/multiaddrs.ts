@@ -1,65 +1,92 @@
 /**
- * Reads multiaddrs, and selects those worth dialling from what a peer announces. A peer that listens on 0.0.0.0
- * announces all its interfaces, including loopback. Dialled from here, its loopback address would reach this node.
+ * Parses multiaddrs, which are libp2p's addresses, such as `/ip4/10.0.0.1/tcp/4001/p2p/<peer id>`. In this project, a
+ * multiaddr without the peer id at its end is called an endpoint.
+ *
+ * This file also selects the endpoints that are worth dialling from those that a peer announces. A peer that listens on
+ * 0.0.0.0 announces all its interfaces, including loopback, and dialling that loopback address would reach this machine
+ * instead of the peer's.
  */
 import { isNodeId, type NodeId } from '../../../protocol/ids.ts';
 
-const ENDPOINT =
+/** Matches a TCP multiaddr. The first group is the endpoint, and the optional second group is the peer id. */
+const MULTIADDR_PATTERN =
   /^(\/(?:ip4|ip6|dns|dns4|dns6)\/[^/\s]{1,253}\/tcp\/\d{1,5})(?:\/p2p\/([A-Za-z0-9]{40,60}))?$/;
 
-/** @returns the endpoint and the id of a multiaddr that can be dialled; null for any other text */
+/** Matches 127.x.x.x, localhost and ::1. The host of a URL may have a port, and has brackets around an IPv6 address. */
+const LOOPBACK_HOST_PATTERN = /^(?:127\.|localhost(?:$|:)|::1$|\[::1\])/;
+
+const MAX_PORT = 65_535;
+
+/**
+ * Splits a multiaddr into its endpoint and its peer id. `peer` is null if the multiaddr has no peer id.
+ *
+ * @returns null if the text is not a multiaddr that can be dialled
+ */
 export function parseAddress(
   text: string,
 ): { readonly endpoint: string; readonly peer: NodeId | null } | null {
-  const match = ENDPOINT.exec(text);
+  const match = MULTIADDR_PATTERN.exec(text);
   const endpoint = match?.[1];
   if (endpoint === undefined) return null;
+
   const port = Number(endpoint.slice(endpoint.lastIndexOf('/') + 1));
-  if (port < 1 || port > 65_535) return null;
-  const id = match?.[2];
-  if (id === undefined) return { endpoint, peer: null };
-  return isNodeId(id) ? { endpoint, peer: id } : null;
+  if (port < 1 || port > MAX_PORT) return null;
+
+  const peerId = match?.[2];
+  if (peerId === undefined) return { endpoint, peer: null };
+  return isNodeId(peerId) ? { endpoint, peer: peerId } : null;
 }
 
 /**
- * @param told multiaddrs on which the peer says it listens
- * @param seenAt multiaddr from which it connects. Its host comes first in the result. Loopback addresses are accepted
- *   only from a peer that connects over loopback
- * @returns at most `max` endpoints, best first
+ * Selects the endpoints to dial from the addresses that a peer announces. If the peer connects over loopback, only its
+ * loopback addresses are selected. Otherwise only its other addresses are selected.
+ *
+ * @param announcedAddresses the multiaddrs on which the peer claims to listen
+ * @param remoteAddress the multiaddr from which the peer is connected
+ * @returns at most `maxCount` endpoints, starting with those on the host from which the peer is connected
  */
 export function dialableEndpoints(
-  told: readonly { toString(): string }[],
-  seenAt: string,
-  max: number,
+  announcedAddresses: readonly { toString(): string }[],
+  remoteAddress: string,
+  maxCount: number,
 ): readonly string[] {
-  const host = hostOf(seenAt);
-  return told
-    .map((address) => parseAddress(printed(address)))
-    .filter((parsed) => parsed !== null)
-    .map((parsed) => parsed.endpoint)
-    .filter((endpoint) => !isUnspecified(endpoint) && isLoopback(endpoint) === isLoopback(seenAt))
-    .sort((a, b) => Number(hostOf(b) === host) - Number(hostOf(a) === host))
-    .slice(0, max);
+  const parsedAddresses = announcedAddresses.map((address) => parseAddress(formatOrEmpty(address)));
+  const endpoints = parsedAddresses.filter((parsed) => parsed !== null).map((parsed) => parsed.endpoint);
+  const reachableEndpoints = endpoints.filter(
+    (endpoint) => !isUnspecified(endpoint) && isLoopback(endpoint) === isLoopback(remoteAddress),
+  );
+
+  const remoteHost = hostOf(remoteAddress);
+  const onRemoteHost = reachableEndpoints.filter((endpoint) => hostOf(endpoint) === remoteHost);
+  const onOtherHosts = reachableEndpoints.filter((endpoint) => hostOf(endpoint) !== remoteHost);
+  return [...onRemoteHost, ...onOtherHosts].slice(0, maxCount);
 }
 
-/** The address or name in a multiaddr. */
+/** Returns the IP address or DNS name in a multiaddr. Text that has no such part is returned unchanged. */
 export function hostOf(multiaddr: string): string {
   return multiaddr.split('/')[2] ?? multiaddr;
 }
 
-/** @param address a multiaddr, a base URL, or a host */
+/**
+ * Returns whether an address refers to the local machine.
+ *
+ * @param address a multiaddr, a base URL or a host
+ */
 export function isLoopback(address: string): boolean {
-  const host = hostOf(address);
-  return /^(?:127\.|localhost(?:$|:)|::1$|\[::1\])/.test(host);
+  return LOOPBACK_HOST_PATTERN.test(hostOf(address));
 }
 
+/** Returns whether the host is the wildcard address, which means "all interfaces" and cannot be dialled. */
 function isUnspecified(multiaddr: string): boolean {
   const host = hostOf(multiaddr);
   return host === '0.0.0.0' || host === '::';
 }
 
-/** A member can send an address that parses but throws when it is printed. */
-function printed(address: { toString(): string }): string {
+/**
+ * Converts an address to text, or returns an empty string if the conversion throws. A peer can send an address that
+ * libp2p parses but cannot format.
+ */
+function formatOrEmpty(address: { toString(): string }): string {
   try {
     return address.toString();
   } catch {

@@ -1,13 +1,18 @@
 /**
- * Asks a linked member for addresses. All answers are hints, because whoever answers at an address must authenticate.
+ * Two small libp2p protocols with which a node requests addresses from a connected member of the cluster. The responses
+ * are only hints, because whoever is reached at such an address must still authenticate. In both protocols the request
+ * is empty.
  *
- * The members that it knows, each with its addresses:
+ * The members protocol returns the members that the responder knows, each with its addresses:
  *
- *   frame: empty ──▶      ◀── frame: n × (32 key; n × (u16 length, address)), counts as varints
+ *   varint   number of members
+ *   for each member:
+ *     32 bytes   public key
+ *     varint     number of addresses
+ *     for each address: its length as a u16, followed by its text
  *
- * The port at which it answers HTTP. The host is the address from which it connects, so it cannot point to another one:
- *
- *   frame: empty ──▶      ◀── frame: u16 port; 0: none that you could reach
+ * The HTTP port protocol returns the port of the responder's HTTP server as a u16, or 0 if the requester could not
+ * reach that server. The requester takes the host from the connection, so a responder cannot point it to another host.
  */
 import { FrameError } from '../../../errors.ts';
 import { TOLD_ADDRESSES_MAX, TOLD_MEMBERS_MAX, type ToldMember } from '../../../ports.ts';
@@ -17,14 +22,18 @@ import { hostOf, isLoopback } from './multiaddrs.ts';
 import { request, serve, type RequestProtocol } from '../streams/request-response.ts';
 import type { Connection, Stack } from '../libp2p/types.ts';
 
-const ADDRESS_BYTES_MAX = 512;
-/** Enough for 64 members with four addresses of a usual length. Longer lists are cut. */
-const MEMBERS_BYTES_MAX = 65_536;
+const MAX_ADDRESS_BYTES = 512;
+/** The limit is enough for 64 members with four addresses of a usual length. Longer lists are truncated. */
+const MAX_MEMBER_LIST_BYTES = 65_536;
 const PORT_BYTES = 2;
-const MEMBERS = { id: '/aethel/members/1.0.0', requestBytesMax: 0, responseBytesMax: MEMBERS_BYTES_MAX };
-const HTTP_PORT = { id: '/aethel/http/1.0.0', requestBytesMax: 0, responseBytesMax: PORT_BYTES };
+const MEMBERS_PROTOCOL = {
+  id: '/aethel/members/1.0.0',
+  requestBytesMax: 0,
+  responseBytesMax: MAX_MEMBER_LIST_BYTES,
+};
+const HTTP_PORT_PROTOCOL = { id: '/aethel/http/1.0.0', requestBytesMax: 0, responseBytesMax: PORT_BYTES };
 
-/** Where this node listens for HTTP. */
+/** The address on which this node listens for HTTP. */
 export interface HttpListen {
   readonly host: string;
   readonly port: number;
@@ -32,93 +41,106 @@ export interface HttpListen {
 
 export interface PeerExchangeModules {
   readonly stack: Stack;
+  /** Returns an open connection to the peer, or null if there is none. */
   readonly connectionTo: (peer: NodeId) => Connection | null;
-  /** the members that this node knows */
+  /** Returns the members that this node knows, with their addresses. */
   readonly members: () => readonly ToldMember[];
-  /** null while nothing listens */
+  /** Returns the address of this node's HTTP server, or null while the server is not listening. */
   readonly httpListen: () => HttpListen | null;
 }
 
-/** Both sides of the two protocols. Its questions never reject. */
+/** Sends and serves the requests of both protocols. A request that fails resolves with null instead of rejecting. */
 export class PeerExchange {
-  readonly #modules: PeerExchangeModules;
+  readonly #dependencies: PeerExchangeModules;
   readonly #streamTimeoutMs: number;
 
-  constructor(modules: PeerExchangeModules, options: { readonly streamTimeoutMs: number }) {
-    this.#modules = modules;
+  constructor(dependencies: PeerExchangeModules, options: { readonly streamTimeoutMs: number }) {
+    this.#dependencies = dependencies;
     this.#streamTimeoutMs = options.streamTimeoutMs;
   }
 
   async start(): Promise<void> {
-    const { stack, members, httpListen } = this.#modules;
-    await serve(stack, MEMBERS, this.#streamTimeoutMs, () => encodeMembers(members()));
-    await serve(stack, HTTP_PORT, this.#streamTimeoutMs, (_request, { remoteAddr }) =>
-      portFor(remoteAddr.toString(), httpListen()),
+    const { stack, members, httpListen } = this.#dependencies;
+    await serve(stack, MEMBERS_PROTOCOL, this.#streamTimeoutMs, () => encodeMembers(members()));
+    await serve(stack, HTTP_PORT_PROTOCOL, this.#streamTimeoutMs, (_request, connection) =>
+      encodeHttpPort(connection.remoteAddr.toString(), httpListen()),
     );
   }
 
-  /** @returns members with the addresses that can be reached from here; null without a valid answer */
+  /**
+   * Requests the members that a peer knows.
+   *
+   * @returns the members, each with those of its addresses that this node can reach, or null if there was no valid
+   *   response
+   */
   membersOf(peer: NodeId): Promise<readonly ToldMember[] | null> {
-    return this.#ask(peer, MEMBERS, (body, seenAt) =>
-      decodeMembers(body).map(({ peer: member, addresses }) => ({
-        peer: member,
-        addresses: addresses.filter((address) => isLoopback(address) === isLoopback(seenAt)),
-      })),
-    );
+    return this.#sendRequest(peer, MEMBERS_PROTOCOL, (body, remoteAddress) => {
+      // Loopback addresses are used if the peer is connected over loopback, and other addresses if it is not.
+      const isReachable = (address: string): boolean => isLoopback(address) === isLoopback(remoteAddress);
+      return decodeMembers(body).map((member) => ({
+        peer: member.peer,
+        addresses: member.addresses.filter(isReachable),
+      }));
+    });
   }
 
-  /** @returns a base URL; an empty list when the member has none for us; null when it did not answer */
+  /**
+   * Requests the address of a peer's HTTP server.
+   *
+   * @returns a list with one base URL, an empty list if the peer has no HTTP server that this node can reach, or null
+   *   if the peer did not respond
+   */
   httpUrlsOf(peer: NodeId): Promise<readonly string[] | null> {
-    return this.#ask(peer, HTTP_PORT, (body, seenAt) => {
-      const url = body.length === PORT_BYTES ? urlAt(seenAt, body) : null;
+    return this.#sendRequest(peer, HTTP_PORT_PROTOCOL, (body, remoteAddress) => {
+      const url = body.length === PORT_BYTES ? urlAt(remoteAddress, body) : null;
       return url === null ? [] : [url];
     });
   }
 
-  async #ask<T>(
+  /** Sends an empty request, and returns the parsed response. Returns null if any step fails. */
+  async #sendRequest<T>(
     peer: NodeId,
     protocol: RequestProtocol,
-    read: (body: Uint8Array, seenAt: string) => T,
+    parseResponse: (body: Uint8Array, remoteAddress: string) => T,
   ): Promise<T | null> {
-    const connection = this.#modules.connectionTo(peer);
+    const connection = this.#dependencies.connectionTo(peer);
     if (connection === null) return null;
+
     try {
       const signal = AbortSignal.timeout(this.#streamTimeoutMs);
-      return read(
-        await request(connection, protocol, new Uint8Array(0), signal),
-        connection.remoteAddr.toString(),
-      );
+      const response = await request(connection, protocol, new Uint8Array(0), signal);
+      return parseResponse(response, connection.remoteAddr.toString());
     } catch {
       return null;
     }
   }
 }
 
-/** Leaves out members and addresses beyond the limits. */
+/** Encodes a response of the members protocol. Members and addresses that exceed the limits are left out. */
 export function encodeMembers(members: readonly ToldMember[]): Uint8Array {
-  const told = members.slice(0, TOLD_MEMBERS_MAX);
-  const writer = new ByteWriter(MEMBERS_BYTES_MAX).varint(told.length);
-  for (const { peer, addresses } of told) {
-    const short = addresses
-      .filter((address) => Buffer.byteLength(address) <= ADDRESS_BYTES_MAX)
+  const includedMembers = members.slice(0, TOLD_MEMBERS_MAX);
+  const writer = new ByteWriter(MAX_MEMBER_LIST_BYTES).varint(includedMembers.length);
+
+  for (const { peer, addresses } of includedMembers) {
+    const includedAddresses = addresses
+      .filter((address) => Buffer.byteLength(address) <= MAX_ADDRESS_BYTES)
       .slice(0, TOLD_ADDRESSES_MAX);
-    writer.bytes(publicKeyOf(peer)).varint(short.length);
-    for (const address of short) writer.text16(address);
+    writer.bytes(publicKeyOf(peer)).varint(includedAddresses.length);
+    for (const address of includedAddresses) writer.text16(address);
   }
   return writer.finish();
 }
 
-/** @throws FrameError when the bytes are not a valid list of members */
+/**
+ * Decodes a response of the members protocol.
+ *
+ * @throws FrameError if the bytes are not a valid list of members
+ */
 export function decodeMembers(bytes: Uint8Array): readonly ToldMember[] {
   try {
     const reader = new ByteReader(bytes);
-    const members = Array.from({ length: atMost(reader.varint(), TOLD_MEMBERS_MAX) }, () => {
-      const peer = nodeIdOf(reader.bytes(PUBLIC_KEY_BYTES));
-      const addresses = Array.from({ length: atMost(reader.varint(), TOLD_ADDRESSES_MAX) }, () =>
-        reader.text16(ADDRESS_BYTES_MAX),
-      );
-      return { peer, addresses };
-    });
+    const memberCount = readCount(reader, TOLD_MEMBERS_MAX);
+    const members = Array.from({ length: memberCount }, () => readMember(reader));
     reader.end();
     return members;
   } catch (error) {
@@ -127,23 +149,44 @@ export function decodeMembers(bytes: Uint8Array): readonly ToldMember[] {
   }
 }
 
-function atMost(count: number, max: number): number {
-  if (count > max) throw new CodecError(`${count} of at most ${max}`);
+function readMember(reader: ByteReader): ToldMember {
+  const peer = nodeIdOf(reader.bytes(PUBLIC_KEY_BYTES));
+  const addressCount = readCount(reader, TOLD_ADDRESSES_MAX);
+  const addresses = Array.from({ length: addressCount }, () => reader.text16(MAX_ADDRESS_BYTES));
+  return { peer, addresses };
+}
+
+function readCount(reader: ByteReader, maxCount: number): number {
+  const count = reader.varint();
+  if (count > maxCount) throw new CodecError(`${count} of at most ${maxCount}`);
   return count;
 }
 
-/** A node that listens on loopback tells its port only to members on this machine. */
-function portFor(seenAt: string, listen: HttpListen | null): Uint8Array {
-  const isReachable = listen !== null && (!isLoopback(listen.host) || isLoopback(seenAt));
+/**
+ * Encodes a response of the HTTP port protocol. A node whose server listens on loopback reveals the port only to
+ * requesters on the same machine.
+ */
+function encodeHttpPort(requesterAddress: string, listenAddress: HttpListen | null): Uint8Array {
+  const isReachable =
+    listenAddress !== null && (!isLoopback(listenAddress.host) || isLoopback(requesterAddress));
   const body = Buffer.alloc(PORT_BYTES);
-  body.writeUInt16BE(isReachable ? listen.port : 0);
+  body.writeUInt16BE(isReachable ? listenAddress.port : 0);
   return body;
 }
 
-/** @returns null without a port, and when `seenAt` has no IP address */
-export function urlAt(seenAt: string, body: Uint8Array): string | null {
+/**
+ * Builds the base URL of a peer's HTTP server from a response of the HTTP port protocol.
+ *
+ * @param remoteAddress the multiaddr from which the peer is connected
+ * @returns null if the port is 0, or if `remoteAddress` contains no IP address
+ */
+export function urlAt(remoteAddress: string, body: Uint8Array): string | null {
   const port = new DataView(body.buffer, body.byteOffset, body.length).getUint16(0);
-  const host = hostOf(seenAt);
-  if (port === 0 || !/^\/(?:ip4|ip6)\//.test(seenAt)) return null;
-  return `http://${host.includes(':') ? `[${host}]` : host}:${port}`;
+  const hasIpAddress = /^\/(?:ip4|ip6)\//.test(remoteAddress);
+  if (port === 0 || !hasIpAddress) return null;
+
+  const host = hostOf(remoteAddress);
+  const isIpv6 = host.includes(':');
+  const urlHost = isIpv6 ? `[${host}]` : host;
+  return `http://${urlHost}:${port}`;
 }

@@ -1,58 +1,73 @@
 /**
- * Checks the first bytes that the other side of a connection sends, before libp2p sees any of them (ADR 72).
+ * Checks the first bytes that the other side of a connection sends, before libp2p sees any of them (see ADR 72).
+ * Between members of the cluster, both sides always begin with the same 28 bytes, which are called the greeting.
  *
- * The private network's cipher has no authentication, and the sender chooses its nonce. multistream-select waits,
- * answers or closes depending on each byte that it reads, so it would tell a stranger the key stream of any nonce, byte
- * by byte. Between members, both sides always begin with the same 28 bytes. These are compared as a whole.
+ * The check prevents an attack on the cipher of the private network, which is the outer encryption with the cluster key
+ * (see pnet.ts). That cipher has no authentication, and the sender chooses the nonce. libp2p's protocol negotiation
+ * (multistream-select) waits, responds or closes depending on each byte that it reads. An attacker without the key
+ * could use those reactions to learn the key stream of any nonce, byte by byte. This file therefore compares the
+ * greeting as a whole.
  */
 import { timingSafeEqual } from 'node:crypto';
 import { handshakeFailure } from '../libp2p/errors.ts';
 import type { ConnectionProtector } from '../libp2p/types.ts';
 
-/** The header of multistream-select, and the only protocol that a member proposes or accepts here. */
+/** The header of multistream-select, followed by the only encryption protocol that a member proposes or accepts. */
 export const GREETING = Buffer.from('\x13/multistream/1.0.0\n\x07/noise\n');
 
-/** A socket after the private network's protector has wrapped it. */
-type Protected = Awaited<ReturnType<ConnectionProtector['protect']>>;
+/** A socket that is wrapped in the private network's encryption. */
+type ProtectedConnection = Awaited<ReturnType<ConnectionProtector['protect']>>;
+
+interface DataEvent extends Event {
+  readonly data: Parameters<ProtectedConnection['unshift']>[0];
+}
 
 /**
- * Call it before anything else listens to the connection. Other listeners get nothing until the greeting is complete,
- * and then all bytes. A wrong greeting aborts the connection.
+ * Resolves when the correct greeting has arrived. Aborts the connection and rejects if the greeting is wrong, if the
+ * connection closes first, or if the signal is aborted.
  *
- * @returns resolves with the right greeting; rejects with a wrong one, or when the connection closes
+ * Call this function before anything else listens to the connection. Other listeners receive nothing until the greeting
+ * is complete, and then receive all bytes, including the greeting.
  */
-export function greeting(connection: Protected, signal?: AbortSignal): Promise<void> {
+export function greeting(connection: ProtectedConnection, signal?: AbortSignal): Promise<void> {
   return new Promise((resolve, reject) => {
-    let heard: Uint8Array = new Uint8Array(0);
-    const done = (): void => {
+    let receivedBytes: Uint8Array = new Uint8Array(0);
+
+    const removeListeners = (): void => {
       connection.removeEventListener('message', onData);
-      connection.removeEventListener('close', gone);
-      signal?.removeEventListener('abort', gone);
+      connection.removeEventListener('close', onInterrupted);
+      signal?.removeEventListener('abort', onInterrupted);
     };
-    const onData = (event: Heard): void => {
-      event.stopImmediatePropagation();
-      heard = Buffer.concat([heard, event.data.subarray()]);
-      if (heard.length < GREETING.length) return;
-      done();
-      if (!timingSafeEqual(heard.subarray(0, GREETING.length), GREETING))
-        return refuse(handshakeFailure('it does not have the cluster key'));
-      connection.unshift(heard);
-      resolve();
-    };
-    const gone = (): void => {
-      done();
-      refuse(new Error('said nothing'));
-    };
+
     const refuse = (error: Error): void => {
       connection.abort(error);
       reject(error);
     };
-    connection.addEventListener('message', onData);
-    connection.addEventListener('close', gone);
-    signal?.addEventListener('abort', gone);
-  });
-}
 
-interface Heard extends Event {
-  readonly data: Parameters<Protected['unshift']>[0];
+    const onData = (event: DataEvent): void => {
+      event.stopImmediatePropagation();
+      receivedBytes = Buffer.concat([receivedBytes, event.data.subarray()]);
+      if (receivedBytes.length < GREETING.length) return;
+
+      removeListeners();
+      const isCorrect = timingSafeEqual(receivedBytes.subarray(0, GREETING.length), GREETING);
+      if (!isCorrect) {
+        refuse(handshakeFailure('it does not have the cluster key'));
+        return;
+      }
+
+      // Put the bytes back, so that libp2p can read them.
+      connection.unshift(receivedBytes);
+      resolve();
+    };
+
+    const onInterrupted = (): void => {
+      removeListeners();
+      refuse(new Error('said nothing'));
+    };
+
+    connection.addEventListener('message', onData);
+    connection.addEventListener('close', onInterrupted);
+    signal?.addEventListener('abort', onInterrupted);
+  });
 }

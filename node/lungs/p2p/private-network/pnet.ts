@@ -1,12 +1,16 @@
 /**
- * The cipher of libp2p's private networks (pnet), on libsodium. `@libp2p/pnet` speaks the same protocol, but it knows
- * only one key, and it ends the process after about 5,000 connections (ADR 72).
+ * Implements the cipher of libp2p's private networks (pnet) with libsodium. It is the outer encryption of every P2P
+ * connection. The package `@libp2p/pnet` implements the same protocol, but it supports only one key, and it crashes the
+ * process after about 5,000 connections (see ADR 72).
  *
- * Both sides of libp2p's pnet send a nonce of 24 bytes. They encrypt what follows with XSalsa20 under the shared key
- * and their own nonce. Nothing names the key. But the dialling side speaks first, and its first bytes are always the
- * same (greeting.ts). So the dialled side tries its keys on them and continues with the one that fits.
- * With a stranger none fits, and the handshake fails under our own key as usual. Noise inside then authenticates the
- * peer.
+ * In pnet, each side first sends a nonce of 24 bytes. It then encrypts everything that it sends with XSalsa20, using
+ * the shared key and its own nonce.
+ *
+ * While the cluster key is being changed, a node accepts two keys, but the protocol does not transmit which key is in
+ * use. However, the dialling side sends first, and its first bytes are always the same greeting (see greeting.ts). The
+ * accepting side therefore tries each of its keys on those bytes, and continues with the key that matches. If no key
+ * matches, it continues with its primary key, and the handshake fails as usual. The inner Noise encryption then
+ * authenticates the peer.
  *
  * @see https://github.com/libp2p/specs/blob/master/pnet/Private-Networks-PSK-V1.md
  */
@@ -17,34 +21,20 @@ import { GREETING } from './greeting.ts';
 import type { ConnectionProtector, RawConnection } from '../libp2p/types.ts';
 
 const NONCE_BYTES = 24;
+const PRIMARY_KEY_INDEX = 0;
 
-type Protect = ConnectionProtector['protect'];
+type ProtectMethod = ConnectionProtector['protect'];
 
-/**
- * Exchanges the nonces, and returns the encrypted connection.
- *
- * @param keys 32 bytes each, our own first. The dialling side uses only that one
- * @param found called once with the index of the connection's key; 0 if none fits
- */
-export async function protect(
-  connection: RawConnection,
-  { keys, found }: Pick<Secrets, 'keys' | 'found'>,
-  options?: Parameters<Protect>[1],
-): ReturnType<Protect> {
-  const bytes = byteStream(connection);
-  const localNonce = randomBytes(NONCE_BYTES);
-  const [heard] = await Promise.all([
-    bytes.read({ bytes: NONCE_BYTES, ...options }),
-    bytes.write(localNonce, options),
-  ]);
-  return new PrivateConnection(bytes.unwrap(), { localNonce, remoteNonce: heard.slice(), keys, found });
+interface KeyOptions {
+  /** The candidate keys, of 32 bytes each, with the primary key first. The dialling side uses only the primary key. */
+  readonly keys: readonly Uint8Array[];
+  /** Called once with the index of the key that the connection uses. The index is 0 if no key matches. */
+  readonly found: (keyIndex: number) => void;
 }
 
-interface Secrets {
+interface CipherParameters extends KeyOptions {
   readonly localNonce: Uint8Array;
   readonly remoteNonce: Uint8Array;
-  readonly keys: readonly Uint8Array[];
-  readonly found: (key: number) => void;
 }
 
 interface Ciphers {
@@ -52,22 +42,47 @@ interface Ciphers {
   readonly outbound: Cipher;
 }
 
+/** Exchanges nonces with the other side, and returns a connection that encrypts and decrypts all further data. */
+export async function protect(
+  connection: RawConnection,
+  { keys, found }: KeyOptions,
+  options?: Parameters<ProtectMethod>[1],
+): ReturnType<ProtectMethod> {
+  const stream = byteStream(connection);
+  const localNonce = randomBytes(NONCE_BYTES);
+  const [receivedNonce] = await Promise.all([
+    stream.read({ bytes: NONCE_BYTES, ...options }),
+    stream.write(localNonce, options),
+  ]);
+  return new PrivateConnection(stream.unwrap(), {
+    localNonce,
+    remoteNonce: receivedNonce.slice(),
+    keys,
+    found,
+  });
+}
+
+/** Wraps a socket in the cipher. libp2p's base class calls the `send…` methods. */
 class PrivateConnection extends AbstractMultiaddrConnection {
   readonly #connection: RawConnection;
-  readonly #secrets: Secrets;
+  readonly #parameters: CipherParameters;
+  /** The ciphers are null until the key has been selected. */
   #ciphers: Ciphers | null = null;
-  /** bytes that arrived before the key was known */
-  #early: Uint8Array = new Uint8Array(0);
+  /** The bytes that arrived before the key was selected. */
+  #pendingBytes: Uint8Array = new Uint8Array(0);
 
-  constructor(connection: RawConnection, secrets: Secrets) {
+  constructor(connection: RawConnection, parameters: CipherParameters) {
     super({
       log: connection.log.newScope('pnet'),
       remoteAddr: connection.remoteAddr,
       direction: connection.direction,
     });
     this.#connection = connection;
-    this.#secrets = secrets;
-    if (connection.direction === 'outbound' || secrets.keys.length === 1) this.#selectKey(0);
+    this.#parameters = parameters;
+
+    const isKeyKnown = connection.direction === 'outbound' || parameters.keys.length === 1;
+    if (isKeyKnown) this.#selectKey(PRIMARY_KEY_INDEX);
+
     connection.addEventListener('message', ({ data }) => this.#receive(data.subarray()));
     connection.addEventListener('drain', () => this.onMuxerDrain());
     connection.addEventListener('close', ({ error, local }) => {
@@ -77,35 +92,46 @@ class PrivateConnection extends AbstractMultiaddrConnection {
     });
   }
 
+  /** Decrypts incoming data in place and passes it on. Until the key is known, the data is buffered. */
   #receive(data: Uint8Array): void {
-    if (this.#ciphers !== null) return this.onData(this.#ciphers.inbound.apply(data, data));
-    this.#early = Buffer.concat([this.#early, data]);
-    if (this.#early.length < GREETING.length) return;
-    const { keys, remoteNonce } = this.#secrets;
-    const first = this.#early.subarray(0, GREETING.length);
-    const fitting = keys.findIndex((key) =>
-      timingSafeEqual(GREETING, new Cipher(remoteNonce, key).apply(first)),
-    );
-    const { inbound } = this.#selectKey(fitting);
-    this.onData(inbound.apply(this.#early, this.#early));
+    if (this.#ciphers !== null) {
+      this.onData(this.#ciphers.inbound.apply(data, data));
+      return;
+    }
+
+    this.#pendingBytes = Buffer.concat([this.#pendingBytes, data]);
+    if (this.#pendingBytes.length < GREETING.length) return;
+
+    const keyIndex = this.#detectKeyIndex(this.#pendingBytes.subarray(0, GREETING.length));
+    const { inbound } = this.#selectKey(keyIndex);
+    this.onData(inbound.apply(this.#pendingBytes, this.#pendingBytes));
   }
 
-  /** @param fitting index of the key; -1: none fits, so our own */
-  #selectKey(fitting: number): Ciphers {
-    const { keys, localNonce, remoteNonce, found } = this.#secrets;
-    const index = Math.max(0, fitting);
-    found(index);
-    const key = keys[index] ?? new Uint8Array(0);
+  /** Returns the index of the key that decrypts the greeting correctly, or that of the primary key if none does. */
+  #detectKeyIndex(encryptedGreeting: Uint8Array): number {
+    const { keys, remoteNonce } = this.#parameters;
+    const matchingIndex = keys.findIndex((key) => {
+      const decrypted = new Cipher(remoteNonce, key).apply(encryptedGreeting);
+      return timingSafeEqual(GREETING, decrypted);
+    });
+    return matchingIndex === -1 ? PRIMARY_KEY_INDEX : matchingIndex;
+  }
+
+  /** Creates the ciphers for both directions with the given key. */
+  #selectKey(keyIndex: number): Ciphers {
+    const { keys, localNonce, remoteNonce, found } = this.#parameters;
+    found(keyIndex);
+
+    const key = keys[keyIndex] ?? new Uint8Array(0);
     this.#ciphers = { inbound: new Cipher(remoteNonce, key), outbound: new Cipher(localNonce, key) };
     return this.#ciphers;
   }
 
   sendData(data: { readonly byteLength: number; subarray(): Uint8Array }) {
-    const { outbound } = this.#ciphers ?? this.#selectKey(-1);
-    return {
-      sentBytes: data.byteLength,
-      canSendMore: this.#connection.send(outbound.apply(data.subarray())),
-    };
+    const { outbound } = this.#ciphers ?? this.#selectKey(PRIMARY_KEY_INDEX);
+    const sentBytes = data.byteLength;
+    const canSendMore = this.#connection.send(outbound.apply(data.subarray()));
+    return { sentBytes, canSendMore };
   }
 
   async sendClose(options?: Parameters<RawConnection['close']>[0]): Promise<void> {
@@ -125,7 +151,7 @@ class PrivateConnection extends AbstractMultiaddrConnection {
   }
 }
 
-/** XSalsa20 as a stream. Encryption and decryption are the same operation. */
+/** The XSalsa20 stream cipher. Encryption and decryption are the same operation. */
 class Cipher {
   readonly #state = Buffer.alloc(sodium.crypto_stream_xor_STATEBYTES);
 
@@ -133,7 +159,11 @@ class Cipher {
     sodium.crypto_stream_xor_init(this.#state, nonce, key);
   }
 
-  /** @param result as long as `data`, or `data` itself */
+  /**
+   * Encrypts or decrypts the next bytes of the stream.
+   *
+   * @param result the buffer for the output, which must be as long as `data`. Pass `data` itself to work in place.
+   */
   apply(data: Uint8Array, result: Uint8Array = Buffer.allocUnsafe(data.length)): Uint8Array {
     // mutation point: private-network-cipher
     if (data.length > 0) sodium.crypto_stream_xor_update(this.#state, result, data);

@@ -1,8 +1,15 @@
 /**
- * The private network that all connections belong to. Its key may change while the lung runs (ADR 40).
+ * Manages the keys of the private network, which is the outer encryption that keeps nodes without the cluster key off
+ * all P2P connections. The other files in this folder implement the cipher (pnet.ts), derive its key (keys.ts) and
+ * check the first bytes of each connection (greeting.ts).
  *
- * After a change, connections that use a removed key close at once. If a key is demoted to merely accepted, the node
- * that dialled with it redials with the new key. It does so at random times, so that most links stay up.
+ * A node has its own cluster key, with which it dials. During a key rotation it also accepts a second key. The keys may
+ * change while the node runs (see ADR 40):
+ *
+ * - Connections that use a key that was removed are closed immediately.
+ * - If a key is demoted from own to accepted, the node closes the connections that it dialled with that key, so that
+ *   they are dialled again with the new key. It closes them at random times, so that most connections stay up at any
+ *   moment.
  */
 import type { Clock, ClusterKeys } from '../../../ports.ts';
 import { networkKeyOf } from './keys.ts';
@@ -10,74 +17,96 @@ import type { protect as Protect } from './pnet.ts';
 import type { MakeProtector, RawConnection } from '../libp2p/types.ts';
 
 /**
- * Time in which a node replaces all connections that it dialled, in ms. A link is back after 60 to 100 ms, or 2 s on a
- * busy machine. With a value of 3 s on a busy machine, each of five nodes had no link at all for 2 s.
+ * The period over which a node spreads the replacement of the connections that it dialled. A connection is back after
+ * 60 to 100 ms, or after 2 s on a busy machine. With a period of 3 s on a busy machine, each of five nodes had no
+ * connection at all for 2 s.
  */
-const REPLACE_ALL_MS = 8_000;
+const REPLACEMENT_PERIOD_MS = 8_000;
 
-/** Holds the current keys, and knows the key of each open connection. */
+/** Holds the current cluster keys, and tracks which key each open connection uses. */
 export class PrivateNetwork {
   readonly #clock: Clock;
-  readonly #rng: () => number;
-  /** every open connection, and the cluster key under which it was opened */
-  readonly #connections = new Map<RawConnection, Uint8Array>();
+  readonly #random: () => number;
+  /** Maps each open connection to the cluster key with which it was opened. */
+  readonly #keyByConnection = new Map<RawConnection, Uint8Array>();
   #keys: ClusterKeys;
 
   /**
-   * @param keys at least 32 bytes each
-   * @param rng in [0, 1)
+   * Creates a network with its initial keys.
+   *
+   * @param keys the cluster keys, of at least 32 bytes each
+   * @param random returns a random number in [0, 1)
    */
-  constructor(keys: ClusterKeys, clock: Clock, rng: () => number) {
+  constructor(keys: ClusterKeys, clock: Clock, random: () => number) {
     this.#keys = keys;
     this.#clock = clock;
-    this.#rng = rng;
+    this.#random = random;
   }
 
   /**
-   * @param protect passed in, because importing it loads parts of libp2p
-   * @throws RangeError when the own key is too short
+   * Creates the value for libp2p's `connectionProtector` option, which encrypts each new connection.
+   *
+   * @param protect the function from pnet.ts. It is a parameter because importing that file loads parts of libp2p.
+   * @throws RangeError if this node's own key is too short
    */
   protector(protect: typeof Protect): MakeProtector {
+    // The result is unused. The call makes an invalid key fail now, instead of at the first connection.
     networkKeyOf(this.#keys.own);
+
     return () => ({
       protect: async (connection: RawConnection, options) => {
         const { own, accepted } = this.#keys;
-        const keys = accepted === null ? [own] : [own, accepted];
-        const found = (i: number): void => this.#opened(connection, keys[i] ?? own);
-        return protect(connection, { keys: keys.map(networkKeyOf), found }, options);
+        const clusterKeys = accepted === null ? [own] : [own, accepted];
+        const found = (keyIndex: number): void =>
+          this.#trackConnection(connection, clusterKeys[keyIndex] ?? own);
+        return protect(connection, { keys: clusterKeys.map(networkKeyOf), found }, options);
       },
     });
   }
 
+  /** Replaces the keys, and closes or replaces the connections that use an outdated key. */
   change(keys: ClusterKeys): void {
     this.#keys = keys;
-    for (const [connection, key] of this.#connections) this.#enforce(connection, key);
+    for (const [connection, key] of this.#keyByConnection) this.#enforceCurrentKeys(connection, key);
   }
 
-  #opened(connection: RawConnection, key: Uint8Array): void {
+  #trackConnection(connection: RawConnection, key: Uint8Array): void {
     if (connection.status !== 'open') return;
-    this.#connections.set(connection, key);
-    connection.addEventListener('close', () => this.#connections.delete(connection));
-    // The keys may have changed during the handshake, which is still running in this turn.
-    if (!isSame(key, this.#keys.own)) setImmediate(() => this.#enforce(connection, key));
+    this.#keyByConnection.set(connection, key);
+    connection.addEventListener('close', () => this.#keyByConnection.delete(connection));
+
+    // The keys may have changed since the handshake began. The check is deferred, because the handshake's code is still
+    // running in this turn of the event loop.
+    if (!this.#isOwnKey(key)) setImmediate(() => this.#enforceCurrentKeys(connection, key));
   }
 
-  #enforce(connection: RawConnection, key: Uint8Array): void {
-    if (!this.#isValid(key)) connection.abort(new Error('its cluster key is gone'));
-    else if (connection.direction === 'outbound' && !isSame(key, this.#keys.own))
-      this.#clock.after(this.#rng() * REPLACE_ALL_MS, () => this.#replace(connection, key));
+  #enforceCurrentKeys(connection: RawConnection, key: Uint8Array): void {
+    if (!this.#isOwnKey(key) && !this.#isAcceptedKey(key)) {
+      connection.abort(new Error('its cluster key is gone'));
+      return;
+    }
+
+    if (connection.direction === 'outbound' && !this.#isOwnKey(key)) {
+      const delayMs = this.#random() * REPLACEMENT_PERIOD_MS;
+      this.#clock.after(delayMs, () => this.#abortIfOutdated(connection, key));
+    }
   }
 
-  #replace(connection: RawConnection, key: Uint8Array): void {
-    if (!isSame(key, this.#keys.own)) connection.abort(new Error('the cluster key changes'));
+  /** Aborts the connection so that it is dialled again, unless its key has become this node's own key again. */
+  #abortIfOutdated(connection: RawConnection, key: Uint8Array): void {
+    if (!this.#isOwnKey(key)) connection.abort(new Error('the cluster key changes'));
   }
 
-  #isValid(key: Uint8Array): boolean {
-    const { own, accepted } = this.#keys;
-    return isSame(key, own) || (accepted !== null && isSame(key, accepted));
+  #isOwnKey(key: Uint8Array): boolean {
+    return areKeysEqual(key, this.#keys.own);
+  }
+
+  #isAcceptedKey(key: Uint8Array): boolean {
+    const { accepted } = this.#keys;
+    return accepted !== null && areKeysEqual(key, accepted);
   }
 }
 
-function isSame(a: Uint8Array, b: Uint8Array): boolean {
+function areKeysEqual(a: Uint8Array, b: Uint8Array): boolean {
   return Buffer.compare(a, b) === 0;
 }

@@ -1,7 +1,10 @@
 /**
- * Acknowledgements of gossip: a member tells the author that a message is on its disk. They are small and get no reply.
- * Each side of a connection opens one stream with its first acknowledgement and reuses it, because a stream per message
- * would cost more than the message. The author asks for acknowledgements that do not arrive.
+ * Carries acknowledgements over libp2p. With an acknowledgement, a member of the cluster notifies the author of a
+ * gossip message that the message's records are on the member's disk. gossip.ts uses this file.
+ *
+ * Acknowledgements are small and get no response. Each side of a connection opens one stream for its first
+ * acknowledgement and then reuses it, because opening a stream would cost more than sending the message. An
+ * acknowledgement may be dropped, because the author requests any acknowledgement that does not arrive.
  */
 import type { NodeId } from '../../../protocol/ids.ts';
 import { isNodeId } from '../../../protocol/ids.ts';
@@ -11,93 +14,118 @@ import { FrameDecoder, frameOf } from './framing.ts';
 import type { Connection, Stack, Stream } from '../libp2p/types.ts';
 
 const PROTOCOL = '/aethel/acks/1.0.0';
-const STREAMS_MAX = 2;
-/** Frames that wait for the stream to open, or for the socket; further ones are dropped. A guess. */
-const WAITING_MAX = 64;
-const WAITING_BYTES_MAX = WAITING_MAX * RELAYED_BYTES_MAX;
+const MAX_STREAMS_PER_DIRECTION = 2;
+
+/** The number of frames that may wait for the stream to open. Further frames are dropped. The value is an estimate. */
+const MAX_QUEUED_FRAMES = 64;
+
+/** The number of bytes that may wait for the socket. Further frames are dropped. */
+const MAX_QUEUED_BYTES = MAX_QUEUED_FRAMES * RELAYED_BYTES_MAX;
 
 export interface AcknowledgementsModules {
   readonly stack: Stack;
+  /** Returns an open connection to the peer, or null if there is none. */
   readonly connectionTo: (peer: NodeId) => Connection | null;
+  /** Called for each acknowledgement that arrives. */
   readonly onAcknowledged: (peer: NodeId, bytes: Uint8Array) => void;
+  /** Called when a peer sends invalid data. */
   readonly onRefused: (peer: NodeId, reason: string) => void;
 }
 
-interface Outbound {
-  /** null: it is being opened */
+/** The sending side of one connection. */
+interface OutboundChannel {
+  /** The stream is null while it is being opened. */
   stream: Stream | null;
-  readonly waiting: Uint8Array[];
+  /** The frames that wait for the stream to open. */
+  readonly queuedFrames: Uint8Array[];
 }
 
-/** Sends and receives them. One that cannot be sent now is dropped. */
+/** Sends and receives acknowledgements. An acknowledgement that can be neither sent nor queued is dropped. */
 export class Acknowledgements {
-  readonly #modules: AcknowledgementsModules;
+  readonly #dependencies: AcknowledgementsModules;
   readonly #streamTimeoutMs: number;
-  readonly #outbounds = new WeakMap<Connection, Outbound>();
+  readonly #channels = new WeakMap<Connection, OutboundChannel>();
 
-  constructor(modules: AcknowledgementsModules, options: { readonly streamTimeoutMs: number }) {
-    this.#modules = modules;
+  constructor(dependencies: AcknowledgementsModules, options: { readonly streamTimeoutMs: number }) {
+    this.#dependencies = dependencies;
     this.#streamTimeoutMs = options.streamTimeoutMs;
   }
 
   async start(): Promise<void> {
-    await this.#modules.stack.handle(PROTOCOL, (stream, connection) => this.#accept(stream, connection), {
-      maxInboundStreams: STREAMS_MAX,
-      maxOutboundStreams: STREAMS_MAX,
-    });
+    await this.#dependencies.stack.handle(
+      PROTOCOL,
+      (stream, connection) => this.#handleInboundStream(stream, connection),
+      { maxInboundStreams: MAX_STREAMS_PER_DIRECTION, maxOutboundStreams: MAX_STREAMS_PER_DIRECTION },
+    );
   }
 
   send(peer: NodeId, bytes: Uint8Array): void {
-    const connection = this.#modules.connectionTo(peer);
+    const connection = this.#dependencies.connectionTo(peer);
     if (connection === null) return;
-    const outbound = this.#outbounds.get(connection);
-    const frame = frameOf(bytes);
-    if (outbound === undefined || (outbound.stream !== null && outbound.stream.status !== 'open'))
-      void this.#open(connection, frame);
-    else if (outbound.stream !== null) write(outbound.stream, frame);
-    else if (outbound.waiting.length < WAITING_MAX) outbound.waiting.push(frame);
-  }
 
-  async #open(connection: Connection, first: Uint8Array): Promise<void> {
-    const outbound: Outbound = { stream: null, waiting: [first] };
-    this.#outbounds.set(connection, outbound);
-    try {
-      const stream = await connection.newStream(PROTOCOL, {
-        signal: AbortSignal.timeout(this.#streamTimeoutMs),
-        maxOutboundStreams: STREAMS_MAX,
-      });
-      outbound.stream = stream;
-      for (const frame of outbound.waiting.splice(0)) write(stream, frame);
-    } catch {
-      this.#outbounds.delete(connection);
+    const channel = this.#channels.get(connection);
+    const frame = frameOf(bytes);
+    if (channel === undefined || hasClosedStream(channel)) {
+      void this.#openChannel(connection, frame);
+    } else if (channel.stream !== null) {
+      writeOrDrop(channel.stream, frame);
+    } else if (channel.queuedFrames.length < MAX_QUEUED_FRAMES) {
+      channel.queuedFrames.push(frame);
     }
   }
 
-  #accept(stream: Stream, connection: Connection): void {
+  async #openChannel(connection: Connection, firstFrame: Uint8Array): Promise<void> {
+    const channel: OutboundChannel = { stream: null, queuedFrames: [firstFrame] };
+    this.#channels.set(connection, channel);
+
+    try {
+      const stream = await connection.newStream(PROTOCOL, {
+        signal: AbortSignal.timeout(this.#streamTimeoutMs),
+        maxOutboundStreams: MAX_STREAMS_PER_DIRECTION,
+      });
+      channel.stream = stream;
+      for (const frame of channel.queuedFrames.splice(0)) writeOrDrop(stream, frame);
+    } catch {
+      // The queued frames are dropped, and the next acknowledgement tries to open a stream again.
+      this.#channels.delete(connection);
+    }
+  }
+
+  #handleInboundStream(stream: Stream, connection: Connection): void {
     const peer = connection.remotePeer.toString();
-    if (!isNodeId(peer)) return stream.abort(new Error('not a member'));
+    if (!isNodeId(peer)) {
+      stream.abort(new Error('not a member'));
+      return;
+    }
+
     const decoder = new FrameDecoder(RELAYED_BYTES_MAX);
     stream.addEventListener('message', ({ data }) => {
       try {
-        for (const bytes of decoder.push(data.subarray())) this.#modules.onAcknowledged(peer, bytes);
+        for (const bytes of decoder.push(data.subarray())) this.#dependencies.onAcknowledged(peer, bytes);
       } catch (error) {
-        this.#modules.onRefused(peer, reasonOf(error));
+        this.#dependencies.onRefused(peer, reasonOf(error));
         stream.abort(error instanceof Error ? error : new Error('broken acknowledgement'));
       }
     });
-    // The sender never ends its stream while it lives, so this half ends with it.
-    stream.addEventListener(
-      'end',
-      () => void stream.close().catch(() => stream.abort(new Error('acknowledgements ended'))),
-    );
+
+    // A running sender never ends its half of the stream. When that half ends, this node closes its own half too.
+    stream.addEventListener('end', () => {
+      stream.close().catch(() => stream.abort(new Error('acknowledgements ended')));
+    });
   }
 }
 
-function write(stream: Stream, frame: Uint8Array): void {
-  if (stream.status !== 'open' || stream.writeBufferLength > WAITING_BYTES_MAX) return;
+function hasClosedStream({ stream }: OutboundChannel): boolean {
+  return stream !== null && stream.status !== 'open';
+}
+
+/** Writes a frame, unless the stream is closed or too much data is already waiting for the socket. */
+function writeOrDrop(stream: Stream, frame: Uint8Array): void {
+  if (stream.status !== 'open' || stream.writeBufferLength > MAX_QUEUED_BYTES) return;
+
   try {
     stream.send(frame);
   } catch {
-    // The stream can no longer be written. The author asks for what it misses.
+    // The stream is no longer writable. The author will request the missing acknowledgement.
   }
 }

@@ -1,6 +1,9 @@
 /**
- * One exchange uses one stream: a frame there, a frame back. The stream ends and the asker gets exactly one outcome in
- * every case: an answer, a refusal, silence or a lost connection.
+ * Carries the requests and responses of anti-entropy over libp2p. Anti-entropy is the process in which two nodes
+ * compare their states and repair the difference. One request together with its response is called an exchange.
+ *
+ * Each exchange uses its own stream, with one frame in each direction. The stream is always closed afterwards, and the
+ * requester is always notified of exactly one outcome: a response, a refusal, a timeout or a lost connection.
  */
 import { setImmediate } from 'node:timers/promises';
 import type { Clock } from '../../../ports.ts';
@@ -14,167 +17,223 @@ import type { Connection, Stack, Stream } from '../libp2p/types.ts';
 
 const EXCHANGE_PROTOCOL = '/aethel/sync/2.0.0';
 
-/** Own exchanges on one connection at a time. The core starts far fewer. */
-const STREAMS_MAX = 64;
+/** The number of exchanges that this node may have open on one connection. In practice it starts far fewer. */
+const MAX_OUTBOUND_STREAMS = 64;
 
-/** See `LungEvent`. */
-export type Answer = (bytes: Uint8Array | null, taken?: () => void) => void;
+/**
+ * Responds to a peer's request.
+ *
+ * @param bytes the response, or null to refuse the request
+ * @param onSent called when the whole response has been sent
+ */
+export type Answer = (bytes: Uint8Array | null, onSent?: () => void) => void;
 
-interface Decision {
-  readonly answer: Uint8Array | null;
-  readonly taken: () => void;
+/** The arguments with which the request handler has called its `RespondCallback`. */
+interface HandlerResult {
+  readonly response: Uint8Array | null;
+  readonly onSent: () => void;
+}
+
+/** The time limit of one exchange. */
+interface Deadline {
+  /** Aborts when the time is up, or when the transport stops. */
+  readonly signal: AbortSignal;
+  /** Releases the timer. Call this function when the exchange has ended. */
+  readonly clear: () => void;
 }
 
 export interface ExchangesModules {
   readonly stack: Stack;
   readonly clock: Clock;
+  /** Returns an open connection to the peer, or null if there is none. */
   readonly connectionTo: (peer: NodeId) => Connection | null;
-  readonly onAsked: (peer: NodeId, bytes: Uint8Array, answer: Answer, isAwaited: () => boolean) => void;
-  readonly onAnswered: (peer: NodeId, exchange: number, bytes: Uint8Array, rttMs: number) => void;
-  readonly onUnanswered: (peer: NodeId, exchange: number, reason: string) => void;
+  /** Handles a peer's request. `isAwaited` returns whether the peer is still waiting for the response. */
+  readonly onAsked: (peer: NodeId, bytes: Uint8Array, respond: Answer, isAwaited: () => boolean) => void;
+  /** Called with the response to a request of this node, and with its round-trip time. */
+  readonly onAnswered: (peer: NodeId, exchangeId: number, bytes: Uint8Array, rttMs: number) => void;
+  /** Called when a request of this node ends without a response. */
+  readonly onUnanswered: (peer: NodeId, exchangeId: number, reason: string) => void;
+  /** Called when a peer sends an invalid frame. */
   readonly onRefused: (peer: NodeId, reason: string) => void;
   /**
-   * part of a question or answer of this peer has arrived. The peer is alive, although a long message may delay its
-   * heartbeats
+   * Called when part of a request or response has arrived from a peer. This shows that the peer is alive, even if the
+   * long message delays its heartbeats.
    */
   readonly onProgress: (peer: NodeId) => void;
 }
 
 export interface ExchangesOptions {
+  /** The number of requests from one peer that this node handles at the same time. */
   readonly exchangesPerPeerMax: number;
+  /** The time within which an incoming request must be read and handled, and its response written. */
   readonly exchangeLimitMs: number;
 }
 
+/** A request that this node sends to a peer. */
 export interface Question {
   readonly peer: NodeId;
+  /** The id that the caller has chosen for the exchange. It is passed back with the outcome. */
   readonly exchange: number;
   readonly bytes: Uint8Array;
   readonly timeoutMs: number;
 }
 
-/** Both sides of anti-entropy over libp2p. Messages have at most `EXCHANGE_BYTES_MAX`. */
+/** Sends this node's requests and serves those of its peers. A message has at most `EXCHANGE_BYTES_MAX` bytes. */
 export class Exchanges {
-  readonly #modules: ExchangesModules;
+  readonly #dependencies: ExchangesModules;
   readonly #options: ExchangesOptions;
-  /** aborts each running exchange */
-  readonly #ends = new Set<AbortController>();
+  /** The abort controllers of all running exchanges. */
+  readonly #controllers = new Set<AbortController>();
 
-  constructor(modules: ExchangesModules, options: ExchangesOptions) {
-    this.#modules = modules;
+  constructor(dependencies: ExchangesModules, options: ExchangesOptions) {
+    this.#dependencies = dependencies;
     this.#options = options;
   }
 
   async start(): Promise<void> {
-    await this.#modules.stack.handle(
+    await this.#dependencies.stack.handle(
       EXCHANGE_PROTOCOL,
-      (stream, connection) => this.#accept(stream, connection),
+      (stream, connection) => this.#handleInboundStream(stream, connection),
       {
-        // A peer has one connection, so this is its limit. libp2p resets further streams.
+        // libp2p resets streams beyond this limit. The limit applies per connection, and a peer has only one.
         maxInboundStreams: this.#options.exchangesPerPeerMax,
-        maxOutboundStreams: STREAMS_MAX,
+        maxOutboundStreams: MAX_OUTBOUND_STREAMS,
       },
     );
   }
 
+  /** Aborts all running exchanges. */
   stop(): void {
-    for (const end of this.#ends) end.abort(new Error('stopping'));
+    for (const controller of this.#controllers) controller.abort(new Error('stopping'));
   }
 
-  async ask(question: Question): Promise<void> {
-    const { clock, connectionTo, onAnswered, onUnanswered } = this.#modules;
-    const { peer, exchange, bytes, timeoutMs } = question;
-    const unanswered = (reason: string): void => onUnanswered(peer, exchange, reason);
+  /** Sends a request, and reports the outcome through `onResponse` or `onRequestFailed`. */
+  async ask(request: Question): Promise<void> {
+    const { clock, connectionTo, onAnswered, onUnanswered } = this.#dependencies;
+    const { peer, exchange, bytes, timeoutMs } = request;
+
     const connection = connectionTo(peer);
     if (bytes.length > EXCHANGE_BYTES_MAX || connection === null) {
-      // `ask` must return before the asker hears the outcome
+      // The failure is reported in a later turn of the event loop, because the caller must not be called back before
+      // this method has returned.
       await setImmediate();
-      return unanswered(
-        connection === null ? 'not connected' : `question of ${bytes.length} bytes is too large`,
-      );
+      const reason = connection === null ? 'not connected' : `question of ${bytes.length} bytes is too large`;
+      onUnanswered(peer, exchange, reason);
+      return;
     }
-    const startedMs = clock.monotonicMs();
-    const limit = this.#limit(timeoutMs);
+
+    const startedAtMs = clock.monotonicMs();
+    const deadline = this.#startDeadline(timeoutMs);
     let stream: Stream | null = null;
     try {
       stream = await connection.newStream(EXCHANGE_PROTOCOL, {
-        signal: limit.signal,
-        maxOutboundStreams: STREAMS_MAX,
+        signal: deadline.signal,
+        maxOutboundStreams: MAX_OUTBOUND_STREAMS,
       });
-      const reply = readFrame(stream, EXCHANGE_BYTES_MAX, limit.signal, () => this.#modules.onProgress(peer));
-      // If sending throws first, nobody awaits the reply, and its rejection would be unhandled.
-      reply.catch(() => undefined);
+
+      const pendingResponse = this.#readMessage(peer, stream, deadline.signal);
+      // If `send` throws, nothing awaits the response, and its rejection would otherwise be unhandled.
+      pendingResponse.catch(() => undefined);
       stream.send(frameOf(bytes));
-      const answer = await reply;
-      onAnswered(peer, exchange, answer, clock.monotonicMs() - startedMs);
+
+      const response = await pendingResponse;
+      onAnswered(peer, exchange, response, clock.monotonicMs() - startedAtMs);
     } catch (error) {
-      if (error instanceof FrameError) this.#modules.onRefused(peer, reasonOf(error));
-      unanswered(reasonOf(limit.signal.aborted ? limit.signal.reason : error));
+      if (error instanceof FrameError) this.#dependencies.onRefused(peer, reasonOf(error));
+      const cause: unknown = deadline.signal.aborted ? deadline.signal.reason : error;
+      onUnanswered(peer, exchange, reasonOf(cause));
     } finally {
-      limit.done();
-      // The answer is complete or has failed, so the stream is no longer needed.
+      deadline.clear();
+      // The exchange has either succeeded or failed, so the stream is no longer needed.
       stream?.abort(new Error('exchange over'));
     }
   }
 
-  #accept(stream: Stream, connection: Connection): void {
+  #handleInboundStream(stream: Stream, connection: Connection): void {
     const peer = connection.remotePeer.toString();
-    if (isNodeId(peer)) void this.#answer(peer, stream);
-    else stream.abort(new Error('not a member'));
+    if (!isNodeId(peer)) {
+      stream.abort(new Error('not a member'));
+      return;
+    }
+    void this.#serveRequest(peer, stream);
   }
 
-  async #answer(peer: NodeId, stream: Stream): Promise<void> {
-    const limit = this.#limit(this.#options.exchangeLimitMs);
+  async #serveRequest(peer: NodeId, stream: Stream): Promise<void> {
+    const deadline = this.#startDeadline(this.#options.exchangeLimitMs);
     try {
-      const onProgress = (): void => this.#modules.onProgress(peer);
-      const question = await readFrame(stream, EXCHANGE_BYTES_MAX, limit.signal, onProgress);
-      const { answer, taken } = await this.#decide(peer, stream, question, limit.signal);
-      if (answer === null) throw new Error('refused');
-      if (answer.length > EXCHANGE_BYTES_MAX)
-        throw new Error(`answer of ${answer.length} bytes is too large`);
-      stream.send(frameOf(answer));
-      await stream.close({ signal: limit.signal });
-      taken();
-      await ended(stream, limit.signal);
+      const request = await this.#readMessage(peer, stream, deadline.signal);
+      const { response, onSent } = await this.#runRequestHandler(peer, stream, request, deadline.signal);
+      if (response === null) throw new Error('refused');
+      if (response.length > EXCHANGE_BYTES_MAX) {
+        throw new Error(`answer of ${response.length} bytes is too large`);
+      }
+
+      stream.send(frameOf(response));
+      await stream.close({ signal: deadline.signal });
+      onSent();
+
+      // The requester keeps its half of the stream open until it has the response, and then resets the stream.
+      await waitForClose(stream, deadline.signal);
     } catch (error) {
-      if (error instanceof FrameError) this.#modules.onRefused(peer, reasonOf(error));
+      if (error instanceof FrameError) this.#dependencies.onRefused(peer, reasonOf(error));
       stream.abort(error instanceof Error ? error : new Error(reasonOf(error)));
     } finally {
-      limit.done();
+      deadline.clear();
     }
   }
 
-  /** Resolves with the first call of the answer callback. Rejects when the asker disconnects or the time is up. */
-  #decide(peer: NodeId, stream: Stream, question: Uint8Array, signal: AbortSignal): Promise<Decision> {
+  #readMessage(peer: NodeId, stream: Stream, signal: AbortSignal): Promise<Uint8Array> {
+    return readFrame(stream, EXCHANGE_BYTES_MAX, signal, () => this.#dependencies.onProgress(peer));
+  }
+
+  /**
+   * Passes a request to the `onRequest` handler, and resolves with the handler's first response. Rejects if the
+   * requester disconnects or the time runs out first.
+   */
+  #runRequestHandler(
+    peer: NodeId,
+    stream: Stream,
+    request: Uint8Array,
+    signal: AbortSignal,
+  ): Promise<HandlerResult> {
     return new Promise((resolve, reject) => {
-      const gone = (): void => reject(new Error('asker is gone'));
-      stream.addEventListener('close', gone);
+      const onClose = (): void => reject(new Error('asker is gone'));
+      stream.addEventListener('close', onClose);
       signal.addEventListener('abort', () => reject(signal.reason));
-      const tell: Answer = (answer, taken = () => undefined) => {
-        stream.removeEventListener('close', gone);
-        resolve({ answer, taken });
+
+      const respond: Answer = (response, onSent = () => undefined) => {
+        stream.removeEventListener('close', onClose);
+        resolve({ response, onSent });
       };
-      this.#modules.onAsked(peer, question, tell, () => stream.status === 'open' && !signal.aborted);
+      const isAwaited = (): boolean => stream.status === 'open' && !signal.aborted;
+      this.#dependencies.onAsked(peer, request, respond, isAwaited);
     });
   }
 
-  #limit(ms: number): { readonly signal: AbortSignal; readonly done: () => void } {
-    const end = new AbortController();
-    this.#ends.add(end);
-    const cancel = this.#modules.clock.after(ms, () => end.abort(new Error('timeout')));
+  #startDeadline(timeoutMs: number): Deadline {
+    const controller = new AbortController();
+    this.#controllers.add(controller);
+    const cancelTimer = this.#dependencies.clock.after(timeoutMs, () =>
+      controller.abort(new Error('timeout')),
+    );
+
     return {
-      signal: end.signal,
-      done: () => {
-        cancel();
-        this.#ends.delete(end);
+      signal: controller.signal,
+      clear: () => {
+        cancelTimer();
+        this.#controllers.delete(controller);
       },
     };
   }
 }
 
-/** The asker resets the stream once it has the answer. Until then its half stays open. */
-function ended(stream: Stream, signal: AbortSignal): Promise<void> {
+/** Resolves when the stream has closed. Rejects if the signal is aborted first. */
+function waitForClose(stream: Stream, signal: AbortSignal): Promise<void> {
   return new Promise((resolve, reject) => {
-    if (stream.status !== 'open') return resolve();
+    if (stream.status !== 'open') {
+      resolve();
+      return;
+    }
     stream.addEventListener('close', () => resolve());
     signal.addEventListener('abort', () => reject(signal.reason));
   });

@@ -1,4 +1,10 @@
-/** The cluster's topic on gossipsub, and the acknowledgements of what came over it. */
+/**
+ * Broadcasts new records to the members of the cluster through gossipsub, libp2p's publish/subscribe protocol, and
+ * carries the members' acknowledgements back to the author.
+ *
+ * This folder holds the main protocols that run on a P2P connection's streams. The others are heartbeats
+ * (heartbeats.ts) and the requests with which two nodes compare and repair their states (exchanges.ts).
+ */
 import type { Logger } from '../../../ports.ts';
 import { isNodeId, type NodeId } from '../../../protocol/ids.ts';
 import { Acknowledgements, type AcknowledgementsModules } from './acknowledgements.ts';
@@ -8,37 +14,53 @@ import { isRecipient, messageOf, withRecipients } from './recipients.ts';
 
 export interface GossipModules extends AcknowledgementsModules {
   readonly logger: Logger;
-  /** @param peer the member that forwarded the message, which need not be its author */
+  /**
+   * Called for each gossip message that arrives.
+   *
+   * @param peer the member that delivered the message, which is not necessarily its author
+   */
   readonly onMessage: (peer: NodeId, bytes: Uint8Array) => void;
-  /** @param bytes sum over all recipients */
-  readonly onSent: (bytes: number) => void;
-  /** whether this node keeps a bounded view */
+  /**
+   * Called after a message was published.
+   *
+   * @param totalBytes the size of the message multiplied by the number of its recipients
+   */
+  readonly onSent: (totalBytes: number) => void;
+  /** Returns whether this node connects to only a subset of the members, as it does in a large cluster. */
   readonly isBounded: () => boolean;
-  /** false while this node trusts no member, and must not pass on their messages. Default: always true */
+  /**
+   * Returns false while this node does not know which members it can trust, and so must not forward their messages. If
+   * this function is omitted, forwarding is always allowed.
+   */
   readonly mayForward?: () => boolean;
 }
 
-/** Publishes, receives and forwards batches of records. Make it before libp2p starts. */
+/** Publishes, receives and forwards batches of records. Create the instance before libp2p starts. */
 export class Gossip {
-  readonly #modules: GossipModules;
+  readonly #dependencies: GossipModules;
   readonly #topic: string;
   readonly #acknowledgements: Acknowledgements;
-  /** peers that get gossip from others */
-  readonly #lazy = new Set<NodeId>();
+  /** The peers that receive gossip from other nodes, so that this node need not forward any to them. */
+  readonly #lazyPeers = new Set<NodeId>();
 
-  constructor(modules: GossipModules, options: { readonly topic: string; readonly streamTimeoutMs: number }) {
+  constructor(
+    dependencies: GossipModules,
+    options: { readonly topic: string; readonly streamTimeoutMs: number },
+  ) {
     const { topic } = options;
-    this.#modules = modules;
+    this.#dependencies = dependencies;
     this.#topic = topic;
-    this.#acknowledgements = new Acknowledgements(modules, options);
-    const { stack, onMessage } = modules;
-    const { gossip } = stack.services;
-    gossip.addEventListener('gossipsub:message', ({ detail }) => {
-      const peer = detail.propagationSource.toString();
-      const message = messageOf(detail.msg.data);
-      if (detail.msg.topic !== topic || !isNodeId(peer) || message === null) return;
-      this.#forward({ topic, id: detail.msgId, from: peer }, detail.msg.data);
-      onMessage(peer, message);
+    this.#acknowledgements = new Acknowledgements(dependencies, options);
+
+    const { stack, onMessage } = dependencies;
+    stack.services.gossip.addEventListener('gossipsub:message', (event) => {
+      const { propagationSource, msg: message, msgId: messageId } = event.detail;
+      const peer = propagationSource.toString();
+      const payload = messageOf(message.data);
+      if (message.topic !== topic || !isNodeId(peer) || payload === null) return;
+
+      this.#forwardIfNeeded({ topic, id: messageId, from: peer }, message.data);
+      onMessage(peer, payload);
     });
   }
 
@@ -46,51 +68,64 @@ export class Gossip {
     await this.#acknowledgements.start();
   }
 
-  /** Call it after libp2p has started. */
+  /** Subscribes to the cluster's topic. Call this method after libp2p has started. */
   subscribe(): void {
-    this.#modules.stack.services.gossip.subscribe(this.#topic);
+    this.#dependencies.stack.services.gossip.subscribe(this.#topic);
   }
 
+  /** Sends a message to all subscribed peers. A failure is only logged. */
   publish(bytes: Uint8Array): void {
-    const { stack, logger, onSent } = this.#modules;
-    stack.services.gossip.publish(this.#topic, withRecipients(this.peers(), bytes)).then(
+    const { stack, logger, onSent } = this.#dependencies;
+    const data = withRecipients(this.peers(), bytes);
+    stack.services.gossip.publish(this.#topic, data).then(
       ({ recipients }) => onSent(bytes.length * recipients.length),
       (error: unknown) => logger.debug('publish failed', { tag: 'LATTICE_P2P', reason: reasonOf(error) }),
     );
   }
 
-  /** Tells the author of a message that it is on this node's disk. */
+  /** Notifies the author of a message that the message's records are on this node's disk. */
   acknowledge(peer: NodeId, bytes: Uint8Array): void {
     this.#acknowledgements.send(peer, bytes);
   }
 
-  /** Peers that gossip reaches, inside or outside the mesh. */
+  /** Returns all peers that are subscribed to the cluster's topic. */
   peers(): readonly NodeId[] {
-    const peers = this.#modules.stack.services.gossip.getSubscribers(this.#topic);
+    const peers = this.#dependencies.stack.services.gossip.getSubscribers(this.#topic);
     return peers.map((peer) => peer.toString()).filter(isNodeId);
   }
 
-  /** @param isLazy the flag in the peer's last heartbeat; false when the peer has disconnected */
+  /**
+   * Records whether a peer is lazy, which means that it receives gossip from other nodes and needs none forwarded.
+   *
+   * @param isLazy the flag from the peer's latest heartbeat, or false if the peer has disconnected
+   */
   setLazy(peer: NodeId, isLazy: boolean): void {
-    if (isLazy) this.#lazy.add(peer);
-    else this.#lazy.delete(peer);
+    if (isLazy) this.#lazyPeers.add(peer);
+    else this.#lazyPeers.delete(peer);
   }
 
   /**
-   * Forwards a message only if a neighbour did not get it from its author. In a bounded view, it goes to those
-   * neighbours that are not lazy. Otherwise it goes to the whole mesh.
+   * Forwards a message only if some peer did not get it directly from its author.
+   *
+   * If this node connects to only a subset of the members, the message goes to exactly those peers that missed it and
+   * are not lazy. Otherwise it goes to gossipsub's whole mesh, which is the library's own selection of peers.
+   *
+   * @param data the message as it arrived, including the list of its recipients (see recipients.ts)
    */
-  #forward(message: Received, bytes: Uint8Array): void {
-    if (this.#modules.mayForward?.() === false) return;
-    const { gossip } = this.#modules.stack.services;
-    const isMissed = (peer: string): boolean =>
-      peer !== message.from && isNodeId(peer) && !isRecipient(peer, bytes);
-    if (this.#modules.isBounded())
-      forwardTo(
-        gossip,
-        message,
-        this.peers().filter((peer) => !this.#lazy.has(peer) && isMissed(peer)),
-      );
-    else if (meshOf(gossip, this.#topic).some(isMissed)) forwardToMesh(gossip, message);
+  #forwardIfNeeded(message: Received, data: Uint8Array): void {
+    if (this.#dependencies.mayForward?.() === false) return;
+
+    const { gossip } = this.#dependencies.stack.services;
+    const hasMissedMessage = (peer: string): boolean =>
+      peer !== message.from && isNodeId(peer) && !isRecipient(peer, data);
+
+    if (this.#dependencies.isBounded()) {
+      const targets = this.peers().filter((peer) => !this.#lazyPeers.has(peer) && hasMissedMessage(peer));
+      forwardTo(gossip, message, targets);
+      return;
+    }
+
+    const meshPeers = meshOf(gossip, this.#topic);
+    if (meshPeers.some(hasMissedMessage)) forwardToMesh(gossip, message);
   }
 }

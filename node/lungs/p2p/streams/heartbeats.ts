@@ -1,7 +1,11 @@
 /**
- * Heartbeats on direct streams. Each side opens one long-lived stream for its own beats, so that beats measure the path
- * to the peer, without gossip's queue or mesh. Heartbeats are never queued. When the stream is backed up or still
- * opening, only the newest is kept, because a delayed heartbeat would mislead.
+ * Sends and receives the heartbeats of the P2P transport, and defines their wire format. A heartbeat shows that its
+ * sender is alive, measures the round-trip time, and carries a beacon, which is a summary of the sender's state.
+ *
+ * Each side of a connection opens one long-lived stream for its own heartbeats, so that they measure the direct path to
+ * the peer and do not wait behind gossip. Heartbeats are never queued, because a delayed heartbeat would be misleading.
+ * While the stream is opening, only the newest heartbeat is kept. While the stream is congested, heartbeats are
+ * dropped.
  */
 import type { Clock } from '../../../ports.ts';
 import type { Beacon } from '../../../protocol/inputs-effects.ts';
@@ -17,281 +21,411 @@ import { AdditionRate, VectorReceiver, VectorSender, type VectorPart } from './v
 
 export const BEAT_PROTOCOL = '/aethel/beat/3.1.0';
 
-/**
- * offset  0  u32  sequence, from 1, of this stream
- *         4  f64  sentMs: sender's monotonic clock
- *        12  f64  echoMs: sentMs of the last beat heard from the receiver, NaN when none
- *        20  f64  holdMs: ms since that beat was heard
- *        28  u48  live records
- *        34  32   root
- *        66  u48  sender's wall clock, ms since the epoch; 0: not sent
- *        72  u8   flags: 1 the sender watches the receiver, 2 it rests, 4 its store lost records, 8 lazy,
- *                 16 the vector adds to the earlier ones, 32 more of it follows (vector-parts.ts),
- *                 64 the sender is catching up, 128 and waits for a silent node
- *        73       sender's version vector, as in the messages of anti-entropy; empty: not sent
- */
-const BEAT_BYTES = 73;
-const ADDITION = 16;
-const MORE = 32;
-const CATCHING_UP = 64;
-const WAITING = 128;
-export const BEAT_BYTES_MAX = 4_096;
-const VECTOR_BYTES_MAX = BEAT_BYTES_MAX - BEAT_BYTES;
-const NO_BYTES = new Uint8Array(0);
-const RTT_MS_MAX = 600_000;
-const STREAMS_MAX = 4;
+/** The byte offsets of the fields in a heartbeat. All numbers are big-endian. */
+const OFFSETS = {
+  /** u32: The number of the heartbeat on its stream, starting at 1. */
+  sequence: 0,
+  /** f64: The time on the sender's monotonic clock. */
+  sentMs: 4,
+  /** f64: The `sentMs` of the last heartbeat that the sender got from the receiver, or NaN if there was none. */
+  echoedSentMs: 12,
+  /** f64: The time that has passed since the sender got that heartbeat. */
+  holdMs: 20,
+  /** u48: The number of live records in the sender's state. */
+  recordCount: 28,
+  /** 32 bytes: The Merkle root of the sender's state. */
+  root: 34,
+  /** u48: The sender's wall clock in ms since the epoch, or 0 if the time is omitted. */
+  wallMs: 66,
+  /** u8: The bits that `FLAGS` defines. */
+  flags: 72,
+} as const;
 
-/** One heartbeat; `BEAT_BYTES` has the layout. */
+/**
+ * The size of the fields above. They may be followed by all or part of the sender's version vector, which describes the
+ * records that the sender has seen. The vector has the encoding of `VersionVector`.
+ */
+const HEADER_BYTES = 73;
+const U48_BYTES = 6;
+const ROOT_BYTES = 32;
+
+const FLAGS = {
+  /** The sender monitors the receiver, and wants to get its heartbeats. */
+  watching: 1,
+  /** The sender is idle, and sends heartbeats less often. */
+  idle: 2,
+  /** The sender's store has lost records, and the sender has not recovered them yet. */
+  healing: 4,
+  /** The sender gets gossip from other nodes, so the receiver need not forward any. */
+  lazy: 8,
+  /** The version vector in this heartbeat adds to the earlier parts, instead of replacing them (vector-parts.ts). */
+  vectorIsAddition: 16,
+  /** More parts of the version vector will follow. */
+  vectorHasMore: 32,
+  /** The sender is still catching up with the cluster. */
+  catchingUp: 64,
+  /** The sender is waiting for a node that does not respond. This flag is valid only together with `catchingUp`. */
+  waiting: 128,
+} as const;
+
+export const BEAT_BYTES_MAX = 4_096;
+const MAX_VECTOR_BYTES = BEAT_BYTES_MAX - HEADER_BYTES;
+const NO_BYTES = new Uint8Array(0);
+const MAX_STREAMS_PER_DIRECTION = 4;
+
+/** A round-trip time outside these bounds is discarded. The lower bound allows for rounding errors. */
+const MIN_PLAUSIBLE_RTT_MS = -1;
+const MAX_PLAUSIBLE_RTT_MS = 600_000;
+
+/** Refers to the last heartbeat in the opposite direction, so that its sender can compute the round-trip time. */
+interface Echo {
+  /** The `sentMs` of that heartbeat. */
+  readonly sentMs: number;
+  /** The time between the arrival of that heartbeat and the sending of this echo. */
+  readonly holdMs: number;
+}
+
+type BeaconWithoutVector = Omit<Beacon, 'vector'>;
+
+/** A decoded heartbeat. `OFFSETS` describes its wire format. */
 export interface Beat {
   readonly sequence: number;
   readonly sentMs: number;
-  readonly echo: { readonly sentMs: number; readonly holdMs: number } | null;
-  readonly beacon: Omit<Beacon, 'vector'>;
+  /** The echo is null if the sender has not received a heartbeat from the receiver yet. */
+  readonly echo: Echo | null;
+  readonly beacon: BeaconWithoutVector;
+  /** All or part of the sender's version vector, or null if the heartbeat carries none. */
   readonly part: VectorPart | null;
 }
 
 export interface HeartbeatsModules {
   readonly stack: Stack;
   readonly clock: Clock;
+  /** Returns an open connection to the peer, or null if there is none. */
   readonly connectionTo: (peer: NodeId) => Connection | null;
+  /** Called for each heartbeat that arrives. `rttMs` is the round-trip time, or null if it is not known. */
   readonly onHeard: (peer: NodeId, rttMs: number | null, beacon: Beacon) => void;
+  /** Called when a peer sends an invalid heartbeat. */
   readonly onRefused: (peer: NodeId, reason: string) => void;
+  /** Called with the size of each heartbeat that is sent or received. */
   readonly onBytes: (direction: 'in' | 'out', bytes: number) => void;
 }
 
 interface PeerState {
-  out: Stream | null;
-  opening: boolean;
+  outboundStream: Stream | null;
+  isOpeningStream: boolean;
+  /** The sequence number of the last heartbeat on the outbound stream. */
   sequence: number;
-  /** belongs to `out` */
-  vectors: VectorSender;
-  /** the newest beacon that came while the stream was opening */
-  waiting: Beacon | null;
-  /** the newest beacon for this peer */
-  last: Beacon | null;
-  in: Stream | null;
-  readonly additions: AdditionRate;
-  heard: { readonly sentMs: number; readonly atMs: number } | null;
+  /** Tracks which parts of the version vector the outbound stream has carried. */
+  vectorSender: VectorSender;
+  /** The newest beacon that was to be sent while the outbound stream was still opening. */
+  pendingBeacon: Beacon | null;
+  /** The newest beacon for this peer, whether or not it could be sent. */
+  latestBeacon: Beacon | null;
+
+  inboundStream: Stream | null;
+  readonly additionLimiter: AdditionRate;
+  /** When the peer's last heartbeat was sent, on the peer's clock, and when it arrived, on this node's clock. */
+  lastReceived: { readonly sentMs: number; readonly receivedAtMs: number } | null;
 }
 
-/** Sends the beats that the core asks for, and reports those of peers with their round-trip time. */
+/** Sends heartbeats on request, and reports the heartbeats of peers together with their round-trip time. */
 export class Heartbeats {
-  readonly #modules: HeartbeatsModules;
+  readonly #dependencies: HeartbeatsModules;
   readonly #streamTimeoutMs: number;
   readonly #peers = new Map<NodeId, PeerState>();
 
-  constructor(modules: HeartbeatsModules, options: { readonly streamTimeoutMs: number }) {
-    this.#modules = modules;
+  constructor(dependencies: HeartbeatsModules, options: { readonly streamTimeoutMs: number }) {
+    this.#dependencies = dependencies;
     this.#streamTimeoutMs = options.streamTimeoutMs;
   }
 
   async start(): Promise<void> {
-    await this.#modules.stack.handle(
+    await this.#dependencies.stack.handle(
       BEAT_PROTOCOL,
-      (stream, connection) => this.#accept(stream, connection),
-      {
-        maxInboundStreams: STREAMS_MAX,
-        maxOutboundStreams: STREAMS_MAX,
-      },
+      (stream, connection) => this.#handleInboundStream(stream, connection),
+      { maxInboundStreams: MAX_STREAMS_PER_DIRECTION, maxOutboundStreams: MAX_STREAMS_PER_DIRECTION },
     );
   }
 
-  /** @returns whether the beat was sent; false when there is no connection to the peer now */
+  /**
+   * Sends a heartbeat to a peer, and opens the stream first if necessary.
+   *
+   * @returns whether the heartbeat was sent immediately. The result is false if there is no connection to the peer, or
+   *   if the stream is congested or not open yet.
+   */
   beat(peer: NodeId, beacon: Beacon): boolean {
-    const connection = this.#modules.connectionTo(peer);
+    const connection = this.#dependencies.connectionTo(peer);
     if (connection === null) return false;
-    const state = this.#stateOf(peer);
-    state.last = beacon;
-    if (state.out !== null && state.out.status === 'open') return this.#send(state, state.out, beacon);
-    state.waiting = beacon;
-    if (!state.opening) void this.#open(peer, state, connection);
+
+    const state = this.#getOrCreateState(peer);
+    state.latestBeacon = beacon;
+    const stream = state.outboundStream;
+    if (stream !== null && stream.status === 'open') return this.#writeHeartbeat(state, stream, beacon);
+
+    state.pendingBeacon = beacon;
+    if (!state.isOpeningStream) void this.#openStream(peer, state, connection);
     return false;
   }
 
   /**
-   * Sends the last beat again, without its old time. Call it before a handshake with a peer that may be connected: if
-   * the link has been quiet, the peer's gate would take the dial as a sign that this node has lost the link.
+   * Sends the latest beacon again, without its outdated wall clock time and version vector.
+   *
+   * Call this method before a handshake with a peer that may already be connected. If the existing connection has been
+   * quiet, the peer would otherwise take the new dial as a sign that this node has lost that connection.
+   *
+   * @param peer null if it is not known who is being dialled, in which case nothing is sent
    */
   repeat(peer: NodeId | null): void {
     if (peer === null) return;
-    const last = this.#peers.get(peer)?.last ?? null;
-    if (last !== null) this.beat(peer, { ...last, wallMs: null, vector: null });
+
+    const latestBeacon = this.#peers.get(peer)?.latestBeacon ?? null;
+    if (latestBeacon !== null) this.beat(peer, { ...latestBeacon, wallMs: null, vector: null });
   }
 
-  /** The last connection of this peer has closed, and its streams with it. */
+  /** Removes the state of a peer. Call this method when the last connection to the peer has closed. */
   forget(peer: NodeId): void {
     this.#peers.delete(peer);
   }
 
-  async #open(peer: NodeId, state: PeerState, connection: Connection): Promise<void> {
-    state.opening = true;
+  /** Opens the outbound stream to a peer, and sends the pending beacon on it. */
+  async #openStream(peer: NodeId, state: PeerState, connection: Connection): Promise<void> {
+    state.isOpeningStream = true;
     try {
       const stream = await connection.newStream(BEAT_PROTOCOL, {
         signal: AbortSignal.timeout(this.#streamTimeoutMs),
-        maxOutboundStreams: STREAMS_MAX,
+        maxOutboundStreams: MAX_STREAMS_PER_DIRECTION,
       });
-      if (this.#peers.get(peer) !== state) {
+      if (this.#hasDisconnected(peer, state)) {
         stream.abort(new Error('peer is gone'));
         return;
       }
-      state.out = stream;
+
+      state.outboundStream = stream;
       state.sequence = 0;
-      state.vectors = new VectorSender();
-      if (state.waiting !== null) this.#send(state, stream, state.waiting);
+      state.vectorSender = new VectorSender();
+      if (state.pendingBeacon !== null) this.#writeHeartbeat(state, stream, state.pendingBeacon);
     } catch {
-      state.out = null;
+      // The next heartbeat tries to open a stream again.
+      state.outboundStream = null;
     } finally {
-      state.opening = false;
-      state.waiting = null;
+      state.isOpeningStream = false;
+      state.pendingBeacon = null;
     }
   }
 
-  #send(state: PeerState, stream: Stream, beacon: Beacon): boolean {
-    if (stream.writableNeedsDrain || stream.writeBufferLength > 0) return false;
-    const now = this.#modules.clock.monotonicMs();
+  /** Writes a heartbeat to an open stream, and returns whether that succeeded. */
+  #writeHeartbeat(state: PeerState, stream: Stream, beacon: Beacon): boolean {
+    const isCongested = stream.writableNeedsDrain || stream.writeBufferLength > 0;
+    if (isCongested) return false;
+
+    const now = this.#dependencies.clock.monotonicMs();
     state.sequence += 1;
-    const echo = state.heard === null ? null : { sentMs: state.heard.sentMs, holdMs: now - state.heard.atMs };
-    const part = beacon.vector && state.vectors.next(beacon.vector);
+    const echo = createEcho(state, now);
+    const part = beacon.vector === null ? null : state.vectorSender.next(beacon.vector);
+
     try {
       const bytes = encodeBeat({ sequence: state.sequence, sentMs: now, echo, beacon, part });
       stream.send(frameOf(bytes));
-      this.#modules.onBytes('out', bytes.length);
+      this.#dependencies.onBytes('out', bytes.length);
       return true;
     } catch {
-      state.out = null;
+      // The next heartbeat opens a new stream.
+      state.outboundStream = null;
       return false;
     }
   }
 
-  #accept(stream: Stream, connection: Connection): void {
+  #handleInboundStream(stream: Stream, connection: Connection): void {
     const peer = connection.remotePeer.toString();
     if (!isNodeId(peer)) {
       stream.abort(new Error('not a member'));
       return;
     }
-    const state = this.#stateOf(peer);
-    state.in?.abort(new Error('a newer beat stream took over'));
-    state.in = stream;
+
+    const state = this.#getOrCreateState(peer);
+    state.inboundStream?.abort(new Error('a newer beat stream took over'));
+    state.inboundStream = stream;
+
     const decoder = new FrameDecoder(BEAT_BYTES_MAX);
-    const vectors = new VectorReceiver();
-    let sequence = 0;
+    const vectorReceiver = new VectorReceiver();
+    let lastSequence = 0;
+
+    const handleFrame = (body: Uint8Array): void => {
+      this.#dependencies.onBytes('in', body.length);
+      const heartbeat = decodeBeat(body);
+      if (heartbeat.sequence <= lastSequence) throw new FrameError('beat out of order');
+      lastSequence = heartbeat.sequence;
+
+      const { part } = heartbeat;
+      if (part?.isAddition) state.additionLimiter.charge(this.#dependencies.clock.monotonicMs());
+      const vector = part === null ? null : vectorReceiver.receive(part);
+
+      if (!this.#hasDisconnected(peer, state)) this.#reportHeartbeat(peer, state, heartbeat, vector);
+    };
+
     stream.addEventListener('message', (event) => {
       try {
-        for (const body of decoder.push(event.data.subarray())) {
-          this.#modules.onBytes('in', body.length);
-          const beat = decodeBeat(body);
-          if (beat.sequence <= sequence) throw new FrameError('beat out of order');
-          sequence = beat.sequence;
-          if (beat.part?.isAddition) state.additions.charge(this.#modules.clock.monotonicMs());
-          const vector = beat.part && vectors.receive(beat.part);
-          if (this.#peers.get(peer) === state) this.#heard(peer, state, beat, vector);
-        }
+        for (const body of decoder.push(event.data.subarray())) handleFrame(body);
       } catch (error) {
-        this.#modules.onRefused(peer, reasonOf(error));
+        this.#dependencies.onRefused(peer, reasonOf(error));
         stream.abort(error instanceof Error ? error : new Error('broken beat'));
       }
     });
-    // The sender never ends its stream gracefully while it lives, so this half ends with it.
-    stream.addEventListener(
-      'end',
-      () => void stream.close().catch(() => stream.abort(new Error('beat stream ended'))),
-    );
+
+    // A running sender never ends its half of the stream. When that half ends, this node closes its own half too.
+    stream.addEventListener('end', () => {
+      stream.close().catch(() => stream.abort(new Error('beat stream ended')));
+    });
     stream.addEventListener('close', () => {
-      if (state.in === stream) state.in = null;
+      if (state.inboundStream === stream) state.inboundStream = null;
     });
   }
 
-  #heard(peer: NodeId, state: PeerState, beat: Beat, vector: VersionVector | null): void {
-    const now = this.#modules.clock.monotonicMs();
-    state.heard = { sentMs: beat.sentMs, atMs: now };
-    const rttMs = beat.echo === null ? null : roundTripMs(now, beat.echo);
-    this.#modules.onHeard(peer, rttMs, { ...beat.beacon, vector });
+  #reportHeartbeat(peer: NodeId, state: PeerState, heartbeat: Beat, vector: VersionVector | null): void {
+    const now = this.#dependencies.clock.monotonicMs();
+    state.lastReceived = { sentMs: heartbeat.sentMs, receivedAtMs: now };
+
+    const rttMs = heartbeat.echo === null ? null : computeRoundTripMs(now, heartbeat.echo);
+    this.#dependencies.onHeard(peer, rttMs, { ...heartbeat.beacon, vector });
   }
 
-  #stateOf(peer: NodeId): PeerState {
-    const known = this.#peers.get(peer);
-    if (known !== undefined) return known;
+  /** Returns whether the peer has disconnected since this state was created for it. */
+  #hasDisconnected(peer: NodeId, state: PeerState): boolean {
+    return this.#peers.get(peer) !== state;
+  }
+
+  #getOrCreateState(peer: NodeId): PeerState {
+    const existingState = this.#peers.get(peer);
+    if (existingState !== undefined) return existingState;
+
     const state: PeerState = {
-      out: null,
-      opening: false,
+      outboundStream: null,
+      isOpeningStream: false,
       sequence: 0,
-      vectors: new VectorSender(),
-      waiting: null,
-      last: null,
-      in: null,
-      additions: new AdditionRate(),
-      heard: null,
+      vectorSender: new VectorSender(),
+      pendingBeacon: null,
+      latestBeacon: null,
+      inboundStream: null,
+      additionLimiter: new AdditionRate(),
+      lastReceived: null,
     };
     this.#peers.set(peer, state);
     return state;
   }
 }
 
-/** @returns ms; null when the echoed time cannot be from our own clock */
-function roundTripMs(now: number, echo: { readonly sentMs: number; readonly holdMs: number }): number | null {
-  const rttMs = now - echo.sentMs - echo.holdMs;
-  return rttMs > -1 && rttMs < RTT_MS_MAX ? Math.max(0, rttMs) : null;
+function createEcho({ lastReceived }: PeerState, now: number): Echo | null {
+  if (lastReceived === null) return null;
+  return { sentMs: lastReceived.sentMs, holdMs: now - lastReceived.receivedAtMs };
 }
 
-/** @returns at most `BEAT_BYTES_MAX` bytes */
-export function encodeBeat(beat: Beat): Uint8Array {
-  const { part } = beat;
-  const tail = part === null ? NO_BYTES : part.dots.write(new ByteWriter(VECTOR_BYTES_MAX)).finish();
-  const bytes = Buffer.alloc(BEAT_BYTES + tail.length);
-  bytes.set(tail, BEAT_BYTES);
-  bytes.writeUInt32BE(beat.sequence >>> 0, 0);
-  bytes.writeDoubleBE(beat.sentMs, 4);
-  bytes.writeDoubleBE(beat.echo?.sentMs ?? NaN, 12);
-  bytes.writeDoubleBE(beat.echo?.holdMs ?? 0, 20);
-  bytes.writeUIntBE(beat.beacon.records, 28, 6);
-  bytes.write(beat.beacon.root, 34, 32, 'hex');
-  bytes.writeUIntBE(beat.beacon.wallMs ?? 0, 66, 6);
-  const { isWatching, isResting, isHealing = false, isLazy = false } = beat.beacon;
-  const flags = Number(isWatching) + 2 * Number(isResting) + 4 * Number(isHealing) + 8 * Number(isLazy);
-  const catchingUp = beat.beacon.isCatchingUp
-    ? CATCHING_UP + WAITING * Number(beat.beacon.isWaiting ?? false)
-    : 0;
-  bytes.writeUInt8(flags + catchingUp + (part?.isAddition ? ADDITION : 0) + (part?.hasMore ? MORE : 0), 72);
+/** Returns the round-trip time, or null if the echoed time cannot have come from this node's clock. */
+function computeRoundTripMs(now: number, echo: Echo): number | null {
+  const rttMs = now - echo.sentMs - echo.holdMs;
+  const isPlausible = rttMs > MIN_PLAUSIBLE_RTT_MS && rttMs < MAX_PLAUSIBLE_RTT_MS;
+  return isPlausible ? Math.max(0, rttMs) : null;
+}
+
+/** Encodes a heartbeat. The result has at most `MAX_HEARTBEAT_BYTES` bytes. */
+export function encodeBeat(heartbeat: Beat): Uint8Array {
+  const { beacon, echo, part } = heartbeat;
+  const vectorBytes = part === null ? NO_BYTES : part.dots.write(new ByteWriter(MAX_VECTOR_BYTES)).finish();
+  const bytes = Buffer.alloc(HEADER_BYTES + vectorBytes.length);
+  bytes.set(vectorBytes, HEADER_BYTES);
+
+  // The unsigned shift makes the sequence number wrap around at 32 bits.
+  bytes.writeUInt32BE(heartbeat.sequence >>> 0, OFFSETS.sequence);
+  bytes.writeDoubleBE(heartbeat.sentMs, OFFSETS.sentMs);
+  bytes.writeDoubleBE(echo?.sentMs ?? NaN, OFFSETS.echoedSentMs);
+  bytes.writeDoubleBE(echo?.holdMs ?? 0, OFFSETS.holdMs);
+  bytes.writeUIntBE(beacon.records, OFFSETS.recordCount, U48_BYTES);
+  bytes.write(beacon.root, OFFSETS.root, ROOT_BYTES, 'hex');
+  bytes.writeUIntBE(beacon.wallMs ?? 0, OFFSETS.wallMs, U48_BYTES);
+  bytes.writeUInt8(encodeFlags(heartbeat), OFFSETS.flags);
   return bytes;
 }
 
-/** @throws FrameError when the bytes are not a valid beat */
+function encodeFlags({ beacon, part }: Beat): number {
+  let flags = 0;
+  if (beacon.isWatching) flags |= FLAGS.watching;
+  if (beacon.isResting) flags |= FLAGS.idle;
+  if (beacon.isHealing) flags |= FLAGS.healing;
+  if (beacon.isLazy) flags |= FLAGS.lazy;
+  if (part?.isAddition) flags |= FLAGS.vectorIsAddition;
+  if (part?.hasMore) flags |= FLAGS.vectorHasMore;
+  if (beacon.isCatchingUp) flags |= FLAGS.catchingUp;
+  if (beacon.isCatchingUp && beacon.isWaiting) flags |= FLAGS.waiting;
+  return flags;
+}
+
+/**
+ * Decodes a heartbeat.
+ *
+ * @throws FrameError if the bytes are not a valid heartbeat
+ */
 export function decodeBeat(body: Uint8Array): Beat {
-  if (body.length < BEAT_BYTES) throw new FrameError(`beat of ${body.length} bytes`);
+  if (body.length < HEADER_BYTES) throw new FrameError(`beat of ${body.length} bytes`);
   const bytes = Buffer.from(body.buffer, body.byteOffset, body.length);
-  const sentMs = bytes.readDoubleBE(4);
-  const echoMs = bytes.readDoubleBE(12);
-  const holdMs = bytes.readDoubleBE(20);
+
+  const sentMs = bytes.readDoubleBE(OFFSETS.sentMs);
   if (!Number.isFinite(sentMs)) throw new FrameError('beat without a time');
-  const flags = bytes.readUInt8(72);
-  if ((flags & (CATCHING_UP | WAITING)) === WAITING) throw new FrameError(`beat with the flags ${flags}`);
-  const dots = body.length === BEAT_BYTES ? null : vectorOf(body.subarray(BEAT_BYTES));
+
+  const flags = bytes.readUInt8(OFFSETS.flags);
+  if (hasFlag(flags, FLAGS.waiting) && !hasFlag(flags, FLAGS.catchingUp)) {
+    throw new FrameError(`beat with the flags ${flags}`);
+  }
+
+  const hasVector = body.length > HEADER_BYTES;
+  const part = hasVector ? decodeVectorPart(body.subarray(HEADER_BYTES), flags) : null;
   return {
-    sequence: bytes.readUInt32BE(0),
+    sequence: bytes.readUInt32BE(OFFSETS.sequence),
     sentMs,
-    echo: Number.isFinite(echoMs) && holdMs >= 0 ? { sentMs: echoMs, holdMs } : null,
-    beacon: {
-      root: bytes.toString('hex', 34, 66) as Digest,
-      records: bytes.readUIntBE(28, 6),
-      // 0 is the epoch itself and means: not sent
-      wallMs: bytes.readUIntBE(66, 6) || null,
-      ...flagsOf(flags % ADDITION),
-      ...(flags >= CATCHING_UP && { isCatchingUp: true, isWaiting: flags >= WAITING }),
-    },
-    part: dots && { dots, isAddition: (flags & ADDITION) !== 0, hasMore: (flags & MORE) !== 0 },
+    echo: decodeEcho(bytes),
+    beacon: decodeBeacon(bytes, flags),
+    part,
   };
 }
 
-function flagsOf(flags: number): Pick<Beacon, 'isWatching' | 'isResting' | 'isHealing' | 'isLazy'> {
-  const told = { isWatching: flags % 2 === 1, isResting: flags % 4 >= 2, isHealing: flags % 8 >= 4 };
-  return flags >= 8 ? { ...told, isLazy: true } : told;
+function decodeEcho(bytes: Buffer): Echo | null {
+  const sentMs = bytes.readDoubleBE(OFFSETS.echoedSentMs);
+  const holdMs = bytes.readDoubleBE(OFFSETS.holdMs);
+  const isValid = Number.isFinite(sentMs) && holdMs >= 0;
+  return isValid ? { sentMs, holdMs } : null;
 }
 
-function vectorOf(bytes: Uint8Array): VersionVector {
+function decodeBeacon(bytes: Buffer, flags: number): BeaconWithoutVector {
+  const wallMs = bytes.readUIntBE(OFFSETS.wallMs, U48_BYTES);
+  let beacon: BeaconWithoutVector = {
+    root: bytes.toString('hex', OFFSETS.root, OFFSETS.root + ROOT_BYTES) as Digest,
+    records: bytes.readUIntBE(OFFSETS.recordCount, U48_BYTES),
+    wallMs: wallMs === 0 ? null : wallMs,
+    isWatching: hasFlag(flags, FLAGS.watching),
+    isResting: hasFlag(flags, FLAGS.idle),
+    isHealing: hasFlag(flags, FLAGS.healing),
+  };
+
+  // The remaining fields are optional, and are omitted unless their flag is set.
+  if (hasFlag(flags, FLAGS.lazy)) beacon = { ...beacon, isLazy: true };
+  if (hasFlag(flags, FLAGS.catchingUp)) {
+    beacon = { ...beacon, isCatchingUp: true, isWaiting: hasFlag(flags, FLAGS.waiting) };
+  }
+  return beacon;
+}
+
+function decodeVectorPart(bytes: Uint8Array, flags: number): VectorPart {
   try {
-    return VersionVector.decode(bytes);
+    return {
+      dots: VersionVector.decode(bytes),
+      isAddition: hasFlag(flags, FLAGS.vectorIsAddition),
+      hasMore: hasFlag(flags, FLAGS.vectorHasMore),
+    };
   } catch (error) {
     if (error instanceof CodecError) throw new FrameError(`beat: ${error.reason}`);
     throw error;
   }
+}
+
+function hasFlag(flags: number, flag: number): boolean {
+  return (flags & flag) !== 0;
 }

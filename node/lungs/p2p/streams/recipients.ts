@@ -1,43 +1,74 @@
 /**
- * The author of a gossip message sends it to every member that it is linked with, and names them in front of the
- * message. So receivers know whether a neighbour still needs it. When all members are linked with each other, nobody
- * forwards anything. Without the names, five nodes would send each message up to sixteen times.
+ * Encodes the list of recipients that precedes each gossip message. gossip.ts uses the list to avoid needless
+ * forwarding.
  *
- *   u8 n, n × 4 bytes: the end of the public key of each recipient, message
+ * The author of a message sends it directly to every member of the cluster to which it is connected, and lists those
+ * members in front of the message. A receiver can then see whether any of its own peers still needs the message. If all
+ * members are connected to each other, no node forwards anything. Without the list, five nodes would send each message
+ * up to sixteen times. The format is:
  *
- * The names are a hint. A member that is named but did not get the message, because its link had just died, gets it by
- * anti-entropy.
+ *   1 byte        the number of recipients
+ *   4 bytes each  a short id for each recipient, which is the end of its public key
+ *   the rest      the payload
+ *
+ * The list is only a hint. A member may be listed and still miss the message because its connection has just died. It
+ * then recovers the records through anti-entropy, which compares the states of two nodes.
  */
 import { publicKeyOf, type NodeId } from '../../../protocol/ids.ts';
 
-/** With more recipients, none is named and everybody forwards. A guess: 256 bytes in front of each message. */
-const NAMED_MAX = 64;
-const NAME_BYTES = 4;
-export const RECIPIENTS_BYTES_MAX = 1 + NAMED_MAX * NAME_BYTES;
+/**
+ * If a message has more recipients than this, none of them is listed, and so every receiver forwards the message. The
+ * value is an estimate, and limits the ids in front of each message to 256 bytes.
+ */
+const MAX_LISTED_RECIPIENTS = 64;
+const COUNT_BYTES = 1;
+const SHORT_ID_BYTES = 4;
+export const RECIPIENTS_BYTES_MAX = COUNT_BYTES + MAX_LISTED_RECIPIENTS * SHORT_ID_BYTES;
 
-/** A copy of the message behind the names. */
-export function withRecipients(recipients: readonly NodeId[], message: Uint8Array): Uint8Array {
-  const named = recipients.length > NAMED_MAX ? [] : recipients;
-  const start = 1 + named.length * NAME_BYTES;
-  const bytes = new Uint8Array(start + message.length);
-  bytes[0] = named.length;
-  named.forEach((peer, i) => bytes.set(publicKeyOf(peer).subarray(-NAME_BYTES), 1 + i * NAME_BYTES));
-  bytes.set(message, start);
+/** Returns a new buffer that contains the list of recipients, followed by the payload. */
+export function withRecipients(recipients: readonly NodeId[], payload: Uint8Array): Uint8Array {
+  const listedRecipients = recipients.length > MAX_LISTED_RECIPIENTS ? [] : recipients;
+  const headerBytes = computeHeaderBytes(listedRecipients.length);
+  const bytes = new Uint8Array(headerBytes + payload.length);
+
+  bytes[0] = listedRecipients.length;
+  listedRecipients.forEach((peer, index) =>
+    bytes.set(getShortId(peer), COUNT_BYTES + index * SHORT_ID_BYTES),
+  );
+  bytes.set(payload, headerBytes);
   return bytes;
 }
 
-/** The message without the names; null when it ends before them, or has too many. */
+/** Returns the payload of a gossip message, or null if the list of recipients is truncated or too long. */
 export function messageOf(bytes: Uint8Array): Uint8Array | null {
-  const [named = Infinity] = bytes;
-  const start = 1 + named * NAME_BYTES;
-  return named > NAMED_MAX || bytes.length < start ? null : bytes.subarray(start);
+  const recipientCount = bytes[0];
+  if (recipientCount === undefined || recipientCount > MAX_LISTED_RECIPIENTS) return null;
+
+  const headerBytes = computeHeaderBytes(recipientCount);
+  return bytes.length < headerBytes ? null : bytes.subarray(headerBytes);
 }
 
-/** @param bytes a message that `messageOf` accepts */
+/**
+ * Returns whether a peer is listed as a recipient of a gossip message.
+ *
+ * @param bytes a message for which `extractGossipPayload` does not return null
+ */
 export function isRecipient(peer: NodeId, bytes: Uint8Array): boolean {
-  const name = publicKeyOf(peer).subarray(-NAME_BYTES);
-  const end = 1 + (bytes[0] ?? 0) * NAME_BYTES;
-  for (let at = 1; at < end; at += NAME_BYTES)
-    if (name.every((byte, i) => byte === bytes[at + i])) return true;
+  const shortId = getShortId(peer);
+  const recipientCount = bytes[0] ?? 0;
+  const headerBytes = computeHeaderBytes(recipientCount);
+
+  for (let offset = COUNT_BYTES; offset < headerBytes; offset += SHORT_ID_BYTES) {
+    const isMatch = shortId.every((byte, index) => byte === bytes[offset + index]);
+    if (isMatch) return true;
+  }
   return false;
+}
+
+function getShortId(peer: NodeId): Uint8Array {
+  return publicKeyOf(peer).subarray(-SHORT_ID_BYTES);
+}
+
+function computeHeaderBytes(recipientCount: number): number {
+  return COUNT_BYTES + recipientCount * SHORT_ID_BYTES;
 }

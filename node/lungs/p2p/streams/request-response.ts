@@ -1,22 +1,27 @@
-/** Small protocols that use one stream for each call: one frame with the request, and one with the response. */
+/**
+ * Implements both sides of a simple libp2p protocol in which each call opens a stream, sends one frame with the
+ * request, and receives one frame with the response. The test for large messages (links/mtu-probe.ts) and the exchange
+ * of addresses (peers/peer-exchange.ts) are built on it.
+ */
 import { reasonOf } from '../libp2p/errors.ts';
 import { frameOf, readFrame } from './framing.ts';
 import type { Connection, Stack } from '../libp2p/types.ts';
 
 export interface RequestProtocol {
-  /** libp2p's name of the protocol */
+  /** The protocol id that libp2p negotiates, such as `/aethel/members/1.0.0`. */
   readonly id: string;
   readonly requestBytesMax: number;
   readonly responseBytesMax: number;
 }
 
-/** Calls of one protocol at a time, for each connection and direction. */
-const STREAMS_MAX = 4;
+/** The number of concurrent calls of one protocol, for each connection and direction. */
+const MAX_CONCURRENT_CALLS = 4;
 
 /**
- * Answers the requests of all peers. The stream of a request that is too large or too slow is reset.
+ * Registers a handler for the requests of all peers. If a request is too large or too slow, its stream is reset.
  *
- * @param timeoutMs for reading the request and writing the response
+ * @param timeoutMs the time limit for reading the request and writing the response
+ * @param respond computes the response to a request
  */
 export async function serve(
   stack: Stack,
@@ -29,31 +34,40 @@ export async function serve(
     async (stream, connection) => {
       const signal = AbortSignal.timeout(timeoutMs);
       try {
-        stream.send(frameOf(respond(await readFrame(stream, protocol.requestBytesMax, signal), connection)));
+        const requestBody = await readFrame(stream, protocol.requestBytesMax, signal);
+        const responseBody = respond(requestBody, connection);
+        stream.send(frameOf(responseBody));
         await stream.close({ signal });
       } catch (error) {
         stream.abort(error instanceof Error ? error : new Error(reasonOf(error)));
       }
     },
-    { maxInboundStreams: STREAMS_MAX, maxOutboundStreams: STREAMS_MAX },
+    { maxInboundStreams: MAX_CONCURRENT_CALLS, maxOutboundStreams: MAX_CONCURRENT_CALLS },
   );
 }
 
-/** Rejects when the response is too large, the stream or the connection closes, or `signal` aborts. */
+/**
+ * Sends a request and returns the response. Rejects if the response is too large, if the stream or the connection
+ * closes, or if `signal` is aborted.
+ */
 export async function request(
   connection: Connection,
   protocol: RequestProtocol,
   body: Uint8Array,
   signal: AbortSignal,
 ): Promise<Uint8Array> {
-  const stream = await connection.newStream(protocol.id, { signal, maxOutboundStreams: STREAMS_MAX });
+  const stream = await connection.newStream(protocol.id, {
+    signal,
+    maxOutboundStreams: MAX_CONCURRENT_CALLS,
+  });
   try {
-    const response = readFrame(stream, protocol.responseBytesMax, signal);
-    // If sending throws first, nobody awaits the response, and its rejection would be unhandled.
-    response.catch(() => undefined);
+    const pendingResponse = readFrame(stream, protocol.responseBytesMax, signal);
+    // If `send` throws, nothing awaits the response, and its rejection would otherwise be unhandled.
+    pendingResponse.catch(() => undefined);
     stream.send(frameOf(body));
-    return await response;
+    return await pendingResponse;
   } finally {
+    // The call has either succeeded or failed, so the stream is no longer needed.
     stream.abort(new Error('request over'));
   }
 }

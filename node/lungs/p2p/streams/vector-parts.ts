@@ -1,82 +1,122 @@
 /**
- * Sends version vectors that are too long for one heartbeat. A stream loses nothing, so each beat carries only dots
- * that the earlier ones lacked. Once the receiver has caught up, that is one range for each author who writes.
+ * Splits version vectors that are too long for one heartbeat into parts, and reassembles them. heartbeats.ts uses one
+ * `VectorSender` or `VectorReceiver` for each stream.
  *
- * A sender and a receiver belong to one stream.
+ * A version vector is the set of dots that a node has seen, where a dot is a record's author and sequence number. The
+ * vector is stored as ranges of sequence numbers for each author. A stream never loses data, so each heartbeat needs to
+ * carry only the dots that the earlier heartbeats lacked. Once the receiver has caught up, that is one range for each
+ * author that is currently writing.
  */
 import { FrameError } from '../../../errors.ts';
 import { VersionVector } from '../../../protocol/state/version-vector.ts';
 import { BEACON_AUTHORS_MAX, BEACON_RANGES_MAX, BEACON_WRITERS_MAX } from '../../../protocol/sync/options.ts';
 
-/** A vector with up to this many ranges is sent whole. */
-const WHOLE_RANGES_MAX = 64;
-/** With `BEACON_WRITERS_MAX` authors, a part takes 3,713 bytes at most. */
-const PART_RANGES_MAX = 96;
-/** The sum of the parts may still have holes that the vector has closed. */
-const SUM_RANGES_MAX = 2 * BEACON_RANGES_MAX;
-/** A member sends four a second by default. One may take 0.4 ms, which no share of ADR 43 counts. */
-const ADDITIONS_PER_SECOND_MAX = 100;
+/** A vector with at most this many ranges is always sent whole. */
+const MAX_WHOLE_VECTOR_RANGES = 64;
+
+/** With this many ranges and `BEACON_WRITERS_MAX` authors, a part takes at most 3,713 bytes. */
+const MAX_PART_RANGES = 96;
+
+/**
+ * The limit for the receiver's merged vector. It is higher than the limit for the sender's vector, because the merged
+ * parts may still have gaps that the sender's vector has closed.
+ */
+const MAX_MERGED_RANGES = 2 * BEACON_RANGES_MAX;
+
+/**
+ * By default, an honest member sends four additions per second. A limit is needed because merging an addition may take
+ * 0.4 ms, and the node's fair scheduler (see ADR 43) does not account for that time.
+ */
+const MAX_ADDITIONS_PER_SECOND = 100;
+const RATE_WINDOW_MS = 1_000;
 
 export interface VectorPart {
   readonly dots: VersionVector;
-  /** it adds to the earlier parts; otherwise it replaces them */
+  /** If true, this part adds to the earlier parts. If false, it replaces them. */
   readonly isAddition: boolean;
-  /** the sum is not the sender's vector yet */
+  /** Whether further parts are needed before the receiver has the sender's whole vector. */
   readonly hasMore: boolean;
 }
 
-/** Remembers what one stream has carried, and chooses the next part. */
+/** Remembers which dots one stream has carried, and chooses the next part to send. */
 export class VectorSender {
-  #sent: VersionVector | null = null;
-
-  /** The result must reach the receiver, unless the stream ends. */
-  next(vector: VersionVector): VectorPart {
-    const before = this.#sent;
-    const isAddition =
-      before !== null &&
-      vector.size > WHOLE_RANGES_MAX &&
-      before.size + PART_RANGES_MAX <= SUM_RANGES_MAX &&
-      before.isWithin(vector);
-    const lacking = isAddition ? vector.without(before) : vector;
-    const rangesMax = lacking.authorCount > BEACON_WRITERS_MAX ? BEACON_WRITERS_MAX : PART_RANGES_MAX;
-    const hasMore = lacking.size > rangesMax;
-    const dots = hasMore ? lacking.firstRanges(rangesMax) : lacking;
-    this.#sent = hasMore ? vector.without(lacking.without(dots)) : vector.clone();
-    return { dots, isAddition, hasMore };
-  }
-}
-
-/** Sums the parts of one stream. */
-export class VectorReceiver {
-  #sum = new VersionVector();
+  /** The dots that the receiver has, or null before the first part. */
+  #sentDots: VersionVector | null = null;
 
   /**
-   * @returns the sender's vector; null while parts are missing
-   * @throws FrameError when a part or the sum exceeds the limits
+   * Returns the next part of the vector, and records that part as sent. The caller must either send the part or stop
+   * using the stream.
    */
-  receive({ dots, isAddition, hasMore }: VectorPart): VersionVector | null {
-    if (dots.size > PART_RANGES_MAX) throw new FrameError(`beat with ${dots.size} ranges`);
-    if (isAddition) this.#sum.join(dots);
-    else this.#sum = dots.clone();
-    const { size, authorCount } = this.#sum;
-    if (size > SUM_RANGES_MAX || authorCount > BEACON_AUTHORS_MAX)
-      throw new FrameError(`beats with ${size} ranges of ${authorCount} authors`);
-    return hasMore ? null : this.#sum.clone();
+  next(vector: VersionVector): VectorPart {
+    const sentDots = this.#sentDots;
+    const isAddition = sentDots !== null && shouldSendAddition(sentDots, vector);
+    const unsentDots = isAddition ? vector.without(sentDots) : vector;
+
+    // Every author has at least one range, so limiting the ranges also limits the number of authors in the part.
+    const maxRanges = unsentDots.authorCount > BEACON_WRITERS_MAX ? BEACON_WRITERS_MAX : MAX_PART_RANGES;
+    if (unsentDots.size <= maxRanges) {
+      this.#sentDots = vector.clone();
+      return { dots: unsentDots, isAddition, hasMore: false };
+    }
+
+    const dots = unsentDots.firstRanges(maxRanges);
+    const postponedDots = unsentDots.without(dots);
+    this.#sentDots = vector.without(postponedDots);
+    return { dots, isAddition, hasMore: true };
   }
 }
 
-/** Limits one peer's additions on all its streams, because each costs time by the size of the sum. */
+/** Returns whether to send only the new dots of the vector, instead of starting again with the whole vector. */
+function shouldSendAddition(sentDots: VersionVector, vector: VersionVector): boolean {
+  const isTooLargeToSendWhole = vector.size > MAX_WHOLE_VECTOR_RANGES;
+  const hasRoomAtReceiver = sentDots.size + MAX_PART_RANGES <= MAX_MERGED_RANGES;
+  return isTooLargeToSendWhole && hasRoomAtReceiver && sentDots.isWithin(vector);
+}
+
+/** Merges the parts that arrive on one stream. */
+export class VectorReceiver {
+  #mergedDots = new VersionVector();
+
+  /**
+   * Processes the next part.
+   *
+   * @returns the sender's whole vector, or null if parts are still missing
+   * @throws FrameError if the part or the merged vector exceeds the limits
+   */
+  receive({ dots, isAddition, hasMore }: VectorPart): VersionVector | null {
+    if (dots.size > MAX_PART_RANGES) throw new FrameError(`beat with ${dots.size} ranges`);
+
+    if (isAddition) this.#mergedDots.join(dots);
+    else this.#mergedDots = dots.clone();
+
+    const { size, authorCount } = this.#mergedDots;
+    if (size > MAX_MERGED_RANGES || authorCount > BEACON_AUTHORS_MAX) {
+      throw new FrameError(`beats with ${size} ranges of ${authorCount} authors`);
+    }
+    return hasMore ? null : this.#mergedDots.clone();
+  }
+}
+
+/**
+ * Limits how many additions one peer may send per second, across all its streams. Each addition costs time in
+ * proportion to the size of the merged vector.
+ */
 export class AdditionRate {
-  #sinceMs = -Infinity;
+  #windowStartMs = -Infinity;
   #count = 0;
 
-  /** @throws FrameError when there are too many. An honest sender then starts again on a new stream */
+  /**
+   * Counts one addition.
+   *
+   * @throws FrameError if the peer exceeds the limit. An honest sender then starts again on a new stream.
+   */
   charge(nowMs: number): void {
-    if (nowMs - this.#sinceMs >= 1_000) {
-      this.#sinceMs = nowMs;
+    if (nowMs - this.#windowStartMs >= RATE_WINDOW_MS) {
+      this.#windowStartMs = nowMs;
       this.#count = 0;
     }
+
     this.#count += 1;
-    if (this.#count > ADDITIONS_PER_SECOND_MAX) throw new FrameError('too many beats that add to a vector');
+    if (this.#count > MAX_ADDITIONS_PER_SECOND) throw new FrameError('too many beats that add to a vector');
   }
 }

@@ -1,10 +1,14 @@
 /**
- * A proof that can be checked offline: what a node's signed root says about one key, for somebody who trusts neither
- * the node's answer nor the network.
+ * Creates and verifies proof documents. A proof document shows which records a node had for one key. A client can
+ * verify the document offline, without trusting the node's response or the network.
  *
- * It binds the node's signature to the root, the root to the ids under the key's path, the ids to the records, and the
- * records to their authors' signatures. The winner follows from the records by the rule of merge.ts. It cannot show
- * that the node had heard of everything, nor that no later root exists.
+ * The document is a chain of evidence. The node's signature covers the Merkle root of its state. A Merkle proof leads
+ * from that root to the ids of the key's records. The ids identify the records, and each record has the signature of
+ * its author. If there are several concurrent records, the rule in ../merge.ts determines the winner. The document
+ * cannot show that the node had received every write, or that no later root exists.
+ *
+ * This folder contains the statements that a node signs about its state. Read proof.ts next for the Merkle proof, and
+ * state-note.ts for a signed summary of the whole state.
  */
 import { CodecError } from '../../codec.ts';
 import { isNodeId, publicKeyOf, type Digest, type NodeId } from '../../ids.ts';
@@ -17,171 +21,215 @@ import { base64, base64Of, fieldsOf, hex32Of, listOf, quoted, textOf } from './s
 
 const DOCUMENT_VERSION = 1;
 /**
- * Live records of one key. A guess, far above the number of authors that a key may have. Raising it costs the verifier
- * time.
+ * Maximum number of records in a document. The value is an estimate, far above the number of authors that one key may
+ * have. Raising it lets a document take more of the verifier's time.
  */
-const RECORDS_MAX = 1024;
-/** Above the largest legal record, whose size `decodeRecord` checks exactly. */
-const RECORD_BYTES_MAX = 131_072;
-const PEER_ID_CHARACTERS_MAX = 64;
+const MAX_RECORDS = 1024;
+/** A rough limit that is above the size of the largest valid record. `decodeRecord` checks the exact limit. */
+const MAX_RECORD_BYTES = 131_072;
+const MAX_PEER_ID_LENGTH = 64;
 
-/** A root signed by its node, as `GET /api/lattice/state` returns it. */
+/** A Merkle root with the signature of its node, as `GET /api/lattice/state` returns it. */
 export interface SignedRoot {
   readonly root: Digest;
-  /** ms since the epoch, by the node's clock */
+  /** When the root was signed, in milliseconds since the epoch by the node's clock. */
   readonly timestamp: number;
   readonly peerId: NodeId;
-  /** 64 bytes over `stateText` */
+  /** The 64-byte signature of the text that `formatSignedText` returns. */
   readonly signature: Uint8Array;
 }
 
-/** The JSON document, with the names of the HTTP contract. */
+/** A proof document in the JSON form in which the HTTP API returns it. */
 export interface ProofDocument {
   readonly version: typeof DOCUMENT_VERSION;
   readonly key: string;
   readonly root: string;
   readonly timestamp: number;
   readonly peer_id: string;
-  /** base64 */
+  /** The node's signature of the root, in base64. */
   readonly signature: string;
-  /** the key's live records, canonical and signed, in base64, the winner first */
+  /** The key's current records, with the winner first. Each is in its canonical signed encoding, in base64. */
   readonly records: readonly string[];
+  /** The Merkle proof that leads from the key to `root`. */
   readonly path: MerkleProof;
 }
 
-/** The source of a proof; a replica is one. */
+/** The parts of a node's state that are needed to create a proof. `Replica` implements this interface. */
 export interface ProofSource {
   readonly trie: ProvableTrie;
+  /** Returns the current records of the key, or null if the key has none. */
   get(key: string): { readonly winner: SignedRecord; readonly siblings: readonly SignedRecord[] } | null;
 }
 
+/** The result of `verifyProofDocument`. */
 export type DocumentVerdict =
   | {
       readonly ok: true;
       readonly key: string;
-      /** `absent`: nothing is known of the key; `tombstone`: it was deleted */
-      readonly state: 'value' | 'tombstone' | 'absent';
-      /** null when absent */
+      /** `tombstone` means that the key was deleted, and `absent` means that the node had no record of the key. */
+      readonly state: KeyState;
+      /** The record that determines the key's state, or null if the key is absent. */
       readonly winner: SignedRecord | null;
-      /** concurrent records that lost, greatest first */
+      /** The concurrent records that lost against the winner, in descending merge order. */
       readonly siblings: readonly SignedRecord[];
       readonly signed: SignedRoot;
     }
-  /** a sentence */
-  | { readonly ok: false; readonly reason: string };
+  | {
+      readonly ok: false;
+      /** A complete sentence that explains why the document is invalid. */
+      readonly reason: string;
+    };
 
-/** What a node signs to vouch for a root. */
-function stateText(root: string, timestamp: number, peerId: string): string {
+type KeyState = 'value' | 'tombstone' | 'absent';
+
+/** Returns the text that a node signs to confirm that it had this root at this time. */
+function formatSignedText(root: string, timestamp: number, peerId: string): string {
   return `aethel/state/v1\n${root}\n${timestamp}\n${peerId}`;
 }
 
-/** Signs a root with its time. @param timestamp ms since the epoch */
+/**
+ * Signs a root together with the time at which the node had that root.
+ *
+ * @param timestamp Milliseconds since the epoch.
+ */
 export function signRoot(root: Digest, timestamp: number, identity: Signer): SignedRoot {
-  const signature = identity.sign(Buffer.from(stateText(root, timestamp, identity.id), 'utf8'));
+  const text = formatSignedText(root, timestamp, identity.id);
+  const signature = identity.sign(Buffer.from(text, 'utf8'));
   return { root, timestamp, peerId: identity.id, signature };
 }
 
 /**
- * @param signed the root that the source has now: sign and prove in one turn
- * @throws RangeError if the source's root has changed since
+ * Creates the proof document for one key.
+ *
+ * @param signedRoot The current root of `source`. Call `signRoot` and this function in the same turn of the event loop,
+ *   so that the root cannot change between the calls.
+ * @throws RangeError if the root of `source` has changed since it was signed.
  */
-export function proofDocument(source: ProofSource, key: string, signed: SignedRoot): ProofDocument {
-  if (source.trie.root() !== signed.root) throw new RangeError('the signed root is not the present one');
+export function proofDocument(source: ProofSource, key: string, signedRoot: SignedRoot): ProofDocument {
+  if (source.trie.root() !== signedRoot.root) throw new RangeError('the signed root is not the present one');
+
   const view = source.get(key);
   // mutation point: records-of-proof
   const records = view === null ? [] : [view.winner, ...view.siblings];
   return {
     version: DOCUMENT_VERSION,
     key,
-    root: signed.root,
-    timestamp: signed.timestamp,
-    peer_id: signed.peerId,
-    signature: base64(signed.signature),
+    root: signedRoot.root,
+    timestamp: signedRoot.timestamp,
+    peer_id: signedRoot.peerId,
+    signature: base64(signedRoot.signature),
     records: records.map(({ bytes }) => base64(bytes)),
     path: prove(source.trie, pathOf(key)),
   };
 }
 
 /**
- * @param document parsed JSON from anywhere
- * @param peerId who must have signed the root; null: whoever the document names
+ * Verifies a proof document. An invalid or malformed document yields a result with `ok: false`, not an exception.
+ *
+ * @param document Parsed JSON, which may come from an untrusted source.
+ * @param expectedSigner The node that must have signed the root, or null to accept the node that the document names.
  */
-export function verifyDocument(document: unknown, peerId: NodeId | null): DocumentVerdict {
+export function verifyDocument(document: unknown, expectedSigner: NodeId | null): DocumentVerdict {
   try {
-    return judge(document, peerId);
+    return verifyParsedDocument(parseDocument(document), expectedSigner);
   } catch (error) {
-    if (error instanceof CodecError) return invalid(`The document is malformed: ${error.reason}.`);
+    if (error instanceof CodecError) return createFailure(`The document is malformed: ${error.reason}.`);
     throw error;
   }
 }
 
-function judge(json: unknown, peerId: NodeId | null): DocumentVerdict {
-  const { key, signed, path, records: blocks } = parseDocument(json);
-  if (peerId !== null && signed.peerId !== peerId)
-    return invalid(`The root is signed by ${signed.peerId}, not by ${peerId}.`);
-  const text = Buffer.from(stateText(signed.root, signed.timestamp, signed.peerId), 'utf8');
-  if (!verifySignature(signed.signature, text, publicKeyOf(signed.peerId)))
-    return invalid(`The signature of the root is not ${signed.peerId}'s over this root and time.`);
+function verifyParsedDocument(document: ParsedDocument, expectedSigner: NodeId | null): DocumentVerdict {
+  const { key, signedRoot, merkleProof, encodedRecords } = document;
+  const signatureProblem = findSignatureProblem(signedRoot, expectedSigner);
+  if (signatureProblem !== null) return createFailure(signatureProblem);
 
-  const proven = verifyProof(path, signed.root, pathOf(key));
-  if (!proven.ok) return invalid(`The path is wrong: ${proven.reason}.`);
+  const proofResult = verifyProof(merkleProof, signedRoot.root, pathOf(key));
+  if (!proofResult.ok) return createFailure(`The path is wrong: ${proofResult.reason}.`);
+  const provenIds = proofResult.ids;
 
   const records: SignedRecord[] = [];
-  for (const [i, bytes] of blocks.entries()) {
-    const name = `Record ${i + 1}`;
+  for (const [index, bytes] of encodedRecords.entries()) {
+    const label = `Record ${index + 1}`;
     let record: SignedRecord;
     try {
       record = decodeRecord(bytes);
     } catch (error) {
-      if (error instanceof CodecError) return invalid(`${name} is not canonical: ${error.reason}.`);
+      if (error instanceof CodecError) return createFailure(`${label} is not canonical: ${error.reason}.`);
       throw error;
     }
+
     if (record.key !== key)
-      return invalid(`${name} is of the key ${quoted(record.key)}, not ${quoted(key)}.`);
+      return createFailure(`${label} is of the key ${quoted(record.key)}, not ${quoted(key)}.`);
     if (verifyRecord(record) === null)
-      return invalid(`${name} does not have the signature of its author ${record.dot.author}.`);
-    if (!proven.ids.includes(record.id))
-      return invalid(`${name} is not among those that the root has under this key.`);
+      return createFailure(`${label} does not have the signature of its author ${record.dot.author}.`);
+    if (!provenIds.includes(record.id))
+      return createFailure(`${label} is not among those that the root has under this key.`);
     records.push(record);
   }
-  if (records.length !== proven.ids.length)
-    return invalid(
-      `The root has ${proven.ids.length} records under this key, the document has ${records.length}.`,
-    );
-  const disorder = whyNotLive(records);
-  if (disorder !== null) return invalid(disorder);
 
-  const [winner = null, ...siblings] = records;
-  const state = winner === null ? 'absent' : winner.value === null ? 'tombstone' : 'value';
-  return { ok: true, key, state, winner, siblings, signed };
+  if (records.length !== provenIds.length)
+    return createFailure(
+      `The root has ${provenIds.length} records under this key, the document has ${records.length}.`,
+    );
+  const mergeProblem = findMergeProblem(records);
+  if (mergeProblem !== null) return createFailure(mergeProblem);
+
+  const winner = records[0] ?? null;
+  const siblings = records.slice(1);
+  return { ok: true, key, state: getKeyState(winner), winner, siblings, signed: signedRoot };
+}
+
+/** Returns a sentence that explains what is wrong with the signature of the root, or null if the signature is valid. */
+function findSignatureProblem(signedRoot: SignedRoot, expectedSigner: NodeId | null): string | null {
+  const { root, timestamp, peerId, signature } = signedRoot;
+  if (expectedSigner !== null && peerId !== expectedSigner)
+    return `The root is signed by ${peerId}, not by ${expectedSigner}.`;
+
+  const signedText = Buffer.from(formatSignedText(root, timestamp, peerId), 'utf8');
+  if (!verifySignature(signature, signedText, publicKeyOf(peerId)))
+    return `The signature of the root is not ${peerId}'s over this root and time.`;
+  return null;
 }
 
 /**
- * No value may be replaced by another record, and the order must be that of the merge. A replaced tombstone is allowed:
- * an honest node needs it if a liar's record names the tombstone, but not the deleted value (evidence.ts).
+ * Checks that a correct merge could have produced this list: no record appears twice, no value is replaced by another
+ * record in the list, and the records are in descending merge order.
+ *
+ * A tombstone (the record of a delete) may be in the list even if another record replaces it. An honest node has to
+ * keep such a tombstone if a malicious member's record replaces the tombstone but not the deleted value (see
+ * ../evidence.ts).
+ *
+ * @returns A sentence that explains the problem, or null if there is none.
  */
-function whyNotLive(records: readonly SignedRecord[]): string | null {
-  for (const [i, record] of records.entries()) {
-    const before = records.slice(0, i);
-    if (before.some(({ id }) => id === record.id)) return `Record ${i + 1} is there already.`;
-    if (record.value !== null && before.some((by) => isCovered(record, by)))
-      return `Record ${i + 1} is replaced by one before it, so it is not live.`;
-    if (before.some((one) => one.value !== null && isCovered(one, record)))
-      return `Record ${i + 1} replaces one before it.`;
-    if (before.some((one) => compareRecords(one, record) < 0))
+function findMergeProblem(records: readonly SignedRecord[]): string | null {
+  for (const [index, record] of records.entries()) {
+    const earlierRecords = records.slice(0, index);
+    if (earlierRecords.some(({ id }) => id === record.id)) return `Record ${index + 1} is there already.`;
+    if (record.value !== null && earlierRecords.some((earlier) => isCovered(record, earlier)))
+      return `Record ${index + 1} is replaced by one before it, so it is not live.`;
+    if (earlierRecords.some((earlier) => earlier.value !== null && isCovered(earlier, record)))
+      return `Record ${index + 1} replaces one before it.`;
+    if (earlierRecords.some((earlier) => compareRecords(earlier, record) < 0))
       return 'The records are not in order: the winner comes first, then the others, greatest first.';
   }
   return null;
 }
 
-interface Parsed {
-  readonly key: string;
-  readonly signed: SignedRoot;
-  readonly records: readonly Uint8Array[];
-  readonly path: MerkleProof;
+function getKeyState(winner: SignedRecord | null): KeyState {
+  if (winner === null) return 'absent';
+  return winner.value === null ? 'tombstone' : 'value';
 }
 
-function parseDocument(json: unknown): Parsed {
+/** A document that has the right shape, but whose signatures and hashes have not been verified yet. */
+interface ParsedDocument {
+  readonly key: string;
+  readonly signedRoot: SignedRoot;
+  readonly encodedRecords: readonly Uint8Array[];
+  readonly merkleProof: MerkleProof;
+}
+
+/** @throws CodecError if the JSON does not have the shape of a `ProofDocument`. */
+function parseDocument(json: unknown): ParsedDocument {
   const fields = fieldsOf(json, 'document', [
     'version',
     'key',
@@ -193,31 +241,38 @@ function parseDocument(json: unknown): Parsed {
     'path',
   ]);
   if (fields.version !== DOCUMENT_VERSION) throw new CodecError(`version is not ${DOCUMENT_VERSION}`);
-  const { keyBytesMax } = RECORD_LIMITS;
-  const key = textOf(fields.key, 'key', keyBytesMax);
-  // A lone surrogate is hashed as U+FFFD, so the proof would be about another key.
-  if (key === '' || !key.isWellFormed() || Buffer.byteLength(key) > keyBytesMax)
-    throw new CodecError(`key is not 1 to ${keyBytesMax} bytes of UTF-8`);
+
+  const key = parseKey(fields.key);
+
   const { timestamp } = fields;
   if (typeof timestamp !== 'number' || !Number.isSafeInteger(timestamp) || timestamp < 0)
     throw new CodecError('timestamp is not a number of milliseconds');
-  const peerId = textOf(fields.peer_id, 'peer_id', PEER_ID_CHARACTERS_MAX);
+
+  const peerId = textOf(fields.peer_id, 'peer_id', MAX_PEER_ID_LENGTH);
   if (!isNodeId(peerId)) throw new CodecError('peer_id is not an Ed25519 peer id');
+
+  const root = hex32Of(fields.root, 'root') as Digest;
+  const signature = base64Of(fields.signature, 'signature', SIGNATURE_BYTES);
+  const base64Records = listOf(fields.records, 'records', 0, MAX_RECORDS);
   return {
     key,
-    signed: {
-      root: hex32Of(fields.root, 'root') as Digest,
-      timestamp,
-      peerId,
-      signature: base64Of(fields.signature, 'signature', SIGNATURE_BYTES),
-    },
-    records: listOf(fields.records, 'records', 0, RECORDS_MAX).map((record) =>
-      base64Of(record, 'a record', RECORD_BYTES_MAX),
-    ),
-    path: parseProof(fields.path),
+    signedRoot: { root, timestamp, peerId, signature },
+    encodedRecords: base64Records.map((record) => base64Of(record, 'a record', MAX_RECORD_BYTES)),
+    merkleProof: parseProof(fields.path),
   };
 }
 
-function invalid(reason: string): DocumentVerdict {
+function parseKey(json: unknown): string {
+  const { keyBytesMax } = RECORD_LIMITS;
+  const key = textOf(json, 'key', keyBytesMax);
+
+  // The key must be well-formed Unicode. A lone surrogate would be hashed as U+FFFD, so the proof would be about a
+  // different key.
+  if (key === '' || !key.isWellFormed() || Buffer.byteLength(key) > keyBytesMax)
+    throw new CodecError(`key is not 1 to ${keyBytesMax} bytes of UTF-8`);
+  return key;
+}
+
+function createFailure(reason: string): DocumentVerdict {
   return { ok: false, reason };
 }

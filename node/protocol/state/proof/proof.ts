@@ -1,12 +1,14 @@
 /**
- * Merkle proofs: which record ids live under a path, or that none do. Checking one needs nothing but a root.
+ * Creates and verifies Merkle proofs, which proof-document.ts includes in its documents. A proof shows which record ids
+ * a node stores under a key, or that it stores none. The verifier needs only the proof and the root hash.
  *
- * A proof is the route from the root down to the bucket in which the path ends: the digests of the fifteen other
- * children of every inner node, and the whole bucket. The same proof shows presence and absence: a path that is not in
- * its bucket is nowhere. In JSON it has the same fields.
+ * A key's position in the Merkle trie is its path, a hash of 64 hex digits. Each inner node of the trie has 16
+ * children, one for each digit, and each leaf is a bucket of entries. A proof contains the whole bucket in which the
+ * path ends, and the digests of the 15 other children of every inner node above that bucket. The same proof shows
+ * presence and absence, because a path that is not in its bucket cannot be anywhere else.
  *
- * The verifier hashes the bucket, then one inner node per level, and must arrive at the root. It accepts only what an
- * honest trie can contain (merkle.ts): sorted paths with the right prefix, and sorted ids.
+ * The verifier hashes the bucket, then hashes one inner node per level, and must arrive at the root. It accepts only
+ * what a correct trie can contain (see ../merkle.ts): sorted paths with the right prefix, and sorted ids.
  */
 import { CodecError } from '../../codec.ts';
 import type { Digest, RecordId } from '../../ids.ts';
@@ -15,52 +17,78 @@ import { fieldsOf, hex32Of, listOf } from './strict-json.ts';
 
 const PROOF_VERSION = 1;
 const PATH_DIGITS = 64;
-const IDS_MAX = 0xffff;
-const PATH = /^[0-9a-f]{64}$/;
+const MAX_IDS_PER_ENTRY = 0xffff;
+const PATH_PATTERN = /^[0-9a-f]{64}$/;
+/** An error message quotes at most this many characters of an invalid path. */
+const MAX_QUOTED_PATH_LENGTH = 80;
 
+/** A Merkle proof for one path. Its JSON form has the same fields. */
 export interface MerkleProof {
   readonly version: typeof PROOF_VERSION;
-  /** from the root down; each the 15 digests of the other children, in the order of their digits */
+  /** For each level from the root down, the digests of the 15 children that are not on the path, in digit order. */
   readonly siblings: readonly (readonly Digest[])[];
-  /** everything in the bucket where the path ends, in path order */
+  /** All entries of the bucket in which the path ends, sorted by path. */
   readonly entries: readonly TrieEntry[];
 }
 
-/** `ids`: the live records under the path, sorted; none when the path is not in the trie */
+/**
+ * The result of `verifyMerkleProof`. `ids` contains the sorted ids of the records under the path, and is empty if the
+ * path is not in the trie.
+ */
 export type ProofVerdict =
   | { readonly ok: true; readonly ids: readonly RecordId[] }
   | { readonly ok: false; readonly reason: string };
 
+/** The methods of a Merkle trie that are needed to create a proof. */
 export type ProvableTrie = Pick<TrieView, 'root' | 'children' | 'entries'>;
 
-/** @param path 64 hex digits, see `pathOf` */
+/**
+ * Creates the proof for one path.
+ *
+ * @param path The 64 hex digits that `pathOf` computes from a key.
+ */
 export function prove(trie: ProvableTrie, path: string): MerkleProof {
-  if (!PATH.test(path)) throw new RangeError(`invalid path: ${path.slice(0, 80)}`);
+  if (!PATH_PATTERN.test(path))
+    throw new RangeError(`invalid path: ${path.slice(0, MAX_QUOTED_PATH_LENGTH)}`);
+
   const siblings: (readonly Digest[])[] = [];
   for (let depth = 0; depth <= PATH_DIGITS; depth++) {
     const prefix = path.slice(0, depth);
-    const entries = trie.entries(prefix);
-    if (entries !== null) return { version: PROOF_VERSION, siblings, entries };
-    siblings.push((trie.children(prefix) ?? []).toSpliced(digitAt(path, depth), 1));
+    const bucketEntries = trie.entries(prefix);
+    if (bucketEntries !== null) return { version: PROOF_VERSION, siblings, entries: bucketEntries };
+
+    const childDigests = trie.children(prefix) ?? [];
+    const otherChildDigests = childDigests.toSpliced(getChildIndex(path, depth), 1);
+    siblings.push(otherChildDigests);
   }
   throw new Error('a trie has more than one entry of one path');
 }
 
-/** @param proof may come from a stranger: its shape is checked too */
+/**
+ * Checks that a proof leads from the path to the root.
+ *
+ * @param proof The proof may come from an untrusted source, because this function also checks its shape.
+ */
 export function verifyProof(proof: MerkleProof, root: string, path: string): ProofVerdict {
-  if (!PATH.test(path)) return { ok: false, reason: 'the path is not 64 hex digits' };
+  if (!PATH_PATTERN.test(path)) return { ok: false, reason: 'the path is not 64 hex digits' };
+
   try {
     const { siblings, entries } = parseProof(proof);
-    const prefix = path.slice(0, siblings.length);
-    if (!entries.every((entry) => entry.path.startsWith(prefix))) {
+    const bucketPrefix = path.slice(0, siblings.length);
+    if (!entries.every((entry) => entry.path.startsWith(bucketPrefix))) {
       return { ok: false, reason: 'the bucket of the proof is not the one where the path of this key ends' };
     }
+
     let digest = hashLeaf(entries);
-    for (const [depth, others] of [...siblings.entries()].reverse()) {
-      digest = hashInner(others.toSpliced(digitAt(path, depth), 0, digest));
+    const levelsFromBottom = [...siblings.entries()].reverse();
+    for (const [depth, otherChildDigests] of levelsFromBottom) {
+      const childDigests = otherChildDigests.toSpliced(getChildIndex(path, depth), 0, digest);
+      digest = hashInner(childDigests);
     }
     if (digest !== root) return { ok: false, reason: 'the proof does not lead to this root' };
-    return { ok: true, ids: entries.find((entry) => entry.path === path)?.ids ?? [] };
+
+    const matchingEntry = entries.find((entry) => entry.path === path);
+    return { ok: true, ids: matchingEntry?.ids ?? [] };
   } catch (error) {
     if (error instanceof CodecError) return { ok: false, reason: error.reason };
     throw error;
@@ -68,38 +96,45 @@ export function verifyProof(proof: MerkleProof, root: string, path: string): Pro
 }
 
 /**
- * The proof in parsed JSON.
+ * Converts untrusted JSON to a proof. This function checks the shape of the proof, but not its hashes.
  *
- * @throws CodecError on anything that no trie can have made
+ * @throws CodecError if the JSON has a shape that `createMerkleProof` never produces.
  */
 export function parseProof(json: unknown): MerkleProof {
   const fields = fieldsOf(json, 'proof', ['version', 'siblings', 'entries']);
   if (fields.version !== PROOF_VERSION) throw new CodecError(`proof version is not ${PROOF_VERSION}`);
-  const siblings = listOf(fields.siblings, 'siblings', 0, PATH_DIGITS).map((level) =>
-    listOf(level, 'a level of siblings', WIDTH - 1, WIDTH - 1).map(
-      (digest) => hex32Of(digest, 'a sibling') as Digest,
-    ),
-  );
+
+  const siblings = listOf(fields.siblings, 'siblings', 0, PATH_DIGITS).map(parseSiblingLevel);
+
   const entries = listOf(fields.entries, 'entries', 0, BUCKET_MAX).map(parseEntry);
-  if (!isAscending(entries.map(({ path }) => path))) throw new CodecError('entries not in path order');
+  const paths = entries.map(({ path }) => path);
+  if (!isStrictlyAscending(paths)) throw new CodecError('entries not in path order');
+
   return { version: PROOF_VERSION, siblings, entries };
+}
+
+function parseSiblingLevel(json: unknown): readonly Digest[] {
+  const siblingCount = WIDTH - 1;
+  const digests = listOf(json, 'a level of siblings', siblingCount, siblingCount);
+  return digests.map((digest) => hex32Of(digest, 'a sibling') as Digest);
 }
 
 function parseEntry(json: unknown): TrieEntry {
   const fields = fieldsOf(json, 'an entry', ['path', 'ids']);
   const path = hex32Of(fields.path, 'the path of an entry');
-  const ids = listOf(fields.ids, 'the ids of an entry', 1, IDS_MAX).map(
-    (id) => hex32Of(id, 'an id of an entry') as RecordId,
-  );
-  if (!isAscending(ids)) throw new CodecError('ids of an entry not in order');
+
+  const uncheckedIds = listOf(fields.ids, 'the ids of an entry', 1, MAX_IDS_PER_ENTRY);
+  const ids = uncheckedIds.map((id) => hex32Of(id, 'an id of an entry') as RecordId);
+  if (!isStrictlyAscending(ids)) throw new CodecError('ids of an entry not in order');
+
   return { path, ids };
 }
 
-/** Sorted, without duplicates. */
-function isAscending(texts: readonly string[]): boolean {
-  return texts.every((text, i) => i === 0 || text > (texts[i - 1] ?? ''));
+function isStrictlyAscending(values: readonly string[]): boolean {
+  return values.every((value, index) => index === 0 || value > (values[index - 1] ?? ''));
 }
 
-function digitAt(path: string, depth: number): number {
+/** Returns which of an inner node's 16 children the path follows at this depth. */
+function getChildIndex(path: string, depth: number): number {
   return Number.parseInt(path.charAt(depth), 16);
 }

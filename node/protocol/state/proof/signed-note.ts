@@ -1,9 +1,10 @@
 /**
- * Signed notes of C2SP: text that people can read and any implementation can check. One signer, Ed25519.
+ * Signs and verifies "signed notes", a format from the C2SP specifications that people can read and that any
+ * implementation can verify. state-note.ts uses the format. This file supports one Ed25519 signature per note.
  *
- *     text, whose lines all end in a newline
- *     (an empty line)
- *     — <name> <base64: u32 key hash, 64 signature of the text>
+ *     <text in which every line ends with a newline>
+ *     <an empty line>
+ *     — <key name> <base64 of the 4-byte key hash and the 64-byte signature of the text>
  *
  * @see https://c2sp.org/signed-note
  */
@@ -13,42 +14,63 @@ import { publicKeyOf, type NodeId } from '../../ids.ts';
 import { SIGNATURE_BYTES, verifySignature, type Signer } from '../signature.ts';
 import { base64Of } from './strict-json.ts';
 
-const ED25519 = 1;
+/** The byte that identifies Ed25519 in the specification. */
+const ED25519_ALGORITHM_ID = 1;
 const KEY_HASH_BYTES = 4;
-const MARK = '\n\n— ';
+/** The last newline of the text, the empty line, and the start of the signature line. */
+const SIGNATURE_SEPARATOR = '\n\n— ';
 
-/** @param text ends in a newline; @param name of the key: no spaces, no plus */
-export function signNote(text: string, name: string, signer: Signer): string {
-  const signature = Buffer.concat([keyHash(name, signer.id), signer.sign(Buffer.from(text, 'utf8'))]);
-  return `${text}\n— ${name} ${signature.toString('base64')}\n`;
+/**
+ * Returns the text followed by its signature line.
+ *
+ * @param text The text to sign, which must end with a newline.
+ * @param keyName The name of the signer's key, which must not contain spaces or plus signs.
+ */
+export function signNote(text: string, keyName: string, signer: Signer): string {
+  const keyHash = computeKeyHash(keyName, signer.id);
+  const signature = signer.sign(Buffer.from(text, 'utf8'));
+  const encodedSignature = Buffer.concat([keyHash, signature]).toString('base64');
+  return `${text}\n— ${keyName} ${encodedSignature}\n`;
 }
 
 /**
- * @param note with exactly one signature
- * @returns its text
- * @throws CodecError when this key did not sign it under this name
+ * Verifies a note that has exactly one signature.
+ *
+ * @returns The text of the note, without the signature.
+ * @throws CodecError if `signer` did not sign the note under this key name.
  */
-export function openNote(note: string, name: string, signer: NodeId): string {
-  const at = note.lastIndexOf(MARK);
-  const [signedBy, base64, ...rest] = note.slice(at + MARK.length).split(' ');
-  if (at < 0 || base64 === undefined || !base64.endsWith('\n') || rest.length > 0)
+export function openNote(note: string, keyName: string, signer: NodeId): string {
+  const separatorIndex = note.lastIndexOf(SIGNATURE_SEPARATOR);
+  const signatureLine = note.slice(separatorIndex + SIGNATURE_SEPARATOR.length);
+  const [claimedKeyName, signatureField, ...extraFields] = signatureLine.split(' ');
+  const hasTwoFields = signatureField !== undefined && extraFields.length === 0;
+  if (separatorIndex < 0 || !hasTwoFields || !signatureField.endsWith('\n'))
     throw new CodecError('note without a signature');
-  const text = note.slice(0, at + 1);
-  const signed = base64Of(base64.slice(0, -1), 'the signature', KEY_HASH_BYTES + SIGNATURE_BYTES);
-  const isOurs = signedBy === name && keyHash(name, signer).equals(signed.subarray(0, KEY_HASH_BYTES));
-  const signature = signed.subarray(KEY_HASH_BYTES);
-  if (!isOurs || !verifySignature(signature, Buffer.from(text, 'utf8'), publicKeyOf(signer)))
+
+  // The first newline of the separator is part of the signed text.
+  const text = note.slice(0, separatorIndex + 1);
+  const encodedSignature = signatureField.slice(0, -1);
+  const keyHashAndSignature = base64Of(encodedSignature, 'the signature', KEY_HASH_BYTES + SIGNATURE_BYTES);
+  const claimedKeyHash = keyHashAndSignature.subarray(0, KEY_HASH_BYTES);
+  const signature = keyHashAndSignature.subarray(KEY_HASH_BYTES);
+
+  const isExpectedKey = claimedKeyName === keyName && computeKeyHash(keyName, signer).equals(claimedKeyHash);
+  if (!isExpectedKey || !verifySignature(signature, Buffer.from(text, 'utf8'), publicKeyOf(signer)))
     throw new CodecError(`the note is not signed by ${signer}`);
   return text;
 }
 
-/** The verifier key that signed-note tools and witnesses need. */
-export function verifierKey(name: string, signer: NodeId): string {
-  const key = Buffer.from([ED25519, ...publicKeyOf(signer)]).toString('base64');
-  return `${name}+${keyHash(name, signer).toString('hex')}+${key}`;
+/** Returns the signer's public key in the text form that other signed-note tools, such as witnesses, expect. */
+export function verifierKey(keyName: string, signer: NodeId): string {
+  const encodedKey = Buffer.from([ED25519_ALGORITHM_ID, ...publicKeyOf(signer)]).toString('base64');
+  const keyHash = computeKeyHash(keyName, signer).toString('hex');
+  return `${keyName}+${keyHash}+${encodedKey}`;
 }
 
-function keyHash(name: string, signer: NodeId): Buffer {
-  const input = Buffer.concat([Buffer.from(`${name}\n`, 'utf8'), Buffer.of(ED25519), publicKeyOf(signer)]);
-  return Buffer.from(hash('sha256', input, 'hex'), 'hex').subarray(0, KEY_HASH_BYTES);
+/** Computes the short hash by which a signature line identifies its key. */
+function computeKeyHash(keyName: string, signer: NodeId): Buffer {
+  const nameLine = Buffer.from(`${keyName}\n`, 'utf8');
+  const input = Buffer.concat([nameLine, Buffer.of(ED25519_ALGORITHM_ID), publicKeyOf(signer)]);
+  const digest = Buffer.from(hash('sha256', input, 'hex'), 'hex');
+  return digest.subarray(0, KEY_HASH_BYTES);
 }

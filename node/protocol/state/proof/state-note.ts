@@ -1,14 +1,19 @@
 /**
- * What a node says of itself at one moment, as a signed note: the root of its state, and where its own log of commits
- * ends. The lines are those of a C2SP checkpoint.
+ * Writes and reads state notes. A state note is a short signed text in which a node states the Merkle root of its state
+ * and the end of its own log of commits (groups of records that it signed together). The lines follow the checkpoint
+ * format of the C2SP specifications, and signed-note.ts adds the signature.
  *
- *     aethel/note/v1/<peer id>                 also the name of the key
- *     <keys that have a value>
- *     <root, base64>
- *     time <ms since the epoch>
- *     log <last sequence> <hash of the last commit, base64>      left out until the node wrote since its start
+ *     aethel/note/v1/<peer id>
+ *     <number of keys that have a value>
+ *     <root in base64>
+ *     time <milliseconds since the epoch>
+ *     log <last sequence number> <hash of the last commit in base64>
  *
- * Two notes of one node that give one sequence to different commits prove that it equivocated (contradiction.ts).
+ * The first line is also the name of the signing key. The `log` line is omitted if the node has not written anything
+ * since it started.
+ *
+ * If two notes of one node assign the same sequence number to different commits, they prove that the node has signed
+ * two conflicting histories (see ../log/contradiction.ts).
  *
  * @see https://c2sp.org/tlog-checkpoint
  */
@@ -20,54 +25,62 @@ import type { Signer } from '../signature.ts';
 import { openNote, signNote } from './signed-note.ts';
 import { base64, base64Of } from './strict-json.ts';
 
-/** The fields of a signed note, without the signature. A Merkle proof of a key leads to its `root`. */
+/** The content of a state note, without the signature. The Merkle proof of a key can be verified against `root`. */
 export interface StateNote {
   readonly peerId: NodeId;
-  /** keys that have a value */
+  /** The number of keys that have a value. */
   readonly size: number;
   readonly root: Digest;
-  /** ms since the epoch, by the node's clock */
+  /** When the note was signed, in milliseconds since the epoch by the node's clock. */
   readonly timestamp: number;
-  /** null: the node has not written since its start */
+  /** The end of the node's own log, or null if the node has not written anything since it started. */
   readonly log: LogEnd | null;
 }
 
-const ORIGIN = 'aethel/note/v1/';
+const KEY_NAME_PREFIX = 'aethel/note/v1/';
+const FIRST_LINE_PATTERN = /^aethel\/note\/v1\/(\w{40,60})\n/;
+
+// These two capturing groups match a decimal number and a 32-byte hash in base64.
 const NUMBER = '(0|[1-9][0-9]{0,15})';
 const HASH = '([A-Za-z0-9+/]{43}=)';
-const TEXT = new RegExp(
-  `^${ORIGIN}(\\w{40,60})\n${NUMBER}\n${HASH}\ntime ${NUMBER}\n(?:log ${NUMBER} ${HASH}\n)?$`,
+/** Matches the text of a note. The groups are the peer id, size, root, timestamp, log sequence number and log hash. */
+const NOTE_PATTERN = new RegExp(
+  `^${KEY_NAME_PREFIX}(\\w{40,60})\n${NUMBER}\n${HASH}\ntime ${NUMBER}\n(?:log ${NUMBER} ${HASH}\n)?$`,
 );
 
-/** The signed text of a state note; `readStateNote` verifies it. */
-export function writeStateNote(
-  { size, root, timestamp, log }: Omit<StateNote, 'peerId'>,
-  signer: Signer,
-): string {
-  const name = ORIGIN + signer.id;
-  const lines = [name, size, base64(Buffer.from(root, 'hex')), `time ${timestamp}`];
+/** Formats and signs a state note. `readStateNote` parses and verifies the result. */
+export function writeStateNote(content: Omit<StateNote, 'peerId'>, signer: Signer): string {
+  const { size, root, timestamp, log } = content;
+  const keyName = KEY_NAME_PREFIX + signer.id;
+  const encodedRoot = base64(Buffer.from(root, 'hex'));
+
+  const lines = [keyName, size, encodedRoot, `time ${timestamp}`];
   if (log !== null) lines.push(`log ${log.sequence} ${base64(log.head)}`);
-  return signNote(`${lines.join('\n')}\n`, name, signer);
+  return signNote(`${lines.join('\n')}\n`, keyName, signer);
 }
 
 /**
- * @param note from anywhere; it names its signer
- * @throws CodecError if it is not a state note, or the node that it names did not sign it
+ * Parses a state note, and verifies that it was signed by the node that its first line names.
+ *
+ * @param note The signed text, which may come from an untrusted source.
+ * @throws CodecError if the text is not a state note, or if the signature is invalid.
  */
 export function readStateNote(note: string): StateNote {
-  const [, peerId = ''] = /^aethel\/note\/v1\/(\w{40,60})\n/.exec(note) ?? [];
+  const peerId = FIRST_LINE_PATTERN.exec(note)?.[1] ?? '';
   if (!isNodeId(peerId)) throw new CodecError('not a state note');
-  const parts = TEXT.exec(openNote(note, ORIGIN + peerId, peerId));
-  if (parts === null) throw new CodecError('malformed state note');
-  const [, , size, root = '', timestamp, sequence, head] = parts;
-  return {
-    peerId,
-    size: Number(size),
-    root: Buffer.from(base64Of(root, 'the root', HASH_BYTES)).toString('hex') as Digest,
-    timestamp: Number(timestamp),
-    log:
-      head === undefined
-        ? null
-        : { sequence: Number(sequence), head: base64Of(head, 'the hash', HASH_BYTES) },
-  };
+
+  const text = openNote(note, KEY_NAME_PREFIX + peerId, peerId);
+  const match = NOTE_PATTERN.exec(text);
+  if (match === null) throw new CodecError('malformed state note');
+
+  // The first two elements are the whole match and the peer id.
+  const [size, encodedRoot = '', timestamp, sequence, encodedHead] = match.slice(2);
+  const rootBytes = base64Of(encodedRoot, 'the root', HASH_BYTES);
+  const root = Buffer.from(rootBytes).toString('hex') as Digest;
+
+  let log: LogEnd | null = null;
+  if (encodedHead !== undefined)
+    log = { sequence: Number(sequence), head: base64Of(encodedHead, 'the hash', HASH_BYTES) };
+
+  return { peerId, size: Number(size), root, timestamp: Number(timestamp), log };
 }

@@ -1,64 +1,82 @@
 /**
- * Reads untrusted parsed JSON without a schema library: every field is named, every list and text is bounded, unknown
- * fields are refused. Each problem is a `CodecError` that says where it is.
+ * Helpers that validate untrusted, already parsed JSON without a schema library. The proof parsers in this folder use
+ * them. Every list and string has a maximum length, and unknown fields are rejected.
+ *
+ * Each `parse…` function throws a `CodecError` if the value is invalid. Its `label` parameter names the value in the
+ * error message.
  */
 import { CodecError } from '../../codec.ts';
 
-const HEX_32 = /^[0-9a-f]{64}$/;
+const HEX_32_BYTES_PATTERN = /^[0-9a-f]{64}$/;
+const MAX_QUOTED_LENGTH = 80;
 
-/** An object with exactly these fields. */
+/** Parses an object that must have exactly the given fields. */
 export function fieldsOf<Name extends string>(
   value: unknown,
-  what: string,
-  names: readonly Name[],
+  label: string,
+  expectedNames: readonly Name[],
 ): Readonly<Record<Name, unknown>> {
   if (typeof value !== 'object' || value === null || Array.isArray(value))
-    throw new CodecError(`${what} is not an object`);
-  const have = Object.keys(value);
-  const missing = names.find((name) => !have.includes(name));
-  if (missing !== undefined) throw new CodecError(`${what} has no ${missing}`);
-  const unknown = have.find((name) => !names.some((known) => known === name));
-  if (unknown !== undefined) throw new CodecError(`${what} has an unknown field ${quoted(unknown)}`);
+    throw new CodecError(`${label} is not an object`);
+
+  const actualNames = Object.keys(value);
+  const missingName = expectedNames.find((name) => !actualNames.includes(name));
+  if (missingName !== undefined) throw new CodecError(`${label} has no ${missingName}`);
+
+  const unknownName = actualNames.find((name) => !expectedNames.some((expected) => expected === name));
+  if (unknownName !== undefined) throw new CodecError(`${label} has an unknown field ${quoted(unknownName)}`);
+
   return value as Record<Name, unknown>;
 }
 
-export function listOf(value: unknown, what: string, min: number, max: number): readonly unknown[] {
-  if (!Array.isArray(value)) throw new CodecError(`${what} is not a list`);
-  if (value.length < min || value.length > max) {
-    throw new CodecError(`${what} has ${value.length} items, not ${min === max ? max : `${min} to ${max}`}`);
+/** Parses an array whose length is within the given inclusive bounds. The items are not checked. */
+export function listOf(
+  value: unknown,
+  label: string,
+  minLength: number,
+  maxLength: number,
+): readonly unknown[] {
+  if (!Array.isArray(value)) throw new CodecError(`${label} is not a list`);
+  if (value.length < minLength || value.length > maxLength) {
+    const expectedLength = minLength === maxLength ? maxLength : `${minLength} to ${maxLength}`;
+    throw new CodecError(`${label} has ${value.length} items, not ${expectedLength}`);
   }
   return value;
 }
 
-/** @param max UTF-16 units */
-export function textOf(value: unknown, what: string, max: number): string {
-  if (typeof value !== 'string') throw new CodecError(`${what} is not a string`);
-  if (value.length > max) throw new CodecError(`${what} is longer than ${max} characters`);
+/** Parses a string of at most `maxLength` UTF-16 code units. */
+export function textOf(value: unknown, label: string, maxLength: number): string {
+  if (typeof value !== 'string') throw new CodecError(`${label} is not a string`);
+  if (value.length > maxLength) throw new CodecError(`${label} is longer than ${maxLength} characters`);
   return value;
 }
 
-/** 64 lower-case hex digits. */
-export function hex32Of(value: unknown, what: string): string {
-  if (typeof value !== 'string' || !HEX_32.test(value))
-    throw new CodecError(`${what} is not 64 lower-case hex digits`);
+/** Parses a string of 64 lower-case hex digits, which encode 32 bytes. */
+export function hex32Of(value: unknown, label: string): string {
+  if (typeof value !== 'string' || !HEX_32_BYTES_PATTERN.test(value))
+    throw new CodecError(`${label} is not 64 lower-case hex digits`);
   return value;
 }
 
-/** Base64 with padding in its one canonical form, so that bytes have one text. */
-export function base64Of(value: unknown, what: string, bytesMax: number): Uint8Array {
-  const text = textOf(value, what, Math.ceil(bytesMax / 3) * 4);
+/** Decodes base64. Only the canonical, padded form is accepted, so that the same bytes always have the same text. */
+export function base64Of(value: unknown, label: string, maxBytes: number): Uint8Array {
+  // Base64 encodes every 3 bytes as 4 characters.
+  const maxLength = Math.ceil(maxBytes / 3) * 4;
+  const text = textOf(value, label, maxLength);
+
   const bytes = Buffer.from(text, 'base64');
-  if (bytes.toString('base64') !== text) throw new CodecError(`${what} is not canonical base64`);
-  if (bytes.length > bytesMax) throw new CodecError(`${what} is longer than ${bytesMax} bytes`);
+  if (bytes.toString('base64') !== text) throw new CodecError(`${label} is not canonical base64`);
+  if (bytes.length > maxBytes) throw new CodecError(`${label} is longer than ${maxBytes} bytes`);
   return bytes;
 }
 
-/** Writes what `base64Of` reads. */
+/** Encodes bytes in the form that `parseCanonicalBase64` accepts. */
 export function base64(bytes: Uint8Array): string {
   return Buffer.from(bytes.buffer, bytes.byteOffset, bytes.length).toString('base64');
 }
 
-/** Untrusted text, shortened and escaped for a message. */
+/** Shortens, escapes and quotes untrusted text, so that an error message can include it. */
 export function quoted(text: string): string {
-  return JSON.stringify(text.length > 80 ? `${text.slice(0, 80)}…` : text);
+  const shortened = text.length > MAX_QUOTED_LENGTH ? `${text.slice(0, MAX_QUOTED_LENGTH)}…` : text;
+  return JSON.stringify(shortened);
 }
